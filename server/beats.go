@@ -6,15 +6,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// beats shortens heartbeats: of thousands of segments few are reported otherwise than a
-// second ago. It belongs to one goroutine.
+// heartbeatDeltas delta-encodes heartbeats, because few of thousands of segment reports change from
+// one heartbeat to the next. It is not safe for concurrent use.
 type beats struct {
 	number uint64
-	// sent are the reports of the last heartbeat, known those that the leader has.
+	// sent holds the reports of the last heartbeat; known holds those the leader has acknowledged.
 	sent, known map[string]*pb.SegmentReport
 }
 
-// shorten leaves out of a heartbeat what the leader knows.
+// encode removes from r the segment reports that the leader already has.
 func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	b.number++
 	r.Number = b.number
@@ -45,7 +45,7 @@ func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	return r
 }
 
-// answered notes which heartbeat the leader can continue.
+// acknowledge makes the last heartbeat the base of the next delta if the leader applied it.
 func (b *beats) answered(heard uint64) {
 	if heard == b.number {
 		b.known = b.sent

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// path returns where the file of a segment lies.
+// segmentPath returns the path of a segment's local file.
 func (s *Server) path(tableID uint32, name string) string {
 	return filepath.Join(s.segmentDir(), strconv.Itoa(int(tableID)), name+".seg")
 }
@@ -33,8 +33,8 @@ func objectKey(table, name string, crc uint32) string {
 	return fmt.Sprintf("segments/%s/%s-%08x.seg", table, name, crc)
 }
 
-// buildAndPublish turns an ended segment into a file, puts it in place of the
-// memory form, and commits it.
+// buildAndPublish builds the file of an ended segment, swaps it in for the in-memory rows, and
+// commits it.
 func (s *Server) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.buildSlots)
 	if err != nil {
@@ -66,8 +66,7 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	if err != nil {
 		return err
 	}
-	// Sizes of footers must not depend on when or where a replica was built:
-	// the times stamped are those of the Raft entries.
+	// All replicas must build identical bytes, so the timestamps come from the Raft entries.
 	meta := *src.Metadata()
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
@@ -86,7 +85,7 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	if h.journal != nil {
 		if err := h.journal.Remove(); err != nil {
-			s.log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // sweep does
+			s.log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the sweep retries
 		}
 	}
 	took := time.Since(start)
@@ -96,15 +95,15 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	return nil
 }
 
-// segmentFormat is the form in which segments are built. Replicas that see another one
-// while a cluster is upgraded take the file of the first.
+// segmentFormat returns the format version for new segment files. Replicas can disagree during a
+// rolling upgrade; they then adopt the file that was committed first.
 func (s *Server) segmentFormat() uint32 {
 	return api.SegmentFormat(maps.Values(s.view.State().Instances))
 }
 
-// publish commits a built file: its checksum and statistics become the truth
-// for all replicas. One that finds the same bytes committed already is done; one that
-// has others says so and takes the committed file.
+// publish commits the checksum and statistics of a built file for all replicas. It does nothing if
+// identical bytes are already committed. If different bytes are, the controller records a conflict
+// and this replica fetches the committed file.
 func (s *Server) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	start := time.Now()
 	crc, size, err := s.checksum(s.path(seg.TableId, seg.Name))
@@ -136,8 +135,8 @@ func (s *Server) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	return failed(stepCommit, s.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
 }
 
-// refused gives up a file whose bytes are not those that another replica
-// committed, once these can be had: from the deep store or from that replica.
+// handlePublishError quarantines a file that differs from the committed one, provided that the deep
+// store or another replica can supply the committed file. It returns err.
 func (s *Server) refused(seg *pb.Segment, err error) error {
 	now := s.view.State().Segment(seg.TableId, seg.Name)
 	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.others(now)) {
@@ -161,18 +160,16 @@ func (s *Server) checksum(path string) (uint32, uint64, error) {
 	return crc, uint64(size), err
 }
 
-// uploadTurn is how long the others wait for the replica whose turn it is to upload a
-// segment, then for the next one.
+// uploadTurn is how long each replica has to upload a segment before the next one tries too.
 const uploadTurn = 15 * time.Second
 
-// uploads tells whether it is this server's turn to upload a committed segment: one
-// does, the others only when it does not. The turns go by who should have a copy: who
-// serves one changes while the segment is committed, and two would see their turn.
+// shouldUpload reports whether it is this server's turn to upload a committed segment. Turns follow
+// Segment.Replicas: Segment.Serving changes during a commit, so two servers could both come first.
 func (s *Server) uploads(seg *pb.Segment) bool {
 	ids := seg.Replicas
 	at, n := slices.Index(ids, s.cfg.Instance.Id), max(len(ids), 1)
 	if at < 0 {
-		at = n // the others first
+		at = n // assigned replicas go first
 	} else {
 		at = (at + int(crc32.ChecksumIEEE([]byte(seg.Name))%uint32(n))) % n
 	}
@@ -190,7 +187,7 @@ func (s *Server) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 		if s.tasks.failed(seg.Name) { // another replica was faster
 			s.deepStoreAnswered(ctx, nil)
 		}
-		return nil // whoever asked for this looked at an older state
+		return nil // the task was scheduled from an older state
 	}
 	start := time.Now()
 	if err := s.verify(seg); err != nil {
@@ -211,8 +208,8 @@ func (s *Server) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	return failed(stepUpload, s.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
 }
 
-// tellDurable records where the file of a segment lies. If the segment was deleted meanwhile, and no
-// clone or backup has its file, nobody knows of the object, and it is deleted.
+// markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
+// or backup references its file, markDurable deletes the orphaned object instead.
 func (s *Server) tellDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
 	res, err := s.cfg.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, Segment: seg.Name, Uri: s.cfg.DeepStore.URI(key),
@@ -224,8 +221,8 @@ func (s *Server) tellDurable(ctx context.Context, key string, seg *pb.Segment, k
 	return err == nil && res.GetSegment() == nil, failed(stepUpload, err)
 }
 
-// verify checks that the local file is the committed one, once for each file
-// that is held: a deep store that is away is tried often.
+// verify checks the local file against the committed checksum. It caches success, because uploads
+// are retried often during a deep-store outage.
 func (s *Server) verify(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {
@@ -247,7 +244,7 @@ func (s *Server) verify(seg *pb.Segment) error {
 	return nil
 }
 
-// deepStoreAnswered shows in the health whether the deep store works.
+// recordDeepStoreResult updates the deep store's health from the result of a request.
 func (s *Server) deepStoreAnswered(ctx context.Context, err error) {
 	switch {
 	case err == nil || errors.Is(err, objstore.ErrNotFound):

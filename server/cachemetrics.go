@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// cacheMetrics exposes what the engine keeps between queries, by kind.
+// cacheMetrics exports statistics of the query caches, by kind.
 type cacheMetrics struct {
 	e                                       *exec.Engine
 	temporals                               *cache.Cache

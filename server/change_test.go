@@ -30,7 +30,7 @@ func (c *cluster) call(method, path string, body []byte) {
 	}
 }
 
-// status returns the controller's answer to a request.
+// status returns the HTTP status of a request to the controller.
 func (c *cluster) status(method, path string, body []byte) int {
 	r := httptest.NewRequest(method, path, bytes.NewReader(body))
 	r.SetBasicAuth("admin", "x")
@@ -52,7 +52,7 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 	c.srv.tables.ensure(&t)
 }
 
-// A changed config takes effect on the segment that consumes, whose rows stay.
+// A config change applies to the consuming segment without losing its rows.
 func TestConfigChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testConfigChangeWhileConsuming)
 }
@@ -69,7 +69,7 @@ func testConfigChangeWhileConsuming(t *testing.T) {
 	c.durable(2)
 }
 
-// A table that gets another stream reads it from its start, and keeps what it had.
+// A table that switches streams reads the new one from its start and keeps its rows.
 func TestStreamChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testStreamChangeWhileConsuming)
 }
@@ -88,7 +88,7 @@ func testStreamChangeWhileConsuming(t *testing.T) {
 	c.holds(120)
 }
 
-// A partition that stopped at a gap goes on when the table allows it.
+// A partition that stopped at a gap resumes when the gap policy changes.
 func TestGapPolicyChange(t *testing.T) { testutil.VirtualTime(t, testGapPolicyChange) }
 
 func testGapPolicyChange(t *testing.T) {
@@ -135,7 +135,7 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 		}
 	}
 	check()
-	// Read again from the stream, the first segment is what it was.
+	// A replay of the first segment still uses the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
 	mustRemove(t, c.srv.path(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
@@ -232,8 +232,8 @@ func testConcurrentQueriesShareALeaf(t *testing.T) {
 	}
 }
 
-// The file of a committed segment that is nowhere any more is made again from
-// the stream, byte for byte: the controller accepts no other.
+// A lost file is rebuilt from the stream byte for byte, since the controller accepts no other
+// checksum.
 func TestRebuildGivesTheSameBytes(t *testing.T) {
 	testutil.VirtualTime(t, testRebuildGivesTheSameBytes)
 }
@@ -299,7 +299,7 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 	f("while the server is down", true)
 }
 
-// aged makes all files below a folder look old.
+// ageFiles backdates all files under dir.
 func aged(t *testing.T, dir string) {
 	t.Helper()
 	then := time.Now().Add(-2 * sweepAge)
@@ -349,8 +349,7 @@ func testSweepAtStart(t *testing.T) {
 	c.holds(150)
 }
 
-// A data folder of one cluster is not emptied because another one does not know
-// its segments.
+// Connecting to the wrong cluster must not delete the local segments.
 func TestOtherClusterIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRefused) }
 
 func testOtherClusterIsRefused(t *testing.T) {
@@ -377,7 +376,7 @@ func testOtherClusterIsRefused(t *testing.T) {
 	}
 }
 
-// A damaged name of the cluster keeps nothing from being served.
+// A corrupt cluster ID file does not prevent serving.
 func TestDamagedClusterName(t *testing.T) { testutil.VirtualTime(t, testDamagedClusterName) }
 
 func testDamagedClusterName(t *testing.T) {

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// streamCheckTime bounds how long a stream may take to answer when a table is
-// made.
+// checkTimeout limits one-off requests to a stream, such as the check when a table is created.
 const streamCheckTime = 6 * time.Second
 
 // maxSample and maxSampleBytes bound the records that a stream's check returns.
@@ -21,15 +20,14 @@ const (
 	maxSampleBytes = 2 << 20
 )
 
-// CheckStream tells whether this server can read the stream of a table config:
-// the settings are understood, the stream answers and lets it in, and the start
-// position exists. A stream that does not exist yet is a warning, for it may be
-// made after the table. sample is how many of its first records are returned, too.
+// CheckStream verifies that this server can read the stream of a table config: the settings are
+// valid, the stream accepts the credentials, and the start position exists. A missing stream is
+// only a warning, because it may be created later. The response includes up to sample records.
 func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint32) *pb.CheckStreamResponse {
 	res := &pb.CheckStreamResponse{}
 	cfg, _, _, _, err := schema.ParsePinotTable(configJSON)
 	if err != nil || cfg.Stream == nil {
-		return res // the controller has read the config already
+		return res // the controller has already validated the config
 	}
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()
@@ -53,7 +51,8 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	return res
 }
 
-// tryStream asks a stream for what its consumers will begin with.
+// checkSource makes the first requests that a consumer would: it lists the partitions and resolves
+// the start offset of one.
 func tryStream(ctx context.Context, src ingest.Source, cfg *schema.StreamConfig) error {
 	start, err := startOf(cfg)
 	if err != nil {

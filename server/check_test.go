@@ -34,7 +34,7 @@ func testCheckStream(t *testing.T) {
 	f("", "as soon as the stream exists")
 }
 
-// A table whose stream was never there is in system.consumers, with the reason.
+// A table whose stream does not exist appears in system.consumers with the reason.
 func TestUnreadStreamIsVisible(t *testing.T) { testutil.VirtualTime(t, testUnreadStreamIsVisible) }
 
 func testUnreadStreamIsVisible(t *testing.T) {

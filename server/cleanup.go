@@ -30,18 +30,17 @@ func (s *Server) removeFile(tableID uint32, name string) error {
 	return nil
 }
 
-// deletions holds deleted segments whose object in the deep store is to be
-// deleted by this server. The view fills it, reconcile empties it.
+// deletionQueue holds deleted segments whose deep-store object may still have to be deleted. The
+// cluster view adds entries, and the reconcile loop removes them.
 type deletions struct {
 	mu   sync.Mutex
 	m    map[string]*pb.Segment
-	done uint64 // a state index up to which nothing is left to delete
+	done uint64 // state index up to which all deletions are complete
 }
 
-// applied returns the state index up to which this server has done what the
-// state asks for, given the index of the state that it sees. It stays behind
-// while a copy is still to be deleted: the controllers remember deletions until
-// the servers are past them, so that a restart does not forget one.
+// applied returns the state index to report as applied, given the index of the current view. It
+// does not advance while a deletion is pending. Controllers retain deletions until all servers are
+// past them, so a restart loses none.
 func (d *deletions) applied(seen uint64) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -117,11 +116,10 @@ func (s *Server) deleteObjects(st *clusterview.State) {
 	}
 }
 
-// removeForgotten removes the files of a deleted segment that a crash left here:
-// nothing opens or drops them any more.
+// removeUnopenedFiles removes the files of a deleted segment that has no handle, as after a crash.
 func (s *Server) removeForgotten(seg *pb.Segment) {
 	if s.set.get(seg.Name) != nil || s.tasks.busy(seg.Name) {
-		return // dropping it removes them
+		return // dropping the handle removes the files
 	}
 	if err := s.removeFile(seg.TableId, seg.Name); err != nil {
 		s.log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
@@ -131,7 +129,7 @@ func (s *Server) removeForgotten(seg *pb.Segment) {
 func (s *Server) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := s.cfg.DeepStore.Key(seg.Uri)
 	if err != nil {
-		// It lies in a store that this server does not use (any more).
+		// The object is in a store that this server is not configured for.
 		s.log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
@@ -141,16 +139,15 @@ func (s *Server) deleteObject(ctx context.Context, seg *pb.Segment) error {
 }
 
 const (
-	// sweepInterval is how often the data folder is searched for files that
-	// belong to no segment.
+	// sweepInterval is how often the data directory is scanned for orphaned files.
 	sweepInterval = 10 * time.Minute
-	// sweepAge spares young files: the state that this server sees may be older.
+	// sweepAge is the minimum age of an orphaned file, since this server's view may be stale.
 	sweepAge = time.Hour
 )
 
-// sweep removes what crashes and missed deletions left in the data folder: now
-// and then, and at the first reconcile. Files of segments that the state knows
-// stay unless their place is elsewhere and the deep store has them.
+// sweep removes files orphaned by crashes or missed deletions, on its first call and then every
+// sweepInterval. The file of a known segment is removed only if the segment is durable and assigned
+// elsewhere. Only the reconcile loop calls it.
 func (s *Server) sweep(st *clusterview.State) {
 	if now := time.Now(); now.Sub(s.swept) > sweepInterval {
 		first := s.swept.IsZero()
@@ -181,14 +178,14 @@ func (s *Server) sweepFolder(st *clusterview.State, first bool) {
 			path := filepath.Join(folder, name)
 			if s.leftOver(st, uint32(id), path, name, first) {
 				s.log.Info("removing orphaned file", "file", path)
-				s.cfg.FS.Remove(path) // a file that stays is found again next time
+				s.cfg.FS.Remove(path) // the next sweep retries on failure
 			}
 		}
 	}
 }
 
-// leftOver tells whether a file in a table's folder may be removed. Unfinished
-// files are so only at the first look, when nothing is being written yet.
+// isOrphan reports whether a file in a table's directory may be removed. Temporary files qualify
+// only in the first sweep, when no task is writing yet.
 func (s *Server) leftOver(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
 	if strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".fetch") {
 		return first
@@ -208,9 +205,9 @@ func (s *Server) old(path string) bool {
 	return err == nil && (time.Since(info.ModTime) > sweepAge || info.ModTime.Before(s.wipedBefore))
 }
 
-// clusterFile names the cluster that a data folder belongs to, clusterSumFile does
-// with a checksum: a damaged name would keep all that the folder holds from being
-// served. Without the first the folder belongs to none.
+// clusterFile holds the ID of the cluster that owns the data directory; without it the directory is
+// unowned. clusterSumFile holds a checksummed copy, because a corrupt ID would make all local data
+// unavailable.
 const (
 	clusterFile    = "CLUSTER"
 	clusterSumFile = "CLUSTER.sum"
@@ -221,8 +218,8 @@ func withSum(cluster string) string {
 	return fmt.Sprintf("%s %08x\n", cluster, crc32.ChecksumIEEE([]byte(cluster)))
 }
 
-// bindCluster makes the view follow only the cluster that the data folder
-// belongs to: in another one all of its segments would be unknown, and dropped.
+// bindCluster restricts the view to the cluster that owns the data directory. In any other cluster,
+// all local segments would be unknown and therefore dropped.
 func (s *Server) bindCluster() error {
 	raw, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile))
 	switch {
@@ -253,8 +250,8 @@ func (s *Server) writeCluster(id string) error {
 	return vfs.WriteFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile), []byte(id+"\n"))
 }
 
-// rememberCluster writes down the cluster at first contact, and when a recovered cluster has
-// replaced it.
+// persistClusterID stores the cluster ID on first contact, and again when a recovered cluster
+// replaces the old one.
 func (s *Server) rememberCluster(st *clusterview.State) error {
 	if s.clusterID == st.ClusterID || st.ClusterID == "" {
 		return nil
@@ -271,8 +268,7 @@ func (s *Server) rememberCluster(st *clusterview.State) error {
 	return nil
 }
 
-// failures returns the errors of segments that this server should have and
-// does not get on with, by name.
+// failures returns the last error of each failing segment task or deletion, by task name.
 func (s *Server) failures() map[string]error {
 	st := s.view.State()
 	var tables []*clusterview.Table

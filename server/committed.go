@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// committed leaves out the rows that are not in the snapshot of a fragment, and those that SQL
-// has written since the state that it was planned with. So a query sees what a transaction wrote
-// to all of its tables, or to none.
+// maskAfterSnapshot hides rows past the fragment's snapshot or, without a snapshot, SQL writes
+// committed after the fragment was planned. A query therefore sees a transaction's writes in all
+// tables or in none.
 func committed(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	ends := f.Snapshot
 	for _, m := range f.Seen {
@@ -43,8 +43,7 @@ func committed(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, err
 	return out, nil
 }
 
-// docsBefore returns the documents of a segment that may be seen and whose rows have numbers
-// below end.
+// docsBefore returns the visible documents of seg whose sequence numbers are less than end.
 func docsBefore(seg segment.Segment, end uint64) (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	if first := seg.Metadata().FirstSeq; end > first {

@@ -9,28 +9,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// How replicas come to the same segment. Each reads the stream by itself, in batches
-// of its own, and proposes an end when a threshold is reached; the log takes the first
-// proposal. Decoding is deterministic, so the rows up to that end are the same
-// everywhere: a replica beyond it cuts there and gives what lies behind to the next
-// segment, one before it reads on up to it. One that cannot (the stream has forgotten
-// the records, or it is so far behind that the others have built the file meanwhile)
-// gives its rows up and fetches the file.
+// Segment completion. Each replica consumes independently and proposes an end offset when it
+// reaches a threshold. The Raft log accepts the first proposal. Decoding is deterministic, so all
+// replicas have the same rows up to that offset. A replica that is ahead truncates its segment and
+// carries the surplus over to the next one. A replica that is behind catches up. If it cannot,
+// because the records have expired or it is too slow, it discards its rows and downloads the file.
 
-// catchUpTime is how long a replica may take to reach an end once the file of the
-// segment can be had from elsewhere.
+// catchUpTime is how long a replica tries to reach the end offset before it downloads a committed
+// file instead.
 const catchUpTime = 5 * time.Second
 
-// fix tells the consumer that the state shows its segment's end, and how far the
-// segment has come since.
+// notifyEnded passes the consumer the latest state of its segment, which has an end offset. It is
+// safe to call from any goroutine.
 func (c *consumer) fix(seg *pb.Segment) {
 	if old := c.fixed.Swap(seg); old == nil || old.Status != seg.Status {
 		c.wake()
 	}
 }
 
-// observedEnd takes up an end that is known, from an answer or from the state. false
-// means that there is none yet, or that it is still to be reached.
+// completeIfEnded completes the segment if its end offset is known. It returns false if there is no
+// end yet or the consumer still has to reach it.
 func (c *consumer) observedEnd() bool {
 	f := c.fixed.Load()
 	if f == nil {
@@ -51,8 +49,9 @@ func (c *consumer) observedDurable() bool {
 	return c.observedEnd()
 }
 
-// ended takes up the fixed end and begins the next segment. Before the end it sets it
-// as the goal of consumption and returns false.
+// applyEnd completes the segment at its agreed end and starts the next one. If the consumer is
+// behind, applyEnd sets the end as its goal and returns false, until it is time to download the
+// file instead.
 func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {
 	end := res.Ended
 	if c.next < ingest.Offset(end.EndOffset) {
@@ -70,8 +69,7 @@ func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {
 	return true
 }
 
-// over ends consumption at or behind the fixed end: the rows up to it become the
-// sealed view.
+// sealAt seals the rows up to the agreed end, which the consumer has reached or passed.
 func (c *consumer) over(end, next *pb.Segment, reason string) {
 	c.live.Seal()
 	c.standsNoMore()
@@ -94,8 +92,8 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 	c.goOver(next, left)
 }
 
-// abandon drops rows that cannot be brought up to the fixed end. Those in the data
-// folder stay, in case nobody else has the segment.
+// abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
+// stays, in case no other server has the segment.
 func (c *consumer) abandon(end *pb.Segment, why error) {
 	c.srv.log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
 	if err := c.keep(); err != nil {
@@ -109,15 +107,15 @@ func (c *consumer) abandon(end *pb.Segment, why error) {
 	c.goOver(c.srv.successor(end), nil)
 }
 
-// goOver begins the next segment and lets queries that wait for it look.
+// rollOver starts the next segment and wakes the queries that wait for it.
 func (c *consumer) goOver(next *pb.Segment, left *leftover) {
 	c.beginNext(next, left)
-	c.h.behind.Store(false) // the next one is, if need be
+	c.h.behind.Store(false) // the next segment has inherited any watermark
 	c.srv.set.announce()
 	c.srv.poke()
 }
 
-// cut returns the rows up to the fixed end.
+// truncate returns the rows up to the agreed end.
 func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
 	all := c.live.Snapshot()
 	at := all.Position()
@@ -138,14 +136,14 @@ func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
 	return earlier.Snapshot(), nil
 }
 
-// readAll notes that a closed partition has no more records before the goal.
+// advanceToGoal moves the offset to the goal when a closed partition has no more records.
 func (c *consumer) readAll() error {
 	c.next = ingest.Offset(c.goal.EndOffset)
 	return c.live.Commit(mutable.Commit{NextOffset: string(c.next)})
 }
 
-// level notes that the partition is near the end of its stream: a copy that was new
-// is as good as the others.
+// markCaughtUp records that the consumer is near the end of the stream, so a new replica may start
+// serving.
 func (c *consumer) level() {
 	if c.h.cold.Swap(false) {
 		c.srv.poke()

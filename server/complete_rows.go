@@ -16,14 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// A partial upsert completes rows by those that they take the place of, before they are
-// appended. It follows from the rows before them alone, so that replicas append the same. A
-// segment whose records are read again gets the rows that it had: its keys are looked up as they
-// were when it began.
+// A partial upsert merges each row with the previous version of its key before appending it. The
+// result depends only on earlier rows, so all replicas append the same values. A replayed segment
+// uses the primary-key index as of the segment's first row.
 
 var errKeys = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
-// newMerger returns what completes the rows of a table, nil where they stay as they come.
+// newMerger returns the table's row merger, or nil if rows are appended unchanged.
 func newMerger(t *schema.Table) *upsert.Merger {
 	m := upsert.NewMerger(t)
 	if m != nil {
@@ -34,8 +33,8 @@ func newMerger(t *schema.Table) *upsert.Merger {
 	return m
 }
 
-// awaitsKeys holds a consumer for a moment that completes rows and does not have the keys
-// of all rows before them yet. It tells whether it did.
+// waitForKeyIndex pauses a merging consumer briefly if the primary-key index lacks rows of earlier
+// segments, and reports whether it did.
 func (c *consumer) awaitsKeys(ctx context.Context) bool {
 	if c.merger == nil || c.keys.index().Next() >= c.seg.FirstSeq {
 		return false
@@ -46,7 +45,7 @@ func (c *consumer) awaitsKeys(ctx context.Context) bool {
 	return true
 }
 
-// complete completes the rows that were decoded.
+// mergeRows merges the decoded rows with the previous versions of their keys.
 func (c *consumer) complete() error {
 	if c.merger == nil || c.out.Rows.N == 0 {
 		return nil
@@ -83,7 +82,7 @@ func (c *consumer) complete() error {
 	return err
 }
 
-// mergeChanges is complete for change events. It adds the events that cannot be merged to the
+// mergeChanges is mergeRows for change events. It adds the events that cannot be merged to the
 // rejected records of the batch.
 func (c *consumer) mergeChanges(x *upsert.Index) error {
 	out := &c.out
@@ -92,7 +91,7 @@ func (c *consumer) mergeChanges(x *upsert.Index) error {
 	}
 	t := c.srv.view.State().Tables[c.table.ID]
 	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
-	records := make([]int, 0, out.Rows.N) // of each row
+	records := make([]int, 0, out.Rows.N) // record index of each row
 	for record, change := range out.Changes {
 		for range out.RecordRows[record] {
 			if len(change.Unchanged) > 0 {
@@ -123,7 +122,7 @@ func streamPartitions(t *clusterview.Table) (n int) {
 	return n
 }
 
-// before returns an index of the rows before one.
+// indexBefore builds a separate index of exactly the rows before row. The caller must close it.
 func (k *keySet) before(ctx context.Context, row uint64) (*upsert.Index, error) {
 	k.work.Lock()
 	defer k.work.Unlock()

@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// The states of a consumer as it is reported.
+// Consumer states, as reported in heartbeats and system.consumers.
 const (
 	consumerCatchingUp = "CATCHING_UP"
 	consumerConsuming  = "CONSUMING"
@@ -29,21 +29,19 @@ const (
 	consumerStoppedGap = "STOPPED_GAP"
 	consumerEnded      = "ENDED"
 	consumerPaused     = "PAUSED"
-	consumerStuck      = "STUCK"     // see findStuck and halt
-	consumerNoStream   = "NO_STREAM" // of a table whose stream was never read
-	// NO_PARTITION is no fault: the stream was made anew with fewer partitions, and may
-	// get more.
+	consumerStuck      = "STUCK"     // stalled despite available records, or panicked
+	consumerNoStream   = "NO_STREAM" // the table's stream has never been read
+	// consumerNoPartition is not a failure: the stream was recreated with fewer partitions and may
+	// gain more.
 	consumerNoPartition = "NO_PARTITION"
 )
 
-// consumer reads one partition into one consuming segment, from the segment's
-// start offset until its end is fixed. One goroutine runs it; other goroutines
-// read its report.
+// consumer reads one partition into one consuming segment, from the start offset to the agreed end.
+// One goroutine runs it; its exported methods are safe to call from others.
 //
-// Nothing is lost because the offset and the rows are published in one step,
-// and the next segment begins where the Raft log says that this one ended.
-// When the answer to EndSegment is lost, consumption goes on; whichever proposal
-// turns out to have won, of this replica or of another, the rows are cut there.
+// INVARIANT: every record is in exactly one segment. Rows and their offset are published
+// atomically, and the next segment starts at the end offset in the Raft log. If the response to
+// EndSegment is lost, the consumer continues and later truncates at whichever proposal won.
 type consumer struct {
 	pace   pace
 	srv    *Server
@@ -53,21 +51,21 @@ type consumer struct {
 	h      *holder
 	live   *mutable.Segment
 	dec    ingest.Decoder
-	keys   *keySet        // nil for a table of which all rows stand
-	merger *upsert.Merger // nil where rows stay as they come
-	past   *upsert.Index  // the keys before a segment that is read again, else nil
+	keys   *keySet        // nil unless the table is an upsert or dedup table
+	merger *upsert.Merger // nil if rows are appended unchanged
+	past   *upsert.Index  // index as of the segment's start; set only for a replay
 	cancel context.CancelFunc
 	done   chan struct{}
 	kept   keptRows
-	// fixed is the segment as the state shows it, once it has an end there;
-	// interrupt ends the fetch that is under way.
+	// endedSeg is the segment in the cluster state, once it has an end offset there. interrupt
+	// cancels the current fetch or pause.
 	fixed     atomic.Pointer[pb.Segment]
 	interrupt atomic.Pointer[context.CancelFunc]
 
-	// These belong to the consumer's goroutine.
+	// The fields below are owned by the consumer's goroutine.
 	src      *tableStream // nil until the first connection
 	reader   ingest.Reader
-	parts    []*ingest.RawBatch // of the reader's latest batch that are still to be taken, the next one last
+	parts    []*ingest.RawBatch // stack of unprocessed parts of a split batch
 	out      ingest.Decoded
 	rowErrs  []segment.RowError
 	lateRows lateRows
@@ -76,21 +74,21 @@ type consumer struct {
 	rejected uint64
 	full     bool
 	refillTo uint64      // see beginRefill
-	floor    *floor      // nil: queries see the segment
-	goal     *pb.Segment // the segment with its fixed end while that is not reached, else nil
+	floor    *floor      // nil if the segment is queryable
+	goal     *pb.Segment // the ended segment, while the consumer catches up to its end
 	goalSet  time.Time
-	dueSince time.Time // when a threshold was reached that is left to others
-	// proposals are the ends that were proposed without an answer.
+	dueSince time.Time // when the consumer began deferring to other replicas
+	// proposals are the proposed end offsets, any of which may have won.
 	proposals []proposal
-	asked     *asked // the latest of them while its answer was not taken up
+	asked     *asked // the latest proposal, until its response is handled
 	lastTry   time.Time
-	mark      string // of the last record, where the stream has no identity
-	leap      *leap  // what the next segment begins behind, nil for nothing
-	stopped   bool   // by a gap that the table does not skip
-	late      bool   // the latest batch was far from the end
-	// healthy is set once the cluster knows that the partition is read; toldStop
-	// that it was told otherwise, toldAt when. refused is an order to go on that
-	// could not be carried out.
+	mark      string // fingerprint of the last record, for streams without an identity
+	leap      *leap  // offsets to skip before the next segment, or nil
+	stopped   bool   // stopped at an offset gap
+	late      bool   // the latest batch was far from the end of the stream
+	// healthy is true once the cluster state shows no stop for the partition. reportedStop is true
+	// if the last report, sent at reportedAt, was a stop. failedResume is the timestamp of a resume
+	// request that could not be applied.
 	healthy, toldStop bool
 	toldAt            time.Time
 	refused           int64
@@ -100,43 +98,42 @@ type consumer struct {
 
 	unmatched int // fields of the decoder that rt.fields has seen
 
-	// other is a stream that was read before and shows itself again, since when.
+	// other is a previously consumed stream that the source has reported again since otherSince.
 	other      string
 	otherSince time.Time
 
-	forced atomic.Bool // to be sealed early, for the memory that it holds
-	doubt  atomic.Bool // the stream may be another one: open it again
-	stuck  atomic.Bool // opening the stream anew did not help
+	forced atomic.Bool // seal early to free memory
+	doubt  atomic.Bool // the stream may have been replaced, so reconnect
+	stuck  atomic.Bool // reopening the stream did not help
 
 	mu     sync.Mutex // guards the fields below
-	shown  string     // the state that was described last
+	shown  string     // the state in the last report
 	report pb.ConsumerReport
 	rate   rateMeter
 	newest int64     // stream timestamp of the newest visible record, µs
 	begun  time.Time // when the consumer was started
-	asOf   time.Time // when the stream last told how far behind the consumer is; zero: never
-	// told is not after the stream's answer that the last batch is of. The batch may have
-	// waited here while the consumer did something else.
+	asOf   time.Time // when the stream last reported the lag; zero if never
+	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
+	// buffered since.
 	told time.Time
 }
 
-// proposal is an end that was proposed.
+// proposal is an end offset that this replica has proposed.
 type proposal struct {
 	end   ingest.Offset
 	first uint64 // sequence number of the next segment if it begins here
-	// marks are those that it then has.
+	// marks are the sequence marks that the next segment would have.
 	marks []segment.SeqMark
 }
 
-// hardBound is how far beyond its thresholds a segment may grow while the
-// controller does not answer; then the consumer waits.
+// hardBound is the multiple of its flush thresholds to which a segment may grow while the
+// controller is unavailable.
 const hardBound = 2
 
-// startConsumer begins to consume a segment that the state places here. It
-// waits while the partition's previous segment still consumes: its end is fixed,
-// and rows behind that end must not be seen twice.
-// A segment that cannot be opened (its schema or config is beyond this version)
-// is reported and tried again now and then.
+// startConsumer starts consuming a segment that is assigned to this server. It does nothing while
+// the partition's previous segment is still consuming, because the rows past that segment's end
+// would be visible twice. A failure to open the segment is reported, and later calls retry it with
+// backoff.
 func (s *Server) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 	rt := s.tables.runtime(t.Def.ID)
 	if rt == nil || s.tables.consumes(seg.TableId, seg.Partition) || !s.tasks.begin(seg.Name) {
@@ -151,14 +148,14 @@ func (s *Server) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 		}
 	}
 	if s.hasRows(seg) {
-		safego.Go(&s.wg, launch, launched) // it takes a while to take them up
+		safego.Go(&s.wg, launch, launched) // restoring a journal is slow
 	} else {
 		launched(safego.Call(launch))
 	}
 }
 
-// launch begins to consume a segment, unless somebody does already. What is left
-// of the segment before it becomes its first rows.
+// launch starts a consumer for seg unless one exists. Rows carried over from the previous segment
+// become its first rows.
 func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *heritage) error {
 	if s.draining.Load() {
 		return nil
@@ -233,7 +230,7 @@ func (c *consumer) halt(ctx context.Context, err error) {
 	}
 }
 
-// finish gives back what the consumer holds and takes it out of the reports.
+// finish releases the consumer's resources and unregisters it.
 func (c *consumer) finish() {
 	c.closeReader()
 	c.releaseStream()
@@ -246,9 +243,9 @@ func (c *consumer) finish() {
 	}
 }
 
-// newConsuming describes the memory of a consuming segment and makes its decoder,
-// by the schema that the segment was opened with: whoever reads its records, now
-// or after a crash, gets the same rows.
+// segmentConfig returns the table definition, mutable segment config and decoder for a consuming
+// segment. It uses the schema version that the segment was opened with, so every replica and every
+// replay produces the same rows.
 func newConsuming(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutable.Config, ingest.Decoder, error) {
 	var none mutable.Config
 	table, err := t.At(seg.SchemaVersion)
@@ -265,7 +262,7 @@ func newConsuming(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutable
 	}, dec, err
 }
 
-// wake ends the fetch or pause that is under way.
+// wake interrupts the current fetch or pause.
 func (c *consumer) wake() {
 	if cancel := c.interrupt.Load(); cancel != nil {
 		(*cancel)()
@@ -274,8 +271,7 @@ func (c *consumer) wake() {
 
 func (c *consumer) name() string { return c.seg.Name }
 
-// run consumes until the segment's end is fixed, the table goes or the server
-// closes; faults of the stream are waited out.
+// run consumes until the segment ends or ctx is canceled. It retries stream errors with backoff.
 func (c *consumer) run(ctx context.Context) {
 	c.srv.log.Info("consuming", "table", c.table.Name, "partition", c.seg.Partition, "segment", c.seg.Name, "offset", c.seg.StartOffsetText)
 	var wait backoff
@@ -309,7 +305,7 @@ func (c *consumer) run(ctx context.Context) {
 	}
 }
 
-// pause waits, but not beyond the moment when the segment's end is known.
+// pause sleeps for d, or until the consumer is woken or learns the segment's end.
 func (c *consumer) pause(ctx context.Context, d time.Duration) {
 	pctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -333,10 +329,10 @@ func (c *consumer) releaseStream() {
 	}
 }
 
-// consume opens the reader where the segment stands and reads until the end is
-// fixed (done), something fails, or the stream must be opened anew (no error).
+// consume reads from the current offset until the segment ends (done), an error occurs, or the
+// stream must be reopened (false, nil).
 func (c *consumer) consume(ctx context.Context) (done bool, err error) {
-	c.keys.follow(c.live) // the rows of before a restart, though no record may come
+	c.keys.follow(c.live) // index the restored rows even if no record arrives
 	if c.observedEnd() {
 		return true, nil
 	}
@@ -379,7 +375,7 @@ func (c *consumer) consume(ctx context.Context) (done bool, err error) {
 		case err != nil:
 			return c.fetchFailed(ctx, err)
 		case batch == nil:
-			c.keys.follow(c.live) // where the index was busy
+			c.keys.follow(c.live) // the index may have been busy earlier
 			continue
 		}
 		if err := c.take(batch); err != nil {
@@ -431,8 +427,8 @@ func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 	return false, err
 }
 
-// fetch waits for records, but not past the moment when the segment is due; it
-// returns nil without an error then.
+// fetch waits for the next batch. It returns nil, nil if it is interrupted, the poll times out, or
+// the flush deadline passes.
 func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	wait := time.Second
 	if c.seg.Partition == api.WritePartition { // a commit ends the wait
@@ -504,12 +500,12 @@ func (c *consumer) endReachedInState() *pb.Segment {
 	return seg
 }
 
-// stream returns the table's stream config as it is now: thresholds may change
-// while a segment consumes.
+// streamConfig returns the current stream config. Thresholds can change while a segment is
+// consuming.
 func (c *consumer) stream() *schema.StreamConfig { return streamOf(c.rt.table()) }
 
-// deadline is when the segment is due by time: counted from its creation, or
-// from its first record where the partition was quiet before.
+// flushDeadline returns when the segment reaches its time threshold, measured from its creation or
+// its first record, whichever is later.
 func (c *consumer) deadline() time.Time {
 	d := c.stream().FlushTime
 	if d == 0 {
@@ -518,8 +514,8 @@ func (c *consumer) deadline() time.Time {
 	return time.UnixMicro(max(c.seg.CreatedMicros, c.first)).Add(d)
 }
 
-// due names the threshold that the segment has reached, "" for none. After a
-// proposal without an answer it is due again a little later.
+// flushReason returns why the segment should end now, or "". Below hardBound, it returns "" while a
+// proposal is pending or was sent very recently.
 func (c *consumer) due() string {
 	if c.asked != nil && !c.beyond(hardBound) {
 		return ""
@@ -560,8 +556,8 @@ func flushRows(cfg *schema.StreamConfig) int {
 	return schema.DefaultFlushRows
 }
 
-// flushBytes differs by partition unless the table says it. Those of a stream fill at one pace, and would else all be
-// built in the same minute.
+// flushBytes returns the size threshold. The default is staggered by partition, because partitions
+// fill at the same rate and would otherwise all be built at once.
 func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	if cfg.FlushBytes > 0 {
 		return cfg.FlushBytes
@@ -569,18 +565,18 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	if partition == api.WritePartition {
 		return schema.DefaultFlushBytes
 	}
-	// The bits in reverse spread the first n numbers evenly, whatever n is.
+	// Bit reversal spreads the first n partitions evenly for any n.
 	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512
 }
 
-// beyond tells whether the segment is past times its thresholds.
+// exceeds reports whether the segment has reached the given multiple of its row or size threshold.
 func (c *consumer) beyond(times int) bool {
 	cfg := c.stream()
 	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
 }
 
-// take decodes a batch, makes its rows visible together with its offset, and
-// reports.
+// processBatch decodes a batch, publishes its rows together with its offset, and updates the
+// report.
 func (c *consumer) take(b *ingest.RawBatch) error {
 	if err := c.inTurn(b, func() (err error) { b, err = c.appendFirst(b); return err }); err != nil {
 		return err
@@ -602,7 +598,7 @@ func (c *consumer) take(b *ingest.RawBatch) error {
 	return nil
 }
 
-// nextBatch returns what is left of a batch that was divided, and then fetches.
+// nextBatch returns the next part of a split batch, or fetches a new batch.
 func (c *consumer) nextBatch(ctx context.Context) (b *ingest.RawBatch, err error) {
 	if len(c.parts) == 0 {
 		return c.reader.Fetch(ctx)
@@ -611,8 +607,8 @@ func (c *consumer) nextBatch(ctx context.Context) (b *ingest.RawBatch, err error
 	return b, nil
 }
 
-// appendFirst appends as much of a batch as can be decoded at once, and returns that part. The rest comes as
-// further batches do, so that the segment may end between them.
+// appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
+// rest is queued as separate batches, so the segment can end between them.
 func (c *consumer) appendFirst(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
 	for c.dec.Decode(b.Records, &c.out); c.out.TooLarge; c.dec.Decode(b.Records, &c.out) {
@@ -635,8 +631,7 @@ func (c *consumer) append(b *ingest.RawBatch, start time.Time) error {
 	marks := c.marks(b)
 	c.show(c.live.Rows() + uint32(c.out.Rows.N))
 	if err := c.appendRows(); err != nil {
-		// Nothing of the batch was taken. If the segment is full, the batch is
-		// read again by the next one.
+		// No row was appended. If the segment is full, the next segment rereads the batch.
 		c.full = errors.Is(err, mutable.ErrFull)
 		c.closeReader()
 		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
@@ -660,7 +655,6 @@ func (c *consumer) append(b *ingest.RawBatch, start time.Time) error {
 	return nil
 }
 
-// appendRows appends what was decoded.
 func (c *consumer) appendRows() error {
 	if c.out.Runs != nil {
 		return c.live.AppendRuns(c.out.Rows.N, c.out.Runs)

@@ -9,28 +9,27 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// Operators' wishes stand in the cluster's state: that a table consumes nothing,
-// that a segment ends now, that records are skipped. A consumer looks there before
-// every fetch and carries them out; a replica that was away finds them as well.
+// Operator requests (pause, force commit, skip records) are stored in the cluster state. A consumer
+// checks for them before every fetch, so a replica that was offline applies them too.
 
-// wishPause is how often a consumer with nothing to do looks for wishes.
+// pausedPollInterval is how often a paused consumer checks for operator requests.
 const wishPause = time.Second
 
-// paused tells whether the table is to consume nothing. Rows that queries have
-// seen before are read all the same, and so are the committed rows that a new replica lacks. An
-// unknown floor does not override a pause, because reaching it means reading the whole stream.
+// paused reports whether consumption is paused. A pause does not apply to rows that queries have
+// already seen, or to committed rows that a new replica lacks. An unknown watermark does not
+// override a pause, because reaching it means reading the whole stream.
 func (c *consumer) paused() bool {
 	t := c.srv.view.State().Tables[c.table.ID]
 	switch {
 	case t == nil || c.floor != nil && c.floor.seq != unknownFloor || c.h.refilling.Load():
 		return false
-	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause is about the stream
+	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
 		return t.Disabled() != nil
 	}
 	return t.Pause() != nil
 }
 
-// askedToEnd tells whether somebody wants the segment to end now.
+// commitRequested reports whether a job has requested that the segment end now.
 func (c *consumer) askedToEnd() bool {
 	return len(c.srv.view.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
 }
@@ -55,7 +54,7 @@ func (c *consumer) hasRowsBeforeRequest() bool {
 	return c.next >= c.endAsked.written || time.Since(c.endAsked.at) >= endTimeout
 }
 
-// skipTo returns the offset ahead at which the partition is to go on, "" for none.
+// skipTo returns the offset that an operator has requested to skip to, or "".
 func (c *consumer) skipTo() ingest.Offset {
 	if to := ingest.Offset(c.order().GetSkipTo()); to > c.next {
 		return to
@@ -63,12 +62,12 @@ func (c *consumer) skipTo() ingest.Offset {
 	return ""
 }
 
-// idles tells whether the segment of a paused table has nothing left to do.
+// pausedAndEmpty reports whether the table is paused and the segment has no pending work.
 func (c *consumer) idles() bool {
 	return c.paused() && c.records == 0 && !c.askedToEnd() && c.skipTo() == ""
 }
 
-// rest gives the stream's reader up and waits for a while.
+// waitPaused closes the reader, reports the PAUSED state, and sleeps for one poll interval.
 func (c *consumer) rest(ctx context.Context) {
 	c.closeReader()
 	c.standsNoMore()
@@ -86,7 +85,7 @@ func (c *consumer) pauseError() error {
 	return nil
 }
 
-// skip ends the segment, so that the next one begins further on.
+// skip ends the segment so that the next one starts at offset to.
 func (c *consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
 	c.closeReader()
 	l := &leap{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}

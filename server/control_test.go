@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// ask calls the controller's HTTP API, which must agree, and decodes the answer.
+// callJSON calls the controller's HTTP API, requires status 200, and decodes the response.
 func (c *cluster) ask(method, path, body string, out any) {
 	c.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -32,7 +32,7 @@ type pauseAnswer struct {
 	Comment           string
 }
 
-// rests waits until nothing of the paused table consumes.
+// awaitPaused waits until the paused table has no consuming segments.
 func (c *cluster) rests() {
 	c.t.Helper()
 	eventually(c.t, "the table rests", func() bool {
@@ -42,7 +42,7 @@ func (c *cluster) rests() {
 	})
 }
 
-// audited expects the account of the table to be exact, and returns its rows.
+// checkAudit requires the table's offset audit to be clean, and returns its row count.
 func (c *cluster) audited() (rows uint64) {
 	c.t.Helper()
 	var doc struct{ Partitions []ledger.Partition }
@@ -56,8 +56,8 @@ func (c *cluster) audited() (rows uint64) {
 	return rows
 }
 
-// A paused table seals what it has, answers with it, and reads nothing; also after
-// a restart. Then it goes on where it was.
+// A paused table seals and serves its rows but reads nothing, even after a restart. It resumes at
+// the same offset.
 func TestPauseAndResume(t *testing.T) { testutil.VirtualTime(t, testPauseAndResume) }
 
 func testPauseAndResume(t *testing.T) {
@@ -83,7 +83,7 @@ func testPauseAndResume(t *testing.T) {
 	c.audited()
 }
 
-// A paused table that goes on with the newest records records what it left out.
+// Resuming at the latest offset records the skipped records as a gap.
 func TestResumeAtTheEnd(t *testing.T) { testutil.VirtualTime(t, testResumeAtTheEnd) }
 
 func testResumeAtTheEnd(t *testing.T) {
@@ -122,13 +122,12 @@ func testForceCommit(t *testing.T) {
 	c.holds(110)
 }
 
-// Records that are read again replace their rows: no answer on the way misses one
-// or counts one twice, and what comes meanwhile is there as well.
+// Re-ingested records replace their rows atomically: no query misses or duplicates a row.
 func TestReadAgain(t *testing.T) { testutil.VirtualTime(t, testReadAgain) }
 
 func testReadAgain(t *testing.T) {
 	c := newCluster(t, 1, 40, "")
-	c.stream.Add(0, `{"user":"u0","n":"none"}`) // is refused
+	c.stream.Add(0, `{"user":"u0","n":"none"}`) // is rejected
 	c.add(0, 1, 99)
 	rows := func() int64 {
 		n, _, err := c.total()
@@ -138,7 +137,7 @@ func testReadAgain(t *testing.T) {
 		return n
 	}
 	eventually(t, "99 rows in ended segments", func() bool { return rows() == 99 && c.ctl.State().NumSegments() == 3 })
-	c.stream.Replace(0, 0, `{"user":"u0","n":0}`) // as a mended decoder would see it
+	c.stream.Replace(0, 0, `{"user":"u0","n":0}`) // simulates a fixed decoder
 	var plan struct {
 		Load  uint64
 		Rows  uint64
@@ -147,7 +146,7 @@ func testReadAgain(t *testing.T) {
 			Segments []string
 		}
 	}
-	eventually(t, "the preview knows all rows", func() bool { // heartbeats tell of those that consume
+	eventually(t, "the preview knows all rows", func() bool { // consuming rows are known only from heartbeats
 		plan.Moves = nil
 		c.ask("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
 		return plan.Rows == 99
@@ -173,8 +172,7 @@ func testReadAgain(t *testing.T) {
 	}
 }
 
-// Two replicas carry the same wishes out: they seal at one end, read again to the
-// same files, skip and rest together.
+// Both replicas apply force commit, re-ingestion, pause and skip, and end with identical files.
 func TestWishesReachAllReplicas(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testWishesReachAllReplicas)

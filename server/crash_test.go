@@ -9,10 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestCrashAtEveryFileOperation lets the disk of a server fail for good at its
-// first operation, its second, and so on, kills the server, throws away what was
-// not synced, and starts it again on what is left. However far it got: in the
-// end each record is there exactly once.
+// TestCrashAtEveryFileOperation fails the disk at the first operation, the second, and so on. Each
+// time it discards unsynced data and restarts the server. Every record must end up stored exactly
+// once.
 func TestCrashAtEveryFileOperation(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testCrashAtEveryFileOperation)
@@ -25,7 +24,7 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 	for failAt := int64(1); failAt <= 45; failAt++ {
 		c.fs = &vfs.ErrorFS{FS: disk, FailAt: failAt, Sticky: true}
 		if err := c.tryStart(); err != nil {
-			continue // the folder could not even be prepared
+			continue // the data directory could not be created
 		}
 		c.add(0, rows, 70)
 		rows += 70
@@ -71,7 +70,7 @@ func testDiskFaultPasses(t *testing.T) {
 	}
 }
 
-// brokenDisk refuses new files while it is down.
+// brokenDisk fails to create files while it is down.
 type brokenDisk struct {
 	vfs.FS
 	down atomic.Bool

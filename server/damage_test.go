@@ -18,9 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestTruncatedFileHeals cuts a file short that is mapped and in service: the
-// query that meets it fails, the process lives, and the segment comes back from
-// the deep store.
+// TestTruncatedFileHeals truncates a mapped file. The query fails, the process survives, and the
+// segment is restored from the deep store.
 func TestTruncatedFileHeals(t *testing.T) { testutil.VirtualTime(t, testTruncatedFileHeals) }
 
 func testTruncatedFileHeals(t *testing.T) {
@@ -44,8 +43,7 @@ func testTruncatedFileHeals(t *testing.T) {
 	}
 }
 
-// deniedFS lets no file be mapped for a while, as a process without free file
-// descriptors.
+// deniedFS fails a number of Map calls, like a process that is out of file descriptors.
 type deniedFS struct {
 	vfs.FS
 	denied atomic.Int32
@@ -58,8 +56,8 @@ func (f *deniedFS) Map(name string) (*vfs.Mapping, error) {
 	return f.FS.Map(name)
 }
 
-// TestUnopenedFileIsKept checks that a good file which cannot be opened for a
-// moment is neither set aside nor fetched again.
+// TestUnopenedFileIsKept checks that a transient open error causes neither a quarantine nor a
+// download.
 func TestUnopenedFileIsKept(t *testing.T) { testutil.VirtualTime(t, testUnopenedFileIsKept) }
 
 func testUnopenedFileIsKept(t *testing.T) {
@@ -87,8 +85,8 @@ func testUnopenedFileIsKept(t *testing.T) {
 	}
 }
 
-// TestScrubRestores damages each copy of a segment in each way; the other copy
-// brings it back while queries go on.
+// TestScrubRestores damages each copy of a segment in several ways and expects a repair from the
+// other copy.
 func TestScrubRestores(t *testing.T) { testutil.VirtualTime(t, testScrubRestores) }
 
 func testScrubRestores(t *testing.T) {
@@ -124,7 +122,7 @@ func testScrubRestores(t *testing.T) {
 	}
 }
 
-// A clone that is dropped while its object is repaired leaves that to the table whose it is.
+// Dropping a clone during a repair must not delete the object that it shares with its source table.
 func TestRepairKeepsObjectOfOwner(t *testing.T) {
 	testutil.VirtualTime(t, testRepairKeepsObjectOfOwner)
 }
@@ -146,8 +144,7 @@ func testRepairKeepsObjectOfOwner(t *testing.T) {
 	}
 }
 
-// TestScrubReports has damage that cannot be mended for a while: the deep store
-// takes nothing.
+// TestScrubReports checks that damage is reported while the deep store rejects the repair.
 func TestScrubReports(t *testing.T) { testutil.VirtualTime(t, testScrubReports) }
 
 func testScrubReports(t *testing.T) {

@@ -15,16 +15,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// mask is a file without the rows that were dead as of an entry of the log.
+// mask is a cached view of a sealed segment without the rows deleted as of a log index.
 type mask struct {
-	file  segment.Segment // or the remote form
-	index uint64          // the last of the entries that took rows away
-	seg   *segment.Masked // of file
+	file  segment.Segment // local or remote
+	index uint64          // log index of the last delete applied
+	seg   *segment.Masked
 }
 
-// visible returns segments without the rows that are dead as of the state that a fragment
-// was planned with, or were deleted by its transaction. So a query sees an UPDATE in all
-// segments or in none.
+// maskDeleted hides the rows that were deleted as of the fragment's planning state or by its own
+// transaction. A query therefore sees an UPDATE in all segments or in none.
 func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
 		return segs, nil
@@ -124,7 +123,7 @@ func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([
 	return dead.ToBytes()
 }
 
-// maskedOwn is masked with further dead rows, such as those that only one transaction has deleted.
+// maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
 func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
 	dead, err := api.UnionOfDead(sets)
 	if err != nil {
@@ -144,12 +143,11 @@ func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (se
 	return segment.MaskDead(seg, docs, nil), nil
 }
 
-// masked returns a segment without the rows of sets. What is made for a file is kept with
-// it, for the sets that were asked for lately.
+// maskCached hides the rows in sets. Masks of sealed segments are cached in the segment's handle.
 func (s *Server) masked(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
 	index := sets[len(sets)-1].Index
 	h, file := s.set.get(name), seg
-	if v, ok := seg.(*immutable.View); ok { // each query has its own
+	if v, ok := seg.(*immutable.View); ok { // views are per query, so cache by the underlying segment
 		file = v.Remote
 	}
 	over := func(m *segment.Masked) segment.Segment {
@@ -188,7 +186,7 @@ func (h *holder) maskOf(file segment.Segment, index uint64) *segment.Masked {
 	return h.masks[i].seg
 }
 
-// maxMasks is how many forms of a file are kept: that of the present, and of some snapshots.
+// maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
 func (h *holder) keepMask(m *mask) {
@@ -197,7 +195,7 @@ func (h *holder) keepMask(m *mask) {
 	if m.file != segment.Segment(h.file) && m.file != segment.Segment(h.remote) && !h.encrypted.is(m.file) {
 		return
 	}
-	if len(h.masks) >= maxMasks { // the oldest of them, but not the latest of the rows
+	if len(h.masks) >= maxMasks { // evict the oldest entry, unless it has the latest deletes
 		i := 0
 		if h.masks[0].index > max(h.masks[1].index, m.index) {
 			i = 1

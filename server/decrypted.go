@@ -17,21 +17,22 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// The columns of an encrypted file are decrypted into memory at their first use, and then read as those of any mapped
-// file. The system cannot take that memory back, so the server bounds it:
+// Columns of an encrypted file are decrypted into memory on first use. The operating system cannot
+// reclaim that memory, so the server bounds it:
 //
-//   - A fragment for whose columns there is no room reads the file as it would an object of the deep store, piece by
-//     piece through the memory of the block cache. So a scan of more than there is room for puts nothing out.
-//   - When room is short, segments that nobody has asked for lately are opened anew, which frees what they had.
+//   - A fragment whose columns do not fit reads the file through the block cache, like a remote
+//     segment. A large scan therefore evicts no decrypted columns.
+//   - When memory runs low, idle segments are reopened, which frees their decrypted columns.
 
-// decryptedIdle is after how long without a query a segment gives up its memory to others.
+// decryptedIdle is how long a segment must be unused to count as idle.
 const decryptedIdle = time.Minute
 
-// decrypted counts that memory.
+// decryptedMemory accounts for the memory of decrypted columns.
 type decrypted struct {
-	// tight tells that the files here are more than there is room for. Otherwise fragments need not ask.
+	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
 	tight atomic.Bool
-	// held is what was counted last, and what fragments have taken since; promised what running ones may take.
+	// held is the last measured usage plus what fragments have decrypted since. promised is
+	// reserved by running fragments. Both are in bytes.
 	held, promised atomic.Int64
 	passed         atomic.Int64 // segments that were read through the block cache
 }
@@ -44,20 +45,20 @@ func (d *decrypted) register(r prometheus.Registerer) {
 			func() float64 { return float64(d.passed.Load()) }))
 }
 
-// encryptedFile is what a holder knows of its file if that is encrypted.
+// encryptedFile is the state of a segment's encrypted file.
 type encryptedFile struct {
-	key  atomic.Pointer[string] // that it was found to have
-	used atomic.Int64           // by a query, s since 1970; noted only while room is tight
-	// opened is what the file held when it was last opened anew: doing so again frees none of that.
+	key  atomic.Pointer[string] // the key that the file was verified to have
+	used atomic.Int64           // Unix time of the last query; updated only while memory is tight
+	// opened is the decrypted size right after the last reopen, which another reopen cannot free.
 	opened atomic.Int64
 
 	mu     sync.Mutex // guards the fields below
 	of     *immutable.Segment
-	pieces *immutable.Remote // of that file
+	pieces *immutable.Remote // reads that file through the block cache
 }
 
-// fitDecrypted finds room for what a fragment reads of its segments, or puts views in their places. The result is
-// called when the segments have been released.
+// reserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
+// elements of segs that do not fit with block-cache views. Call done after releasing the segments.
 func (s *Server) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
 	var promised int64
 	var viewed []segment.Segment
@@ -74,7 +75,7 @@ func (s *Server) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segm
 		for c := range f.Leaf.Cols {
 			need += file.Lacking(f.Leaf.Cols[c].ID)
 		}
-		// Indexes of keys, and what was true when, are read from files alone.
+		// Primary-key and temporal indexes can only read local files.
 		if d.promised.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Together() {
 			promised += need
 			continue
@@ -83,7 +84,7 @@ func (s *Server) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segm
 		if session == nil {
 			session = s.cache.Session(ctx)
 		}
-		if pieces := h.encrypted.inPieces(session, file); pieces != nil { // else the file tells what is wrong
+		if pieces := h.encrypted.inPieces(session, file); pieces != nil { // otherwise reading the file reports the error
 			segs[i], viewed = pieces.View(session), append(viewed, file)
 			d.passed.Add(1)
 		}
@@ -95,7 +96,8 @@ func (s *Server) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segm
 	}
 }
 
-// inPieces returns the form in which a file is read through the block cache, nil if it cannot be read.
+// viaBlockCache returns a reader of file that goes through the block cache, or nil if the file is
+// unreadable.
 func (e *encryptedFile) inPieces(session *blockcache.Session, file *immutable.Segment) *immutable.Remote {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -111,19 +113,20 @@ func (e *encryptedFile) inPieces(session *blockcache.Session, file *immutable.Se
 	if err != nil {
 		return nil
 	}
-	*pieces.Metadata() = *meta // a shared file has got another name
+	*pieces.Metadata() = *meta // a shared file was renamed when it was opened
 	e.of, e.pieces = file, pieces
 	return pieces
 }
 
-// is tells whether a segment is the form that inPieces returned last.
+// is reports whether seg is the latest result of viaBlockCache.
 func (e *encryptedFile) is(seg segment.Segment) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return seg == segment.Segment(e.pieces)
 }
 
-// boundDecrypted counts the memory, and frees some when it runs short.
+// evictDecrypted measures the decrypted memory and, near the limit, reopens the least recently used
+// segments. Only the reconcile loop calls it.
 func (s *Server) boundDecrypted(st *clusterview.State) {
 	if s.cfg.Keys == nil {
 		return

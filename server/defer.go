@@ -6,26 +6,28 @@ import (
 )
 
 const (
-	// deferFactor is how many times as long as it has worked a build waits for queries, at most.
+	// throttleFactor is the maximum ratio of a build's waiting time to its working time.
 	deferFactor = 3
-	// deferMost bounds one such wait, deferStep is how often it looks whether they are done.
+	// maxThrottleWait limits one wait; throttlePoll is the polling interval within it.
 	deferMost, deferStep = 100 * time.Millisecond, time.Millisecond
 )
 
-// deference lets a build give way to queries. Go has no priorities, and on a server of few cores queries would else take several times
-// as long while it runs. Nobody waits for a build: its rows answer from memory meanwhile.
+// buildThrottle slows a segment build while queries run. Go has no goroutine priorities, so a build
+// on a small server would multiply query latency. The delay is harmless, because the rows are
+// served from memory meanwhile.
 type deference struct {
-	// wanted tells that there are queries, and that the build is not urgent.
+	// shouldYield reports whether queries are running and the build is not urgent.
 	wanted func() bool
 	now    func() time.Time
 	sleep  func(time.Duration)
 
-	since  time.Time // of the piece of work at hand
+	since  time.Time // start of the current unit of work
 	credit time.Duration
-	waited time.Duration // in all
+	waited time.Duration // total
 }
 
-// newDeference returns that of a build which begins now. It is urgent when its memory is needed, or the server is to stop.
+// newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is
+// over budget or the server is draining.
 func (s *Server) newDeference() *deference {
 	wanted := func() bool {
 		return s.leaves.Load() > 0 && s.memory.held.Load() <= s.memory.room() && !s.draining.Load()
@@ -33,11 +35,11 @@ func (s *Server) newDeference() *deference {
 	return &deference{wanted: wanted, now: time.Now, sleep: time.Sleep, since: time.Now()}
 }
 
-// yield is called between two pieces of work.
+// yield is called between units of work.
 func (d *deference) yield() {
 	from := d.now()
 	d.credit = min(d.credit+deferFactor*from.Sub(d.since), deferMost)
-	runtime.Gosched() // to consumers, and to queries that are yet to begin
+	runtime.Gosched() // let consumers and new queries run
 	for d.wanted() && d.now().Sub(from) < d.credit {
 		d.sleep(deferStep)
 	}

@@ -9,8 +9,8 @@ func TestBuildsGiveWay(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		name          string
-		piece         time.Duration // of a hundred
-		queries, want time.Duration // until when there are some, and the end of the build
+		piece         time.Duration // duration of each of 100 units of work
+		queries, want time.Duration // when the queries stop, and when the build ends
 	}{
 		{"no queries", 2 * ms, 0, 200 * ms},
 		{"always some", 2 * ms, time.Hour, 800 * ms},

@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// handOverTime bounds how long the end waits for the controllers.
+// handOverTimeout limits each wait for the controllers during shutdown.
 const handOverTime = 2 * time.Second
 
-// Leave has the brokers ask other replicas from now on, while this server still answers:
-// it registers as one that is not ready, which its next start will undo.
+// Leave makes brokers prefer other replicas while this server still serves queries. It registers
+// the server as not ready until its next start.
 func (s *Server) Leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -28,14 +28,14 @@ func (s *Server) Leave(ctx context.Context) {
 	s.handOver(ctx)
 }
 
-// Drain prepares for the end: it tells the controllers, leaves consuming partitions to
-// the other replicas, stops consuming (rows that are not sealed are read again by the
-// next start) and waits until no fragment runs and what nobody else has is uploaded, or
-// ctx ends. New fragments still run: the brokers are the ones that stop asking.
+// Drain prepares for shutdown. It notifies the controllers, hands consuming partitions over to
+// other replicas, and stops consuming. It then waits until no fragment is running and all sole
+// copies are uploaded, or until ctx is done. New fragments are still accepted; brokers stop sending
+// them.
 func (s *Server) Drain(ctx context.Context) {
 	s.draining.Store(true)
 	s.reportSoon()
-	s.poke() // its uploads wait for nobody's turn any more
+	s.poke() // uploads no longer wait for their turn
 	s.handOver(ctx)
 	for _, c := range s.tables.allConsumers() {
 		c.cancel()
@@ -47,8 +47,8 @@ func (s *Server) Drain(ctx context.Context) {
 	}
 }
 
-// handOver tells the cluster that this server answers no more for the partitions that
-// others consume as well: from now on it falls behind.
+// handOver reports this server as not serving the consuming segments that another replica serves,
+// because it is about to fall behind.
 func (s *Server) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
@@ -67,8 +67,8 @@ func (s *Server) handOver(ctx context.Context) {
 	}
 }
 
-// lastCopies tells whether committed segments are on their way to the deep store that
-// no other server has. A deep store that is away is not waited for.
+// hasSoleCopies reports whether a committed segment that no other server serves still awaits
+// upload. Failed uploads do not count, so a deep-store outage does not block shutdown.
 func (s *Server) lastCopies() bool {
 	st := s.view.State()
 	for _, h := range s.set.all() {

@@ -19,17 +19,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A server with keys writes through a file system that encrypts (internal/crypt), and nothing else here knows of it.
-// Where a file lies tells whose key it gets.
+// With encryption at rest, all files are written through an encrypting file system
+// (internal/crypt). A file's path determines its key.
 
-// tableFolders are the folders of the data folder in which names begin with the id of a table, with the form of their files.
+// tableDirs maps the subdirectories whose entries start with a table ID to their encrypted file
+// format.
 var tableFolders = map[string]crypt.Form{"segments": crypt.Whole, "block-cache": crypt.Whole, "keys": crypt.Whole, "consuming": crypt.Growing}
 
-// encryptionRule gives the files of tables their keys, and all others that of the cluster. Only those that name
-// the folder and its cluster stay in clear: they are never written again, and would keep an old key in use.
+// encryptionRule assigns table keys to table files and the cluster key to all others. The identity
+// files stay in plaintext: they are never rewritten, so they would pin an old key.
 func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 	return func(name string) (crypt.Form, string) {
-		rel, _ := filepath.Rel(dataDir, name) // then it is of no table
+		rel, _ := filepath.Rel(dataDir, name) // on error, the file belongs to no table
 		folder, rest, _ := strings.Cut(filepath.ToSlash(rel), "/")
 		switch strings.TrimSuffix(folder, ".tmp") {
 		case clusterFile, clusterSumFile, folderFile:
@@ -47,7 +48,8 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 	}
 }
 
-// checkEncryption keeps a server from working in a cluster whose files it could not read, or that could not read its own.
+// checkEncryption returns an error unless this server and the cluster agree on whether files are
+// encrypted.
 func (s *Server) checkEncryption(st *clusterview.State) error {
 	if encrypts, known := api.Encrypts(maps.Values(st.Instances)); known {
 		return api.CheckEncrypts(encrypts, s.cfg.Instance.Id, s.cfg.Keys != nil)
@@ -55,14 +57,15 @@ func (s *Server) checkEncryption(st *clusterview.State) error {
 	return nil
 }
 
-// locked tells whether a table is out of service because of a key.
+// tableLocked reports whether a table is disabled because its encryption key is unavailable.
 func locked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
 
 func (s *Server) keyOf(t *clusterview.Table) string {
 	return cmp.Or(t.Def.Config.Encryption.Key, s.cfg.Keys.ClusterKey())
 }
 
-// keyUnchecked tells whether the files of a holder may have another key than their table.
+// needsKeyCheck reports whether a segment's files have yet to be checked against the table's
+// current key.
 func (s *Server) keyUnchecked(t *clusterview.Table, h *holder) bool {
 	if s.cfg.Keys == nil || locked(t) {
 		return false
@@ -71,7 +74,7 @@ func (s *Server) keyUnchecked(t *clusterview.Table, h *holder) bool {
 	return checked == nil || *checked != s.keyOf(t)
 }
 
-// reencrypt gives the files of a segment the key of their table, if they have another one or none.
+// reencrypt rewrites a segment's files with the table's key, unless they already use it.
 func (s *Server) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.warmSlots)
 	if err != nil {
@@ -79,7 +82,7 @@ func (s *Server) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Se
 	}
 	defer release()
 	path, key := s.path(seg.TableId, seg.Name), s.keyOf(t)
-	derived, _ := crypt.Outdated(s.cfg.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // mostly there is none
+	derived, _ := crypt.Outdated(s.cfg.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // usually there is no derived file
 	if derived {
 		s.removeDerived(seg.TableId, seg.Name)
 	}
@@ -96,14 +99,14 @@ func (s *Server) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Se
 	switch {
 	case errors.Is(err, segment.ErrCorrupt):
 		s.Quarantine(seg.Name, err)
-	case err != nil && !errors.Is(err, fs.ErrNotExist): // the scrubber brings one back that is gone
+	case err != nil && !errors.Is(err, fs.ErrNotExist): // the scrubber restores a missing file
 		return failed(stepLoad, err)
 	}
 	h.encrypted.key.Store(&key)
 	return nil
 }
 
-// writeAgain puts a new file with the same bytes in the place of that of a segment.
+// rewriteFile replaces a segment file with a fresh copy of the same plaintext.
 func (s *Server) writeAgain(path string, seg *pb.Segment) error {
 	f, err := s.cfg.FS.Open(path)
 	if err != nil {
@@ -117,7 +120,8 @@ func (s *Server) writeAgain(path string, seg *pb.Segment) error {
 	return s.store(path, io.NewSectionReader(f, 0, size), seg)
 }
 
-// reopen has a segment served from a new mapping of its file. The old one goes with the last query that reads it.
+// reopen serves a segment from a new mapping of its file. The last query that uses the old mapping
+// releases it.
 func (s *Server) reopen(t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	file, err := s.openLocal(seg)
 	if err != nil {

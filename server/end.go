@@ -12,14 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// endTimeout bounds one proposal; consumption goes on when it passes.
+// proposeTimeout limits one proposal to the controller.
 const endTimeout = 3 * time.Second
 
-// endPatience is how long a consumer that may read on does nothing but wait for the
-// answer: a controller that stands still must not keep new rows from queries.
+// endResponseWait is how long a consumer blocks on an end proposal before it continues reading, so
+// that a stalled controller does not delay new rows.
 const endPatience = 100 * time.Millisecond
 
-// asked is a proposal to end the segment whose answer was not taken up yet.
+// endCall is an EndSegment request whose response has not been handled.
 type asked struct {
 	reason string
 	start  time.Time
@@ -28,10 +28,9 @@ type asked struct {
 	err    error
 }
 
-// end proposes to end the segment where it stands and waits for the answer. It returns
-// true when the segment is over here and the next one was begun; false when there was
-// no answer, or another replica's proposal won whose end lies further on (the consumer
-// goes on).
+// end proposes to end the segment at the current offset and waits for the response. It returns true
+// if the segment is complete. It returns false if the request failed or a later end offset won, and
+// the consumer then continues.
 func (c *consumer) end(ctx context.Context, reason string, partitionDone bool) bool {
 	if c.asked != nil && c.answer(ctx, endTimeout) {
 		return true
@@ -40,8 +39,8 @@ func (c *consumer) end(ctx context.Context, reason string, partitionDone bool) b
 	return c.answer(ctx, endTimeout)
 }
 
-// endAtThreshold is end for a segment that has reached a threshold. While no answer comes
-// the consumer reads on: what it has read behind the end goes to the next segment.
+// endAtThreshold is like end, but continues reading if the response is slow. Rows past the agreed
+// end are carried over to the next segment.
 func (c *consumer) endAtThreshold(ctx context.Context, reason string) bool {
 	if !readsOn(reason) || c.beyond(hardBound) {
 		return c.end(ctx, reason, false)
@@ -50,13 +49,13 @@ func (c *consumer) endAtThreshold(ctx context.Context, reason string) bool {
 	return c.answer(ctx, endPatience)
 }
 
-// readsOn tells whether more rows may come to a segment that is due for a reason, and the
-// next one would take them over.
+// canCarryOver reports whether a segment that ends for this reason may keep reading and pass the
+// surplus to the next segment.
 func readsOn(reason string) bool {
 	return reason == "rows" || reason == "bytes" || reason == "time" || reason == "memory"
 }
 
-// ask sends a proposal.
+// sendEnd sends an end proposal asynchronously.
 func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
 	a := &asked{reason: reason, start: time.Now(), done: make(chan struct{})}
 	c.asked, c.lastTry = a, a.start
@@ -74,8 +73,8 @@ func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
 	})
 }
 
-// answer takes up the answer to the proposal if it comes within patience; the result is
-// that of end.
+// awaitEndResponse handles the response to the pending proposal if it arrives in time. Its result
+// has the same meaning as that of end.
 func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
 	a, limit := c.asked, time.NewTimer(patience)
 	defer limit.Stop()
@@ -97,7 +96,7 @@ func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
 	return c.ended(a.res, a.reason)
 }
 
-// answered tells that the answer to a proposal waits to be taken up.
+// hasEndResponse reports whether the pending proposal has finished.
 func (c *consumer) answered() bool {
 	if c.asked == nil {
 		return false
@@ -110,7 +109,8 @@ func (c *consumer) answered() bool {
 	}
 }
 
-// propose notes where the segment may turn out to end although no answer says so.
+// recordProposal remembers the current offset as a possible end, since a proposal can win even if
+// its response is lost.
 func (c *consumer) propose() {
 	if n := len(c.proposals); n == 0 || c.proposals[n-1].end != c.next {
 		c.proposals = append(c.proposals, proposal{end: c.next, first: c.seg.FirstSeq + uint64(c.live.Rows())})
@@ -130,9 +130,8 @@ func (c *consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentR
 	return r
 }
 
-// endFailed notes that a proposal had no answer, or was refused because the
-// segment is gone or belongs to another server, which reconcile will see. It
-// waits only when the segment must not grow further.
+// endFailed handles a failed proposal. It pauses if the segment must not grow further, or if the
+// segment was deleted or reassigned, which the reconcile loop will notice.
 func (c *consumer) endFailed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -149,12 +148,12 @@ func (c *consumer) endFailed(ctx context.Context, err error) {
 	}
 }
 
-// yieldTime is how long a copy that is behind leaves it to the other replicas to end
-// a segment: at its own place they would have to cut off what they have read since.
+// yieldTime is how long a lagging replica lets the others end a segment. Its own end offset would
+// force them to truncate.
 const yieldTime = 10 * time.Second
 
-// yields tells whether the copy leaves a threshold to others that it reached without
-// having the rows for it.
+// defersToReplicas reports whether this replica lags and should leave a time or schema threshold to
+// the others for now.
 func (c *consumer) yields() bool {
 	if len(c.seg.Replicas) < 2 || !c.late && !c.h.cold.Load() {
 		c.dueSince = time.Time{}
@@ -166,9 +165,9 @@ func (c *consumer) yields() bool {
 	return time.Since(c.dueSince) < yieldTime
 }
 
-// beginNext begins the next segment of the partition without waiting for the
-// state to show it, with the rows of it that were read already. Where it cannot be
-// begun yet, reconcile does it later and reads them again.
+// startNext starts the partition's next segment with the carried-over rows, without waiting for the
+// view to show the segment. If it cannot, the reconcile loop starts the segment later and the rows
+// are reread.
 func (c *consumer) beginNext(next *pb.Segment, left *leftover) {
 	s := c.srv
 	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.placedHere(next) || s.set.get(next.Name) != nil {
@@ -187,10 +186,9 @@ func (s *Server) placedHere(seg *pb.Segment) bool {
 	return slices.Contains(seg.Replicas, s.cfg.Instance.Id)
 }
 
-// endPartition ends the segment of a partition that has no more records, as
-// often as it takes.
+// endPartition ends the last segment of a closed partition, retrying until it succeeds.
 func (c *consumer) endPartition(ctx context.Context) (done bool, err error) {
-	c.rt.lookNow() // for those that follow it
+	c.rt.lookNow() // discover the child partitions
 	for ctx.Err() == nil {
 		if c.observedEnd() || c.goal == nil && c.end(ctx, "shard_end", true) {
 			return true, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// ways opens the ways to the receivers of a fragment's rows.
+// senderFactory returns a function that connects to a receiver of the fragment's rows.
 func (s *Server) ways(ctx *fn.Context) exchange.Ways {
 	return func(to plan.Receiver, port int) (exchange.Outlet, error) {
 		if me := s.cfg.Instance.Id; to.Instance == me {
@@ -37,7 +37,7 @@ func (s *Server) runStage(ctx context.Context, end context.CancelCauseFunc, f *p
 	return s.stages.Run(fctx, f, s.cfg.Spill, s.ways(fctx), emit)
 }
 
-// outlet opens the way to a stage of another server.
+// openSender connects to a stage on another server.
 func (s *Server) outlet(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	me := s.cfg.Instance.Id
 	inst := s.view.State().Instances[to.Instance]
@@ -54,14 +54,14 @@ func (s *Server) outlet(ctx context.Context, to plan.Receiver, port int) (exchan
 	if err == nil {
 		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // which the first rows find out more about
+	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, the first batch gets the real status
 		stop()
 		return nil, o.lost(err)
 	}
 	return o, nil
 }
 
-// outlet sends to a stage of another server.
+// exchangeSender sends batches to a stage on another server.
 type outlet struct {
 	from, to string
 	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply]
@@ -78,7 +78,7 @@ func (o *outlet) Put(b *column.Batch) error {
 
 func (o *outlet) send(c *pb.ExchangeChunk) error {
 	err := o.stream.Send(c)
-	if errors.Is(err, io.EOF) { // there is an answer already
+	if errors.Is(err, io.EOF) { // the receiver has already responded
 		if err = o.answer(); err == nil {
 			return exchange.ErrEnough
 		}
@@ -100,7 +100,7 @@ func (o *outlet) answer() error {
 func (o *outlet) End(err error) error {
 	defer o.stop()
 	if err != nil {
-		return nil // the receiver sees the stream break off
+		return nil // the receiver sees the stream canceled
 	}
 	if err := o.send(&pb.ExchangeChunk{Last: true}); err != nil {
 		return err
@@ -108,8 +108,7 @@ func (o *outlet) End(err error) error {
 	return o.answer()
 }
 
-// lost explains an error of the connection. The broker knows more if the other server is
-// gone.
+// connectionError wraps a transport error with the names of both servers.
 func (o *outlet) lost(err error) error {
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", o.from, o.to, api.Plain(err))
 }
@@ -130,7 +129,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 			break
 		}
 		if err = in.Put(exchange.Rows{Encoded: c.Batch}); err != nil {
-			in.End(nil) // the reader has the reason, if there is one
+			in.End(nil) // the reading stage already has any error
 		}
 	}
 	if err != nil && !errors.Is(err, exchange.ErrEnough) {

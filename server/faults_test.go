@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sealedRows counts the rows of all segments whose end is fixed.
+// sealedRows counts the rows of all ended segments.
 func (c *cluster) sealedRows() (n int64) {
 	for _, t := range c.srv.View().State().Tables {
 		for _, seg := range t.Segments {
@@ -25,8 +25,8 @@ func (c *cluster) sealedRows() (n int64) {
 	return n
 }
 
-// Whatever fails meanwhile, a query sees no more than was produced and no less
-// than was sealed before it began; in the end each record is there once.
+// Under injected faults, a query sees at least the rows sealed before it and at most those
+// produced. Each record ends up stored once.
 func TestQueriesDuringFaults(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
@@ -91,8 +91,7 @@ func TestQueriesDuringFaults(t *testing.T) {
 	c.contiguous()
 }
 
-// While a controller stands still in the middle of a segment's end, new rows are seen; they
-// belong to the next segment once the answer is there.
+// New rows stay visible while EndSegment hangs, and move to the next segment when it returns.
 func TestRowsWhileEndIsAwaited(t *testing.T) { testutil.VirtualTime(t, testRowsWhileEndIsAwaited) }
 
 func testRowsWhileEndIsAwaited(t *testing.T) {
@@ -114,7 +113,7 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 	c.contiguous()
 }
 
-// When a server has closed, none of its segments is retained by anything.
+// Closing a server releases every segment reference.
 func TestNothingStaysRetained(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestShardsOfTemporalTable divides and merges the shards of a Kinesis stream while keys are corrected over and
-// over: the last correction of each counts, whichever shard it came through.
+// TestShardsOfTemporalTable splits and merges Kinesis shards while keys are updated. The last
+// update of each key must win.
 func TestShardsOfTemporalTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel() // on the real clock, because the fake Kinesis uses sockets

@@ -18,25 +18,24 @@ import (
 )
 
 const (
-	// feedBlockRows is the number of rows from which on those of a batch are a block of their own, which
-	// its reader makes.
+	// minBlockRows is the row count at which a partition reader encodes a batch as its own block.
 	feedBlockRows = 8 << 10
-	// feedBlockBytes is the size above which a block is divided: it must fit into a message.
+	// maxBlockBytes is the size above which a block is split, so that it fits in an RPC message.
 	feedBlockBytes = 16 << 20
 )
 
-// feedBlock is a block of rows on its way.
+// encodedBlock is a block of rows that has not been staged yet.
 type feedBlock struct {
 	data   []byte
 	digest []byte
 	rows   int
 }
 
-// refusals tell of records that gave no rows. They travel behind the rows of a block, so that the segment
-// which has the rows tells of them.
+// rejectedRecords describes stream records that produced no rows. It is appended to a block as
+// JSON, so that the segment that receives the block reports them.
 type refusals struct {
 	Count int
-	List  []segment.RowError // not all of very many: a segment keeps no more
+	List  []segment.RowError // at most mutable.MaxErrors
 }
 
 func (r *refusals) add(o refusals) {
@@ -50,7 +49,7 @@ func newFeedID() string {
 	return "feed-" + hex.EncodeToString(id[:])
 }
 
-// encodeRows makes blocks of rows.
+// encodeRows encodes rows as one or more blocks.
 func encodeRows(rows *column.Batch) ([]*feedBlock, error) {
 	data, err := rowblock.Append(nil, rows)
 	if err != nil {
@@ -67,7 +66,7 @@ func encodeRows(rows *column.Batch) ([]*feedBlock, error) {
 	return append(first, rest...), err
 }
 
-// keep takes n rows of a decoder, whose memory they are in.
+// setRows copies n rows out of a decoder's buffers.
 func (p *feedPart) keep(rows []column.Encoded, n int) (err error) {
 	p.n = n
 	if n >= feedBlockRows {
@@ -85,7 +84,7 @@ func (p *feedPart) keep(rows []column.Encoded, n int) (err error) {
 	return nil
 }
 
-// flat returns rows as a batch of its own.
+// flatten copies n rows into a new batch.
 func flat(rows []column.Encoded, n int) *column.Batch {
 	out := &column.Batch{N: n, Cols: make([]*column.Vector, len(rows))}
 	for i := range rows {
@@ -99,8 +98,8 @@ func flat(rows []column.Encoded, n int) *column.Batch {
 	return out
 }
 
-// stage makes blocks of parts, in the order of their rows, and puts them where they outlive a crash: into
-// files, or, if they are few, into the commit itself.
+// stage encodes parts as blocks, in row order, and stores them durably. If carry is true, small
+// blocks may be inlined in the commit instead.
 func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.WriteBlock, error) {
 	list, err := joined(parts)
 	if err != nil || len(list) == 0 {
@@ -140,7 +139,7 @@ func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.W
 	return out, nil
 }
 
-// joined returns the blocks of parts; runs of parts with few rows are one.
+// coalesce returns the blocks of parts, merging consecutive small parts.
 func joined(parts []*feedPart) (out []*feedBlock, err error) {
 	var few *column.Batch
 	flush := func() error {
@@ -170,7 +169,7 @@ func joined(parts []*feedPart) (out []*feedBlock, err error) {
 	return out, flush()
 }
 
-// holdsMore tells whether the state has room for rows that come with their commits.
+// canInline reports whether the cluster state has capacity for more inline blocks of a table.
 func (s *Server) holdsMore(table uint32) bool {
 	held := uint64(0)
 	tables := s.view.State().Tables
@@ -180,8 +179,8 @@ func (s *Server) holdsMore(table uint32) bool {
 	return tables[table].HeldBytes() < api.HeldBytes && held < api.HeldInAll
 }
 
-// copies has another server keep the blocks as well, if the table has replicas and one answers. It returns
-// which ones do. A stream does not stop because a replica is away.
+// replicate copies blocks to other replicas and returns the servers that stored them. It skips
+// unavailable replicas, so that ingestion continues.
 func (f *feeder) copies(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
 	st := f.srv.view.State()
 	seg := st.Tables[f.table.ID].WriteSegment()
@@ -217,5 +216,5 @@ func (f *feeder) copyTo(in *pb.Instance, list []*pb.WriteBlock, files []blocks.B
 	return nil
 }
 
-// fedBy returns the stream as the author of commits.
+// commitAuthor returns the author that is recorded for a stream's commits.
 func fedBy(t *schema.Table) string { return t.Config.Stream.Kind + ":" + t.Config.Stream.Topic }

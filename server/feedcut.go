@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	// emptyCut is how long records without rows wait to be committed with others: until then a crash
-	// loses nothing of what is told of them.
+	// emptyBatchDelay is how long records without rows wait for rows to be committed with. Rejected
+	// records are persisted only with a block.
 	emptyCut = 10 * time.Second
-	// feedAhead is how many committed rows may wait for the segment that takes them: queries wait for
-	// them as well.
+	// maxUnappendedRows is how far commits may run ahead of the consuming segment, since queries
+	// wait for those rows.
 	feedAhead = 1 << 20
-	// feedHeld is how many bytes of rows are held in memory for all commits that have no end yet.
+	// maxBufferedBytes limits the memory of all open micro-batches of a table.
 	feedHeld = 128 << 20
 )
 
-// feedCut is what becomes a commit.
+// microBatch accumulates the records of one commit.
 type feedCut struct {
 	all     []*feedPart
-	parts   []*feedPart      // whose rows are in no file yet
-	staged  []*pb.WriteBlock // of the others
+	parts   []*feedPart      // parts that are not staged yet
+	staged  []*pb.WriteBlock // blocks of the spilled parts
 	ranges  []*pb.FedRange
 	begun   time.Time
-	rows    int   // of parts and staged
+	rows    int   // staged and unstaged
 	held    int64 // bytes of parts
 	message string
 	refused refusals
-	hurry   bool // no more records of the partition will come, and others may wait for that
+	hurry   bool // a partition has ended, and its children wait for this commit
 }
 
 func (c *feedCut) add(p *feedPart) {
@@ -55,8 +55,8 @@ func (c *feedCut) add(p *feedPart) {
 	c.ranges = append(c.ranges, &pb.FedRange{From: p.from, To: p.to, Gaps: p.gaps})
 }
 
-// gather makes cuts of what readers bring. A cut ends after a time or a number of rows. Where the stream
-// has markers, each partition has cuts of its own, which end there.
+// gather groups the readers' parts into micro-batches, which close after a time or a row count. If
+// the stream has commit markers, each partition has its own micro-batches, which close at a marker.
 func (f *feeder) gather() error {
 	open := map[uint32]*feedCut{}
 	var ready []*feedCut
@@ -80,7 +80,7 @@ func (f *feeder) gather() error {
 			next = ready[0]
 		}
 		if len(ready) > 1 {
-			in = nil // the log is slower than the stream
+			in = nil // backpressure: commits are slower than the stream
 		}
 		select {
 		case p := <-in:
@@ -112,7 +112,7 @@ func (f *feeder) gather() error {
 	}
 }
 
-// left returns the time until a cut ends.
+// timeLeft returns the time until a micro-batch closes.
 func (f *feeder) left(c *feedCut) time.Duration {
 	how := f.table.Config.Stream.Commits
 	if how.Marker == "" {
@@ -134,7 +134,7 @@ func (f *feeder) left(c *feedCut) time.Duration {
 	return time.Until(c.begun.Add(how.Time))
 }
 
-// lighten puts the rows of a commit that goes on for long into files.
+// spill stages the buffered rows of an open micro-batch to free their memory.
 func (f *feeder) lighten(c *feedCut) error {
 	f.staging.Lock()
 	defer f.staging.Unlock()
@@ -146,7 +146,7 @@ func (f *feeder) lighten(c *feedCut) error {
 	return err
 }
 
-// commits carries out one cut after the other.
+// runCommits commits micro-batches in order.
 func (f *feeder) commits() error {
 	for {
 		select {
@@ -173,7 +173,7 @@ func (f *feeder) commit(c *feedCut) error {
 	cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: f.table.ID, Blocks: all, Fed: c.ranges}},
 		Info: &pb.CommitInfo{Author: fedBy(f.table), Message: c.message, Token: offsetsOf(c.ranges)}}
 	if _, err := f.propose(cmd); err != nil {
-		if errors.Is(err, api.ErrConflict) { // another server has fed, or the columns have changed
+		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
 			sleep(f.ctx, f.srv.feedLook/4)
 		}
 		return err
@@ -187,8 +187,8 @@ func (f *feeder) commit(c *feedCut) error {
 	return f.awaitConsumer()
 }
 
-// offsetsOf prints the parts of a stream that a commit is of: 0:100-250 for offsets from 100 up to 250 of
-// partition 0.
+// formatRanges formats the offset ranges of a commit, for example "0:100-250" for offsets [100,
+// 250) of partition 0.
 func offsetsOf(list []*pb.FedRange) string {
 	out := make([]string, len(list))
 	for i, r := range list {
@@ -197,7 +197,8 @@ func offsetsOf(list []*pb.FedRange) string {
 	return strings.Join(out, " ")
 }
 
-// awaitConsumer waits while the segment that takes the rows is far behind what is committed.
+// awaitConsumer blocks while the consuming segment is more than maxUnappendedRows behind the
+// commits.
 func (f *feeder) awaitConsumer() error {
 	for f.ctx.Err() == nil {
 		t := f.srv.view.State().Tables[f.table.ID]

@@ -20,32 +20,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The stream of a table that SQL writes to as well, which is a temporal one or a writable upsert table, is fed to it: one of the servers that take its rows reads all
-// partitions and commits what it has read every quarter of a second, as a broker commits what SQL
-// writes. So the order of rows, their copies, seals and restarts are those of written rows, and SQL
-// may correct what the stream said.
-//
-// Which server feeds follows from the state and from who answers, and nothing depends on that it is
-// only one: each commit tells which part of the stream it is of, and the log takes it only if that
-// begins where the one before ended. Who is refused begins anew from there.
-
 const (
-	// feedLook is how often a server looks whether it is to feed a table.
+	// electionInterval is how often a server checks whether it should feed a table.
 	feedLook = time.Second
-	// feedAnswer is how long another server has to say that it is there.
+	// probeTimeout limits a liveness probe of another server.
 	feedAnswer = 2 * time.Second
-	// feedRetry bounds how often a partition is tried that cannot be read.
+	// backoffResetAfter is how long a session must run for the retry backoff to be reset.
 	feedRetry = 5 * time.Second
-	// feedPatience is how long a stream may say nothing to the server that reads it before another one
-	// tries, and feedAgain how often the first one looks whether it is answered again.
+	// failoverAfter is how long a stream may be unresponsive before another server takes over.
+	// recheckInterval is how often the first server then retries the stream.
 	feedPatience = 15 * time.Second
 	feedAgain    = time.Minute
 )
 
-// errFeedsNoMore ends a session of a feeder that is to go on otherwise, or not at all.
+// errSessionObsolete ends a session that must restart with new settings or move to another server.
 var errFeedsNoMore = errors.New("the table's ingestion settings changed")
 
-// keepFed feeds a table from its stream whenever that is this server's part.
+// runFeed feeds the table whenever this server is its feeder. It returns when the table's context
+// is canceled.
 func (rt *tableRuntime) keepFed() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
@@ -73,8 +65,8 @@ func (rt *tableRuntime) keepFed() {
 	}
 }
 
-// feeds tells whether this server is to feed the table, and whether that is paused. One that the stream does not
-// answer leaves it to one that is answered.
+// isFeeder reports whether this server should feed the table, and whether the table is paused. A
+// server that cannot reach the stream defers to one that can.
 func (rt *tableRuntime) feeds() (feeds, paused bool) {
 	s := rt.srv
 	st := s.view.State()
@@ -92,15 +84,14 @@ func (rt *tableRuntime) feeds() (feeds, paused bool) {
 	return true, t.Pause() != nil
 }
 
-// feedOrder returns the servers of a segment in the order in which they are to feed its table: those
-// that answer queries of it first.
+// feedOrder returns a segment's replicas in order of priority as feeders: serving replicas first.
 func feedOrder(seg *pb.Segment) []string {
 	serves := func(id string) bool { return slices.Contains(seg.Serving, id) }
 	first := slices.DeleteFunc(slices.Clone(seg.Replicas), func(id string) bool { return !serves(id) })
 	return append(first, slices.DeleteFunc(slices.Clone(seg.Replicas), serves)...)
 }
 
-// listen looks now and then whether a stream that was out of reach answers again.
+// recheckStream periodically tests whether an unreachable stream has recovered.
 func (rt *tableRuntime) listen(def *schema.Table) {
 	if !rt.fed.tries(rt.srv.feedAgain) {
 		return
@@ -115,7 +106,8 @@ func (rt *tableRuntime) listen(def *schema.Table) {
 	rt.fed.heard(err)
 }
 
-// isThere tells whether another server answers at all, and can read the stream of the table.
+// peerCanFeed reports whether another server is reachable and has not lost contact with the table's
+// stream.
 func (s *Server) isThere(in *pb.Instance, seg *pb.Segment) bool {
 	if in == nil || in.GrpcAddr == "" {
 		return false
@@ -134,9 +126,9 @@ func (s *Server) isThere(in *pb.Instance, seg *pb.Segment) bool {
 	return ctx.Err() == nil
 }
 
-// feeder is a session: it reads the stream of a table from where that is committed, until something
-// is to be otherwise. Readers, one for each partition, hand parts to gather, which makes cuts of them,
-// and commit carries these out one after the other while the next is gathered.
+// feeder is one ingestion session. It reads from the committed offsets until an error or a change
+// of settings. One reader per partition sends parts to gather, which forms micro-batches, and
+// runCommits commits one while the next is gathered.
 type feeder struct {
 	srv    *Server
 	rt     *tableRuntime
@@ -147,14 +139,14 @@ type feeder struct {
 	cancel context.CancelCauseFunc
 	parts  chan *feedPart
 	cuts   chan *feedCut
-	id     string // of the session, in the ids of its blocks
+	id     string // prefix of the session's block IDs
 
-	moves   uint32     // of the stream's partitions before the session
-	staging sync.Mutex // held by who makes blocks
-	made    int        // how many there are
+	moves   uint32     // offsetResets at the start of the session
+	staging sync.Mutex // serializes stage
+	made    int        // number of blocks created; guarded by staging
 }
 
-// feed runs a session, by a definition of the table.
+// runSession runs one feeder session with the given table definition.
 func (rt *tableRuntime) feed(def *schema.Table) error {
 	s := rt.srv
 	rules, err := newEventRules(def)
@@ -189,7 +181,8 @@ func (f *feeder) abortOn(err error) {
 	}
 }
 
-// watch ends the session when the table is to be fed otherwise, or not by this server.
+// watch ends the session when the definition or the offsets change, the table is paused, or another
+// server takes over.
 func (f *feeder) watch() error {
 	for sleep(f.ctx, f.srv.feedLook) {
 		if feeds, paused := f.rt.feeds(); !feeds || paused || f.rt.table() != f.table || f.rt.moves() != f.moves {
@@ -199,7 +192,7 @@ func (f *feeder) watch() error {
 	return nil
 }
 
-// moves returns how often partitions were told to go on elsewhere.
+// offsetResets returns how many times operators have moved the table's offsets.
 func (rt *tableRuntime) moves() (n uint32) {
 	t := rt.srv.view.State().Tables[rt.table().ID]
 	if t == nil {
@@ -211,8 +204,8 @@ func (rt *tableRuntime) moves() (n uint32) {
 	return n
 }
 
-// discover reads the partitions that the stream has, each once its parents were read to their end.
-// What is read goes on while the stream does not say which partitions it has.
+// discover periodically starts readers for new partitions. Running readers continue if the listing
+// fails.
 func (f *feeder) discover() error {
 	readers := map[uint32]*partFeeder{}
 	var running sync.WaitGroup
@@ -235,7 +228,7 @@ func (f *feeder) discover() error {
 	}
 }
 
-// look begins to read partitions that nobody reads yet.
+// startReaders starts a reader for each unread partition whose parents are fully committed.
 func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) error {
 	parts, err := f.src.Partitions(f.ctx)
 	if f.ctx.Err() == nil {
@@ -262,8 +255,8 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 	return nil
 }
 
-// forgotten returns partitions that were not read to their end before the stream forgot them. Their readers
-// find that out, and have it recorded.
+// expiredPartitions returns the partitions that left the stream before they were fully read. Their
+// readers detect and record the gap.
 func (f *feeder) forgotten(parts []ingest.Partition) (out []ingest.Partition) {
 	t := f.srv.view.State().Tables[f.table.ID]
 	if t == nil || len(parts) == 0 {
@@ -277,13 +270,13 @@ func (f *feeder) forgotten(parts []ingest.Partition) (out []ingest.Partition) {
 	return out
 }
 
-// readToEnd tells whether a partition was committed to its end. One of the same number in a stream that was
-// made anew is another one.
+// fullyCommitted reports whether a partition was committed to its end. A partition with the same ID
+// in a recreated stream is a different partition.
 func readToEnd(p ingest.Partition, at *pb.FedPartition) bool {
 	return at.Done && (p.Stream == "" || at.Stream == "" || p.Stream == at.Stream)
 }
 
-// committed returns up to where a partition is committed, as far as this server knows.
+// committed returns a partition's committed position in this server's view, or nil.
 func (f *feeder) committed(partition uint32) *pb.FedPartition {
 	return fedUpTo(f.srv.view.State().Tables[f.table.ID], partition)
 }
@@ -300,7 +293,7 @@ func fedUpTo(t *clusterview.Table, partition uint32) *pb.FedPartition {
 	return nil
 }
 
-// parentsDone tells whether the partitions before p were committed to their end, or are not known.
+// parentsDone reports whether all known parents of p are fully committed.
 func (f *feeder) parentsDone(p ingest.Partition, parts []ingest.Partition) bool {
 	return !slices.ContainsFunc(p.Parents, func(id uint32) bool {
 		at := f.committed(id)
@@ -309,8 +302,8 @@ func (f *feeder) parentsDone(p ingest.Partition, parts []ingest.Partition) bool 
 	})
 }
 
-// register fixes in the log where new partitions begin, so that every feeder begins there. The first
-// ones begin where the table's config says, later ones at their first record.
+// register commits the start offsets of new partitions, so that all feeders agree on them. The
+// initial partitions start at the configured position, and later ones at their first record.
 func (f *feeder) register(parts []ingest.Partition) error {
 	start, err := startOf(f.table.Config.Stream)
 	if err != nil {
@@ -341,7 +334,8 @@ func (f *feeder) register(parts []ingest.Partition) error {
 	return err
 }
 
-// propose has a commit carried out. One without an answer is repeated: the log takes it once.
+// propose commits c, retrying while the controllers are unavailable. Retries are safe because the
+// log accepts each offset range only once.
 func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 	var wait backoff
 	for {

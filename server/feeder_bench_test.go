@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// BenchmarkFeed feeds nested records with ten rows each to a temporal table, and tells how many rows a
-// second of processor time brings, from the stream to queries.
+// BenchmarkFeed measures rows per CPU second for nested records of ten rows each, from the stream
+// into a temporal table.
 func BenchmarkFeed(b *testing.B) {
 	const records, quotes = 50_000, 10
 	c := newController(b, 2)

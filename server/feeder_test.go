@@ -75,8 +75,8 @@ func awaitResult(t testing.TB, conn *pgx.Conn, sql, want string) {
 	awaitRows(t, conn, sql, want, func(rows string) bool { return rows == want })
 }
 
-// TestStreamOfTemporalTable gives the same events to one table by a stream and to another by SQL. Both
-// must know the same, however the stream is divided and cut, and whatever dies or gets lost meanwhile.
+// TestStreamOfTemporalTable writes the same events to one table through a stream and to another
+// with SQL. The tables must match despite crashes and lost responses.
 func TestStreamOfTemporalTable(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testStreamOfTemporalTable)
@@ -92,13 +92,13 @@ func testStreamOfTemporalTable(t *testing.T) {
 	c.makeRates("put", "OFFLINE", "")
 	r := rand.New(rand.NewPCG(7, 11))
 	c.stream.Ragged(9)
-	lose := func() bool { return rand.IntN(4) == 0 } // others call it: what they draw must not change the records
+	lose := func() bool { return rand.IntN(4) == 0 } // called concurrently, so it must not use r
 	day := func(n int) string { return time.Date(2024, 1, 1+n, 0, 0, 0, 0, time.UTC).Format(time.DateOnly) }
 	var sql []string
 	refused := 0
 	for n := range records {
 		id := r.IntN(5)
-		if r.IntN(20) == 0 { // one bad row spoils its record and nothing else
+		if r.IntN(20) == 0 { // an invalid row rejects only its own record
 			c.stream.Add(uint32(id%partitions), fmt.Sprintf(`{"id":%d,"quotes":[{"field":"a","px":1,"from":"2024-01-01"},{"field":"a","px":1,"from":"2024-01-05","to":"2024-01-05"}]}`, id))
 			refused++
 			continue
@@ -158,12 +158,12 @@ func testStreamOfTemporalTable(t *testing.T) {
 	}
 }
 
-// TestMarkersEndCommits has a stream tell where its commits end, and why they were made.
+// TestMarkersEndCommits checks that marker records set commit boundaries and messages.
 func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEndCommits) }
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feedHeld = 4 << 10 } // the rows of a commit go into files before it ends
+	c.tune = func(s *Server) { s.feedHeld = 4 << 10 } // force open commits to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -177,7 +177,7 @@ func testMarkersEndCommits(t *testing.T) {
 	c.stream.Add(0, `{"batch end":"first"}`)
 	add(0, 70)
 	c.stream.Add(0, `{"batch end":true}`)
-	add(0, 5) // nobody sees these
+	add(0, 5) // never committed
 	want := "kafka:rates first 0:0-61 120\nkafka:rates <nil> 0:61-132 140\n"
 	const commits = "SELECT author, message, token, rows FROM system.commits ORDER BY commit"
 	got := awaitRows(t, conn, commits, "two commits", func(rows string) bool { return strings.Count(rows, "\n") >= 2 })
@@ -191,10 +191,10 @@ func testMarkersEndCommits(t *testing.T) {
 	awaitResult(t, conn, commits, want)
 }
 
-// shyStream does not say for a while which partitions it has.
+// unlistableStream fails a number of partition listings.
 type shyStream struct {
 	*servertest.Stream
-	silent atomic.Int32 // times
+	silent atomic.Int32 // remaining failures
 }
 
 func (s *shyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
@@ -204,7 +204,7 @@ func (s *shyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) 
 	return s.Stream.Partitions(ctx)
 }
 
-// TestFedPartitionsFollowEachOther divides a stream as Kinesis does, while it is read and while nobody reads it.
+// Child partitions are read after their parents, whether the split happens online or offline.
 func TestFedPartitionsFollowEachOther(t *testing.T) {
 	testutil.VirtualTime(t, testFedPartitionsFollowEachOther)
 }
@@ -238,7 +238,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	add(2)
 	c.start()
 	has(3)
-	// A server that is busy with copies for others is there all the same.
+	// A server whose copy slots are all busy still responds to probes.
 	for range cap(c.srv.peerSlots) {
 		c.srv.peerSlots <- struct{}{}
 	}
@@ -251,7 +251,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	}
 }
 
-// TestOffsetsOfFedTable pauses a stream, lets it go on elsewhere, and has records of it committed again.
+// TestOffsetsOfFedTable pauses a feed, resumes it at a later offset, and rewinds it.
 func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOfFedTable) }
 
 func testOffsetsOfFedTable(t *testing.T) {
@@ -309,7 +309,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 	sees("0:2 1:5")
 }
 
-// farStream does not answer while it is away.
+// unreachableStream fails all requests while away is set.
 type farStream struct {
 	*servertest.Stream
 	away atomic.Bool
@@ -341,7 +341,7 @@ func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	return r.Reader.Fetch(ctx)
 }
 
-// TestStreamOutOfReach: a server that the stream does not answer leaves it to another one, until it is answered again.
+// Another server takes over the feed while the first cannot reach the stream.
 func TestStreamOutOfReach(t *testing.T) { testutil.VirtualTime(t, testStreamOutOfReach) }
 
 func testStreamOutOfReach(t *testing.T) {
@@ -386,7 +386,7 @@ func testStreamOutOfReach(t *testing.T) {
 	add()
 }
 
-// A part that nobody took ends its reader: what follows would be committed in its place.
+// A reader must stop after a failed send, or its next part would claim the lost part's offsets.
 func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -397,7 +397,7 @@ func TestNothingFollowsLostPart(t *testing.T) {
 	}
 }
 
-// A stream of which no record can be read is told of, and not kept.
+// All rejected records are counted, but only a bounded number are retained.
 func TestRefusalsAreBounded(t *testing.T) {
 	var s fedState
 	batch := refusals{Count: 700, List: make([]segment.RowError, 700)}

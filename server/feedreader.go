@@ -19,26 +19,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// partFeeder reads one partition of a stream for a feeder.
+// partitionReader reads one stream partition for a feeder.
 type partFeeder struct {
 	f      *feeder
 	part   ingest.Partition
-	at     *pb.FedPartition // what was handed over
+	at     *pb.FedPartition // position after the last part sent
 	dec    *eventDecoder
 	marker *markers
 	pace   pace
 	report *fedPartition
-	// other is a stream that shows itself in the place of the one that was read, since when.
+	// other is a different stream that the source has reported since otherSince.
 	other      string
 	otherSince time.Time
 	ended      atomic.Bool // the partition has no more records
 	unmatched  int         // fields of the decoder that the table's fieldUsage has seen
 }
 
-// feedPart is a run of records of one partition, as rows.
+// feedPart holds the rows decoded from consecutive records of one partition.
 type feedPart struct {
 	from, to *pb.FedPartition
-	// Few rows are columns, to become a block with others; many are blocks already.
+	// A small part holds rows, to be coalesced with others. A large part holds encoded blocks.
 	rows    *column.Batch
 	blocks  []*feedBlock
 	n       int // rows
@@ -47,14 +47,14 @@ type feedPart struct {
 	gaps    []*pb.Gap
 	ends    bool // a marker follows the records
 	message string
-	arrival int64 // of the newest record, µs
+	arrival int64 // timestamp of the newest record, µs
 	behind  bool
-	// How far behind the end of the partition the records were, and where that was.
+	// The lag and the high watermark when the records were fetched.
 	lag, lagMillis int64
 	high           string
 }
 
-// size returns the bytes that the rows take.
+// size returns the memory used by the rows, in bytes.
 func (p *feedPart) size() (n int64) {
 	if p.rows != nil {
 		for _, v := range p.rows.Cols {
@@ -102,7 +102,7 @@ func (r *partFeeder) run() {
 	}
 }
 
-// position returns a place in the stream that is read.
+// position returns the commit position for an offset in the current stream.
 func (r *partFeeder) position(at ingest.Offset, mark string) *pb.FedPartition {
 	return &pb.FedPartition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
 }
@@ -138,11 +138,11 @@ func (r *partFeeder) read() error {
 	}
 }
 
-// decodeBytes is how much of a batch is decoded at once: the rows of records with arrays in them may take
-// many times as much.
+// decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its
+// size.
 const decodeBytes = 2 << 20
 
-// take hands the records of a batch over, divided behind markers and where they are large.
+// processBatch splits a batch at commit markers and at decodeBytes, and decodes each piece.
 func (r *partFeeder) take(b *ingest.RawBatch) error {
 	from, size := 0, 0
 	for i := range b.Records {
@@ -172,7 +172,7 @@ func (r *partFeeder) take(b *ingest.RawBatch) error {
 	return r.decode(b, from, len(b.Records), b.Next, false, "")
 }
 
-// decode makes rows of records from..to and hands them over.
+// decode decodes the records [from, to) and sends them to the feeder.
 func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset, ends bool, message string) error {
 	if to == from && !ends && string(next) == string(r.at.Offset) {
 		return nil
@@ -230,8 +230,8 @@ func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset
 	return r.hand(p)
 }
 
-// hand gives a part to the feeder. It fails when the session is over: nothing may follow then, because that
-// would seem to begin where this part did.
+// send passes a part to the feeder. It fails once the session has ended, and the reader must then
+// stop: a later part would claim this part's offsets.
 func (r *partFeeder) hand(p *feedPart) error {
 	select {
 	case r.f.parts <- p:
@@ -242,7 +242,7 @@ func (r *partFeeder) hand(p *feedPart) error {
 	}
 }
 
-// lost handles a position that the stream does not have, and reports other faults.
+// handleReadError handles a recreated stream or an out-of-range offset, and reports other errors.
 func (r *partFeeder) lost(err error) error {
 	f := r.f
 	if f.ctx.Err() != nil || errors.Is(err, ingest.ErrEndOfPartition) {
@@ -256,7 +256,7 @@ func (r *partFeeder) lost(err error) error {
 		if r.other != other.Is || r.otherSince.IsZero() {
 			r.other, r.otherSince = other.Is, time.Now()
 		}
-		if time.Since(r.otherSince) < returnPatience { // brokers that lag tell of a deleted topic
+		if time.Since(r.otherSince) < returnPatience { // stale Kafka brokers may still report a deleted topic
 			break
 		}
 		return r.leap(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
@@ -276,7 +276,7 @@ func (r *partFeeder) lost(err error) error {
 	return err
 }
 
-// leap goes on at another position, and has the gap recorded.
+// skipTo continues at another position and records the gap.
 func (r *partFeeder) leap(to ingest.Offset, stream string, g *pb.Gap) error {
 	next := r.position(to, "")
 	next.Stream = stream
@@ -285,14 +285,15 @@ func (r *partFeeder) leap(to ingest.Offset, stream string, g *pb.Gap) error {
 	return r.hand(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 
-// markers finds the records that end a commit.
+// markerDetector recognizes the records that end a commit.
 type markers struct {
-	quoted []byte // the key as it is in a record
+	quoted []byte // the marker key in JSON quotes
 	dec    ingest.Decoder
 	out    ingest.Decoded
 }
 
-// newMarkers returns what finds records with a key, nil for none.
+// newMarkerDetector returns a detector of records that have the given JSON key, or nil if key is
+// empty.
 func newMarkers(key string) (*markers, error) {
 	if key == "" {
 		return nil, nil
@@ -302,7 +303,7 @@ func newMarkers(key string) (*markers, error) {
 	return &markers{quoted: []byte(`"` + key + `"`), dec: dec}, err
 }
 
-// in tells whether a record is a marker, and what it says of its commit.
+// match reports whether a record is a marker, and returns its commit message.
 func (m *markers) in(r *ingest.Record) (message string, ok bool) {
 	if m == nil || !bytes.Contains(r.Value, m.quoted) {
 		return "", false
@@ -313,7 +314,7 @@ func (m *markers) in(r *ingest.Record) (message string, ok bool) {
 	}
 	if text := m.out.Rows.Cols[0].Bytes(0); text[0] == '"' {
 		if err := json.Unmarshal(text, &message); err != nil {
-			return "", false // the decoder has read it: it cannot be
+			return "", false // unreachable: the decoder has validated the JSON
 		}
 	}
 	return message, true

@@ -10,21 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// fedState is what a server tells of the stream that it feeds to a table. It outlives sessions.
+// feedStatus is the reported status of a table's feed. It outlives sessions.
 type fedState struct {
 	mu        sync.Mutex // guards the fields below and those of the partitions
 	parts     map[uint32]*fedPartition
-	retention int64 // of the stream, ms, -1 unknown
-	// refused are records that gave no rows, as long as no committed block tells of them.
+	retention int64 // stream retention in ms, or -1 if unknown
+	// rejected holds the rejected records that no committed block carries yet.
 	refused refusals
-	// unread is why the stream could not be read at all, since when; "" when it can.
+	// lastError is why the stream cannot be read, or "". since is when the errors began.
 	unread string
 	since  int64 // µs
-	// lost is since when the stream has not answered, zero while it does; tried when that was last looked at.
+	// lost is when the stream stopped responding, or zero. tried is the time of the last recheck.
 	lost, tried time.Time
 }
 
-// fedPartition is how a partition is.
+// partitionStatus is the reported status of one partition.
 type fedPartition struct {
 	s      *fedState
 	report pb.ConsumerReport
@@ -58,7 +58,7 @@ func (s *fedState) ensure(rt *tableRuntime, id uint32) *fedPartition {
 	return p
 }
 
-// become sets the state; mu is held.
+// setLocked sets the state. The caller holds p.s.mu.
 func (p *fedPartition) become(state, why string) {
 	if p.report.State != state {
 		p.report.State, p.report.SinceMicros = state, time.Now().UnixMicro()
@@ -83,7 +83,7 @@ func (s *fedState) count() int {
 	return len(s.parts)
 }
 
-// heard notes whether the stream has answered.
+// recordContact records whether a request to the stream succeeded.
 func (s *fedState) heard(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,14 +95,16 @@ func (s *fedState) heard(err error) {
 	}
 }
 
-// cutOff tells whether the stream has not answered for a time, or none of its partitions that are read.
+// unreachable reports whether the stream, or all of its active partitions, has been unresponsive
+// for the given time.
 func (s *fedState) cutOff(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.lost.IsZero() && time.Since(s.lost) >= patience || s.silent(patience)
 }
 
-// silent tells whether all partitions that are read have been silent for a time; mu is held.
+// allSilent reports whether there are active partitions and none has responded within the given
+// time. The caller holds s.mu.
 func (s *fedState) silent(patience time.Duration) bool {
 	read := false
 	for _, p := range s.parts {
@@ -117,7 +119,7 @@ func (s *fedState) silent(patience time.Duration) bool {
 	return read
 }
 
-// tries tells whether it is time to look at a stream again that did not answer.
+// recheckDue reports whether an unreachable stream should be retried now, and records the attempt.
 func (s *fedState) tries(every time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,8 +130,8 @@ func (s *fedState) tries(every time.Duration) bool {
 	return true
 }
 
-// rest records that this server does not read the stream. If paused is true, the server is still
-// the table's feeder and keeps reporting its partitions, at their committed offsets.
+// setInactive records that this server does not read the stream. If paused is true, the server is
+// still the table's feeder and keeps reporting its partitions, at their committed offsets.
 func (s *fedState) rest(rt *tableRuntime, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +161,7 @@ func (s *fedState) rest(rt *tableRuntime, paused bool) {
 	}
 }
 
-// fault notes why nothing could be read.
+// recordError records the error that ended a session.
 func (s *fedState) fault(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,7 +179,7 @@ func (s *fedState) fault(err error) {
 	}
 }
 
-// idle notes that a fetch ended without records.
+// idle records a fetch that returned no records.
 func (p *fedPartition) idle(r ingest.Reader) {
 	heard := time.Now()
 	if l, ok := r.(ingest.Listener); ok {
@@ -191,7 +193,7 @@ func (p *fedPartition) idle(r ingest.Reader) {
 	}
 }
 
-// took notes in a part how far behind its records were.
+// recordFetch copies a batch's lag into part and counts its records.
 func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
 	part.lag, part.lagMillis = b.Lag, b.LagMillis
 	if b.HighWatermark != "" {
@@ -203,7 +205,7 @@ func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
 	p.asOf = time.Now()
 }
 
-// committed notes that records are in the table.
+// committed updates the reports and metrics after a commit.
 func (s *fedState) committed(f *feeder, c *feedCut) {
 	now, m := f.srv.cfg.Now(), f.srv.metrics
 	s.mu.Lock()
@@ -240,7 +242,7 @@ func (s *fedState) committed(f *feeder, c *feedCut) {
 	}
 }
 
-// unshown returns the records that the next block is to tell of, with those of its own parts.
+// pendingRejected returns the rejected records that no block carries yet, followed by more.
 func (s *fedState) unshown(more refusals) refusals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,14 +251,14 @@ func (s *fedState) unshown(more refusals) refusals {
 	return out
 }
 
-// keep has records told of that no block tells of yet.
+// setRejected replaces the rejected records that no block carries yet.
 func (s *fedState) keep(r refusals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refused = r
 }
 
-// never returns why nothing of the stream was ever read, "" where something was.
+// startError returns why no partition has been read and since when (Unix µs), or "" if one has.
 func (s *fedState) never() (why string, since int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -266,7 +268,7 @@ func (s *fedState) never() (why string, since int64) {
 	return s.unread, s.since
 }
 
-// keeps notes how long the stream keeps records.
+// setRetention records the stream's retention.
 func (s *fedState) keeps(ms int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -275,7 +277,7 @@ func (s *fedState) keeps(ms int64, err error) {
 	}
 }
 
-// describeFed returns the reports of all partitions as of now.
+// feedReports returns the current report of each partition and updates the lag gauges.
 func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
 	s, now := &rt.fed, rt.srv.cfg.Now()
 	s.mu.Lock()

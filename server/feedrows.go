@@ -12,16 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// eventRules say how records of a stream become events of a temporal table, and which of them make no
-// sense. What a row does comes from the record, and so does its valid time. A row that takes something
-// back needs no more than its key and time. Of other tables the decoder alone decides.
+// eventRules defines how stream records become events of a temporal table, and which events are
+// invalid. A record supplies the operation and the valid time. A retraction needs only its key and
+// time. For other tables, only the decoder validates.
 type eventRules struct {
 	table  *schema.Table
 	schema *schema.Schema // as the decoder sees it
 	opt    decode.Options
-	from   int   // of the columns; to is -1 where rows have no end
-	to, op int   // op is -1 for tables that are not temporal
-	needed []int // columns that a row must have which is put
+	from   int   // column index of the valid-time start
+	to, op int   // column indexes of the valid-time end and the operation, or -1
+	needed []int // columns that a PUT must not leave NULL
 }
 
 func newEventRules(t *schema.Table) (*eventRules, error) {
@@ -67,7 +67,7 @@ func (r *eventRules) decoder() (*eventDecoder, error) {
 	return &eventDecoder{rules: r, dec: dec}, err
 }
 
-// fault says what is wrong with a row, "" for nothing.
+// validate returns why row i is invalid, or "".
 func (r *eventRules) fault(rows []column.Encoded, i int) string {
 	name := func(col int) string { return r.schema.Fields[col].Name }
 	switch op := rows[r.op].Values.Int32s[i]; {
@@ -86,7 +86,7 @@ func (r *eventRules) fault(rows []column.Encoded, i int) string {
 	return ""
 }
 
-// sound tells whether nothing is wrong with any of n rows. It is what is asked of all rows.
+// allValid is the fast path of validation. If it returns false, each row must be checked.
 func (r *eventRules) sound(rows []column.Encoded, n int) bool {
 	if r.op < 0 {
 		return true
@@ -96,7 +96,7 @@ func (r *eventRules) sound(rows []column.Encoded, n int) bool {
 		return false
 	}
 	for _, col := range r.needed {
-		if rows[col].IDs == nil && rows[col].Values.HasNulls() { // else it has none
+		if rows[col].IDs == nil && rows[col].Values.HasNulls() { // dictionary-encoded columns have no NULLs here
 			return false
 		}
 	}
@@ -119,15 +119,16 @@ func allBefore[T int32 | int64](a, b []T) bool {
 	return true
 }
 
-// eventDecoder makes events of records.
+// eventDecoder decodes and validates records.
 type eventDecoder struct {
 	rules *eventRules
 	dec   ingest.Decoder
 	out   ingest.Decoded
 }
 
-// decode returns the rows of records, valid until the next call, and the records that were refused. Of a
-// record all rows are taken or none. Records that are too many give nothing, and d.out says so.
+// decode returns the rows, which are valid until the next call, and the rejected records. A record
+// is accepted or rejected as a whole. If the input is too large, decode returns nothing and sets
+// d.out.TooLarge.
 func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, refused []ingest.Rejected) {
 	if d.read(records); d.out.TooLarge {
 		return nil, 0, nil
@@ -151,19 +152,19 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 			}
 		}
 	}
-	if len(refused) == len(d.out.Rejected) { // a row that takes something back may lack values
+	if len(refused) == len(d.out.Rejected) { // the NULLs were all in retractions
 		return rows, n, refused
 	}
 	good := slices.Clone(records)
 	for _, x := range refused {
-		good[x.Record] = ingest.Record{} // as if it were empty, which gives no row
+		good[x.Record] = ingest.Record{} // an empty record produces no row
 	}
 	d.read(good)
 	slices.SortFunc(refused, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 	return d.out.Runs, d.out.Rows.N, refused
 }
 
-// read decodes records. Rows without an end have infinity as theirs.
+// read decodes records and replaces a NULL valid-time end with infinity.
 func (d *eventDecoder) read(records []ingest.Record) {
 	d.dec.Decode(records, &d.out)
 	if d.rules.to < 0 || d.out.TooLarge {

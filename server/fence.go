@@ -9,10 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// fence keeps a fragment from being answered by a state older than the one that it was
-// planned with, where that matters: the columns, their names and types are those of the
-// table's definition. Which segments a fragment reads, and whether their rows are all
-// there, is in its names; see segmentSet.acquire. What is merely on its way is waited for.
+// fence waits until this server's view has the table definition and the deletes that a fragment was
+// planned with. It returns plan.ErrFenced on a timeout, or if the fragment comes from another
+// cluster. Segments are checked separately, when they are acquired.
 func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 	st := s.view.State()
 	if want := f.Fence.Cluster; want != "" && st.ClusterID != "" && want != st.ClusterID {
@@ -24,7 +23,7 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, s.waitForSegments)
 	defer cancel()
-	// Who has all that the broker had, and not this, knows of a later change.
+	// A view that has reached the broker's index without the definition has seen a later change.
 	st, err := s.view.WaitFor(wait, func(st *clusterview.State) bool {
 		return st.Index >= f.Fence.Index || defined(st, f) && st.Index >= f.Fence.Dead
 	})
@@ -38,7 +37,7 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 		plan.ErrFenced, s.cfg.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
 }
 
-// defined tells whether a state has the definition of a fragment's table.
+// hasDefinition reports whether st has the fragment's version of the table, or a later one.
 func defined(st *clusterview.State, f *plan.Fragment) bool {
 	t := st.Tables[f.Leaf.Table.ID]
 	return t != nil && t.Def != nil && t.Def.Version >= f.Leaf.Table.Version

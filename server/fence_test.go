@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// A server whose state is older than the one that a query was planned with refuses it,
-// and answers when it has caught up. Over the network the error keeps its kind.
+// A server rejects a fragment planned with a newer state until it has caught up. The error type
+// survives gRPC.
 func TestServerBehindThePlanRefuses(t *testing.T) {
 	testutil.VirtualTime(t, testServerBehindThePlanRefuses)
 }
@@ -64,7 +64,7 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 	}
 }
 
-// Before a server stops, brokers know that others are to be asked, and it still answers.
+// After Leave, brokers prefer other replicas, but the server still serves queries.
 func TestLeavingIsTold(t *testing.T) { testutil.VirtualTime(t, testLeavingIsTold) }
 
 func testLeavingIsTold(t *testing.T) {

@@ -10,27 +10,28 @@ import (
 	"github.com/alluviumdb/alluvium/segment/journal"
 )
 
-// floor is up to where queries may have seen a partition before rows of it had
-// to be read again: after a crash, or when another end of a segment was fixed
-// than the one that its consumer had gone beyond. No query sees the partition
-// until it is there again, so that no count goes back.
+// watermark is the highest position of a partition that queries may already have seen. It provides
+// monotonic reads when a consumer rewinds, after a crash or because the segment ended at an earlier
+// offset than this replica had reached.
+//
+// For example, a replica serves 1000 rows, crashes, and recovers 900 from its journal. To keep
+// COUNT(*) from dropping, the partition is unavailable on this replica until the consumer reaches
+// the watermark or the end of the stream.
 type floor struct {
-	// seq is the sequence number behind the last row that may have been seen. It
-	// may be too high, since it is written ahead.
+	// seq is one past the last row that may have been seen. It is persisted ahead of the rows, so
+	// it can be too high.
 	seq uint64
-	// end is where the stream ended when the consumer came back, "" unknown: what
-	// was seen lies before it.
+	// end is the end of the stream when the consumer reconnected, or "" if unknown. It is also an
+	// upper bound on what was seen.
 	end ingest.Offset
 }
 
-// floors holds the floors of a table's partitions while no segment of them
-// consumes.
+// watermarks holds each partition's watermark between one consumer and the next.
 type floors struct {
 	mu sync.Mutex
 	m  map[uint32]*floor
 }
 
-// put leaves a floor for the next segment of a partition.
 func (f *floors) put(partition uint32, x *floor) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -40,7 +41,7 @@ func (f *floors) put(partition uint32, x *floor) {
 	f.m[partition] = x
 }
 
-// take returns the floor that was left for a partition, nil without one.
+// take removes and returns a partition's watermark, or nil.
 func (f *floors) take(partition uint32) *floor {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,38 +50,37 @@ func (f *floors) take(partition uint32) *floor {
 	return x
 }
 
-// findFloor sets the floor of a consumer that begins, by what its files tell and
-// what the segment before it left.
+// initWatermark derives a new consumer's watermark from its journal and the previous segment.
 func (c *consumer) findFloor(rows journal.Restored) {
 	c.floor = c.rt.floors.take(c.seg.Partition)
 	shown := uint64(rows.Shown)
 	if shown == 0 {
-		shown = c.seg.ShownRows // by a server that was lost
+		shown = c.seg.ShownRows // reported by a server that has since been lost
 	}
 	c.atLeast(c.seg.FirstSeq + shown)
 	if before := c.srv.predecessor(c.seg); before != nil && rows.Shown == 0 && c.srv.set.get(before.Name) == nil {
-		// A crash may have come before the first row here, and after rows behind
-		// the end of the segment before.
+		// Before a crash, the previous segment may have served rows past its end that never reached
+		// this journal.
 		c.atLeast(before.FirstSeq + uint64(journal.ReadShown(c.srv.cfg.FS, c.srv.journalDir(before.TableId, before.Name))))
 	}
 	if c.floor != nil && c.floor.seq != unknownFloor && c.floor.seq > c.seg.FirstSeq+uint64(rows.Shown) {
-		c.show(uint32(c.floor.seq - c.seg.FirstSeq)) // for the next start
+		c.show(uint32(c.floor.seq - c.seg.FirstSeq)) // persist it for the next restart
 	}
 	if c.floor != nil && c.floor.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {
-		c.floor = nil // all is here
+		c.floor = nil // already reached
 	}
 	c.h.behind.Store(c.floor != nil)
 }
 
-// atLeast raises the floor to a row that is not here.
+// raiseWatermark raises the watermark to seq, unless the segment already has those rows.
 func (c *consumer) atLeast(seq uint64) {
 	if seq > c.seg.FirstSeq+uint64(c.live.Rows()) && (c.floor == nil || seq > c.floor.seq) {
 		c.floor = &floor{seq: seq}
 	}
 }
 
-// findEnd asks the stream where it ends, once after a start. Sources that do not
-// count records cannot tell; their batches do.
+// boundWatermark caps the watermark at the current end of the stream. For sources that cannot count
+// records, the lag of each batch is used instead.
 func (c *consumer) findEnd(ctx context.Context) error {
 	if c.floor == nil {
 		return nil
@@ -100,8 +100,8 @@ func (c *consumer) findEnd(ctx context.Context) error {
 	return nil
 }
 
-// checkFloor shows the partition to queries as soon as it is where it was, or at
-// the end of the stream. b is the batch that was taken, nil for none.
+// checkWatermark clears the watermark once the consumer reaches it or the end of the stream. b is
+// the latest batch, or nil.
 func (c *consumer) checkFloor(b *ingest.RawBatch) {
 	f := c.floor
 	if f == nil {
@@ -113,7 +113,7 @@ func (c *consumer) checkFloor(b *ingest.RawBatch) {
 	}
 }
 
-// release lets queries see the partition.
+// clearWatermark makes the partition queryable.
 func (c *consumer) release() {
 	if c.floor == nil {
 		return
@@ -123,8 +123,8 @@ func (c *consumer) release() {
 	c.srv.set.announce()
 }
 
-// leaveFloor hands the floor on to the next segment of the partition, with the
-// rows that were seen here and lie behind the end that was fixed.
+// passWatermark hands the watermark to the partition's next segment, raised to cover any rows that
+// were visible past the agreed end.
 func (c *consumer) leaveFloor(ended *pb.Segment) {
 	seen, f := c.seg.FirstSeq+uint64(c.live.Rows()), c.floor
 	if seen > ended.FirstSeq+ended.Rows && (f == nil || seen > f.seq) {
@@ -136,18 +136,17 @@ func (c *consumer) leaveFloor(ended *pb.Segment) {
 	c.floor = nil
 }
 
-// show notes in the data folder that queries are about to see the segment up to a
-// row, now and then.
+// persistWatermark records in the journal that queries are about to see the given number of rows.
 func (c *consumer) show(rows uint32) {
 	if c.kept.journal == nil {
-		return // nobody sees them yet
+		return // a replay is not visible to queries
 	}
 	if err := c.kept.journal.Show(rows); err != nil {
 		c.srv.keptFailed(c.name(), err)
 	}
 }
 
-// behindText explains why a partition cannot be asked.
+// behindMessage returns the error message for a partition that is still catching up.
 func (h *holder) behindText() string {
 	return fmt.Sprintf("partition %d of table %q is still catching up after replaying its rows", h.partition, h.table)
 }

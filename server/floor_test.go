@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Rows that were seen before a kill and not yet written are read again before a
-// query sees the partition.
+// Rows that were visible but not journaled before a kill are reread before the partition is served.
 func TestNoCountGoesBackAfterAKill(t *testing.T) {
 	testutil.VirtualTime(t, testNoCountGoesBackAfterAKill)
 }
@@ -43,8 +42,7 @@ func testNoCountGoesBackAfterAKill(t *testing.T) {
 	eventually(t, "readiness", func() bool { _, ready := c.srv.Health(); return ready })
 }
 
-// TestCountsOnlyGrow asks all the time while segments end, answers to their ends
-// get lost, and the server is stopped and killed.
+// TestCountsOnlyGrow queries continuously through seals, lost responses, restarts and kills.
 func TestCountsOnlyGrow(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
@@ -53,7 +51,7 @@ func TestCountsOnlyGrow(t *testing.T) {
 	ask := func() {
 		n, _, err := c.total()
 		if err != nil {
-			return // an error is no count
+			return // errors are allowed
 		}
 		if n < last {
 			t.Fatalf("%d rows after %d", n, last)
@@ -86,8 +84,7 @@ func TestCountsOnlyGrow(t *testing.T) {
 	c.durable(len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)))
 }
 
-// A broker whose state is old asks for segments that have ended since, and gets
-// the rows of those that followed.
+// A broker with a stale state also gets the successors of segments that have ended since.
 func TestOldStateMissesNoRows(t *testing.T) { testutil.VirtualTime(t, testOldStateMissesNoRows) }
 
 func testOldStateMissesNoRows(t *testing.T) {
@@ -110,8 +107,7 @@ func testOldStateMissesNoRows(t *testing.T) {
 	check()
 }
 
-// A server that takes over a consuming segment shows it when it has the rows that
-// the lost one showed.
+// A replacement replica serves only after it has the rows that the lost server had served.
 func TestNoCountGoesBackAfterALoss(t *testing.T) {
 	testutil.VirtualTime(t, testNoCountGoesBackAfterALoss)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// folderFile holds a name that a data folder gets when it is made, and that goes with
-// every copy of it.
+// dirIDFile holds a random ID that is assigned when the data directory is created. Copies of the
+// directory share it.
 const folderFile = "FOLDER"
 
-// folderName tells the controllers which data folder is in use, and by which process:
-// two processes with one name use copies of one folder.
+// dirIdentity identifies the data directory and the process that uses it, so that controllers can
+// detect two processes running on copies of one directory.
 type folderName struct{ name, process string }
 
-// nameFolder reads the name of the data folder, or gives it one.
+// loadDirIdentity reads the data directory's ID, creating it if necessary.
 func (s *Server) nameFolder() error {
 	path := filepath.Join(s.cfg.DataDir, folderFile)
 	raw, err := vfs.ReadFile(s.cfg.FS, path)
@@ -32,13 +32,14 @@ func (s *Server) nameFolder() error {
 	return err
 }
 
-// named adds the folder to a heartbeat.
+// withDirIdentity adds the directory's identity to a heartbeat.
 func (s *Server) named(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	r.Folder, r.Incarnation = s.folder.name, s.folder.process
 	return r
 }
 
-// unwanted tells the process of a refusal that no waiting mends.
+// notifyIfFenced calls Config.Refused if the cluster has permanently rejected this process. It
+// returns err.
 func (s *Server) unwanted(err error) error {
 	if errors.Is(err, api.ErrFenced) && s.cfg.Refused != nil {
 		s.cfg.Refused(err)

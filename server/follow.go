@@ -9,15 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// acquireAll retains the segments of a fragment. Where one that the broker knows
-// as consuming has ended here, those that followed it belong to the answer: the
-// broker's state is a moment old, and rows that another query has seen would be
-// missing. Where one that the broker knows as ended still consumes here, its last
-// rows are on their way: another replica has fixed the end.
+// acquireWithSuccessors retains a fragment's segments. If a segment that the broker believes to be
+// consuming has ended here, its successors are included, because the query would otherwise miss
+// rows that earlier queries saw. If a segment that the broker knows as ended is still consuming
+// here, the call waits for it.
 func (s *Server) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
-		open = names // it does not tell which consume
+		open = names // version 2 does not list consuming segments
 	}
 	for {
 		segs, err := s.acquire(ctx, names, open)
@@ -28,13 +27,12 @@ func (s *Server) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Se
 		if more == nil {
 			return segs, nil
 		}
-		releaseAll(segs) // what was consuming then may have had rows of its followers
+		releaseAll(segs) // a consuming snapshot may overlap its successors
 		names, open = append(slices.Clip(names), more...), append(slices.Clip(open), more...)
 	}
 }
 
-// followers returns the segments here that followed consuming ones and are not
-// among names.
+// missingSuccessors returns the successors of the consuming segments that are not in names.
 func (s *Server) followers(consuming, names []string) (more []string) {
 	for _, name := range consuming {
 		for next := s.follower(name); next != ""; next = s.follower(next) {
@@ -46,9 +44,9 @@ func (s *Server) followers(consuming, names []string) (more []string) {
 	return more
 }
 
-// follower returns the segment that takes the rows behind an ended one, "" if it
-// still consumes or nothing follows. One that is elsewhere is named as well: the broker
-// must hear that this server has not all of the partition.
+// successorName returns the segment after an ended one, or "" if the segment is still consuming or
+// is the last. It also returns a successor on another server, so that the broker learns that this
+// replica is incomplete.
 func (s *Server) follower(name string) string {
 	h := s.set.get(name)
 	if h == nil {
@@ -64,8 +62,8 @@ func (s *Server) follower(name string) string {
 	return ""
 }
 
-// goesOn returns the name of the first segment behind an ended one that this server
-// knows of: it is not told of all that others hold.
+// nextKnownSegment returns the first segment after seg in this server's view, which omits some
+// segments of other servers.
 func (s *Server) goesOn(seg *pb.Segment) string {
 	t := s.view.State().Tables[seg.TableId]
 	if t == nil {
@@ -79,19 +77,18 @@ func (s *Server) goesOn(seg *pb.Segment) string {
 	return ""
 }
 
-// followed tells whether the rows are fixed, and which segment took the next.
+// successor reports whether the segment is sealed, and returns the name of its local successor if
+// known.
 func (h *holder) followed() (sealed bool, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil || h.remote != nil || h.view != nil, h.next
 }
 
-// successor returns the segment of the partition that follows an ended one, nil
-// while the state has none.
+// successor returns the partition's next segment, or nil if the view has none.
 func (s *Server) successor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence+1) }
 
-// predecessor returns the segment of the partition before one, nil if it has none
-// any more.
+// predecessor returns the partition's previous segment, or nil if the view has none.
 func (s *Server) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence-1) }
 
 func (s *Server) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
@@ -110,7 +107,7 @@ func (s *Server) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
 	return nil
 }
 
-// nameHere returns the name of a segment that is placed here, else "".
+// nameIfAssigned returns the name of seg if it is assigned to this server, and "" otherwise.
 func (s *Server) nameHere(seg *pb.Segment) string {
 	if seg == nil || !s.placedHere(seg) {
 		return ""

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// While a process of an older release is in the cluster, segments are built in the form
-// that it reads; those built after its upgrade have packed texts.
+// Segments use the old format until every process is upgraded, and packed strings afterwards.
 func TestSegmentsForAnOlderRelease(t *testing.T) {
 	testutil.VirtualTime(t, testSegmentsForAnOlderRelease)
 }

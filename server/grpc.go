@@ -66,7 +66,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		if cause := sqlerr.Cause(err); cause != "" {
 			g.s.log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
 		}
-		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // work that has failed is charged too
+		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // failed work is metered too
 	}
 	return out.Send(&pb.QueryChunk{Stats: raw})
 }

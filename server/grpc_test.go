@@ -59,7 +59,7 @@ func (c *cluster) leaf() (*plan.Leaf, []string) {
 	return leaf, names
 }
 
-// answer is what a fragment gave over the wire.
+// wireResult is a fragment's result as received over gRPC.
 type answer struct {
 	rows  int
 	stats *stats.Leaf
@@ -161,8 +161,7 @@ func testQueryService(t *testing.T) {
 	}
 }
 
-// A fragment ends when its time is over, its query is cancelled, or its client
-// goes.
+// A fragment stops on a timeout, a cancellation, or a client disconnect.
 func TestFragmentsEnd(t *testing.T) { testutil.VirtualTime(t, testFragmentsEnd) }
 
 func testFragmentsEnd(t *testing.T) {

@@ -57,20 +57,19 @@ type cluster struct {
 	open   func() ingest.Source // nil means stream
 	now    func() time.Time     // nil means time.Now
 	scrub  time.Duration        // 0 means the default
-	// diskUsed is how many of 100 GiB the server takes for used.
+	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
 	// stuckAfter is the server's; 0 means the default.
 	stuckAfter time.Duration
-	tune       func(*Server) // before the start, nil for nothing
+	tune       func(*Server) // called before Start; may be nil
 	id         string
 	hidden     bool         // other servers cannot reach this one
 	feed       *feed        // the stream as the server reads it, nil for the stream itself
-	data       string       // the server's data folder
+	data       string       // the server's data directory
 	grpc       net.Listener // of the controller, not served
 	srv        *Server
 	disconnect func() // makes srv unreachable for other servers
-	// shown is what answers of all servers have shown, as a broker remembers it; nil
-	// for a broker that does not.
+	// shown simulates a broker's read watermarks by partition; nil disables them.
 	shown map[uint32]uint64
 }
 
@@ -117,19 +116,17 @@ type link struct {
 	rejectServing atomic.Bool
 	// rejectRegistration makes Register fail.
 	rejectRegistration atomic.Bool
-	// lose makes the next n answers to EndSegment get lost: the call is
-	// applied, the caller sees an error.
+	// lose is the number of EndSegment calls that are applied but return an error.
 	lose atomic.Int32
-	// frozen, unless nil, keeps every answer to EndSegment until it is closed.
+	// frozen, if set, blocks EndSegment until it is closed.
 	frozen atomic.Pointer[chan struct{}]
 	// proposed is the first end that was proposed while it was nil.
 	proposed atomic.Pointer[pb.EndSegmentRequest]
 	// lag is held while the server's watch is behind.
 	lag gate
-	// cut, unless nil, is asked at every completion call whether the line is
-	// cut before the call and before its answer.
+	// cut, if set, decides whether a completion call fails before or after it is applied.
 	cut atomic.Pointer[func() (before, after bool)]
-	// loses, unless nil, is asked at every proposal whether its answer is lost.
+	// loses, if set, decides whether a proposal's response is lost.
 	loses atomic.Pointer[func() bool]
 }
 
@@ -163,7 +160,7 @@ func (l *link) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEv
 	})
 }
 
-// complete makes a completion call over the line.
+// complete makes a segment completion call, subject to the link's faults.
 func complete[R any](l *link, call func() (R, error)) (R, error) {
 	var none R
 	var before, after bool
@@ -202,7 +199,7 @@ func (l *link) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) 
 	return complete(l, func() (*pb.SegmentResponse, error) { return l.Controller.DurableSegment(ctx, r) })
 }
 
-// flakyStore is a deep store that can be away.
+// flakyStore is a deep store with injectable outages.
 type flakyStore struct {
 	objstore.Store
 	down    atomic.Bool // nothing can be written
@@ -273,7 +270,7 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	}
 	c.deep = &flakyStore{Store: store}
 	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // so that most tests of the past read runs
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // so that most history tests read compacted commits
 	for _, set := range options {
 		set(c, &cfg)
 	}
@@ -294,7 +291,7 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	return c
 }
 
-// makeTable makes the table of events.
+// makeTable creates the events table.
 func (c *cluster) makeTable(replicas, rows int, more string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
@@ -309,7 +306,7 @@ const testSecret = "s3cret"
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
-// start starts a server on the cluster's data folder.
+// start starts a server on the cluster's data directory.
 func (c *cluster) start() {
 	c.t.Helper()
 	if err := c.tryStart(); err != nil {
@@ -360,16 +357,15 @@ func (c *cluster) tryStart() error {
 	return nil
 }
 
-// restart ends the server without any farewell to the cluster and starts it
-// again.
+// restart closes the server without draining it, and starts it again.
 func (c *cluster) restart() {
 	c.t.Helper()
 	c.srv.Close()
 	c.start()
 }
 
-// loseRecords lets partition 0, of which 100 records were read, have 100 more
-// while the server is away, and forget all but the last 50.
+// loseRecords expires offsets [100, 150) of partition 0 unread while the server is down, and leaves
+// [150, 200).
 func (c *cluster) loseRecords() {
 	c.t.Helper()
 	c.srv.Close()
@@ -386,11 +382,11 @@ func (c *cluster) kill() {
 	c.disk.dead.Store(false)
 }
 
-// mortalDisk takes nothing any more once it is dead.
+// killableDisk fails all writes while dead is set.
 type mortalDisk struct {
 	vfs.FS
 	dead atomic.Bool
-	// left is how many more operations it takes, 0 for any number.
+	// left counts down the operations until the disk dies; 0 means never.
 	left atomic.Int64
 }
 
@@ -467,10 +463,10 @@ func (c *cluster) add(part uint32, from, n int) {
 	c.stream.Add(part, recs...)
 }
 
-// total asks the server for count(*) and sum(n) over all segments of the state.
+// total queries count(*) and sum(n) over all segments.
 func (c *cluster) total() (count, sum int64, err error) { return c.totalOf(c.srv.View().State()) }
 
-// totalOf asks as a broker does that sees a state.
+// totalOf is like total, for a broker with the given state.
 func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	if !st.Synced {
 		return 0, 0, &MissingError{behind: "the state is not known yet"}
@@ -580,8 +576,8 @@ func describeServer(s *Server) string {
 	return b.String()
 }
 
-// holds waits until the table has exactly the events 0..n-1, and checks that it
-// does not get more.
+// awaitEvents waits until the table has at least n rows, and checks that they are exactly the
+// events 0..n-1.
 func (c *cluster) holds(n int) {
 	c.t.Helper()
 	var count, sum int64
@@ -609,8 +605,7 @@ func (c *cluster) segments(status pb.SegmentStatus) []*pb.Segment {
 	return out
 }
 
-// durableRows waits until durable segments have at least n rows. How many segments
-// that takes depends on how the rows came.
+// awaitDurableRows waits until durable segments have at least n rows.
 func (c *cluster) durableRows(n int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d rows in durable segments", n), func() bool {
@@ -622,7 +617,7 @@ func (c *cluster) durableRows(n int) {
 	})
 }
 
-// durable waits for at least n durable segments.
+// awaitDurable waits for at least n durable segments.
 func (c *cluster) durable(n int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d durable segments", n), func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)) >= n })

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// heartbeats registers this server and reports its state until it closes.
+// runHeartbeatLoop registers this server and reports its state until it closes.
 func (s *Server) heartbeats() {
 	var told registration
 	var wait backoff
@@ -32,7 +32,7 @@ func (s *Server) heartbeats() {
 	}
 }
 
-// reportSoon makes the next heartbeat go out at once.
+// requestHeartbeat triggers a heartbeat without blocking.
 func (s *Server) reportSoon() {
 	select {
 	case s.beatNow <- struct{}{}:
@@ -40,8 +40,7 @@ func (s *Server) reportSoon() {
 	}
 }
 
-// untilBeat waits for the time of the next heartbeat, a wish for one, or the
-// end.
+// waitForHeartbeat blocks until the pause elapses, a heartbeat is requested, or the server closes.
 func (s *Server) untilBeat(pause time.Duration) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
@@ -52,10 +51,10 @@ func (s *Server) untilBeat(pause time.Duration) {
 	}
 }
 
-// registration is what the cluster knows of this server.
+// registration is what this server last registered with the cluster.
 type registration struct {
 	known    bool
-	starting bool // or leaving: other replicas are asked first
+	starting bool // also set while leaving; brokers prefer other replicas
 }
 
 func (s *Server) beat(told *registration) error {

@@ -11,19 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
-// Few rows come with their commit, and are then in the log and in the cluster's state alone.
-// fileHeld puts them into files here, all of a moment with one sync, and tells so: the state then
-// gives them up. What is to be done follows from the state, so that a crash between any two steps
-// costs nothing but the repetition.
+// Small writes are inlined in their commit, so at first they exist only in the Raft log and the
+// cluster state. flushInline writes them to local files with one sync and reports that, after which
+// the state can drop the data. The work is derived from the state, so it is safe to repeat after a
+// crash.
 
-// fileHeldInterval is how often rows that came with their commits are put into files, fileHeldTime
-// how long telling may take.
+// inlineFlushInterval is how often inline blocks are flushed. inlineReportTimeout limits the report
+// to the controller.
 const (
 	fileHeldInterval = time.Second
 	fileHeldTime     = 10 * time.Second
 )
 
-// keepHeld files rows until the server closes.
+// runInlineFlushLoop writes inline blocks to local files until the server closes.
 func (s *Server) keepHeld() {
 	for sleep(s.ctx, fileHeldInterval) {
 		if err := s.fileHeld(); err != nil && s.ctx.Err() == nil {
@@ -42,7 +42,7 @@ func (s *Server) fileHeld() error {
 		}
 		list, below := heldBlocks(t)
 		if below <= s.toldKept(t) {
-			continue // the others have yet to
+			continue // only other replicas still have to flush
 		}
 		put = append(put, list...)
 		told.Kept = append(told.Kept, &pb.KeptWrites{TableId: id, Server: s.cfg.Instance.Id, Below: below})
@@ -59,8 +59,7 @@ func (s *Server) fileHeld() error {
 	return err
 }
 
-// heldBlocks returns the blocks of a table that hold their rows themselves, and the number behind
-// the last of these.
+// inlineBlocks returns a table's inline blocks and the sequence number after the last one.
 func heldBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 	for b := range t.Blocks(t.Partitions[api.WritePartition].GetHeldFrom()) {
 		if len(b.Data) > 0 {
@@ -71,7 +70,7 @@ func heldBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 	return out, below
 }
 
-// toldKept returns up to where the state knows that the rows of a table are in files here.
+// flushedUpTo returns the sequence number up to which the state records this server's flushes.
 func (s *Server) toldKept(t *clusterview.Table) uint64 {
 	for _, k := range t.Partitions[api.WritePartition].GetKept() {
 		if k.Server == s.cfg.Instance.Id {

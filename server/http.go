@@ -11,14 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// Handler serves this server's HTTP surface:
+// Handler returns the server's HTTP API:
 //
-//	GET /segments/{table id}/{name}   the sealed file of a segment, for peers
-//	POST /segments/{table id}/reset   looks at the copies of the named segments anew
-//	GET /debug/segments               the segments held, with their states
-//	GET /debug/consumers              the consuming partitions
+//	GET  /segments/{table id}/{name}  downloads a sealed segment file
+//	POST /segments/{table id}/reset   rechecks the named segments
+//	GET  /debug/segments              lists the local segments and their states
+//	GET  /debug/consumers             lists the consuming partitions
 //
-// All of it is for administrators and for roles, which know the cluster secret.
+// All routes require administrator credentials or the cluster secret.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for path, h := range map[string]http.HandlerFunc{
@@ -32,7 +32,7 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// Gate tells who may come in over HTTP.
+// Gate returns the authenticator for HTTP requests.
 func (s *Server) Gate() *auth.Gate { return s.gate }
 
 func (s *Server) serveConsumers(w http.ResponseWriter, _ *http.Request) {
@@ -73,8 +73,7 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, rows)
 }
 
-// serveSegment sends a sealed file. Only segments that are served here have
-// one, so the path is made from a known segment and not from the request.
+// serveSegment sends a sealed file. The path is built from a known segment, never from the request.
 func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
 	h := s.set.get(r.PathValue("name"))
 	if h == nil || !h.hasFile() || strconv.Itoa(int(h.tableID)) != r.PathValue("table") {

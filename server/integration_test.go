@@ -71,8 +71,8 @@ func (r *realTopic) add(partition int32, from, n int) {
 	}
 }
 
-// A real topic is made anew while the server reads it and while it is down,
-// shorter, longer, and with other partitions.
+// A real topic is recreated with different lengths and partitions, while the server is up and while
+// it is down.
 func TestRealTopicMadeAnew(t *testing.T) {
 	topic := newRealTopic(t)
 	c := newCluster(t, 1, 70, "")
@@ -136,7 +136,7 @@ func TestRealTopicUpserts(t *testing.T) {
 	c.shows(40, sum)
 }
 
-// A temporal table takes the records of a real topic once each, whatever happens to its server.
+// A temporal table ingests each record of a real topic exactly once across a crash.
 func TestRealTopicOfTemporalTable(t *testing.T) {
 	topic := newRealTopic(t)
 	c := newController(t, 1)

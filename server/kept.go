@@ -19,24 +19,23 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// keepInterval is how often new rows of consuming segments are written to the
-// data folder: what a killed server reads again from its streams.
+// journalInterval is how often consuming rows are journaled, and so roughly how much a server
+// rereads after a crash.
 const keepInterval = time.Second
 
-// keptRows is what a consumer does to have its rows in files.
-//
-// The server's keeper writes, so that a slow disk delays no row; the consumer
-// takes up the blocks that were written, because the segment is its own.
+// journalState connects a consumer to its journal. A background goroutine writes the journal, so a
+// slow disk does not delay ingestion. The consumer then adopts the written blocks, because only it
+// may modify the segment.
 type keptRows struct {
 	journal *journal.Journal
-	first   atomic.Int64 // as consumer.first
+	first   atomic.Int64 // copy of consumer.first
 
 	mu     sync.Mutex // guards blocks
 	blocks map[int]*mutable.Block
-	some   atomic.Bool // there are blocks
+	some   atomic.Bool // blocks is not empty
 }
 
-// keptNote is what the journal keeps for the consumer beside its position.
+// journalNote is the consumer state that the journal stores along with its position.
 type keptNote struct {
 	// First is the stream timestamp of the segment's first record, µs.
 	First int64 `json:"first"`
@@ -44,15 +43,15 @@ type keptNote struct {
 	Offset string `json:"offset"`
 }
 
-// journalDir returns the folder of a consuming segment's rows.
+// journalDir returns the directory of a consuming segment's journal.
 func (s *Server) journalDir(tableID uint32, name string) string {
 	return filepath.Join(s.consumingDir(), strconv.Itoa(int(tableID)), name)
 }
 
 func (s *Server) consumingDir() string { return filepath.Join(s.cfg.DataDir, "consuming") }
 
-// openRows makes the memory of a consuming segment with the rows that are in the
-// data folder: all, or those before the end of the segment.
+// openJournal restores a mutable segment from its journal, up to the segment's end offset if it has
+// one.
 func (s *Server) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
 	start, dir := time.Now(), s.journalDir(seg.TableId, seg.Name)
 	if err := s.cfg.FS.MkdirAll(dir); err != nil {
@@ -72,32 +71,32 @@ func (s *Server) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal
 	return j, live, res, nil
 }
 
-// resume lets the consumer go on where the restored rows end.
+// resume positions the consumer after the restored rows.
 func (c *consumer) resume(res journal.Restored) {
 	at := c.live.Snapshot().Position()
 	c.next, c.records, c.rejected = ingest.Offset(at.NextOffset), at.Records, at.Rejected
 	c.mark = cmp.Or(at.Mark, c.mark)
 	var n keptNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
-		return // there is none: nothing was restored
+		return // no note, so nothing was restored
 	}
 	c.first, c.report.OffsetText = n.First, n.Offset
 	c.kept.first.Store(n.First)
 }
 
-// note says where the consumer stands.
+// note returns the encoded journalNote.
 func (c *consumer) note() string {
 	c.mu.Lock()
 	n := keptNote{First: c.kept.first.Load(), Offset: c.report.OffsetText}
 	c.mu.Unlock()
 	raw, err := json.Marshal(n)
 	if err != nil {
-		panic("server: could not encode journal note: " + err.Error()) // a number and a text
+		panic("server: could not encode journal note: " + err.Error()) // unreachable
 	}
 	return string(raw)
 }
 
-// adopt takes up the blocks that were written, which frees their memory.
+// adoptBlocks replaces in-memory blocks with their journaled copies, which frees heap memory.
 func (c *consumer) adopt() {
 	if !c.kept.some.Load() {
 		return
@@ -111,7 +110,7 @@ func (c *consumer) adopt() {
 	c.h.account(c.live.Bytes())
 }
 
-// keep writes the rows that came since the last time.
+// flushJournal journals the rows that were appended since the last call.
 func (c *consumer) keep() error {
 	blocks, err := c.kept.journal.Step(c.live, c.note())
 	if len(blocks) > 0 {
@@ -124,7 +123,7 @@ func (c *consumer) keep() error {
 	return err
 }
 
-// offer lets the consumer take up blocks when it comes by.
+// offer queues written blocks for adoptBlocks.
 func (k *keptRows) offer(blocks map[int]*mutable.Block) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -135,8 +134,8 @@ func (k *keptRows) offer(blocks map[int]*mutable.Block) {
 	k.some.Store(true)
 }
 
-// settle writes what is left when the consumer ends: the rows of an ended segment
-// until it is built, and those of a consuming one for the next start.
+// closeJournal journals the remaining rows when the consumer exits. An ended segment needs them
+// until it is built, and a consuming segment after a restart.
 func (c *consumer) settle() {
 	j := c.kept.journal
 	defer j.Close()
@@ -147,7 +146,7 @@ func (c *consumer) settle() {
 	defer seg.Release()
 	view, ok := seg.(*mutable.View)
 	if !ok {
-		return // it is built
+		return // already built
 	}
 	end := func() error { return j.End(view, c.note()) }
 	if c.srv.ctx.Err() != nil {
@@ -161,7 +160,7 @@ func (c *consumer) settle() {
 	}
 }
 
-// keepRows lets consumers write their rows until the server closes.
+// runJournalLoop flushes the journals and the hot-column list until the server closes.
 func (s *Server) keepRows() {
 	for sleep(s.ctx, keepInterval) {
 		failed := false
@@ -180,30 +179,29 @@ func (s *Server) keepRows() {
 
 const keptHealth = "consuming rows on disk"
 
-// keptFailed shows that rows cannot be written. Consumption goes on without.
+// journalFailed reports a journal write error. Consumption continues regardless.
 func (s *Server) keptFailed(name string, err error) {
 	s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
 	s.health.set(keptHealth, fmt.Sprintf("segment %s: %v", name, err))
 	s.log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
-// forgetRows removes the rows of a segment that is built, gone or elsewhere.
+// removeJournal deletes a segment's journal.
 func (s *Server) forgetRows(tableID uint32, name string) error {
 	return journal.Remove(s.cfg.FS, s.journalDir(tableID, name))
 }
 
-// hasRows tells whether rows of a consuming segment are in the data folder.
+// hasJournal reports whether a segment has journal files.
 func (s *Server) hasRows(seg *pb.Segment) bool {
 	names, err := s.cfg.FS.List(s.journalDir(seg.TableId, seg.Name))
 	return err == nil && len(names) > 0
 }
 
-// sweepRows removes the rows of segments that are built, gone or elsewhere and
-// that a crash left.
+// sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.
 func (s *Server) sweepRows(st *clusterview.State) {
 	tables, err := s.cfg.FS.List(s.consumingDir())
 	if err != nil {
-		return // there are none yet
+		return // no journal has been created yet
 	}
 	for _, dir := range tables {
 		id, err := strconv.ParseUint(dir, 10, 32)
@@ -217,7 +215,7 @@ func (s *Server) sweepRows(st *clusterview.State) {
 		for _, name := range names {
 			if s.rowsLeftOver(st, uint32(id), name) {
 				s.log.Info("removing journal of segment that is not consuming", "segment", name)
-				s.forgetRows(uint32(id), name) // what stays is found again next time
+				s.forgetRows(uint32(id), name) // the next sweep retries on failure
 			}
 		}
 	}
@@ -231,8 +229,8 @@ func (s *Server) rowsLeftOver(st *clusterview.State, tableID uint32, name string
 	return (seg == nil || !s.placedHere(seg)) && !s.tasks.busy(name) && s.old(s.journalDir(tableID, name))
 }
 
-// takeUpAgain restores a segment that is not yet built after its files in the data
-// folder could not be read: from what is whole of them, and from the stream.
+// restartUnbuilt drops an unbuilt segment whose journal is unreadable. The reconcile loop then
+// restores it from the intact part of the journal and from the stream.
 func (s *Server) takeUpAgain(name string, cause error) {
 	s.log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
 	s.task("take up "+name, func(context.Context) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// keepNow lets the server write its rows as it does every second.
+// flushJournals flushes the journals without waiting for the next interval.
 func (c *cluster) keepNow() {
 	c.t.Helper()
 	for _, x := range c.srv.tables.allConsumers() {
@@ -24,7 +24,7 @@ func (c *cluster) keepNow() {
 	}
 }
 
-// After a stop the stream may have forgotten all that was read.
+// A clean restart needs no records that were already consumed.
 func TestStopCostsNoRows(t *testing.T) { testutil.VirtualTime(t, testStopCostsNoRows) }
 
 func testStopCostsNoRows(t *testing.T) {
@@ -52,7 +52,7 @@ func testStopCostsNoRows(t *testing.T) {
 	})
 }
 
-// A killed server reads again what it had not yet written, and no more.
+// A killed server rereads only the rows that it had not journaled.
 func TestKillCostsTheLastRows(t *testing.T) { testutil.VirtualTime(t, testKillCostsTheLastRows) }
 
 func testKillCostsTheLastRows(t *testing.T) {
@@ -68,7 +68,7 @@ func testKillCostsTheLastRows(t *testing.T) {
 	c.holds(200)
 }
 
-// noSegments is a disk that takes no sealed segments while it is full.
+// noSegments is a disk that fails to create segment files while it is down.
 type noSegments struct{ brokenDisk }
 
 func (d *noSegments) Create(name string) (vfs.File, error) {
@@ -78,7 +78,7 @@ func (d *noSegments) Create(name string) (vfs.File, error) {
 	return d.FS.Create(name)
 }
 
-// An ended segment that was never built is built from the rows in the folder.
+// An ended segment that was never built is built from its journal.
 func TestEndedRowsOutliveTheStream(t *testing.T) {
 	testutil.VirtualTime(t, testEndedRowsOutliveTheStream)
 }
@@ -102,9 +102,8 @@ func testEndedRowsOutliveTheStream(t *testing.T) {
 	c.holds(130)
 }
 
-// A proposal may reach the controllers late, when its consumer has gone on and
-// has written what came since. The files of the ended segment then have its rows
-// alone, and the rows behind its end are in the next one.
+// A delayed proposal wins after the consumer has journaled later rows. The journal is truncated to
+// the end, and the later rows move to the next segment.
 func TestLateEndIsBehindTheKeptRows(t *testing.T) {
 	testutil.VirtualTime(t, testLateEndIsBehindTheKeptRows)
 }
@@ -141,8 +140,8 @@ func testLateEndIsBehindTheKeptRows(t *testing.T) {
 	c.contiguous()
 }
 
-// A segment may be opened and ended by answers before the server's view of the
-// state shows it. It is kept until then: the stream may have forgotten its rows.
+// A segment can start and end before the view shows it. It must not be dropped, because its records
+// may have expired.
 func TestSegmentEndsBeforeItIsShown(t *testing.T) {
 	testutil.VirtualTime(t, testSegmentEndsBeforeItIsShown)
 }
@@ -161,7 +160,7 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 		}
 		return false
 	})
-	for range 3 { // the second is taken up when reconcile has looked once
+	for range 3 { // the second request is received only after a complete pass
 		c.srv.poke()
 		eventually(t, "reconcile looks", func() bool { return len(c.srv.wake) == 0 })
 	}
@@ -172,9 +171,7 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 	c.holds(350)
 }
 
-// TestReadAgainIsTheSameFile builds a segment from rows that came, loses all
-// copies, and builds it from the stream, which gives them in other batches. The
-// controller refuses a file with another checksum.
+// A replay with different batch boundaries produces a file with the committed checksum.
 func TestReadAgainIsTheSameFile(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testReadAgainIsTheSameFile)
@@ -207,8 +204,7 @@ func testReadAgainIsTheSameFile(t *testing.T) {
 	}
 }
 
-// A block whose file was cut short fails the query that meets it, and is read
-// again from the stream.
+// A truncated journal block fails one query and is then reread from the stream.
 func TestCutBlockIsReadAgain(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testCutBlockIsReadAgain)
@@ -220,7 +216,7 @@ func testCutBlockIsReadAgain(t *testing.T) {
 	c.add(0, 0, rows)
 	c.holds(rows)
 	c.keepNow()
-	c.add(0, rows, 10) // the consumer comes by and takes up the written block
+	c.add(0, rows, 10) // makes the consumer adopt the written block
 	c.holds(rows + 10)
 	files, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*", "*.block"))
 	if err != nil || len(files) != 1 {

@@ -13,13 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// What is known of the keys of a large partition is kept in a file, as of the end of a segment. A server
-// that starts reads it, and takes up the rows behind that alone. The file follows from the rows, like the
-// index: where it is missing, damaged or of another rule, the segments tell everything.
+// The index of a large partition is checkpointed at a segment boundary. On startup the server loads
+// the checkpoint and replays only later rows. A checkpoint is derived state: if it is missing,
+// corrupt or written for other upsert settings, the index is rebuilt from the segments.
 
-// keepKeysRows is how many rows a partition has at least, and gets before its keys are written again,
-// which also takes an eighth of their number. Finding the keys of as many rows anew is a matter of
-// a second. Tests lower it.
+// checkpointRows is the minimum number of rows between checkpoints, which take about a second to
+// replay. The rows must also number at least an eighth of the keys. Tests lower it.
 var keepKeysRows uint64 = 1 << 20
 
 const (
@@ -27,18 +26,19 @@ const (
 	keptKeysSuffix = ".keys"
 )
 
-// keptKeys is what is known of the file of a partition. Its fields are guarded by keySet.mu.
+// checkpointInfo describes a partition's checkpoint file.
 type keptKeys struct {
-	known   bool   // it was looked for
-	end     uint64 // it has the keys of the rows before this one, 0 for no file
-	waits   bool   // the index is to begin with it
-	tried   uint64 // up to where keys were written last, or could not be
-	resumed uint64 // where the index began with it, 0 if it did not
+	known   bool   // the file has been looked up
+	end     uint64 // the file covers the rows before this one; 0 if there is no file
+	waits   bool   // the file has yet to be loaded
+	tried   uint64 // end of the last checkpoint attempt
+	resumed uint64 // end of the checkpoint that was loaded, or 0
 }
 
 func (s *Server) keysDir() string { return filepath.Join(s.cfg.DataDir, "keys") }
 
-// keptName names the file. One from before a purge has another name, so that no start takes it up.
+// checkpointName returns the file name. It includes the purge index, so a checkpoint from before a
+// purge is never loaded.
 func (k *keySet) keptName() string {
 	if purged := k.purged.Load(); purged > 0 {
 		return fmt.Sprintf("%d-%d-%d%s", k.id.table, k.id.partition, purged, keptKeysSuffix)
@@ -48,7 +48,7 @@ func (k *keySet) keptName() string {
 
 func (k *keySet) keptPath() string { return filepath.Join(k.srv.keysDir(), k.keptName()) }
 
-// kept returns what is known of the partition's file.
+// checkpoint returns the state of the checkpoint file, reading its header on first use.
 func (k *keySet) kept() keptKeys {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -73,14 +73,14 @@ func (k *keySet) savedAt() uint64 {
 	return end
 }
 
-// begins tells whether the index may take up rows: not while segments are on their way whose keys are
-// in the file.
+// canReplay reports whether replay may start. Replay waits while segments that the checkpoint
+// covers are still loading.
 func (k *keySet) begins(st *clusterview.State, span keySpan) bool {
 	file := k.kept()
 	switch {
 	case !file.waits || file.end <= span.end || k.index().Next() >= file.end:
 		return true
-	case st.Synced && file.end > span.exist && k.work.TryLock(): // of rows that do not exist any more
+	case st.Synced && file.end > span.exist && k.work.TryLock(): // the checkpoint covers rows that no longer exist
 		defer k.work.Unlock()
 		k.dropKept()
 		return true
@@ -88,7 +88,7 @@ func (k *keySet) begins(st *clusterview.State, span keySpan) bool {
 	return false
 }
 
-// resume has the index begin with the file, if there is one that it does not know yet.
+// loadCheckpoint replaces the index with the checkpoint if that is pending and further ahead.
 func (k *keySet) resume() {
 	k.work.Lock()
 	defer k.work.Unlock()
@@ -120,7 +120,8 @@ func (k *keySet) resume() {
 	old.Close()
 }
 
-// upTo returns an index with some of the rows before one: those whose keys are in the file, or none.
+// baseIndex returns a new index from the checkpoint if that ends at or before row, and an empty
+// index otherwise.
 func (k *keySet) upTo(row uint64) *upsert.Index {
 	if end := k.kept().end; end > 0 && end <= row {
 		x, err := k.readKept()
@@ -148,18 +149,18 @@ func (k *keySet) readKept() (*upsert.Index, error) {
 	return upsert.Restored(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.srv.memory.arena)
 }
 
-// dropKept forgets the file. The caller holds work.
+// dropCheckpoint deletes the checkpoint. The caller holds k.work.
 func (k *keySet) dropKept() {
 	k.mu.Lock()
 	had := k.file.end > 0 || !k.file.known
 	k.file = keptKeys{known: true}
 	k.mu.Unlock()
 	if had {
-		_ = k.srv.cfg.FS.Remove(k.keptPath()) // one that stays is found to be of other rows
+		_ = k.srv.cfg.FS.Remove(k.keptPath()) // best effort: a checkpoint is validated when loaded
 	}
 }
 
-// worthKeeping tells whether the keys of the rows before end are to be written.
+// checkpointDue reports whether a checkpoint should be written at row end.
 func (k *keySet) worthKeeping(end uint64) bool {
 	file := k.kept()
 	if file.waits && k.index().Next() < file.end || end <= file.tried || end < file.end+keepKeysRows {
@@ -169,7 +170,7 @@ func (k *keySet) worthKeeping(end uint64) bool {
 	return x.Next() >= end && end-file.end >= uint64(x.Stats().Keys/keepKeysShare)
 }
 
-// keep writes what was known of keys when the index had the rows before end, where a segment ends.
+// writeCheckpoint saves the index as of row end, which is a segment boundary.
 func (k *keySet) keep(ctx context.Context, end uint64) error {
 	fs, path := k.srv.cfg.FS, k.keptPath()
 	if err := fs.MkdirAll(k.srv.keysDir()); err != nil {
@@ -204,7 +205,7 @@ func (k *keySet) keep(ctx context.Context, end uint64) error {
 	return nil
 }
 
-// boundWriter fails when its context ends.
+// contextWriter fails once its context is done.
 type boundWriter struct {
 	ctx context.Context
 	w   io.Writer
@@ -217,11 +218,11 @@ func (w *boundWriter) Write(data []byte) (int, error) {
 	return w.w.Write(data)
 }
 
-// sweepKeys removes the files of partitions that are not here, and those from before a purge.
+// sweepCheckpoints removes the checkpoints of unassigned partitions and those from before a purge.
 func (s *Server) sweepKeys(wanted map[partitionID]*keySet) {
 	names, err := s.cfg.FS.List(s.keysDir())
 	if err != nil {
-		return // there are none
+		return // no checkpoint has been written yet
 	}
 	here := map[string]bool{}
 	for _, k := range wanted {

@@ -7,10 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func init() { keepKeysRows = 1 } // all tests begin with what was kept of keys
+func init() { keepKeysRows = 1 } // exercise checkpoints in all tests
 
-// TestKeysAreKept starts a server again, which must not need the rows whose keys it has in a file, and
-// then one whose file is damaged.
+// A restart loads the primary-key checkpoint, and tolerates a corrupt one.
 func TestKeysAreKept(t *testing.T) { testutil.VirtualTime(t, testKeysAreKept) }
 
 func testKeysAreKept(t *testing.T) {
@@ -36,7 +35,7 @@ func testKeysAreKept(t *testing.T) {
 	eventually(t, "keys are kept", func() bool { return keys().kept().end >= 200 })
 	c.kill()
 	c.start()
-	// Before the first query: one that comes early takes up so few rows itself.
+	// Check before querying, because a query would index these few rows itself.
 	eventually(t, "the index begins with what was kept", func() bool { return keys().kept().resumed >= 200 })
 	c.shows(l.total())
 	add()

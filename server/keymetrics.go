@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// keyMetrics exposes what is kept of primary keys, by table.
+// keyMetrics exports the size of the primary-key indexes, by table.
 type keyMetrics struct {
 	s                  *Server
 	keys, bytes, total *prometheus.Desc

@@ -21,50 +21,45 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// Of a table whose rows replace others, each partition has an index that tells which rows
-// stand (segment/upsert). It follows the rows of the partition in whatever form they are
-// here: consumers, queries and reconcile take up what it lacks. A start takes up all rows, or those
-// behind the last ones that it had written down (keptkeys.go); until then the partition's segments are not
-// served.
-
-// keySets holds the indexes of this server.
+// keySets holds the primary-key indexes of a server. It is safe for concurrent use.
 type keySets struct {
 	mu    sync.Mutex
 	m     map[partitionID]*keySet
-	swept bool // reconcile's: files of partitions that are not here were removed
+	swept bool // stale checkpoints were removed; owned by the reconcile loop
 }
 
 type partitionID struct{ table, partition uint32 }
 
-// keySet is the index of one partition with what feeds it.
+// keySet maintains the primary-key index of one partition. It is safe for concurrent use.
 type keySet struct {
 	srv *Server
 	id  partitionID
 	def *schema.Table
-	// purged is the last purge of whose rows the index and its file know nothing: see purgedkeys.go.
+	// purged is the log index of the last purge that the index and its checkpoint reflect.
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
 	lateRowsDue atomic.Int64
 
-	work sync.Mutex // held by who takes rows up
+	work sync.Mutex // serializes advancing and replacing the index
 	// begin is the first row of the partition, as the state shows it; guarded by work.
 	begin uint64
-	gone  bool               // the partition is elsewhere; guarded by work
-	seen  *clusterview.Table // when parts were looked for; reconcile's
+	gone  bool               // the partition is no longer assigned here; guarded by work
+	seen  *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
 
-	mu    sync.Mutex // guards the fields below; taken last
+	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock
 	x     *upsert.Index
-	parts []keyPart // of this partition, by their first rows
+	parts []keyPart // sorted by first row
 	file  keptKeys
 }
 
-// keyPart is a segment that has rows for the index.
+// keyPart is a local segment of the partition.
 type keyPart struct {
 	first uint64
 	h     *holder
 }
 
-// of returns the index of a partition, nil for tables of which all rows stand.
+// forPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
+// upsert or dedup table.
 func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
 	if t == nil {
 		return nil
@@ -89,15 +84,14 @@ func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
 	return k
 }
 
-// index returns the index as it is now; reset puts another in its place.
+// index returns the current index. A rebuild can replace and close it at any time.
 func (k *keySet) index() *upsert.Index {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.x
 }
 
-// reset begins the index anew: rows that it has taken up are read again. The caller holds
-// work.
+// reset replaces the index with an empty one. The caller holds k.work.
 func (k *keySet) reset() {
 	if k.gone {
 		return
@@ -107,11 +101,11 @@ func (k *keySet) reset() {
 	old := k.x
 	k.x, k.file.waits = next, k.file.end > 0
 	k.mu.Unlock()
-	old.Close() // it may look for rows, which takes mu
+	old.Close() // outside mu, because the index calls find under its own lock
 }
 
-// has tells whether the rows of a segment are in the index, as far as they are not still
-// to come. A nil keySet lacks nothing.
+// covers reports whether the index has all rows of an ended segment, or all rows before a consuming
+// one.
 func (k *keySet) has(seg *pb.Segment) bool {
 	if k == nil {
 		return true
@@ -146,7 +140,7 @@ func (k *keySet) find(row uint64) segment.Segment {
 	return nil
 }
 
-// upperPart returns the index of the last part that begins at a row or before it, -1 for none.
+// upperPart returns the index of the last part that starts at or before row, or -1.
 func upperPart(parts []keyPart, row uint64) int {
 	i, _ := slices.BinarySearchFunc(parts, row, func(p keyPart, row uint64) int {
 		if p.first <= row {
@@ -157,7 +151,7 @@ func upperPart(parts []keyPart, row uint64) int {
 	return i - 1
 }
 
-// look finds the segments of the partition that are here. The index may be locked.
+// refreshParts lists the partition's local segments. It may run under the index's lock.
 func (k *keySet) look() {
 	var parts []keyPart
 	for _, h := range k.srv.set.all() {
@@ -175,7 +169,7 @@ func (k *keySet) look() {
 	k.parts = parts
 }
 
-// tidy forgets what is kept of segments that are gone.
+// evictDropped evicts the index's cached data for segments that are no longer local.
 func (k *keySet) tidy() {
 	k.look()
 	k.mu.Lock()
@@ -186,20 +180,21 @@ func (k *keySet) tidy() {
 	})
 }
 
-// reach takes up the rows before end, as far as they are here.
+// catchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
+// other than cancellation resets the index.
 func (k *keySet) reach(ctx context.Context, end uint64) error {
 	k.work.Lock()
 	defer k.work.Unlock()
 	err := k.advance(ctx, k.index(), end)
 	if err != nil && ctx.Err() == nil {
 		k.dropKept()
-		k.reset() // it may be anywhere in the rows that failed
+		k.reset() // the failed segment may be partly applied
 		return fmt.Errorf("primary key index of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
 	}
 	return err
 }
 
-// advance is reach for any index of the partition's rows.
+// advance applies the local rows before end to x.
 func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error {
 	for next := x.Next(); next < end; next = x.Next() {
 		if err := ctx.Err(); err != nil {
@@ -211,7 +206,7 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 				x.Skip(after)
 				continue
 			}
-			return nil // it is on its way
+			return nil // the segment is not loaded yet
 		}
 		err := segment.Guard(func() error { return k.take(x, seg, k.came(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
@@ -227,8 +222,8 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 	return nil
 }
 
-// gap returns the first row behind one that exists, the row itself if it does or may still come: somebody
-// may have given up a segment in the middle of a partition, since it was lost.
+// skipGap returns the first row at or after row that exists or may still arrive. A partition has a
+// gap where an operator abandoned a lost segment.
 func (k *keySet) gap(row uint64) uint64 {
 	t := k.srv.view.State().Tables[k.id.table]
 	if t == nil {
@@ -250,7 +245,8 @@ func (k *keySet) gap(row uint64) uint64 {
 	return after
 }
 
-// came returns when the rows of a segment came, zero for longer ago than anybody asks for.
+// arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
+// window. Within the window it also expires older history.
 func (k *keySet) came(seg segment.Segment) time.Time {
 	now, keep := k.srv.cfg.Now(), upsert.Moments(k.def)
 	at := now
@@ -264,8 +260,8 @@ func (k *keySet) came(seg segment.Segment) time.Time {
 	return at
 }
 
-// follow takes up the rows that a consumer has just shown. Where the index is busy, or not
-// yet there, it is left to others.
+// tryAdvance indexes the rows that a consumer has just published. It does nothing if k is nil, or
+// the index is busy or lacks earlier segments.
 func (k *keySet) follow(live *mutable.Segment) {
 	if k == nil || !k.work.TryLock() {
 		return
@@ -284,8 +280,8 @@ func (k *keySet) follow(live *mutable.Segment) {
 	}
 }
 
-// beginAt tells from which row on a consumer appends. If the index has taken up later
-// ones, they may become others: it begins anew.
+// rewindTo resets the index if it is past row, where a consumer is about to append: the reread rows
+// may differ. k may be nil.
 func (k *keySet) beginAt(row uint64) {
 	if k == nil || k.index().Next() <= row {
 		return
@@ -297,8 +293,8 @@ func (k *keySet) beginAt(row uint64) {
 	}
 }
 
-// followKeys brings the indexes up to the sealed rows that are here. Only reconcile
-// calls it.
+// reconcileKeys schedules the indexing of local sealed rows and closes the indexes of unassigned
+// partitions. Only the reconcile loop calls it.
 func (s *Server) followKeys(st *clusterview.State) {
 	wanted := map[partitionID]*keySet{}
 	for _, t := range st.Tables {
@@ -325,7 +321,7 @@ func (s *Server) followKeys(st *clusterview.State) {
 	}
 }
 
-// takeUp brings an index up to the sealed rows that are here, and has it written down when it is.
+// scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
 func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
 	var do func(ctx context.Context) error
 	switch {
@@ -335,7 +331,7 @@ func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged u
 			return k.reach(ctx, span.end)
 		}
 	case k.purged.Load() < purged:
-		if span.end < span.exist { // segments are on their way
+		if span.end < span.exist { // segments are still loading
 			return
 		}
 		do = func(ctx context.Context) error { return k.renew(ctx, span.end, purged) }
@@ -354,11 +350,11 @@ func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged u
 	})
 }
 
-// beginWith tells where the partition begins: later than before where rows expired, earlier
-// where segments came here that were elsewhere.
+// setFirstRow updates the partition's first row. It advances when rows expire. It moves back when
+// older segments arrive on this server, which resets the index.
 func (k *keySet) beginWith(row uint64) {
 	if !k.work.TryLock() {
-		return // reconcile comes again
+		return // the next reconcile pass retries
 	}
 	defer k.work.Unlock()
 	earlier := row < k.begin
@@ -368,12 +364,12 @@ func (k *keySet) beginWith(row uint64) {
 	k.index().Begin(row)
 }
 
-// keySpan is the rows [first, end) of a partition that are sealed here. exist is the number behind
-// the last one that is sealed anywhere.
+// keySpan is the range [first, end) of a partition's rows that are sealed locally. exist is the end
+// of the rows that are sealed on any server.
 type keySpan struct{ first, end, exist uint64 }
 
-// spans returns the sealed rows of each partition that this server has a part of: those
-// that follow one another from the first on.
+// spans returns the contiguous prefix of locally sealed rows for each partition that has a segment
+// assigned here.
 func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
 	all, here := map[uint32]keySpan{}, map[uint32]bool{}
 	for _, seg := range t.Sorted() {
@@ -384,7 +380,7 @@ func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
 		if !known {
 			span = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}
 		} else if seg.FirstSeq > span.exist && span.end == span.exist {
-			span.end = seg.FirstSeq // the rows in between were given up
+			span.end = seg.FirstSeq // the rows in between were abandoned
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			span.exist = max(span.exist, seg.FirstSeq+api.Numbers(seg))
@@ -398,7 +394,7 @@ func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
 	return all
 }
 
-// retain closes the indexes of partitions that are here no more, and tells whether there were any.
+// retain closes the idle indexes that are not in wanted, and reports whether it closed any.
 func (ks *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
 	ks.mu.Lock()
 	defer ks.mu.Unlock()

@@ -31,7 +31,7 @@ const (
 	lateRowsInterval = 5 * time.Second
 )
 
-// take applies the rows of a segment to an index of the partition, except recorded late rows.
+// apply adds the rows of a segment to x, except recorded late rows.
 func (k *keySet) take(x *upsert.Index, seg segment.Segment, at time.Time) error {
 	sets := k.srv.view.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
 	if len(sets) == 0 {

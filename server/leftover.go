@@ -8,30 +8,27 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// leftover is what a consumer had read behind the end that was fixed for its
-// segment, by another replica or by a proposal whose answer was lost. The next
-// segment begins with these rows: they need not be read again, and the stream may no
-// longer have them.
+// carryOver holds the rows that a consumer read past its segment's agreed end. They become the
+// first rows of the next segment, which avoids rereading records that may have expired.
 type leftover struct {
-	view  *mutable.View // all rows
+	view  *mutable.View // all rows, including those before end
 	end   mutable.Position
 	marks []segment.SeqMark
 	note  string
 }
 
-// heritage is what a consumer takes over from the one of the segment before.
+// handoff is the state that a consumer inherits from its predecessor.
 type heritage struct {
-	left *leftover // nil for nothing
+	left *leftover // may be nil
 	cold bool      // the partition is not yet near the end of the stream
 	// refilling is true if the previous segment ended before the replica had refilled.
 	refilling bool
-	// saved is holder.saved of the previous segment, since a short segment may end before its
-	// journal is first written.
+	// saved is inherited because a short segment may end before its journal is first written.
 	saved bool
 }
 
-// leftover returns what lies behind the fixed end, nil if there is nothing or next
-// would not have the same rows.
+// carryOver returns the rows past end. It returns nil if there are none, or if rereading the stream
+// would give next different contents.
 func (c *consumer) leftover(end mutable.Position, next *pb.Segment) *leftover {
 	view := c.live.Snapshot()
 	at := view.Position()
@@ -41,17 +38,17 @@ func (c *consumer) leftover(end mutable.Position, next *pb.Segment) *leftover {
 	case next.SchemaVersion != c.seg.SchemaVersion || next.Generation != c.seg.Generation:
 		return nil
 	case len(at.Errors) == mutable.MaxErrors && at.Rejected > end.Rejected:
-		return nil // reasons are missing that the next segment would keep
+		return nil // the error list is truncated, and the next segment needs the rest
 	}
 	marks, known := c.marksFrom(end)
 	if !known && at.Rows-end.Rows >= segment.BlockRows {
-		return nil // one is missing
+		return nil // a sequence mark would be missing
 	}
 	return &leftover{view: view, end: end, marks: marks, note: c.note()}
 }
 
-// marksFrom returns the marks behind a fixed end if it was proposed here. Ends of
-// other replicas are mostly so near that there is none.
+// marksFrom returns the sequence marks after end, which are known only if this replica proposed
+// that end. Another replica's end is usually too close to need any.
 func (c *consumer) marksFrom(end mutable.Position) (marks []segment.SeqMark, known bool) {
 	for _, p := range c.proposals {
 		if string(p.end) == end.NextOffset {
@@ -61,7 +58,7 @@ func (c *consumer) marksFrom(end mutable.Position) (marks []segment.SeqMark, kno
 	return nil, false
 }
 
-// moveTo gives the rows to an empty segment.
+// moveTo appends the rows to an empty segment.
 func (l *leftover) moveTo(live *mutable.Segment) error {
 	at := l.view.Position()
 	var rows column.Batch
@@ -79,8 +76,8 @@ func (l *leftover) moveTo(live *mutable.Segment) error {
 	})
 }
 
-// markProposals notes the marks of a decoded batch for the segments that may begin
-// at ends without an answer. The batch is not yet published.
+// markProposals records a decoded, unpublished batch's sequence marks for each segment that may
+// start at a proposed end.
 func (c *consumer) markProposals(b *ingest.RawBatch) {
 	for i := range c.proposals {
 		p := &c.proposals[i]

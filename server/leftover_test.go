@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// What was read behind an end whose answer was lost is not lost with the stream.
+// Rows read past an end whose response was lost survive the loss of the stream.
 func TestRowsBehindALostEndOutliveTheStream(t *testing.T) {
 	testutil.VirtualTime(t, testRowsBehindALostEndOutliveTheStream)
 }
@@ -50,7 +50,7 @@ func testRowsBehindALostEndOutliveTheStream(t *testing.T) {
 
 var oneColumn = &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int32}}}}
 
-// reader returns a consumer that takes the rows of records from a number on.
+// consumerAt returns a consumer of an empty segment that starts at record from.
 func reader(t *testing.T, from int) *consumer {
 	t.Helper()
 	seg := &pb.Segment{FirstSeq: uint64(from), StartOffset: fmt.Appendf(nil, "%09d", from)}
@@ -61,7 +61,7 @@ func reader(t *testing.T, from int) *consumer {
 	return &consumer{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}
 }
 
-// read takes records [from, to), the number of each as its row.
+// read appends records [from, to), each with its number as its value.
 func (c *consumer) read(t *testing.T, from, to int) {
 	t.Helper()
 	v := column.New(schema.Int32, 0)
@@ -82,8 +82,8 @@ func (c *consumer) read(t *testing.T, from, to int) {
 	c.next = b.Next
 }
 
-// A segment that begins with leftovers is the one that reading again would give,
-// so that its file has the checksum of a file made from the stream.
+// A segment that starts with carried-over rows equals one read from the stream, so their checksums
+// match.
 func TestLeftoversAreWhatReadingAgainGives(t *testing.T) {
 	const end, rows = 40_000, 250_000
 	c := reader(t, 0)

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// each calls f for the values of a column that are not NULL, over all segments and
-// by today's schema.
+// each calls f for every non-NULL value of a column, using the current schema.
 func (c *cluster) each(name string, f func(v *column.Vector, i int)) {
 	c.t.Helper()
 	tab := c.srv.View().State().TableByName("events")
@@ -45,9 +44,8 @@ func (c *cluster) each(name string, f func(v *column.Vector, i int)) {
 	}
 }
 
-// Columns are widened, renamed and dropped under a running consumer: sealed rows are
-// read as today's schema calls them, records by the key that they have, and a
-// rollback shows dropped values again.
+// Columns are widened, renamed and dropped during consumption. Sealed rows follow the current
+// schema, records keep their original key, and a rollback restores dropped values.
 func TestColumnsChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testColumnsChangeWhileConsuming)
 }

@@ -30,9 +30,8 @@ func crcOf(r io.Reader) (uint32, error) {
 	return h.Sum32(), err
 }
 
-// load brings a committed segment into service: from the local file, else from
-// the deep store, else from another server, else from the stream over the same range
-// if it came from one.
+// load opens a committed segment. It tries the local file, the deep store, other servers, and
+// finally a replay of the stream.
 func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := slot(ctx, s.loadSlots)
 	if err != nil {
@@ -45,9 +44,9 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
 	streamed := t.Def.Config.Stream != nil && seg.Partition != api.LoadPartition
-	// A shared file has another segment's name in it, so that none which is built here would be it.
-	// The staged output of a task is not rebuilt either: serving it would let the controller replace
-	// intact segments by one that has no good copy in the deep store. The task is retried instead.
+	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
+	// output of a task is not rebuilt either: serving it would let the controller replace intact
+	// segments by one that has no good copy in the deep store. The task is retried instead.
 	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
@@ -61,7 +60,7 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	h.cold.Store(true)
 	s.set.add(h)
 	if seg.Staged {
-		s.reportSoon() // the commit of its load waits for it
+		s.reportSoon() // the batch load cannot commit until this is reported
 	}
 	s.warm(ctx, seg, h)
 	return nil
@@ -91,8 +90,8 @@ func (s *Server) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.
 	return file, nil
 }
 
-// openTrusted is openLocal for a file that may have been found corrupt: its
-// checksum tells whether it was that file or one derived from it.
+// openVerified is like openLocal, but first verifies the checksum of a quarantined segment, since
+// only its derived file may have been corrupt.
 func (s *Server) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
 	if _, suspect := s.suspects.Load(seg.Name); suspect {
 		if err := s.checkFile(seg); err != nil {
@@ -102,8 +101,8 @@ func (s *Server) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
 	return s.openLocal(seg)
 }
 
-// checkFile reads the local file of a committed segment and returns an error of
-// class ErrCorrupt when it is not the committed one, or its disk cannot read it.
+// checkFile reads a committed segment's local file. It returns segment.ErrCorrupt on a size or
+// checksum mismatch, or on EIO.
 func (s *Server) checkFile(seg *pb.Segment) error {
 	crc, size, err := s.checksum(s.path(seg.TableId, seg.Name))
 	switch {
@@ -119,8 +118,8 @@ func (s *Server) checkFile(seg *pb.Segment) error {
 	return nil
 }
 
-// openLocal opens the local file of a committed segment if it is the committed
-// one. The size and the footer are checked; each column is at its first use.
+// openLocal opens a committed segment's local file and checks its size and footer. Each column is
+// verified on first use.
 func (s *Server) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 	path := s.path(seg.TableId, seg.Name)
 	info, err := s.cfg.FS.Stat(path)
@@ -141,7 +140,8 @@ func (s *Server) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 	return file, nil
 }
 
-// checkIdentity tells whether a footer is that of a segment, and names that of a shared file for it.
+// checkIdentity verifies that a footer belongs to seg. For a shared file, it first renames m to
+// seg.
 func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 	clusterview.NameShared(m, seg)
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
@@ -150,7 +150,7 @@ func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 	return nil
 }
 
-// quarantineFile sets a corrupt file aside for people to look at.
+// quarantineFile renames a corrupt file so that operators can inspect it.
 func (s *Server) quarantineFile(seg *pb.Segment, cause error) {
 	s.metrics.quarantined.Inc()
 	s.removeDerived(seg.TableId, seg.Name)
@@ -161,8 +161,8 @@ func (s *Server) quarantineFile(seg *pb.Segment, cause error) {
 	}
 }
 
-// Quarantine takes a segment whose file was found corrupt out of service. It is
-// loaded again at once, from another place if the committed file is the one.
+// Quarantine takes a segment that appears corrupt out of service. The reconcile loop then reloads
+// it, from another source if the committed file is damaged.
 func (s *Server) Quarantine(name string, cause error) {
 	h := s.set.get(name)
 	if h == nil || h.remoteForm() != nil {
@@ -183,8 +183,7 @@ func (s *Server) Quarantine(name string, cause error) {
 	s.poke()
 }
 
-// obtain brings the committed file to its local place, from the deep store or else
-// from another server.
+// download fetches the committed file from the deep store or, failing that, from another server.
 func (s *Server) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	err := s.fetch(ctx, t, seg)
 	s.deepStoreAnswered(ctx, err)
@@ -198,8 +197,7 @@ func (s *Server) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	return fmt.Errorf("could not fetch the segment from the deep store (%w) or from another server (%w)", err, peer)
 }
 
-// fetch copies a segment from the deep store to its local place, checking its
-// checksum on the way.
+// fetchObject downloads a segment from the deep store and verifies its checksum.
 func (s *Server) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	key := objectKey(t.Name, seg.Name, seg.Crc)
 	if seg.Uri != "" {
@@ -221,7 +219,7 @@ func (s *Server) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	return s.store(path, r, seg)
 }
 
-// getObject opens the copy of a segment in the deep store to read all of it, which its table is charged for.
+// getObject opens a segment's deep-store object and meters a full read.
 func (s *Server) getObject(ctx context.Context, seg *pb.Segment, key string) (io.ReadCloser, error) {
 	r, err := s.cfg.DeepStore.Get(ctx, key)
 	if t := s.view.State().Tables[seg.TableId]; t != nil && err == nil {
@@ -254,8 +252,8 @@ func (s *Server) store(path string, r io.Reader, seg *pb.Segment) error {
 	return s.cfg.FS.SyncDir(filepath.Dir(path))
 }
 
-// recoverEnded takes up a segment whose end is fixed but whose file was never
-// committed: a file that was built is used, else the rows are read again.
+// recoverEnded recovers a segment that ended but was never committed, from its built file or by
+// replay.
 func (s *Server) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	file, err := s.openBuilt(seg)
 	if err != nil {
@@ -281,9 +279,8 @@ func (s *Server) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 	return file, nil
 }
 
-// rebuild reads the records of [start, end) again and builds the segment from
-// them; the rows are queryable as soon as all are read. One at a time: each
-// holds a whole segment in memory.
+// rebuild replays a segment's offset range and builds its file. The rows become queryable when the
+// replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
 func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	rt := s.tables.runtime(t.Def.ID)
 	if rt == nil {
@@ -309,8 +306,8 @@ func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	return s.buildAndPublish(ctx, t, seg, h)
 }
 
-// reread consumes exactly the records of a segment: those whose rows are in the
-// data folder from there, the others from the stream.
+// replay restores exactly the rows of an ended segment, first from its journal and then from the
+// stream.
 func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Table, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
 	table, cfg, dec, err := newConsuming(t, seg)
 	if err != nil {
@@ -335,14 +332,13 @@ func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Ta
 	}
 	if seg.Rereads == "" && uint64(live.Rows()) != seg.Rows {
 		err := fmt.Errorf("the stream produced %d rows for segment %s, expected %d", live.Rows(), seg.Name, seg.Rows)
-		return nil, nil, errors.Join(err, j.Remove()) // the next attempt asks the stream alone
+		return nil, nil, errors.Join(err, j.Remove()) // the retry then uses only the stream
 	}
 	live.Seal()
 	return live, j, nil
 }
 
-// readToEnd reads the records between where the consumer stands and the end of
-// its segment.
+// readToEnd reads from the current offset to the segment's end offset.
 func (c *consumer) readToEnd(ctx context.Context) error {
 	end := ingest.Offset(c.seg.EndOffset)
 	if c.next >= end {
@@ -364,7 +360,7 @@ func (c *consumer) readToEnd(ctx context.Context) error {
 	for c.next < end {
 		b, err := c.fetchAgain(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
-			return nil // the end lies behind the last record of a closed partition
+			return nil // the end offset is past the last record of a closed partition
 		}
 		if err != nil {
 			return c.rereadFailed(err)
@@ -376,11 +372,10 @@ func (c *consumer) readToEnd(ctx context.Context) error {
 	return nil
 }
 
-// rereadStall bounds how long reading again waits for the stream: the records
-// are known to have been there.
+// replayFetchTimeout limits one fetch of a replay, whose records are known to have existed.
 const rereadStall = 30 * time.Second
 
-// fetchAgain fetches records that were read before.
+// fetchForReplay fetches the next batch within replayFetchTimeout.
 func (c *consumer) fetchAgain(ctx context.Context) (*ingest.RawBatch, error) {
 	fctx, cancel := context.WithTimeout(ctx, rereadStall)
 	defer cancel()
@@ -392,8 +387,8 @@ func (c *consumer) fetchAgain(ctx context.Context) (*ingest.RawBatch, error) {
 	return b, err
 }
 
-// cutBatch returns the records of b that lie before end. Those behind it are still to be
-// read: the position is not at the end of the stream.
+// truncateBatch returns the records of b before end. It adds the dropped records to the lag, so
+// that the position is not mistaken for the end of the stream.
 func cutBatch(b *ingest.RawBatch, end ingest.Offset) *ingest.RawBatch {
 	if b.Next <= end {
 		return b

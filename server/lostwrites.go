@@ -14,15 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
-// Committed rows whose files are gone at all servers that had them stop the write partition of their table: they were
-// acknowledged, so that nobody but an operator may say that it goes on without them. A server that does not answer may
-// still have them. So they count as lost only when each server that had them says that it has not, or was removed
-// from the cluster, and the deep store has no copy either (archived_blocks.go).
+// Losing committed rows stops the table's write partition: the rows were acknowledged, so only an
+// operator may decide to continue without them. An unreachable server may still have them. Rows
+// therefore count as lost only if every server that had them denies having them or was removed, and
+// the deep store has no copy.
 
-// errBlockLost is returned for a block that is in no file of any server any more.
+// errBlockLost is returned when no server has a block.
 var errBlockLost = errors.New("the rows are no longer on any server")
 
-// blockFrom asks another server for a block. It returns errBlockLost if that has it no more.
+// blockFrom fetches a block from another server. It returns errBlockLost if that server lacks the
+// block or was removed.
 func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc uint32) ([]byte, error) {
 	switch {
 	case in == nil: // removed
@@ -46,7 +47,7 @@ func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc 
 	return res.Data, nil
 }
 
-// gone tells which rows are lost, from a block on.
+// lostRange returns an out-of-range error for the consecutive lost blocks that start at first.
 func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 	to := first.FirstSeq + first.Rows
 	t := r.w.srv.view.State().Tables[r.w.table]
@@ -69,8 +70,8 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 	return r.lost(to)
 }
 
-// lacksWrites handles committed rows that are in no block: another replica may have read them before they were
-// lost, or somebody gives them up. Else the partition stops.
+// handleLostWrites handles committed rows whose blocks are missing. It skips them if an operator
+// requested that, or copies them from a replica's journal. Otherwise the partition stops.
 func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	if c.order() != nil {
 		return c.goOn(ctx, &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing,
@@ -95,7 +96,7 @@ func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError)
 	return false, errStopped
 }
 
-// lostWrites says why committed rows of a table cannot be read until somebody acts, "" if they can.
+// lostWrites returns why a table's write partition is stopped, or "".
 func (s *Server) lostWrites(table uint32) string {
 	t := s.view.State().Tables[table]
 	if t == nil {
@@ -117,7 +118,7 @@ func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.
 	switch {
 	case errors.Is(err, blocks.ErrNone):
 		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))
-	case err != nil: // it may be there all the same
+	case err != nil: // the block may still exist
 		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "block %s: %v", r.Id, err))
 	}
 	return &pb.FetchBlockResponse{Data: data}, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// makeWritten makes a table that takes its rows by SQL.
+// createSQLTable creates a table that is written with SQL.
 func (c *cluster) makeWritten(name string) {
 	c.t.Helper()
 	c.makeReplicated(name, 1)
@@ -32,8 +32,8 @@ func (c *cluster) makeReplicated(name string, replicas int) {
 	}
 }
 
-// TestLostWrites loses the disk of the only server of a table, which has committed rows. Queries tell so, until an
-// operator gives these rows up. Those that came with their commit are there.
+// TestLostWrites wipes the only replica of committed rows. Queries fail until an operator abandons
+// those rows. Inline rows survive.
 func TestLostWrites(t *testing.T) { testutil.VirtualTime(t, testLostWrites) }
 
 func testLostWrites(t *testing.T) {
@@ -99,7 +99,7 @@ func testLostWrites(t *testing.T) {
 	has(3)
 }
 
-// TestAwayIsNotLost: a server that does not answer may have a block, one that was removed has not.
+// A block is lost if its server was removed, but not if the server is only unreachable.
 func TestAwayIsNotLost(t *testing.T) { testutil.VirtualTime(t, testAwayIsNotLost) }
 
 func testAwayIsNotLost(t *testing.T) {

@@ -6,15 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// marks returns the marks that a decoded batch gives its segment: the first
-// record that begins at or behind each block of rows. The batch is not yet
-// appended.
+// marks returns the sequence marks of a decoded batch that is not yet appended: the first record at
+// or after each row-block boundary.
 func (c *consumer) marks(b *ingest.RawBatch) []segment.SeqMark {
 	return c.marksOf(b, c.seg.FirstSeq, c.live.LastMark().Seq)
 }
 
-// marksOf returns the marks of a decoded batch for a segment that begins at a
-// sequence number and has its last mark at another.
+// marksOf is like marks, for a segment that starts at sequence number first and has its latest mark
+// at last.
 func (c *consumer) marksOf(b *ingest.RawBatch, first, last uint64) (out []segment.SeqMark) {
 	seq, due := c.seg.FirstSeq+uint64(c.live.Rows()), mutable.MarkDue(first, last)
 	if seq+uint64(c.out.Rows.N) < due {

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// Marks belong to records, in whatever batches these come.
+// Sequence marks do not depend on batch boundaries.
 func TestMarksDependOnRecords(t *testing.T) {
 	table := &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int32}}}}
 	f := func(batch int, rowsOf func(record int) int, want ...segment.SeqMark) {

@@ -10,32 +10,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// memory counts what the segments hold in memory: the consuming ones, and the
-// ended ones that are not yet built. Two marks bound it. Above the limit the
-// largest consuming segment is sealed early; above the hard limit consumers wait
-// until a build has freed something. Nothing is lost by waiting: the records
-// stay in the stream.
+// memory accounts for consuming segments and ended segments that are not built yet, in bytes. Above
+// the budget, the largest consuming segment is sealed early. Above the hard limit, consumers pause
+// until a build frees memory.
 //
-// What is known of keys (segment/upsert) takes its part of the same limit. Nothing frees it but the end of
-// its rows, so that a quarter of the limit stays with the segments, and keys beyond the rest lie in files.
+// Primary-key indexes count against the same limit. Sealing does not shrink them, so a quarter of
+// the limit is reserved for segments, and keys beyond the rest spill to disk.
 type memory struct {
-	arena   *vfs.Arena // of keys
+	arena   *vfs.Arena // allocates the primary-key maps
 	limit   atomic.Int64
 	held    atomic.Int64 // by all segments
 	pending atomic.Int64 // by ended segments that wait for their build
-	keys    atomic.Int64 // by the indexes of keys
-	crowded bool         // keys take most of the limit; reconcile's
+	keys    atomic.Int64 // by primary-key indexes
+	crowded bool
 }
 
-// room is what segments may hold.
+// budget returns the bytes available to segments.
 func (m *memory) room() int64 { return max(m.limit.Load()-m.keys.Load(), m.limit.Load()/4) }
 
-// hardLimit is where consumers wait: a quarter above what segments may hold, which leaves
-// room to seal before they must.
+// hardLimit is 25% above the budget, which leaves time to seal before consumers must pause.
 func (m *memory) hardLimit() int64 { return m.room() + m.room()/4 }
 
-// seals tells whether a segment should be sealed early: not while what is over
-// the limit is mostly on its way to be freed by builds.
+// shouldSeal reports whether memory is over budget and pending builds will free at most half of it.
 func (m *memory) seals() bool {
 	held := m.held.Load()
 	return held > m.room() && m.pending.Load() <= held/2
@@ -45,9 +41,8 @@ func (m *memory) over() bool { return m.held.Load() > m.hardLimit() }
 
 var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")
 
-// mustWait holds the consumer for a moment while the server is over its hard
-// limit, and tells whether it did. A segment without rows goes on when no build
-// is going to free anything: it could not be sealed either.
+// waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
+// empty segment proceeds if no build is pending, because waiting would free nothing.
 func (c *consumer) mustWait(ctx context.Context) bool {
 	m := &c.srv.memory
 	if !m.over() || c.records == 0 && m.pending.Load() == 0 {
@@ -60,8 +55,8 @@ func (c *consumer) mustWait(ctx context.Context) bool {
 	return true
 }
 
-// countKeys takes in how much memory the indexes of keys hold, and lets Go's collector know of it: most of it
-// lies beside the heap. Only reconcile calls it.
+// accountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
+// also adjusts the garbage collector's limit. Only the reconcile loop calls it.
 func (s *Server) countKeys() {
 	m, filed := &s.memory, s.memory.arena.Filed()
 	n := max(s.keys.bytes()-filed, 0)

@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// metrics are the server's counters and latencies, registered together. Every
-// step of a row's and a query's life has a counter and a histogram.
+// metrics holds the Prometheus collectors that a server's components share.
 type metrics struct {
 	records, rows, rejected, retries *prometheus.CounterVec   // by table
 	lateRows                         *prometheus.CounterVec   // by table
@@ -20,10 +19,10 @@ type metrics struct {
 	lag, lossHorizon, memory         *prometheus.GaugeVec     // by table and partition
 	sealed                           *prometheus.CounterVec   // by reason
 	queries                          *prometheus.CounterVec   // by result
-	queryTime                        prometheus.Observer      // of steps
-	queriesOK                        prometheus.Counter       // of queries
+	queryTime                        prometheus.Observer      // the step histogram for queries
+	queriesOK                        prometheus.Counter       // the query counter for successes
 	quarantined                      prometheus.Counter
-	// by the copy's place: file or object
+	// By location of the copy: file or object.
 	scrubBytes, scrubDamaged, scrubRepaired *prometheus.CounterVec
 	diskBytes                               prometheus.Gauge
 	pendingUploads                          prometheus.Gauge
@@ -31,7 +30,7 @@ type metrics struct {
 	memoryWaits, restarts                   prometheus.Counter
 }
 
-// The steps of steps and stepErrors.
+// Values of the "step" label.
 const (
 	stepFetch   = "fetch"
 	stepDecode  = "decode"
@@ -66,8 +65,7 @@ func (m *metrics) publishLag(table string, r *pb.ConsumerReport) {
 	m.lossHorizon.WithLabelValues(table, part).Set(seconds(r.LossHorizonMillis))
 }
 
-// forgetPartition drops the gauges of a partition that is not consumed here any
-// more.
+// deletePartition removes the gauges of a partition that is no longer consumed here.
 func (m *metrics) forgetPartition(table string, partition uint32) {
 	part := strconv.Itoa(int(partition))
 	for _, g := range []*prometheus.GaugeVec{m.lag, m.lagSeconds, m.lossHorizon, m.memory} {
@@ -75,7 +73,7 @@ func (m *metrics) forgetPartition(table string, partition uint32) {
 	}
 }
 
-// forgetTable drops all series of a table that is gone.
+// deleteTable removes all series of a dropped table.
 func (m *metrics) forgetTable(table string) {
 	labels := prometheus.Labels{"table": table}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{

@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// missed returns the partitions that came and went before the cluster heard of
-// them: those between the newest that it knows of a stream and the newest that
-// there is. Consumers find that they are gone, and report it.
+// missedPartitions returns the partitions that were created and expired between two discoveries:
+// unlisted IDs between the highest known and the highest listed. Their consumers report the gap.
 func missed(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
 	type topic struct {
 		stream string
-		place  uint32 // among the streams of the table, which may have no identities
+		place  uint32 // position among the table's streams, which may lack identities
 	}
 	of := func(stream string, id uint32) topic {
 		if table.Def == nil || len(streamOf(table.Def).Others) == 0 {
@@ -41,10 +40,9 @@ func missed(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Pa
 	return out
 }
 
-// lastLook returns a time in ms since 1970, the latest known, at which the
-// partitions of a stream had been listed for the table: those that are not known
-// were made later, and all their records are wanted. It is 0 when nothing of the
-// stream was read.
+// lastDiscovery returns the latest known time, in Unix ms, at which a stream's partitions were
+// listed. Unknown partitions are newer, so all their records are needed. It returns 0 if the stream
+// was never read.
 func (rt *tableRuntime) lastLook(table *clusterview.Table, stream string) int64 {
 	var latest int64
 	for _, s := range table.Segments {

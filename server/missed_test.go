@@ -25,7 +25,7 @@ func TestMissedPartitions(t *testing.T) {
 			t.Errorf("%v: got %s, want %s", seen, got, want)
 		}
 	}
-	f("[]") // a new table begins with what there is
+	f("[]") // a new table has missed nothing
 	f("[]", &pb.Partition{Id: 0, Stream: "other"})
 	f("[1 2 4 5]", &pb.Partition{Id: 0, Stream: "s"})
 	f("[4 5]", &pb.Partition{Id: 0, Stream: "s"}, &pb.Partition{Id: 3, Stream: "s"})

@@ -37,7 +37,7 @@ func (c *cluster) serveController() {
 	c.t.Cleanup(func() { g.Stop(); <-done })
 }
 
-// move places all segments that which chooses on an instance.
+// move assigns the matching segments to one instance.
 func (c *cluster) move(to string, which func(*pb.Segment) bool) {
 	c.t.Helper()
 	c.moveShown(to, 0, which)
@@ -49,7 +49,7 @@ func (c *cluster) moveShown(to string, shown uint64, which func(*pb.Segment) boo
 	c.place([]string{to}, shown, which)
 }
 
-// place gives all segments that which chooses to instances.
+// place assigns the matching segments to replicas.
 func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment) bool) {
 	c.t.Helper()
 	cmd := &pb.AssignSegments{}
@@ -82,7 +82,7 @@ func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment)
 
 func all(*pb.Segment) bool { return true }
 
-// empty waits until a server holds nothing any more.
+// awaitEmpty waits until the server has no segments.
 func (c *cluster) empty() {
 	c.t.Helper()
 	eventually(c.t, c.id+" is empty", func() bool {
@@ -94,8 +94,7 @@ func (c *cluster) empty() {
 	}
 }
 
-// Segments that move, sealed and consuming, are whole where they go and gone
-// where they were.
+// Moved segments, sealed or consuming, are complete on the target and removed from the source.
 func TestSegmentsMove(t *testing.T) { testutil.VirtualTime(t, testSegmentsMove) }
 
 func testSegmentsMove(t *testing.T) {
@@ -117,8 +116,8 @@ func testSegmentsMove(t *testing.T) {
 	a.contiguous()
 }
 
-// A broker that has heard nothing for long asks a server for a partition that goes on
-// elsewhere by now. It gets an error, never the first part of the rows.
+// A stale broker queries a partition that has moved. It must get an error instead of partial
+// results.
 func TestPartitionGoesOnElsewhere(t *testing.T) {
 	testutil.VirtualTime(t, testPartitionGoesOnElsewhere)
 }
@@ -143,8 +142,7 @@ func testPartitionGoesOnElsewhere(t *testing.T) {
 	}
 }
 
-// However often a consuming segment moves, and whatever stands open then, its
-// records are there once.
+// Repeatedly moving a consuming segment neither loses nor duplicates records.
 func TestConsumingSegmentMovesToAndFro(t *testing.T) {
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	a := newCluster(t, 1, 100, "")
@@ -165,8 +163,8 @@ func TestConsumingSegmentMovesToAndFro(t *testing.T) {
 	a.contiguous()
 }
 
-// The only copy of a committed segment is kept, wherever the segment is placed,
-// until the deep store has it when no other server can fetch it.
+// The only copy of a reassigned segment stays until it is uploaded, if no other server can fetch
+// it.
 func TestLastCopyIsKept(t *testing.T) { testutil.VirtualTime(t, testLastCopyIsKept) }
 
 func testLastCopyIsKept(t *testing.T) {
@@ -226,7 +224,7 @@ func (c *clock) now() time.Time {
 
 func (c *clock) advance(d time.Duration) { c.t <- (<-c.t).Add(d) }
 
-// A segment is sealed when a threshold is reached, and says which.
+// A sealed segment records which threshold it reached.
 func TestSealReasons(t *testing.T) { testutil.VirtualTime(t, testSealReasons) }
 
 func testSealReasons(t *testing.T) {

@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// StreamOffsets tells where positions lie in the stream of a table: controllers
-// know offsets, and do not talk to streams. What is wrong with one partition stands
-// at it.
+// StreamOffsets resolves positions in a table's stream for the controllers, which do not connect to
+// streams. An error that affects one partition is returned in that partition's entry.
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	rt := s.tables.runtime(r.TableId)
 	if rt == nil {
@@ -36,8 +35,8 @@ func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) 
 	return res, nil
 }
 
-// openPositions returns the stream that a table reads, and what is to be called when it is no longer needed.
-// That of a temporal table belongs to who feeds it.
+// openForOffsets returns the table's external stream and a function that releases it. A feeder does
+// not share its connection, so a table with a feeder gets a new one.
 func (rt *tableRuntime) openPositions(ctx context.Context) (ingest.Source, func(), error) {
 	def := rt.table()
 	if def.Config.Stream == nil || def.Config.Consumes() {
@@ -48,7 +47,7 @@ func (rt *tableRuntime) openPositions(ctx context.Context) (ingest.Source, func(
 	return src, func() { src.Close() }, err
 }
 
-// locate finds a position in one partition.
+// locate resolves the position requested by w and stores it in o, with the partition's bounds.
 func locate(ctx context.Context, src ingest.Source, w *pb.PartitionWish, o *pb.PartitionOffsets) error {
 	start, err := startOf(&schema.StreamConfig{Start: w.At})
 	if err != nil {

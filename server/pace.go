@@ -8,15 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// pace spreads the records of a partition over time where its table has a limit
-// (topic.consumption.rate.limit), so that a backlog leaves processor time to other
-// tables and to queries.
+// rateLimiter enforces a partition's share of topic.consumption.rate.limit, so that a backlog
+// leaves CPU for other tables and for queries. It is not safe for concurrent use.
 type pace struct {
-	next time.Time // when the records taken so far are paid for
+	next time.Time // earliest time of the next fetch
 }
 
-// took notes n records that were read at rate records a second; 0 means without
-// limit.
+// add accounts for n records at a limit of rate records per second. Zero means unlimited.
 func (p *pace) took(now time.Time, n int, rate float64) {
 	if rate <= 0 {
 		p.next = time.Time{}
@@ -28,7 +26,7 @@ func (p *pace) took(now time.Time, n int, rate float64) {
 	p.next = p.next.Add(time.Duration(float64(n) / rate * float64(time.Second)))
 }
 
-// allowed is this partition's part of what the table allows for all of them.
+// rateLimit returns this partition's share of the table's limit, in records per second.
 func (c *consumer) allowed() float64 {
 	limit := c.stream().RowsPerSecond
 	if limit <= 0 {
@@ -41,8 +39,8 @@ func (c *consumer) allowed() float64 {
 	return limit / float64(max(len(t.Partitions), 1))
 }
 
-// early holds a consumer that is ahead of its pace for a moment and tells whether
-// it did; what else it has to do goes on in between.
+// waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
+// pause is short, so that the consumer stays responsive.
 func (c *consumer) early(ctx context.Context) bool {
 	wait := c.pace.next.Sub(c.srv.cfg.Now())
 	if wait <= 0 || c.stream().RowsPerSecond <= 0 {
@@ -52,9 +50,8 @@ func (c *consumer) early(ctx context.Context) bool {
 	return true
 }
 
-// inTurn calls f, which takes a batch. Partitions that are far behind share the
-// cores with each other and with long queries, the table first that has had least of
-// them; those near the end of their stream never wait.
+// withCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
+// scheduler, which it shares with long queries. Other partitions never wait.
 func (c *consumer) inTurn(b *ingest.RawBatch, f func() error) error {
 	if !behind(b) {
 		c.late = false

@@ -22,13 +22,13 @@ func TestPace(t *testing.T) {
 	}
 	f(100, 50, 2*time.Second)
 	f(50, 50, 3*time.Second)
-	now = now.Add(10 * time.Second) // time that was not used is not saved up
+	now = now.Add(10 * time.Second) // idle time earns no credit
 	f(25, 50, 500*time.Millisecond)
 	f(1000, 0, 0)
 }
 
-// TestBacklogsTakeTurns has eight partitions far behind on two cores, and one near the
-// end of its stream that does not wait for them.
+// Eight partitions with a backlog share two CPU slots, and a caught-up partition does not wait for
+// them.
 func TestBacklogsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rt := &tableRuntime{effort: resource.Effort{Turns: resource.NewTurns(2), Backlog: true}}

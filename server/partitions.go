@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// partitions returns which partitions the values of a built segment lie in: brokers ask
-// no others for one of them. Without that knowledge the segment is merely asked more often.
+// partitions returns the partitions that a built segment's values belong to, which brokers use for
+// pruning. A failure only makes pruning less effective.
 func (s *Server) partitions(t *schema.Table, h *holder) map[uint32]*segment.Partitions {
 	if t == nil {
 		return nil

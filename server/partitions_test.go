@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The statistics of a committed segment tell which partitions its values lie in.
+// The statistics of a committed segment list the partitions of its values.
 func TestCommittedPartitions(t *testing.T) { testutil.VirtualTime(t, testCommittedPartitions) }
 
 func testCommittedPartitions(t *testing.T) {

@@ -22,8 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/journal"
 )
 
-// peers holds the connections to other servers, from which copies of segments are
-// fetched when the deep store has no good one.
+// peers is a pool of gRPC connections to other servers. It is safe for concurrent use.
 type peers struct {
 	options []grpc.DialOption
 
@@ -57,12 +56,12 @@ func (p *peers) close() {
 	p.conns = nil
 }
 
-// errNoPeer is returned when no other server can be asked for a segment.
+// errNoPeer is returned when there is no other server to request a segment from.
 var errNoPeer = errors.New("no other server is available to provide the segment")
 
-// peersOf lists the servers that may have a copy of a segment, those that answer
-// queries of it first, then those that should have one, then all others: one that a
-// segment was taken from keeps the last copy.
+// candidates lists the servers that may have a copy of a segment: serving replicas, assigned
+// replicas, and then all others, because a former replica retains the last copy. For a durable
+// segment, other servers are listed only if no replica is.
 func (s *Server) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
 	add := func(id string) {
 		in := st.Instances[id]
@@ -82,7 +81,7 @@ func (s *Server) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Inst
 	return out
 }
 
-// fromPeers calls fetch with one server after the other until one has the copy.
+// copyFromAny sends r to each server in turn until fetch succeeds on the response.
 func (s *Server) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, servers []*pb.Instance, fetch func(*copyReader) error) error {
 	errs := []error{errNoPeer}
 	r.ProtocolVersion = api.ProtocolVersion
@@ -117,8 +116,7 @@ func (s *Server) fromPeer(ctx context.Context, in *pb.Instance, r *pb.CopySegmen
 	return fetch(&copyReader{recv: stream.Recv})
 }
 
-// fetchPeer copies the committed file of a segment from another server to its local
-// place, checking its checksum on the way.
+// fetchPeer downloads a committed file from another server and verifies its checksum.
 func (s *Server) fetchPeer(ctx context.Context, seg *pb.Segment) error {
 	path := s.path(seg.TableId, seg.Name)
 	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {
@@ -133,14 +131,14 @@ func (s *Server) fetchPeer(ctx context.Context, seg *pb.Segment) error {
 	})
 }
 
-// leave makes sure that a segment which is no longer placed here, and not in the deep
-// store, has a copy elsewhere. What the state says of the others may be old: they are
-// asked.
+// ensureOtherCopy makes sure that a segment that is neither assigned here nor durable has a copy
+// elsewhere. It probes the other replicas, because the cluster state may be stale, and falls back
+// to an upload.
 func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	var servers []*pb.Instance
 	for _, id := range seg.Serving {
 		in := s.view.State().Instances[id]
-		if in != nil && in.GrpcAddr == "" { // it cannot be asked and is believed
+		if in != nil && in.GrpcAddr == "" { // cannot be probed, so trust the state
 			h.left.Store(true)
 			return nil
 		}
@@ -167,8 +165,8 @@ func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	return failed(stepLeave, err)
 }
 
-// rowsFile is the part of the answer to a probe that has the number of rows of a copy that
-// consumes. Others lack it, as do the answers of releases before.
+// rowsFile names the part of a probe response that holds a consuming replica's row count. Sealed
+// replicas and older releases omit it.
 const rowsFile = "rows"
 
 // replicaLag is how far a healthy replica may be behind another.
@@ -176,8 +174,8 @@ const replicaLag = 500 * time.Millisecond
 
 var errFewerRows = errors.New("its copy has fewer rows")
 
-// reaches reads the answer to a probe, and fails if the copy there consumes and lacks some of
-// so many rows. To answer queries says nothing of that: a server that has lost its disk does.
+// requireRows reads a probe response and returns errFewerRows if the replica is consuming and has
+// fewer than rows. Serving status does not prove this, because a server may have lost its disk.
 func (r *copyReader) reaches(rows uint32) error {
 	name, err := r.next()
 	if err != nil {
@@ -200,14 +198,14 @@ func (r *copyReader) reaches(rows uint32) error {
 	return nil
 }
 
-// copyReader reads the files that a server sends.
+// copyReader reads the sequence of files in a CopySegment response.
 type copyReader struct {
 	recv  func() (*pb.CopySegmentChunk, error)
 	data  []byte
-	ahead *pb.CopySegmentChunk // begins the next file
+	ahead *pb.CopySegmentChunk // first chunk of the next file
 }
 
-// next goes to the next file and returns its name, io.EOF behind the last.
+// next advances to the next file and returns its name, or io.EOF after the last.
 func (r *copyReader) next() (string, error) {
 	for r.ahead == nil {
 		if _, err := io.Copy(io.Discard, r); err != nil {
@@ -222,7 +220,7 @@ func (r *copyReader) next() (string, error) {
 	return name, nil
 }
 
-// Read implements io.Reader for the file at hand.
+// Read implements io.Reader for the current file.
 func (r *copyReader) Read(p []byte) (int, error) {
 	for len(r.data) == 0 {
 		if r.ahead != nil {
@@ -230,7 +228,7 @@ func (r *copyReader) Read(p []byte) (int, error) {
 		}
 		c, err := r.recv()
 		if err != nil {
-			return 0, err // io.EOF behind the last file
+			return 0, err // io.EOF after the last file
 		}
 		if c.File != "" {
 			r.ahead = c
@@ -243,13 +241,12 @@ func (r *copyReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// copyAgain is how long a partition does not ask again for rows that the stream has
-// forgotten.
+// journalCopyInterval is the minimum time between attempts to copy a segment's journal.
 const copyAgain = time.Minute
 
-// rowsFromPeers takes up the rows of a consuming segment from another replica, when
-// the stream has forgotten what this one wants next. It returns true when the
-// consumer is over: reconcile begins another one where those rows end.
+// copyJournalFromPeer replaces the journal with another replica's when the next records are
+// unavailable. If it returns true, the consumer must exit, and the reconcile loop starts a new one
+// from the copied journal.
 func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 	s := c.srv
 	last, asked := s.copied.Load(c.name())
@@ -260,7 +257,7 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 	dir := s.journalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
 	err := s.fetchRows(ctx, c.seg, tmp)
-	if err != nil && !errors.Is(err, errNoPeer) && sleep(ctx, replicaLag) { // files of rows give way to others while they are sent
+	if err != nil && !errors.Is(err, errNoPeer) && sleep(ctx, replicaLag) { // a journal file can be replaced during the transfer
 		err = s.fetchRows(ctx, c.seg, tmp)
 	}
 	if err == nil {
@@ -278,7 +275,7 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 		return false
 	}
 	c.live.Seal()
-	if c.floor != nil { // queries have seen more than those rows
+	if c.floor != nil { // queries may have seen more than the copied rows
 		c.rt.floors.put(c.seg.Partition, c.floor)
 		c.floor = nil
 	}
@@ -286,7 +283,7 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 	return true
 }
 
-// further returns an error unless the rows in a folder go further than those here.
+// checkJournalAhead returns an error unless the journal in dir is ahead of this consumer.
 func (c *consumer) further(dir string) error {
 	t := c.srv.view.State().Tables[c.seg.TableId]
 	if t == nil {
@@ -307,7 +304,8 @@ func (c *consumer) further(dir string) error {
 	return nil
 }
 
-// fetchRows copies the files of a consuming segment's rows into a folder.
+// fetchJournal copies a consuming segment's journal from another server into dir, replacing its
+// contents.
 func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) error {
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Rows: true}
 	return s.fromPeers(ctx, r, s.peersOf(s.view.State(), seg), func(r *copyReader) error {
@@ -333,7 +331,7 @@ func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) err
 	})
 }
 
-// storeRows writes one file of rows. What is damaged in it shows when it is read.
+// writeJournalFile writes and syncs one file. Corruption is detected when the journal is opened.
 func (s *Server) storeRows(path string, r io.Reader) error {
 	f, err := s.cfg.FS.Create(path)
 	if err != nil {
@@ -379,7 +377,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	if err != nil {
 		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
 	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // the latest rows before they are superseded
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // newest first, before it is replaced
 	for _, name := range names {
 		if !journal.IsFile(name) {
 			continue
@@ -391,8 +389,8 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	return nil
 }
 
-// answerProbe tells that queries get the rows of a segment here, which columns they use, and how
-// far a copy is that consumes.
+// respondToProbe confirms that this server can serve a segment. It sends the table's hot columns
+// and, for a consuming segment, the row count.
 func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
 	h := s.set.get(seg.Name)
 	if can, _ := s.answers(seg); !can || h == nil {

@@ -19,14 +19,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// privateTime is how long the rows of a transaction stay in memory after they were last read.
+// uncommittedTTL is how long a transaction's rows stay cached after their last use.
 const privateTime = time.Minute
 
 const privateSeq = schema.PrivateSeq
 
-// privates are the rows that open transactions have written, as segments that only their own
-// statements read. Each is known by the id of its first block, which belongs to one
-// transaction; what the transaction writes later is appended.
+// uncommitted caches the writes of open transactions as segments that only the writing transaction
+// reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
+// safe for concurrent use.
 type privates struct {
 	mu sync.Mutex
 	m  map[string]*privateRows
@@ -39,10 +39,11 @@ type privateRows struct {
 	live *mutable.Segment
 	// fields are the columns of live.
 	fields []schema.Field
-	used   time.Time // guarded by the mu of privates
+	used   time.Time // guarded by the cache's mutex
 }
 
-// find returns the rows that begin with a block, and forgets those that nobody reads.
+// find returns the entry that starts with a block, creating it if necessary, and evicts expired
+// entries.
 func (p *privates) find(first string, now time.Time) *privateRows {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,7 +133,8 @@ func (s *Server) privateSegment(ctx context.Context, table uint32, firstSeq uint
 	return r.withoutDead(dead)
 }
 
-// privateTable returns the table by which a transaction wrote rows, which may have changed it.
+// uncommittedTable returns the definition that a block was written with, which may include the
+// transaction's own DDL.
 func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, error) {
 	if len(b.Schema) == 0 {
 		return t.At(b.SchemaVersion)
@@ -146,7 +148,7 @@ func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, er
 	return schema.NewTable(t.Def.ID, t.Def.Version, t.Def.Name, t.Def.Type, own, &cfg), nil
 }
 
-// withoutDead returns the rows but for those that the transaction has deleted again.
+// withoutDeleted returns the rows that the transaction has not deleted again.
 func (r *privateRows) withoutDead(dead []plan.DeadRows) (segment.Segment, error) {
 	all := roaring.New()
 	for _, d := range dead {

@@ -12,11 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// A purge takes rows out of a partition whose keys the index knows. From its entry of the log on, only the
-// segments without them are read. The old index serves these, while a new one takes them up beside it: so
-// queries do not wait, and in the end every replica knows what a server would that has just started.
+// A purge removes rows that the index has already seen. From the purge's log entry on, only the
+// replacement segments are read. The old index keeps serving queries while a new one is built, so
+// every replica ends up with the index that a restart would produce.
 
-// purgedIndex returns the last entry by which a purge took rows of a partition, 0 for none.
+// purgedIndex returns the log index of a partition's last purge, or 0.
 func purgedIndex(t *clusterview.Table, partition uint32) uint64 {
 	if t == nil {
 		return 0
@@ -24,8 +24,8 @@ func purgedIndex(t *clusterview.Table, partition uint32) uint64 {
 	return t.Partitions[partition].GetPurgedIndex()
 }
 
-// purgedEnd returns the number behind the rows that a segment stands for, if it lacks some; else 0. Its file
-// does not tell of those behind its last one.
+// purgedEnd returns the end of a purged segment's original row range, or 0 if no rows were purged.
+// The file does not record rows purged from its end.
 func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 	if t == nil {
 		return 0
@@ -36,13 +36,14 @@ func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 	return 0
 }
 
-// counts tells whether the index may read a segment: neither one that a purge may yet give up, nor one that
-// it has replaced.
+// indexable reports whether the index may read a segment, which must be neither staged nor replaced
+// by a purge.
 func counts(t *clusterview.Table, h *holder, m *segment.Metadata) bool {
 	return t == nil || !t.Segment(h.name).GetStaged() && !(h.hasFile() && beforePurge(t, m))
 }
 
-// beforePurge tells whether a sealed segment may have rows that are purged from the one in its place.
+// replacedByPurge reports whether a sealed segment may contain rows that were purged from its
+// replacement.
 func beforePurge(t *clusterview.Table, m *segment.Metadata) bool {
 	purged := purgedIndex(t, m.Partition)
 	if purged == 0 {
@@ -59,13 +60,13 @@ func beforePurge(t *clusterview.Table, m *segment.Metadata) bool {
 	return false // it has expired, or is newer than the state
 }
 
-// renew puts an index in the place of the present one that knows nothing of the rows of a purge. sealed is the
-// number behind the rows that cannot become others: they are taken up while consumers and queries go on.
+// rebuildAfterPurge replaces the index with one that lacks the purged rows. Rows before sealed are
+// immutable, so they are indexed without blocking consumers and queries.
 func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 	k.work.Lock()
 	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.memory.arena)
 	k.work.Unlock()
-	defer func() { x.Close() }() // the one that is left over
+	defer func() { x.Close() }() // closes the old index after a successful swap
 	if err := k.advance(ctx, x, sealed); err != nil {
 		return err
 	}

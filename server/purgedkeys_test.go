@@ -43,8 +43,8 @@ func (c *cluster) startMinion() {
 	c.t.Cleanup(func() { m.Close() })
 }
 
-// TestPurgedKeys purges the rows with n = 1000 from two replicas that have their keys in files. A row that came
-// meanwhile, too late for the purged one of its key, then stands on both, and after a start.
+// TestPurgedKeys purges the rows with n = 1000 on two replicas with checkpoints. A row that had
+// lost to a purged row becomes visible on both, also after a restart.
 func TestPurgedKeys(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testPurgedKeys)
@@ -65,7 +65,7 @@ func testPurgedKeys(t *testing.T) {
 	}
 	add(3, 1003, "a 1 1", "b 1000 1", "c 2 1", "a 1 2")
 	add(4, 2006, "b 4 2", "d 8 1", "a 1000 5", "d 1000 5") // the last rows of a segment
-	add(4, 2006, "a 1000 6")                               // all rows of one
+	add(4, 2006, "a 1000 6")                               // a whole segment
 	c.post("/v1/tables/events/purge", `{"where":"n = 1000"}`, http.StatusOK)
 	eventually(t, "the task waits for a minion", func() bool { return len(c.srv.View().State().Jobs) == 2 })
 	add(5, 2038, "a 16 3", "e 32 1")
@@ -107,7 +107,7 @@ func TestBlocksThatAreNeverCommitted(t *testing.T) {
 	f("w-1", 1, false)                   // of an older release
 }
 
-// A partial upsert would carry values of purged rows on.
+// A partial upsert would copy purged values into new rows.
 func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	testutil.VirtualTime(t, testPurgeOfPartialRowsNeedsAPause)
 }

@@ -17,13 +17,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// defaultWait is how long a fragment waits for segments that the broker knows of
-// already and this server does not: the watch is on its way.
+// defaultWait is how long a fragment waits for this server to catch up with the broker's cluster
+// state.
 const defaultWait = time.Second
 
-// Execute runs a fragment over the named segments, all or none: a segment that
-// is not here is a *MissingError and nothing was emitted. Batches are the
-// receiver's to keep.
+// Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
+// any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
 func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if limit := time.Duration(f.TimeoutMicros) * time.Microsecond; limit > 0 && !endsWithin(ctx, limit) {
 		var stop context.CancelFunc
@@ -43,14 +42,14 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	return st, err
 }
 
-// endsWithin tells that ctx has a deadline no later than a limit from now would
-// be, as it has when the broker is in this process.
+// endsWithin reports whether ctx already expires within limit, as it does with an in-process
+// broker.
 func endsWithin(ctx context.Context, limit time.Duration) bool {
 	d, ok := ctx.Deadline()
 	return ok && time.Until(d) <= limit+time.Millisecond
 }
 
-// execute is Execute for a context that end cancels.
+// runFragment acquires the fragment's segments and runs it. end cancels ctx.
 func (s *Server) execute(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if err := s.fence(ctx, f); err != nil {
 		return stats.Leaf{}, err
@@ -58,7 +57,7 @@ func (s *Server) execute(ctx context.Context, end context.CancelCauseFunc, f *pl
 	if f.Stage != nil {
 		return s.runStage(ctx, end, f, emit)
 	}
-	// A segment is here only after its table is known, however new it is.
+	// Acquire before resolving the table: once a segment is local, its table is known.
 	segs, shown, err := s.acquireSeen(ctx, f)
 	if err != nil {
 		return stats.Leaf{}, err
@@ -106,7 +105,7 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 	if err == nil {
 		seen, err = s.visible(f, seen)
 	}
-	if err == nil && leaf.Temporal == nil { // else commits say which rows count
+	if err == nil && leaf.Temporal == nil {
 		seen, err = committed(f, seen)
 	}
 	if err != nil {
@@ -155,9 +154,8 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 	return st, err
 }
 
-// resolve returns the leaf with its table, which a fragment names by id. The
-// fragment's own leaf stays as it is: in one process it belongs to a plan that
-// other queries use at the same time.
+// resolve returns a copy of the fragment's leaf with this server's table definition. With an
+// in-process broker, the original belongs to a plan that concurrent queries share.
 func (s *Server) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 	if f.Leaf == nil || f.Leaf.Table == nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "query fragment has no table")
@@ -171,11 +169,11 @@ func (s *Server) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 	return &leaf, nil
 }
 
-// acquire retains the segments, waiting a moment for those still on their way.
+// acquire retains the segments, waiting briefly for missing ones.
 func (s *Server) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
 	segs, grown, err := s.set.acquire(names, open)
 	if err == nil || s.draining.Load() {
-		return segs, err // what is missing here does not come any more
+		return segs, err // a draining server does not wait for segments
 	}
 	deadline := time.NewTimer(s.waitForSegments)
 	defer deadline.Stop()
@@ -191,8 +189,7 @@ func (s *Server) acquire(ctx context.Context, names, open []string) ([]segment.S
 	return segs, nil
 }
 
-// interruption explains the end of a fragment's ctx: cancelled by the user, out
-// of time, or left by its broker.
+// cancellationError converts the cause of a fragment's canceled context to a SQL error.
 func interruption(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	var se *sqlerr.Error
@@ -205,8 +202,8 @@ func interruption(ctx context.Context) error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement: %w", cause)
 }
 
-// freshness returns the oldest stream timestamp, in ms, up to which all
-// consuming segments of the query have rows; 0 when there is none.
+// freshness returns the minimum, over the consuming segments in segs, of the newest record's
+// timestamp in Unix ms. It returns 0 if there is none.
 func (s *Server) freshness(segs []segment.Segment) int64 {
 	oldest := int64(0)
 	for _, seg := range segs {
@@ -228,8 +225,8 @@ func (s *Server) freshness(segs []segment.Segment) int64 {
 	return oldest
 }
 
-// checkCorrupt finds which of the segments are corrupt and takes them out of
-// service.
+// quarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from
+// reading them.
 func (s *Server) checkCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
@@ -238,8 +235,7 @@ func (s *Server) checkCorrupt(segs []segment.Segment, cause error) {
 	}
 }
 
-// isCorrupt tells whether an error of a query over several segments is about
-// this one.
+// isCorrupt reports whether seg caused a memory fault or fails verification.
 func isCorrupt(seg segment.Segment, cause error) bool {
 	var fault *segment.FaultError
 	if mapped, ok := seg.(interface{ Holds(uintptr) bool }); ok && errors.As(cause, &fault) {
@@ -255,7 +251,7 @@ type queryList struct {
 	m  map[*running]struct{}
 }
 
-// running is a fragment of a query.
+// runningFragment is an entry of a queryList.
 type running struct {
 	query string
 	end   context.CancelCauseFunc
@@ -265,8 +261,7 @@ func newQueryList() *queryList { return &queryList{m: map[*running]struct{}{}} }
 
 var errCancelled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 
-// begin notes a fragment and returns a context that ends with it; done must be called
-// when it has.
+// begin registers a fragment and returns its cancelable context. The caller must call done.
 func (q *queryList) begin(ctx context.Context, id string) (context.Context, *running) {
 	f := &running{query: id}
 	ctx, f.end = context.WithCancelCause(ctx)
@@ -283,7 +278,7 @@ func (q *queryList) done(f *running) {
 	delete(q.m, f)
 }
 
-// Cancel ends the fragments of a query; false means that none runs.
+// Cancel cancels the running fragments of a query and reports whether there were any.
 func (s *Server) Cancel(queryID string) (found bool) {
 	s.queries.mu.Lock()
 	defer s.queries.mu.Unlock()

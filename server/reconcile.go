@@ -9,23 +9,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// reconcileInterval is how often desired and observed are compared without a
-// change of the state, to pick up what failed.
+// reconcileInterval is how often the reconcile loop runs without a state change, to retry failures.
 const reconcileInterval = time.Second
 
-// Looks that nothing asks for cost by the number of tables. A server with thousands takes them less
-// often: at most leisureMost times, so that no stream is taken to be silent (streamSilence).
+// Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
+// an idle partition from being reported as unresponsive.
 const (
 	leisureTables = 2000
 	leisureMost   = 5
 )
 
-// leisure returns by how much a server stretches the time between such looks.
+// pollMultiplier returns the factor by which to stretch polling intervals.
 func leisure(st *clusterview.State) time.Duration {
 	return time.Duration(min(1+len(st.Tables)/leisureTables, leisureMost))
 }
 
-// reconcileLoop compares the cluster's state with this server until it closes.
+// runReconcileLoop reconciles the server with the cluster state until it closes.
 func (s *Server) reconcileLoop() {
 	changed, cancel := s.view.Subscribe()
 	defer cancel()
@@ -47,8 +46,8 @@ func (s *Server) reconcileLoop() {
 	}
 }
 
-// awaitWork waits until there may be something to do; false means that the server closes.
-// Rows that were written are none of it: their consumers see them by themselves.
+// awaitWork blocks until a reconcile pass is due, and returns false if the server is closing. It
+// ignores SQL commits, which consumers watch for themselves.
 func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick <-chan time.Time) bool {
 	for ticks := leisure(st); ; {
 		select {
@@ -68,14 +67,14 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 	}
 }
 
-// reconcile starts what the state asks for and is not here, and drops what is
-// here and not asked for. It starts work and does none itself.
+// reconcile starts what the cluster state assigns to this server and drops what it does not. Slow
+// work runs in background tasks.
 func (s *Server) reconcile(st *clusterview.State) {
 	s.sweep(st) // first, before anything is written
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			continue // Health tells; its segments stay as they are
+			continue // Health reports the error; leave the segments alone
 		}
 		s.tables.ensure(t)
 		for _, seg := range t.Segments {
@@ -96,7 +95,7 @@ func (s *Server) reconcile(st *clusterview.State) {
 	s.wipe(st)
 }
 
-// ensureSegment brings one segment nearer to what it should be.
+// ensureSegment starts the next step toward a segment's desired state.
 func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 	h := s.set.get(seg.Name)
 	if h == nil && locked(t) {
@@ -115,20 +114,20 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 		return
 	}
 	if h == nil && s.tables.consumer(seg.Name) != nil {
-		return // its consumer ends and still has the rows in the data folder
+		return // the exiting consumer still owns the journal
 	}
 	if work := s.nextStep(t, seg, h); work != nil {
 		s.segmentTask(seg, work)
 	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.tasks.failed(seg.Name) {
-		s.tasks.healed(seg.Name, stepTier)        // its tier was taken back
+		s.tasks.healed(seg.Name, stepTier)        // the tier change was reverted
 		if s.tasks.healed(seg.Name, stepUpload) { // another replica was faster
 			s.deepStoreAnswered(s.ctx, nil)
 		}
 	}
 }
 
-// nextStep returns the work that brings an ended segment further, nil when there
-// is none.
+// nextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
+// on this server.
 func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	remote := h != nil && h.remoteForm() != nil
@@ -139,7 +138,7 @@ func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 	}
 	switch {
 	case h == nil && ended && s.others(seg) && s.since(seg.EndedMicros) < othersTime:
-		return nil // they have its rows and build it; the file is fetched
+		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:
@@ -158,17 +157,15 @@ func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 	return nil
 }
 
-// othersTime is how long a replica that lacks an ended segment waits for the file of
-// those that have it.
+// peerBuildWait is how long a replica that lacks an ended segment waits for another replica to
+// build it.
 const othersTime = 10 * time.Second
 
-// since tells how long ago something was written into the log.
+// since returns the time elapsed since a timestamp in Unix µs.
 func (s *Server) since(micros int64) time.Duration { return s.cfg.Now().Sub(time.UnixMicro(micros)) }
 
-// dropUnwanted drops segments that the state no longer places here. One that may be
-// the last copy stays until another server has it or it is in the deep store: a
-// committed file is uploaded, and whatever there is can be fetched by those that
-// have it to be.
+// dropUnassigned drops the segments that are no longer assigned to this server. A possible last
+// copy stays until another server or the deep store has the segment.
 func (s *Server) dropUnwanted(st *clusterview.State) {
 	for _, h := range s.set.all() {
 		seg := st.Segment(h.tableID, h.name)
@@ -199,8 +196,8 @@ func (s *Server) dropUnwanted(st *clusterview.State) {
 	}
 }
 
-// mayLeave tells whether a segment that is no longer placed here is safe without the
-// copy here, and begins what makes it so.
+// mayDrop reports whether the local copy of an unassigned segment can be dropped safely. If not, it
+// starts a task to secure another copy where possible.
 func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool {
 	committed := seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && h.hasFile()
 	switch {
@@ -218,14 +215,13 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 	return false
 }
 
-// unseen tells whether a segment was opened by an answer that is newer than
-// the state: the view will learn of it in a moment. It may have ended already.
+// aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
+// appeared in the view yet.
 func (s *Server) unseen(st *clusterview.State, h *holder) bool {
 	return st.Tables[h.tableID] != nil && !h.shown && s.cfg.Now().Sub(h.opened) < 30*time.Second
 }
 
-// missingSegments counts segments that should be served here and are not: sealed
-// ones without their rows, consuming ones that are not yet where they were.
+// missingSegments counts the assigned segments that are not ready for queries.
 func (s *Server) missingSegments(st *clusterview.State) int {
 	n := 0
 	for _, t := range st.Tables {
@@ -241,13 +237,13 @@ func (s *Server) missingSegments(st *clusterview.State) int {
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	h := s.set.get(seg.Name)
 	switch {
-	case locked(t): // nobody asks for it, and the other tables are not to wait
+	case locked(t): // it cannot be queried, and must not block readiness
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.isSealed() || !h.keys.has(seg)
 	case h != nil:
 		return h.behind.Load() || h.refilling.Load() || !h.keys.has(seg)
 	}
-	// It is begun in a moment, unless that failed or is not wanted.
+	// The consumer is about to start, unless it failed or the server is draining.
 	return t.Def != nil && !s.draining.Load() && !s.tasks.failed(seg.Name)
 }

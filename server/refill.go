@@ -24,7 +24,8 @@ import (
 // did. A server that has lost its disk does not know how many rows it had shown, so it hides the
 // partition until it has reached the end of the stream.
 
-// unknownFloor is the floor.seq of a partition that stays hidden until the end of its stream.
+// unknownWatermark is the watermark.seq of a partition that stays hidden until the end of its
+// stream.
 const unknownFloor = math.MaxUint64
 
 // beginRefill decides whether a consumer that is about to start has rows to refill. It is not
@@ -76,7 +77,7 @@ func (c *consumer) confirmGap(ctx context.Context) error {
 
 func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }
 
-// endRefill makes the replica count.
+// endRefill lets the replica count as ready.
 func (c *consumer) endRefill() {
 	if c.h.refilling.Swap(false) {
 		c.srv.poke()

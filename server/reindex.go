@@ -15,28 +15,25 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// A committed file has the encodings and indexes that the table's config asked
-// for when it was built, and keeps its bytes for ever: they are what its name in
-// the deep store and its checksum in the log stand for. When the config asks for
-// others, the server derives a second file from it, which is local, has the same
-// rows, and serves queries in its place.
+// A committed file is immutable, because its checksum is in the Raft log and in its deep-store key.
+// When the table's encodings or indexes change, the server builds a local derived file with the
+// same rows and serves that instead.
 
-// derivedPath returns where the derived file of a segment lies.
 func (s *Server) derivedPath(tableID uint32, name string) string {
 	return s.path(tableID, name) + derivedSuffix
 }
 
-// derivedSuffix marks derived files.
+// derivedSuffix is appended to a segment's path to name its reindexed file.
 const derivedSuffix = ".derived"
 
-// wanted returns the definition by which a segment's file should be laid out:
-// that of the schema by which it was built, with the indexes of the config.
+// desiredLayout returns the definition that determines a file's layout: the segment's own schema
+// version with the current index config.
 func wanted(t *clusterview.Table, m *segment.Metadata) (*schema.Table, error) {
 	return t.At(m.SchemaVersion)
 }
 
-// outdated tells whether the file of a holder is not laid out as the config of
-// the table asks for. A definition is compared once.
+// needsReindex reports whether the file's layout differs from the table config. A match is cached
+// per definition.
 func outdated(t *clusterview.Table, h *holder) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -47,12 +44,11 @@ func outdated(t *clusterview.Table, h *holder) bool {
 	if def, err := wanted(t, m); err == nil && def.Layout() != m.Layout {
 		return true
 	}
-	h.laidOut = t.Def // a schema that is not known any more cannot be built by
+	h.laidOut = t.Def // also if the schema version is unknown, which rules out a rebuild
 	return false
 }
 
-// reindex puts a file with the layout that the config asks for in place of the
-// one that serves. Queries go on with whichever they hold.
+// reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.reindexSlots)
 	if err != nil {
@@ -75,8 +71,8 @@ func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	return nil
 }
 
-// derive returns a file with the layout of the config: the committed one if it
-// has it, one derived before a restart, or a new one.
+// derive returns a file with the configured layout: the committed file, an existing derived file,
+// or a newly built one.
 func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) (*immutable.Segment, error) {
 	src, ok := h.acquire()
 	if !ok {
@@ -106,8 +102,7 @@ func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	return s.openDerived(def, seg)
 }
 
-// openDerived opens the derived file of a segment if it has its rows and the
-// layout of the config.
+// openDerived opens a segment's derived file if its rows and layout match.
 func (s *Server) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Segment, error) {
 	file, err := immutable.Open(s.cfg.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{})
 	if err != nil {
@@ -121,8 +116,8 @@ func (s *Server) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Seg
 	return nil, errors.New("the reindexed file does not match the segment's rows or the table config")
 }
 
-// preferDerived returns the derived file in place of the committed one if that
-// does not have the layout of the config.
+// preferDerived releases file and returns the derived file if only the latter has the configured
+// layout.
 func (s *Server) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
 	def, err := wanted(t, file.Metadata())
 	if err != nil || file.Metadata().Layout == def.Layout() {
@@ -130,7 +125,7 @@ func (s *Server) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immu
 	}
 	derived, err := s.openDerived(def, seg)
 	if err != nil {
-		return file // reconcile derives it
+		return file // the reconcile loop will reindex it
 	}
 	file.Release()
 	return derived
@@ -143,9 +138,8 @@ func (s *Server) removeDerived(tableID uint32, name string) {
 	}
 }
 
-// replace puts a file with the same rows in place of the one that is open. false
-// means that the segment was dropped meanwhile and the file is the caller's to
-// release.
+// replaceFile replaces the open file with one that has the same rows. If the handle has no file any
+// more, it returns false and the caller must release file.
 func (h *holder) replace(file *immutable.Segment) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

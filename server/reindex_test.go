@@ -55,8 +55,8 @@ const (
 	moreIndexes = `"invertedIndexColumns":["user"],"bloomFilterColumns":["user"],"rangeIndexColumns":["n"]`
 )
 
-// TestIndexesOfALiveTable drops and adds indexes while queries run; none fails,
-// and all give the same answer. The committed files stay as they are.
+// TestIndexesOfALiveTable drops and adds indexes under concurrent queries. Results and committed
+// files do not change.
 func TestIndexesOfALiveTable(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
@@ -104,8 +104,8 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	c.holds(1200)
 }
 
-// TestIndexesAfterCrash finds derived files that are whole, cut off, unfinished
-// or of another config, as a kill in the middle of the work leaves them.
+// TestIndexesAfterCrash restarts with derived files that are intact, truncated, unfinished or
+// outdated.
 func TestIndexesAfterCrash(t *testing.T) { testutil.VirtualTime(t, testIndexesAfterCrash) }
 
 func testIndexesAfterCrash(t *testing.T) {
@@ -143,7 +143,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	c.holds(400)
 }
 
-// TestOtherChangesAreRefused names what cannot be changed.
+// Unsupported config changes are rejected.
 func TestOtherChangesAreRefused(t *testing.T) { testutil.VirtualTime(t, testOtherChangesAreRefused) }
 
 func testOtherChangesAreRefused(t *testing.T) {

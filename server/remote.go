@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// defaultBlockDisk is the most that the block cache takes of the disk unless it is told.
+// defaultBlockDisk caps the default disk size of the block cache, in bytes.
 const defaultBlockDisk = 10 << 30
 
 // blockCache returns the cache through which remote segments are read.
@@ -51,10 +51,10 @@ type remoteReads struct {
 	tables map[uint32]*tableReads
 }
 
-// tableReads is what the remote segments of one table have cost since the start.
+// tableReads counts one table's remote reads since the server started.
 type tableReads struct {
 	blockcache.Counters
-	failure atomic.Pointer[string] // why the last query failed that could not read them
+	failure atomic.Pointer[string] // the last read error of a query
 }
 
 func (r *remoteReads) of(tableID uint32) *tableReads {
@@ -69,7 +69,7 @@ func (r *remoteReads) of(tableID uint32) *tableReads {
 	return r.tables[tableID]
 }
 
-// cacheName names the bytes of a segment in the block cache.
+// cacheName returns a segment's key in the block cache.
 func cacheName(seg *pb.Segment) string {
 	return fmt.Sprintf("%d.%s.%08x", seg.TableId, seg.Name, seg.Crc)
 }
@@ -83,7 +83,7 @@ func (s *Server) openRemote(ctx context.Context, seg *pb.Segment) (*immutable.Re
 	}
 	read := func(ctx context.Context, off int64, p []byte) error {
 		err := s.cfg.DeepStore.GetRange(ctx, key, off, p)
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the limit of the request: no query's deadline comes here
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the request's own timeout; query deadlines do not reach here
 			ctx = context.WithoutCancel(ctx)
 		}
 		s.deepStoreAnswered(ctx, err)
@@ -103,19 +103,19 @@ func (s *Server) openRemote(ctx context.Context, seg *pb.Segment) (*immutable.Re
 		err = checkIdentity(m, seg)
 	}
 	if err != nil {
-		s.cache.Forget(object) // the right one may be put back
+		s.cache.Forget(object) // the correct object may be restored later
 		return nil, err
 	}
 	return r, nil
 }
 
-// remoteQuery is the reads of remote segments by one fragment.
+// remoteQuery tracks one fragment's reads of remote segments.
 type remoteQuery struct {
-	session  *blockcache.Session // nil while it has no such segment
+	session  *blockcache.Session // nil if the fragment has no remote segment
 	segments int64
 }
 
-// viewRemote puts views for one fragment in the place of remote segments.
+// viewRemote replaces the remote segments in segs with views that read under ctx.
 func (s *Server) viewRemote(ctx context.Context, segs []segment.Segment) (q remoteQuery) {
 	for i, seg := range segs {
 		if r, ok := seg.(*immutable.Remote); ok {
@@ -139,9 +139,9 @@ func (q remoteQuery) stats() stats.Remote {
 	}
 }
 
-// remoteFailure returns the error of a fragment whose remote segments could not be read, nil for
-// any other. Its codes make a broker ask another replica, whose cache or network may be better,
-// or route anew, since the segment may just have been deleted.
+// remoteFailure converts a failed remote read to a SQL error, and returns nil for other errors. The
+// SQLSTATE makes the broker retry on another replica, or reroute in case the segment was just
+// deleted.
 func (s *Server) remoteFailure(ctx context.Context, tableID uint32, err error) error {
 	var failed *blockcache.SourceError
 	switch {
@@ -164,8 +164,8 @@ func (s *Server) remoteFailure(ctx context.Context, tableID uint32, err error) e
 	return sqlerr.New(sqlerr.IOError, "could not read from the deep store: %s", text).WithHint("%s", only)
 }
 
-// sweepCache removes what the block cache has of segments that are not read through it any more, and
-// the figures of tables that are gone.
+// sweepCache evicts segments that are no longer remote from the block cache, and drops the counters
+// of deleted tables.
 func (s *Server) sweepCache(st *clusterview.State) {
 	placed, now := map[string]bool{}, s.cfg.Now().UnixMicro()
 	for _, t := range st.Tables {
@@ -173,7 +173,7 @@ func (s *Server) sweepCache(st *clusterview.State) {
 			if !s.placedHere(seg) {
 				continue
 			}
-			// One whose file has no room is read through it as well.
+			// A segment that does not fit on the disk is remote too.
 			if h := s.set.get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.remoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}
@@ -185,14 +185,14 @@ func (s *Server) sweepCache(st *clusterview.State) {
 	maps.DeleteFunc(s.reads.tables, func(id uint32, _ *tableReads) bool { return st.Tables[id] == nil })
 }
 
-// remoteTable is what this server has of a table's remote segments.
+// remoteTable summarizes a table's remote segments on this server.
 type remoteTable struct {
 	*tableReads
 	table                         *clusterview.Table
 	segments, bytes, memory, disk int64
 }
 
-// remoteTables describes the tables of which remote segments are read here, or were.
+// remoteTables summarizes the tables that have or had remote segments here.
 func (s *Server) remoteTables() []*remoteTable {
 	st, byID := s.view.State(), map[uint32]*remoteTable{}
 	s.reads.mu.Lock()
@@ -218,7 +218,7 @@ func (s *Server) remoteTables() []*remoteTable {
 	return out
 }
 
-// remoteRows are the rows of api.SystemRemoteReads.
+// remoteRows returns this server's rows of api.SystemRemoteReads.
 func (s *Server) remoteRows() *column.Batch {
 	b := newRows(slices.Concat([]schema.Type{schema.Text}, slices.Repeat([]schema.Type{schema.Int64}, 9), []schema.Type{schema.Text})...)
 	for _, t := range s.remoteTables() {

@@ -2,7 +2,7 @@ package server
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// remoteMetrics exposes the block cache, and what remote segments cost by table.
+// remoteMetrics exports block cache statistics, and remote reads by table.
 type remoteMetrics struct {
 	s                                             *Server
 	segments, stored, requests, failures, read    *prometheus.Desc
@@ -44,7 +44,7 @@ func (m *remoteMetrics) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
 	}
 	for _, t := range m.s.remoteTables() {
-		name, typ := t.table.Name, string(t.table.Def.Type) // the halves of a hybrid table have one name
+		name, typ := t.table.Name, string(t.table.Def.Type) // the two tables of a hybrid table share a name
 		gauge(m.segments, t.segments, name, typ)
 		gauge(m.stored, t.bytes, name, typ)
 		counter(m.requests, t.Requests.Load(), name, typ)

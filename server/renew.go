@@ -10,18 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// leap is a jump over offsets with which the next segment begins. The log keeps
-// it as a gap.
+// offsetSkip is a range of offsets skipped between two segments. The Raft log records it as a gap.
 type leap struct {
 	from, to ingest.Offset
-	missing  int64 // records, -1 unknown
+	missing  int64 // number of records, or -1 if unknown
 	reason   string
-	// anew tells that to is an offset of another stream, of the given identity.
+	// newGeneration is true if offsets restart, in the stream with the identity below.
 	anew   bool
 	stream string
 }
 
-// gap describes the leap for the log.
 func (l *leap) gap(c *consumer, timeMicros int64) *pb.Gap {
 	return &pb.Gap{
 		TableId: c.table.ID, Partition: c.seg.Partition, FromOffset: []byte(l.from), ToOffset: []byte(l.to),
@@ -30,38 +28,34 @@ func (l *leap) gap(c *consumer, timeMicros int64) *pb.Gap {
 	}
 }
 
-// overTo ends the segment where it stands, as often as it takes, so that the
-// next one begins behind a leap.
+// endWithSkip ends the segment at the current offset, retrying as needed, so that the next segment
+// starts after the skipped range.
 func (c *consumer) overTo(ctx context.Context, l *leap, reason string) (done bool, err error) {
 	c.leap = l
-	c.release() // what was seen and is not here is gone, as the log tells
+	c.release() // the skipped rows will never be read
 	for ctx.Err() == nil {
 		if c.observedEnd() || c.end(ctx, reason, false) {
 			return true, nil
 		}
 		if c.goal != nil {
 			c.leap = nil
-			return false, nil // another replica has read further: up to there, if it can be had
+			return false, nil // another replica's end won, so try to reach it
 		}
 		c.pause(ctx, time.Second)
 	}
 	return false, ctx.Err()
 }
 
-// position is where the consumer stands in the stream of its segment.
 func (c *consumer) position() ingest.Position {
 	return ingest.Position{Stream: c.seg.Stream, Offset: c.next, Mark: c.mark}
 }
 
-// returnPatience is how long a stream that was read before must show itself in
-// the place of a newer one before it is believed. Brokers that lag tell of a
-// deleted topic for a while; somebody who leads the table back to another stream
-// means it for longer.
+// switchDelay is how long a source must keep reporting a suspect stream identity before ingestion
+// switches to it. Stale Kafka brokers can report a deleted topic for a while.
 const returnPatience = 30 * time.Second
 
-// renewed goes over to a stream that took the place of the segment's. What was
-// read stays, in a segment of its own. The new stream is read from its start;
-// one that was read before goes on where it was left.
+// switchStream ends the segment because its stream was replaced. The next segment reads a new
+// stream from its start, and a previously consumed stream from where it left off.
 func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
 	c.closeReader()
 	start := e.Start
@@ -76,7 +70,7 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 	return c.overTo(ctx, &leap{from: c.next, to: start, missing: -1, reason: c.renewal(e), anew: true, stream: e.Is}, "new_stream")
 }
 
-// renewal says what is known about the records that the old stream still held.
+// switchReason describes the switch, including the unread records of the old stream if known.
 func (c *consumer) renewal(e *ingest.ReplacedError) string {
 	c.mu.Lock()
 	behind := c.report.LagRecords
@@ -87,8 +81,7 @@ func (c *consumer) renewal(e *ingest.ReplacedError) string {
 	return e.Error()
 }
 
-// lastOf returns the last segment of the partition that was read from a stream,
-// nil if none is known.
+// lastSegmentOf returns the partition's last ended segment from a stream, or nil.
 func (c *consumer) lastOf(stream string) (last *pb.Segment) {
 	t := c.srv.view.State().Tables[c.table.ID]
 	if t == nil || stream == "" {
@@ -102,7 +95,7 @@ func (c *consumer) lastOf(stream string) (last *pb.Segment) {
 	return last
 }
 
-// insists tells whether a stream has shown itself for long enough.
+// switchConfirmed reports whether the source has reported a stream for at least switchDelay.
 func (c *consumer) insists(stream string) bool {
 	now := c.srv.cfg.Now()
 	if c.other != stream {
@@ -111,8 +104,8 @@ func (c *consumer) insists(stream string) bool {
 	return now.Sub(c.otherSince) >= returnPatience
 }
 
-// lookAgain lets the consumers of a table open their streams again where the
-// list of partitions names another stream than theirs.
+// reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity
+// than theirs.
 func (ts *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 	streams := make(map[uint32]string, len(parts))
 	for _, p := range parts {
@@ -129,8 +122,7 @@ func (ts *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 	}
 }
 
-// cannotReread says why the records of the segment cannot be had again, nil if
-// nothing speaks against it.
+// checkReplayable returns an error if the segment's stream is known to have been recreated.
 func (c *consumer) cannotReread() error {
 	seg, t := c.seg, c.srv.view.State().Tables[c.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
@@ -139,8 +131,7 @@ func (c *consumer) cannotReread() error {
 	return nil
 }
 
-// rereadFailed puts the error of reading a segment again in the terms of the
-// segment.
+// replayError adds the segment and a remedy to errors that mean that its records are gone.
 func (c *consumer) rereadFailed(err error) error {
 	var other *ingest.ReplacedError
 	var out *ingest.OutOfRangeError
@@ -150,7 +141,7 @@ func (c *consumer) rereadFailed(err error) error {
 	return err
 }
 
-// giveUp names the call that lets a table go on without a segment.
+// abandonHint tells operators how to continue without the segment.
 func (c *consumer) giveUp() string {
 	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
 }

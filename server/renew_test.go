@@ -23,7 +23,7 @@ func (c *cluster) gaps(n int) []*pb.Gap {
 	return gaps
 }
 
-// exact expects the account of every partition to have no fault.
+// checkLedger requires the offset ledger of every partition to be consistent.
 func (c *cluster) exact() []ledger.Partition {
 	c.t.Helper()
 	st := c.ctl.State()
@@ -36,8 +36,8 @@ func (c *cluster) exact() []ledger.Partition {
 	return parts
 }
 
-// What was read of the old stream stays, visible rows among it; the new one is
-// read from its start, whether it is shorter or longer.
+// Rows of the old stream stay. The recreated stream is read from its start, whether it is shorter
+// or longer.
 func TestStreamMadeAnewWhileConsuming(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testStreamMadeAnewWhileConsuming)
@@ -97,7 +97,7 @@ func testStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
 	c.exact()
 }
 
-// A stream that is away is waited for, and its partitions may be others then.
+// A deleted stream may come back later with different partitions.
 func TestStreamDeletedAndMadeLater(t *testing.T) {
 	testutil.VirtualTime(t, testStreamDeletedAndMadeLater)
 }
@@ -125,7 +125,7 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 		h, _ := c.srv.Health()
 		return states[0] == consumerConsuming && states[1] == consumerNoPartition && states[2] == consumerNoPartition && h["stream events"] == "ok"
 	})
-	// The others are there again later, and a fourth one.
+	// The missing partitions return, plus a fourth.
 	c.stream.AddPartition(1)
 	c.stream.AddPartition(2)
 	c.stream.AddPartition(3)
@@ -153,8 +153,7 @@ func testStreamMadeAnewTwiceInARow(t *testing.T) {
 	c.exact()
 }
 
-// The records of a stream that is gone cannot be read again, and those that lie
-// at their offsets now are not taken for them.
+// A replay must not read the same offsets from a recreated stream.
 func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	testutil.VirtualTime(t, testOldGenerationIsNotReadFromTheNewStream)
 }
@@ -182,8 +181,8 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	}
 }
 
-// Whatever happens to a stream, no row is there twice, none vanishes without a
-// gap, and the account is exact.
+// Random stream recreations and restarts neither duplicate rows nor lose them without a recorded
+// gap.
 func TestRandomLifeOfAStream(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testRandomLifeOfAStream)
@@ -200,7 +199,7 @@ func testRandomLifeOfAStream(t *testing.T) {
 				c.add(p, next, n)
 				next += n
 			}
-			c.holds(next) // all is read before the stream goes
+			c.holds(next) // consume everything before the stream is deleted
 			switch rng.IntN(4) {
 			case 0:
 				c.stream.Remake(2)

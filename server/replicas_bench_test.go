@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// BenchmarkReplicas measures the processor time of a row and copy, from the stream to
-// the committed file, with one and with two servers. What a second copy costs beside
-// itself (ends that must be cut, comparing, telling) shows as the difference.
+// BenchmarkReplicas measures CPU time per row and replica, from the stream to the committed file.
+// The difference between one and two servers is the coordination overhead.
 func BenchmarkReplicas(b *testing.B) {
 	const rows, segments = 200_000, 4
 	for _, servers := range []int{1, 2} {
@@ -25,8 +24,7 @@ func BenchmarkReplicas(b *testing.B) {
 	}
 }
 
-// consumeAll lets servers consume a backlog of some segments and returns the processor
-// time that it took.
+// consumeAll returns the CPU time that the servers need to consume a backlog.
 func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()

@@ -25,8 +25,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
-// newReplicas returns servers over one stream, each of which has a copy of
-// everything, and a link of its own to the controller.
+// newReplicas returns servers that each replicate the whole table and have their own link to the
+// controller.
 func newReplicas(t testing.TB, servers, partitions, rows int, more string) []*cluster {
 	t.Helper()
 	return startServers(t, servers, partitions, func(c *cluster) { c.makeTable(servers, rows, more) })
@@ -69,10 +69,10 @@ func (c *cluster) serve(l net.Listener, s *Server) {
 	c.t.Cleanup(c.disconnect)
 }
 
-// feed is the stream as one of several servers reads it.
+// replicaStream is one server's view of a shared stream.
 type feed struct {
 	*servertest.Stream
-	held  atomic.Bool // nothing comes
+	held  atomic.Bool // blocks fetches
 	alter atomic.Pointer[func(*ingest.RawBatch)]
 }
 
@@ -84,10 +84,10 @@ func (f *feed) Open(ctx context.Context, part uint32, at ingest.Position) (inges
 type feedReader struct {
 	ingest.Reader
 	f     *feed
-	heard atomic.Int64 // ns since 1970, when it was last not held
+	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
-// Heard implements ingest.Listener: while the feed is held nobody answers.
+// Heard implements ingest.Listener. A held stream appears unresponsive.
 func (r *feedReader) Heard() time.Time {
 	if at := r.heard.Load(); at > 0 {
 		return time.Unix(0, at)
@@ -109,7 +109,7 @@ func (r *feedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	return b, err
 }
 
-// alike waits until every server has the committed file of every ended segment.
+// awaitSameFiles waits until every server has the committed file of every ended segment.
 func alike(t *testing.T, servers []*cluster) {
 	t.Helper()
 	testutil.Eventually(t, func() error {
@@ -131,8 +131,7 @@ func alike(t *testing.T, servers []*cluster) {
 	})
 }
 
-// Replicas that read the stream in batches of their own, lose answers and restart
-// come to the same segments, byte for byte, and upload each once.
+// Replicas build identical files despite different batches, lost responses and restarts.
 func TestReplicasComeToTheSameSegments(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
@@ -174,7 +173,7 @@ func TestReplicasComeToTheSameSegments(t *testing.T) {
 	}
 }
 
-// In the normal case one replica uploads, whoever it is.
+// Normally only one replica uploads a segment.
 func TestOneReplicaUploads(t *testing.T) { testutil.VirtualTime(t, testOneReplicaUploads) }
 
 func testOneReplicaUploads(t *testing.T) {
@@ -187,7 +186,7 @@ func testOneReplicaUploads(t *testing.T) {
 	}
 }
 
-// Both replicas fail to upload, and tell that with the table. One of them succeeds in the end, and both are well.
+// Both replicas report failed uploads, and both recover once either one succeeds.
 func TestHealthAfterAnOutage(t *testing.T) { testutil.VirtualTime(t, testHealthAfterAnOutage) }
 
 func testHealthAfterAnOutage(t *testing.T) {
@@ -205,7 +204,7 @@ func testHealthAfterAnOutage(t *testing.T) {
 	r[1].await("")
 }
 
-// Replicas take turns to look at objects. When one that is lost was put back, none goes on complaining.
+// Once a lost object is restored, every replica clears its scrub error.
 func TestObjectPutBack(t *testing.T) { testutil.VirtualTime(t, testObjectPutBack) }
 
 func testObjectPutBack(t *testing.T) {
@@ -230,7 +229,8 @@ func testObjectPutBack(t *testing.T) {
 	r[1].await("")
 }
 
-// await waits until the server tells some words about the copies of the table, or is well if there are none.
+// awaitCopyHealth waits until the health of the table's copies contains words, or is ok if words is
+// empty.
 func (c *cluster) await(words string) {
 	c.t.Helper()
 	eventually(c.t, c.id+" tells "+words, func() bool {
@@ -242,8 +242,7 @@ func (c *cluster) await(words string) {
 	})
 }
 
-// A replica that is behind the end which another one fixed reads on up to it; one
-// that stays behind takes the file.
+// A lagging replica catches up to the agreed end, or downloads the file if it is too slow.
 func TestReplicaBehind(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -274,7 +273,7 @@ func TestReplicaBehind(t *testing.T) {
 	}
 }
 
-// A replica that read other records says so and takes the committed file.
+// A replica that built different bytes reports a conflict and downloads the committed file.
 func TestReplicaThatDiffers(t *testing.T) { testutil.VirtualTime(t, testReplicaThatDiffers) }
 
 func testReplicaThatDiffers(t *testing.T) {
@@ -303,8 +302,8 @@ func testReplicaThatDiffers(t *testing.T) {
 	b.holds(150)
 }
 
-// A server whose disk is empty gets its copies from another one while the deep store
-// is away and the stream has forgotten the records: files and consuming rows.
+// A wiped server gets files and journals from a peer when neither the deep store nor the stream has
+// the rows.
 func TestCopiesComeFromPeers(t *testing.T) { testutil.VirtualTime(t, testCopiesComeFromPeers) }
 
 func testCopiesComeFromPeers(t *testing.T) {
@@ -327,7 +326,7 @@ func testCopiesComeFromPeers(t *testing.T) {
 	alike(t, r)
 }
 
-// Rows of another replica are taken only if they are more than those here.
+// A peer's journal is used only if it is ahead of the local one.
 func TestFewerRowsAreNotTaken(t *testing.T) { testutil.VirtualTime(t, testFewerRowsAreNotTaken) }
 
 func testFewerRowsAreNotTaken(t *testing.T) {
@@ -336,7 +335,7 @@ func testFewerRowsAreNotTaken(t *testing.T) {
 	a.add(0, 0, 40)
 	a.holds(40)
 	a.feed.held.Store(true)
-	time.Sleep(1100 * time.Millisecond) // the fetch that is under way ends
+	time.Sleep(1100 * time.Millisecond) // let the current fetch time out
 	a.add(0, 40, 20)
 	b.holds(60)
 	b.srv.Close()
@@ -374,8 +373,8 @@ func testScrubHealsFromPeers(t *testing.T) {
 	alike(t, r)
 }
 
-// While the deep store is away, a segment that moves goes from server to server, and
-// is dropped where it was only then.
+// During a deep-store outage, a segment moves directly between servers, and the source keeps it
+// until then.
 func TestMoveWithoutDeepStore(t *testing.T) { testutil.VirtualTime(t, testMoveWithoutDeepStore) }
 
 func testMoveWithoutDeepStore(t *testing.T) {
@@ -399,8 +398,8 @@ func testMoveWithoutDeepStore(t *testing.T) {
 	b.holds(150)
 }
 
-// A server that has lost the files of its rows is still known to serve. The copy that leaves does not
-// take its word for it: the stream may have forgotten the rows.
+// A server that has lost its journal is still listed as serving. The departing replica must verify
+// its row count before dropping the segment.
 func TestLeavingCopyWaitsForRows(t *testing.T) { testutil.VirtualTime(t, testLeavingCopyWaitsForRows) }
 
 func testLeavingCopyWaitsForRows(t *testing.T) {
@@ -431,8 +430,7 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	}
 }
 
-// Whatever step a replica dies at, before it or after it, the others go on and it
-// comes to the same segments.
+// A replica that dies before or after any completion step still ends with the same segments.
 func TestReplicaDiesAtEveryStep(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testReplicaDiesAtEveryStep)
@@ -466,7 +464,7 @@ func testReplicaDiesAtEveryStep(t *testing.T) {
 	a.contiguous()
 }
 
-// Whichever replica answers, and whatever it has read by then, no count goes back.
+// Counts are monotonic across replicas.
 func TestNoCountGoesBackOverReplicas(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testNoCountGoesBackOverReplicas)
@@ -478,7 +476,7 @@ func testNoCountGoesBackOverReplicas(t *testing.T) {
 	shown := map[uint32]uint64{0: 0, 1: 0}
 	for _, c := range r {
 		c.shown = shown
-		eventually(t, "both partitions are known", func() bool { // or a state without them would be asked for no rows
+		eventually(t, "both partitions are known", func() bool { // otherwise a query would name no segments
 			t := c.srv.View().State().TableByName("events")
 			return t != nil && len(t.Sorted()) >= 2
 		})
@@ -509,7 +507,7 @@ func testNoCountGoesBackOverReplicas(t *testing.T) {
 		}
 	}
 	t.Logf("%d answers, %d refusals", answers, refusals)
-	if answers < 20 { // a replica that is behind refuses, and how often that is depends on the machine
+	if answers < 20 { // a lagging replica rejects queries at a timing-dependent rate
 		t.Error("hardly any answers")
 	}
 	for _, c := range r {
@@ -518,8 +516,8 @@ func testNoCountGoesBackOverReplicas(t *testing.T) {
 	}
 }
 
-// Queries may have seen more of a partition than the rows that are taken from another
-// replica: who goes on with them waits until it is there again.
+// Queries may have seen more rows than a copied journal has, so the next consumer inherits the
+// watermark.
 func TestFloorOutlivesRowsOfPeers(t *testing.T) {
 	testutil.VirtualTime(t, testFloorOutlivesRowsOfPeers)
 }

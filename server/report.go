@@ -15,10 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// sampleBytes bounds the part of a refused record that is kept.
+// sampleBytes limits the stored sample of a rejected record.
 const sampleBytes = 2048
 
-// toldBy returns the refused records of which a block of written rows tells.
+// blockRejections returns the rejected records that a feeder attached to the last decoded block.
 func (c *consumer) toldBy() refusals {
 	if d, ok := c.dec.(*writeDecoder); ok {
 		return d.refused
@@ -26,7 +26,7 @@ func (c *consumer) toldBy() refusals {
 	return refusals{}
 }
 
-// errors describes the refused records of a batch.
+// rowErrors describes the rejected records of a batch. The result is valid until the next call.
 func (c *consumer) errors(b *ingest.RawBatch) []segment.RowError {
 	c.rowErrs = append(c.rowErrs[:0], c.toldBy().List...)
 	if len(c.out.Rejected) == 0 {
@@ -42,7 +42,8 @@ func (c *consumer) errors(b *ingest.RawBatch) []segment.RowError {
 	return c.rowErrs
 }
 
-// sampleOf is what is kept of a refused record.
+// sampleOf returns the sample to store for a rejected record, or a placeholder if privacy settings
+// forbid one.
 func sampleOf(t *schema.Table, rec *ingest.Record) string {
 	if privacy.Withholds(t.Config) {
 		return privacy.Withheld
@@ -65,7 +66,7 @@ func (c *consumer) count(b *ingest.RawBatch) {
 		"offset", c.rowErrs[0].Offset, "reason", c.rowErrs[0].Reason)
 }
 
-// charge counts a batch that was appended as usage of the table.
+// meterBatch records an appended batch as usage of the table.
 func (c *consumer) charge(b *ingest.RawBatch, took time.Duration) {
 	bytes := 0
 	for i := range b.Records {
@@ -74,7 +75,7 @@ func (c *consumer) charge(b *ingest.RawBatch, took time.Duration) {
 	c.srv.cfg.Meter.Add(c.table, &pb.UsageCounts{IngestedRows: uint64(c.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
 }
 
-// behind tells that a batch is far from the end of its partition.
+// isBacklog reports whether a batch is far from the end of its partition.
 func behind(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
 
 // observeBatch updates the report and the metrics of the partition.
@@ -98,18 +99,18 @@ func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 	}
 	c.newest, c.asOf = max(c.newest, arrival), latest(c.asOf, c.told)
 	c.rate.add(now, int64(c.out.Rows.N))
-	fresh := arrival > 0 && r.State == consumerConsuming // old records are no sign of slowness
+	fresh := arrival > 0 && r.State == consumerConsuming // a backlog would distort the freshness metric
 	c.mu.Unlock()
 	if fresh {
 		c.srv.metrics.freshness.WithLabelValues(c.table.Name).Observe(max(now.Sub(time.UnixMicro(arrival)).Seconds(), 0))
 	}
 }
 
-// faultMemory is how long a failed fetch is held against a stream that has
-// nothing new: longer than the pauses between attempts.
+// errorWindow is how long an idle stream counts as unhealthy after a failed fetch. It exceeds the
+// maximum backoff.
 const faultMemory = 6 * time.Second
 
-// heard tells when the stream last answered, as far as its reader knows that.
+// lastResponse returns when the stream last responded, or now if the reader does not track that.
 func (c *consumer) heard() time.Time {
 	if l, ok := c.reader.(ingest.Listener); ok {
 		return l.Heard()
@@ -117,10 +118,9 @@ func (c *consumer) heard() time.Time {
 	return c.srv.cfg.Now()
 }
 
-// idle notes that a fetch ended without records. heard is from before the fetch: an
-// answer that came meanwhile may have brought records that nobody has taken yet. A
-// consumer that was catching up is at the end; one that had faults is well again when
-// none came lately.
+// idle records a fetch that returned no records. heard must be read before the fetch, because a
+// later response may carry unprocessed records. The consumer returns to CONSUMING if it was
+// catching up, or was retrying and has had no recent error.
 func (c *consumer) idle(heard time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +129,7 @@ func (c *consumer) idle(heard time.Time) {
 		c.asOf = latest(c.asOf, heard)
 	}
 	if c.asOf.IsZero() {
-		return // nothing came because nobody answered
+		return // the stream has never responded
 	}
 	if !faulty && !c.asOf.IsZero() {
 		c.level()
@@ -147,13 +147,12 @@ func latest(a, b time.Time) time.Time {
 	return a
 }
 
-// streamSilence is how long a stream may say nothing before what is known of its
-// end counts as old. Healthy streams answer within a second or two, also when
-// they have nothing new.
+// silenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
+// streams respond within seconds, even when idle.
 const streamSilence = 15 * time.Second
 
-// silent corrects a report for a stream that has not answered for long, or never
-// did: how far behind the consumer is then is unknown. c.mu is held.
+// adjustForSilence marks the lag in r as unknown if the stream has not responded recently. The
+// caller holds c.mu.
 func (c *consumer) silent(r *pb.ConsumerReport, now time.Time) {
 	from := c.begun
 	if c.asOf.IsZero() {
@@ -189,8 +188,8 @@ func (c *consumer) setState(state string, err error) {
 	}
 }
 
-// describe returns the consumer's report as of now. It asks nobody, so that
-// heartbeats go out whatever the stream does.
+// describe returns the consumer's current report and updates its gauges. It never contacts the
+// stream, so an outage cannot block heartbeats.
 func (c *consumer) describe() *pb.ConsumerReport {
 	now := c.srv.cfg.Now()
 	c.mu.Lock()
@@ -224,9 +223,8 @@ func (c *consumer) describe() *pb.ConsumerReport {
 	return r
 }
 
-// lossHorizon estimates the ms until unread records leave the stream, -1 if
-// unknown: its retention less how far the consumer was behind when it last
-// heard of the stream, less the time since.
+// lossHorizon estimates the milliseconds until unread records expire, or returns -1 if unknown. The
+// estimate is the retention (ms) minus the lag and the age of the lag measurement.
 func lossHorizon(retention int64, r *pb.ConsumerReport, since time.Duration) int64 {
 	behind := r.LagMillis
 	switch {
@@ -248,12 +246,12 @@ func (c *consumer) publish(r *pb.ConsumerReport) {
 	c.srv.metrics.memory.WithLabelValues(c.table.Name, strconv.Itoa(int(r.Partition))).Set(float64(r.MemoryBytes))
 }
 
-// rateMeter is an exponentially weighted rate over about ten seconds, or over as long
-// as it counts: each segment has a new one.
+// rateMeter is an exponentially weighted moving rate over about ten seconds. It corrects for
+// startup bias, because each segment has a new meter. It is not safe for concurrent use.
 type rateMeter struct {
 	at     time.Time
 	rate   float64
-	weight float64 // of what was counted in rate, rising to 1
+	weight float64 // total weight of the samples; approaches 1
 	n      int64
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A new segment's meter tells the rate at once: it does not climb to it.
+// A new meter reports the true rate immediately.
 func TestRateMeterBegins(t *testing.T) {
 	var r rateMeter
 	now := time.Unix(0, 0)

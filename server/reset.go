@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// serveReset takes a list of names.
+// serveReset resets the segments named in a JSON array.
 func (s *Server) serveReset(w http.ResponseWriter, r *http.Request) {
 	const most = 64 << 20
 	var names []string
@@ -28,10 +28,8 @@ func (s *Server) serveReset(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.reset(uint32(table), names))
 }
 
-// reset looks at copies of segments anew because an operator asks for it, and returns
-// the names of those that are here. Work that rests after a failure is tried at once; a
-// file is held against the committed one and fetched again when it is another; what
-// consumes opens the table's stream again.
+// reset rechecks segments at an operator's request and returns those that are assigned here. Failed
+// tasks are retried immediately, files are verified, and consumers reconnect.
 func (s *Server) reset(table uint32, names []string) []string {
 	found := []string{}
 	reopen := false
@@ -56,8 +54,7 @@ func (s *Server) reset(table uint32, names []string) []string {
 	return found
 }
 
-// recheck reads the file of a segment and has it fetched again when it is not the
-// committed one.
+// recheck verifies a segment's file and quarantines the segment if the file is corrupt or missing.
 func (s *Server) recheck(ctx context.Context, seg *pb.Segment) error {
 	release, err := slot(ctx, s.loadSlots)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestReset changes a byte of a file that no query reads: only who looks at it finds out.
+// TestReset corrupts a byte that no query reads, and expects a reset to detect it.
 func TestReset(t *testing.T) { testutil.VirtualTime(t, testReset) }
 
 func testReset(t *testing.T) {
@@ -38,6 +38,6 @@ func testReset(t *testing.T) {
 		_, err := os.Stat(path + ".corrupt")
 		return err == nil && c.srv.checkFile(seg) == nil
 	})
-	c.add(0, 2500, 100) // by a stream that was opened anew
+	c.add(0, 2500, 100) // read through the reopened stream
 	c.holds(2600)
 }

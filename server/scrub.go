@@ -23,20 +23,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The places of a segment's copies, for metrics and logs.
+// Locations of a segment's copies, for metrics and logs.
 const (
 	placeFile   = "file"
 	placeObject = "object"
 )
 
-// scrubber looks for damage that no query meets: local files and objects of the
-// deep store that are gone, changed, or rotten. What it finds is restored from
-// the other copy, as a task of the segment.
+// scrubber detects missing or corrupt local files and deep-store objects, and repairs each from the
+// other copy.
 //
-// Every pass compares what file system and store tell without reading: existence,
-// length, version. What is of another version than when it was last read is read
-// at once; beside that the copies are read in turn, the one not read for longest
-// first, at a bounded rate. All fields belong to its goroutine.
+// Every pass checks the existence, size and version of all copies. It reads changed copies first,
+// and then the least recently verified ones, at a limited rate. One goroutine owns all fields.
 type scrubber struct {
 	srv      *Server
 	interval time.Duration
@@ -44,14 +41,14 @@ type scrubber struct {
 	seen     map[string]*copyState // by place and segment
 }
 
-// copyState is what is known of one copy.
+// copyState is the scrub history of one copy.
 type copyState struct {
-	version string    // when it was last read; "" for never
-	read    time.Time // when that was
-	hurt    bool      // it was found damaged, and not good since
+	version string    // version at the last verification, or ""
+	read    time.Time // time of the last verification
+	hurt    bool      // found damaged and not verified since
 }
 
-// scrubbed is one copy to be looked at.
+// scrubTarget is one copy to check.
 type scrubbed struct {
 	t       *clusterview.Table
 	seg     *pb.Segment
@@ -59,11 +56,11 @@ type scrubbed struct {
 	size    int64
 	version string
 	gone    bool
-	unread  bool // only what is known of it without reading is looked at
+	unread  bool // check only the metadata
 	*copyState
 }
 
-// scrub runs passes until the server closes.
+// runScrubLoop verifies and repairs segment copies until the server closes.
 func (s *Server) scrub() {
 	b := &scrubber{srv: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
 	for b.interval > 0 && sleep(s.ctx, b.interval) {
@@ -73,7 +70,7 @@ func (s *Server) scrub() {
 	}
 }
 
-// pass looks at all copies and reads some of them.
+// pass checks copies in order of priority until its read budget is spent.
 func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	copies := append(b.files(st), b.objects(ctx, st)...)
 	known := make(map[string]*copyState, len(copies))
@@ -106,7 +103,7 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	}
 }
 
-// damaged tells what is wrong with a copy as far as can be seen without reading.
+// metadataError returns the damage that is evident without reading the copy.
 func (c *scrubbed) damaged() error {
 	switch {
 	case c.gone:
@@ -135,7 +132,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
 			}
 			info, err := b.srv.cfg.FS.Stat(b.srv.path(seg.TableId, seg.Name))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				continue // nothing is known of it
+				continue // inconclusive
 			}
 			out = append(out, &scrubbed{t: t, seg: seg, place: placeFile, size: info.Size, gone: err != nil,
 				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})
@@ -144,8 +141,8 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
 	return out
 }
 
-// objects lists the objects whose turn it is to be looked at by this server: the
-// replicas of a segment take turns, so that one with a good file comes to each.
+// objects lists the deep-store objects for this server to check. Replicas take turns, so that one
+// with an intact file eventually checks each object.
 func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubbed) {
 	turn := int(b.srv.cfg.Now().UnixNano() / int64(b.interval))
 	wanted := map[string]*scrubbed{}
@@ -165,7 +162,7 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 	note := func(o objstore.Info) error {
 		if c := wanted[o.Key]; c != nil {
 			c.gone, c.size, c.version = false, o.Bytes, o.Version
-			if b.srv.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(c.seg.Bytes)) { // beside objects in clear, listings tell that
+			if b.srv.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(c.seg.Bytes)) { // listings can report the encrypted size
 				c.size = int64(c.seg.Bytes)
 			}
 		}
@@ -193,13 +190,13 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		switch {
 		case err == nil:
 			c.copyState.version, c.copyState.read = c.version, b.srv.cfg.Now()
-			if c.copyState.hurt { // it is looked at again if its repair is still under way
+			if c.copyState.hurt { // stays set while the repair is running
 				b.srv.tasks.healed(c.seg.Name, stepScrub)
 				c.copyState.hurt = b.srv.tasks.busy(c.seg.Name) || b.srv.tasks.failed(c.seg.Name)
 			}
 			return
 		case !errors.Is(err, segment.ErrCorrupt):
-			return // it could not be read to its end: the next pass tries again
+			return // transient error; the next pass retries
 		}
 		damage = err
 	}
@@ -208,7 +205,7 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		return // deleted or moved meanwhile
 	}
 	if h := s.set.get(c.seg.Name); c.place == placeFile && h != nil && h.remoteForm() != nil {
-		return // its file was given up meanwhile
+		return // moved to a remote tier meanwhile
 	}
 	s.metrics.scrubDamaged.WithLabelValues(c.place).Inc()
 	s.log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
@@ -264,15 +261,15 @@ func (s *Server) openCopy(ctx context.Context, c *scrubbed) (io.ReadCloser, erro
 	}{io.NewSectionReader(f, 0, c.size), f}, nil
 }
 
-// paced reads no faster than rate bytes a second.
+// throttledReader reads at most rate bytes per second.
 type paced struct {
 	ctx  context.Context
 	r    io.Reader
 	rate int64
-	debt time.Duration // of bytes read and not yet waited for
+	debt time.Duration // sleep time owed for the bytes read
 }
 
-// pause is the least time that paced waits at once.
+// minThrottleSleep is the shortest sleep of a throttledReader.
 const pause = 20 * time.Millisecond
 
 // Read implements io.Reader.
@@ -288,8 +285,8 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// repairObject writes the object again from the local file, or from that of another
-// server, which then takes the place of the local one.
+// repairObject uploads a segment's object again. If the local file is damaged too, it first fetches
+// the file from another server.
 func (s *Server) repairObject(ctx context.Context, c *scrubbed, _ error) error {
 	if err := s.checkFile(c.seg); err != nil {
 		if peer := s.fetchPeer(ctx, c.seg); peer != nil {
@@ -301,17 +298,16 @@ func (s *Server) repairObject(ctx context.Context, c *scrubbed, _ error) error {
 		return err
 	}
 	kept, err := s.put(ctx, key, c.seg, schema.Encryption{SSE: c.seg.Encryption, KMSKey: c.seg.KmsKey, Key: c.seg.EncryptedBy})
-	// A borrowed file may still be its owner's, which the answer about this segment would not tell.
-	// If it is nobody's, it is found as an orphan.
+	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
+	// so it is left to orphan collection.
 	if err == nil && c.seg.FileOf == "" && s.view.State().Segment(c.seg.TableId, c.seg.Name) == nil {
 		_, err = s.tellDurable(ctx, key, c.seg, kept)
 	}
 	return err
 }
 
-// repairFile brings the local file back. One that is gone is still mapped, and is
-// written from there, else fetched; what is served meanwhile is good. One with
-// other bytes is taken out of service and loaded again.
+// repairFile restores the local file. A deleted file stays in service and is rewritten from its
+// mapping or downloaded. A corrupt file is quarantined and reloaded.
 func (s *Server) repairFile(ctx context.Context, c *scrubbed, cause error) error {
 	if !c.gone {
 		s.Quarantine(c.seg.Name, cause)
@@ -324,8 +320,7 @@ func (s *Server) repairFile(ctx context.Context, c *scrubbed, cause error) error
 	return err
 }
 
-// restoreMapped writes the file of a segment from its mapping, which outlives the
-// file's name.
+// restoreMapped rewrites a segment's file from its memory mapping, which survives an unlink.
 func (s *Server) restoreMapped(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {

@@ -11,25 +11,24 @@ import (
 )
 
 const (
-	// seenWait is how long a query waits for rows that another replica has shown.
-	// Replicas are a fetch apart; one that is further behind leaves the query to others.
-	// That the stream has ended is known after two fetches, of a second each.
+	// watermarkWait is how long a query waits for rows that another replica has already served. It
+	// allows for the two one-second fetches that it takes to detect the end of the stream.
 	seenWait = 3 * time.Second
-	// seenCheck is how often it looks whether the stream has ended before them.
+	// watermarkPoll is how often a waiting query checks for the end of the stream.
 	seenCheck = 200 * time.Millisecond
-	// streamDelay is how old news of a stream's end may be on arrival.
+	// streamDelay allows for the latency of the stream's response.
 	streamDelay = 100 * time.Millisecond
 )
 
-// acquireSeen retains the segments of a fragment as soon as they have all rows that the
-// broker's queries have seen of their partitions, and tells how far they go.
+// acquireMonotonic retains a fragment's segments once they reach the broker's read watermarks
+// (Fragment.Seen), and returns how far each partition extends.
 func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
-	var end <-chan time.Time // of patience, nil before the first wait
+	var end <-chan time.Time // timeout; nil before the first wait
 	began := s.cfg.Now()
 	for {
 		grown := s.set.growth()
 		var ended []bool
-		if end != nil { // asked before the rows are taken, so that those that came with the news are among them
+		if end != nil { // check before acquiring, so that the segments include the final rows
 			ended = s.ended(f, began.Add(streamDelay))
 		}
 		segs, err := s.acquireAll(ctx, f)
@@ -49,7 +48,7 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 			return nil, nil, &MissingError{Segments: f.Consuming, behind: why}
 		}
 		if end == nil {
-			s.set.impatient.Add(1) // from now on new rows are told; look once more
+			s.set.impatient.Add(1) // subscribe to new rows, then check again
 			defer s.set.impatient.Add(-1)
 			timer := time.NewTimer(seenWait)
 			defer timer.Stop()
@@ -95,7 +94,7 @@ func (c *consumer) failing() bool {
 	return c.report.Error != ""
 }
 
-// reached returns how far segments go in partitions.
+// partitionEnds returns the end sequence number of segs for each partition in marks.
 func reached(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
 	out := make([]stats.Shown, len(marks))
 	at := make(map[uint32]int, len(marks))
@@ -111,9 +110,9 @@ func reached(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
 	return out
 }
 
-// short returns the index of a partition that has fewer rows than were seen, -1 if there
-// is none. Rows that the stream has lost meanwhile do not count: ended tells which
-// partitions were read to its end, nil that none is known to be.
+// firstLagging returns the index of the first partition that is below its watermark, or -1. A
+// partition with ended[i] set is exempt, because the stream no longer has the rows. ended may be
+// nil.
 func short(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 	for i, m := range seen {
 		if shown[i].Rows < m.Seq && (ended == nil || !ended[i]) {
@@ -123,21 +122,21 @@ func short(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 	return -1
 }
 
-// ended tells of each partition of a fragment whether its consumer stood at the end of
-// the stream after a time.
+// partitionsAtEnd reports, for each watermark of f, whether the consumer was at the end of the
+// stream after the given time.
 func (s *Server) ended(f *plan.Fragment, after time.Time) []bool {
 	out := make([]bool, len(f.Seen))
 	for i, m := range f.Seen {
 		if m.Partition == api.WritePartition {
-			continue // what is committed comes, whatever is known of it here
+			continue // committed rows always arrive eventually
 		}
 		out[i] = s.atEnd(f.Leaf.Table.ID, m.Partition, after)
 	}
 	return out
 }
 
-// atEnd tells whether the consumer of a partition stood at its end after a time. One that
-// stands still until somebody acts has all there is, unless another server has more.
+// atEnd reports whether a partition's consumer was at the end of the stream after the given time. A
+// paused or stopped consumer also qualifies if no other replica serves the segment.
 func (s *Server) atEnd(table, partition uint32, after time.Time) bool {
 	for _, c := range s.tables.allConsumers() {
 		if c.table.ID != table || c.seg.Partition != partition {
@@ -157,7 +156,7 @@ func (s *Server) atEnd(table, partition uint32, after time.Time) bool {
 	return false
 }
 
-// shortOf explains which segments lack rows.
+// laggingError returns the error for a partition that is below its watermark.
 func (s *Server) shortOf(f *plan.Fragment, partition uint32) error {
 	e := &MissingError{Segments: f.Consuming}
 	for _, name := range f.Consuming {

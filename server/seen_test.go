@@ -18,8 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
-// A replica waits until it has the rows that another one has shown, unless the stream
-// has them no more.
+// A replica waits for rows that another one has served, unless the stream no longer has them.
 func TestAnswersWaitForSeenRows(t *testing.T) { testutil.VirtualTime(t, testAnswersWaitForSeenRows) }
 
 func testAnswersWaitForSeenRows(t *testing.T) {
@@ -84,7 +83,7 @@ func TestSeenRowsThatComeWithTheEnd(t *testing.T) {
 	}
 }
 
-// lateStream is one whose answers have waited here before they are taken.
+// lateStream simulates batches that were buffered before the consumer fetched them.
 type lateStream struct {
 	*servertest.Stream
 	came time.Time
@@ -102,8 +101,7 @@ type lateReader struct {
 
 func (r lateReader) Heard() time.Time { return r.came }
 
-// A batch tells of the end of the stream as of the moment at which it came, not of that
-// at which a consumer took it that had to wait for a controller.
+// A batch proves the end of the stream only as of its arrival, not as of its processing.
 func TestSeenRowsBehindALateBatch(t *testing.T) {
 	testutil.VirtualTime(t, testSeenRowsBehindALateBatch)
 }
@@ -117,7 +115,7 @@ func testSeenRowsBehindALateBatch(t *testing.T) {
 	c.add(0, 0, 100)
 	c.holds(100)
 	go func() {
-		time.Sleep(3 * streamDelay) // the query waits for news of the end by then
+		time.Sleep(3 * streamDelay) // by then the query is waiting for the end of the stream
 		c.add(0, 100, 20)
 	}()
 	if st, err := c.askSeen(t, 170); err == nil {
@@ -125,8 +123,7 @@ func testSeenRowsBehindALateBatch(t *testing.T) {
 	}
 }
 
-// A partition that stands still until somebody acts answers with what it has, where no
-// other server has more.
+// A paused or stopped partition serves the rows that it has if no other replica serves it.
 func TestSeenRowsOfPartitionsThatRest(t *testing.T) {
 	testutil.VirtualTime(t, testSeenRowsOfPartitionsThatRest)
 }
@@ -152,7 +149,7 @@ func testSeenRowsOfPartitionsThatRest(t *testing.T) {
 	shows(100)
 }
 
-// askSeen asks for a partition of which queries have seen so many rows.
+// queryWithWatermark queries partition 0 with the given read watermark.
 func (c *cluster) askSeen(t *testing.T, seen uint64) (stats.Leaf, error) {
 	tab := c.srv.View().State().TableByName("events")
 	col := tab.Def.Schema.Fields[tab.Def.Schema.Index("n")]

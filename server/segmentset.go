@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// The states of a segment as this server reports them.
+// Segment states, as reported in heartbeats.
 const (
 	stateConsuming = "CONSUMING"
 	stateBuilding  = "BUILDING"
@@ -27,43 +27,44 @@ const (
 	stateError     = "ERROR"
 )
 
-// holder is one segment on this server in whichever form it has: consuming
-// (live), ended with its rows fixed (view), a file, or an object of the deep store
-// (remote). Its rows are the same in the last three forms, so a query may meet any.
+// handle is one segment on this server, like Pinot's SegmentDataManager. The segment is consuming,
+// sealed in memory, a local file, or a remote object. It is safe for concurrent use.
+//
+// INVARIANT: the last three forms have the same rows, and each change of form is atomic, so a query
+// may read whichever form it acquires.
 type holder struct {
 	name      string
 	table     string
 	tableID   uint32
 	partition uint32
 	memory    *memory
-	// behind tells that queries have seen more rows than are here; see floor.
+	// behind is true while queries may have seen more rows than this replica has. The segment then
+	// counts as missing.
 	behind atomic.Bool
-	// cold tells that the copy was loaded and not yet warmed: it can be asked, and
-	// the cluster is not yet told so.
+	// cold is true until the replica has warmed up or caught up. It can be queried, but is not yet
+	// reported as serving.
 	cold atomic.Bool
-	// refilling is true while a new replica of a write partition lacks committed rows (refill.go).
+	// refilling is true while a new replica of a write partition lacks committed rows.
 	refilling atomic.Bool
 	// saved and saveFailed report the outcome of the latest write of the journal. A new replica
 	// starts with neither.
 	saved, saveFailed atomic.Bool
-	// left tells that another server was found to have the segment, which is no
-	// longer placed here.
+	// handedOver is true once another server has confirmed its copy of this unassigned segment.
 	left atomic.Bool
-	// keys tells which rows stand, nil where all do.
+	// keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	keys *keySet
 	// superseded counts the rows that keys hides from queries. supersededCount is the result that it
 	// was taken from; only countSupersededRows uses it.
 	superseded      atomic.Uint64
 	supersededCount upsert.SupersededCount
-	// journal has the rows of a segment that is not yet built, nil for others.
+	// journal is set if the segment was consumed or replayed on this server.
 	journal *journal.Journal
-	// opened is when the segment was taken up here. shown tells that reconcile has
-	// met it in a state: a newer one without it means that it was deleted.
+	// opened is when the handle was created. SeenInState is true once the cluster state has listed
+	// the segment, so that its later absence means deletion. The reconcile loop owns it.
 	opened time.Time
 	shown  bool
-	// verified tells that the file was found to have the committed checksum.
-	verified atomic.Bool
-	// encrypted is what is known of a file that is.
+	// verified is true once the file has matched the committed checksum.
+	verified  atomic.Bool
 	encrypted encryptedFile
 
 	mu     sync.Mutex // guards the fields below
@@ -71,16 +72,16 @@ type holder struct {
 	view   segment.Segment
 	file   *immutable.Segment
 	remote *immutable.Remote
-	class  string // that its object was found to have
-	bytes  int64  // counted in memory
+	class  string // known storage class of the object
+	bytes  int64  // charged to memory
 	state  string
 	err    error
 	gone   bool
-	next   string  // the segment that followed an ended one here, "" unknown
-	masks  []*mask // of file, none while all its rows are alive
-	// laidOut is the definition that the file was last found to agree with.
+	next   string  // name of the local successor, or ""
+	masks  []*mask // cached delete masks
+	// layoutChecked is the definition that the layout was last compared with.
 	laidOut *schema.Table
-	// otherLayout tells that the remote form was found to differ from it.
+	// otherLayout is true if the remote segment's layout differed from that definition.
 	otherLayout bool
 }
 
@@ -91,7 +92,7 @@ func (s *Server) newHolder(t *clusterview.Table, seg *pb.Segment, state string) 
 	}
 }
 
-// account counts the memory that the segment's rows hold.
+// account sets the number of bytes charged for the segment's in-memory rows.
 func (h *holder) account(bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -109,13 +110,14 @@ func (h *holder) setBytes(bytes int64) {
 	h.bytes = bytes
 }
 
-// acquire returns the segment's rows as they are now, retained for the caller.
+// acquire returns the segment's current rows, or false if it has none. The caller must release
+// them.
 func (h *holder) acquire() (segment.Segment, bool) {
 	seg, _, ok := h.take()
 	return seg, ok
 }
 
-// take is acquire that tells whether more rows may come.
+// retain is like Acquire, and also reports whether the segment is consuming.
 func (h *holder) take() (seg segment.Segment, live, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -134,7 +136,7 @@ func (h *holder) take() (seg segment.Segment, live, ok bool) {
 	return nil, false, false
 }
 
-// consumingRows returns the number of rows so far; ok is false when no more come.
+// consumingRows returns the current row count. ok is false unless the segment is consuming.
 func (h *holder) consumingRows() (rows uint32, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -144,8 +146,8 @@ func (h *holder) consumingRows() (rows uint32, ok bool) {
 	return h.live.Rows(), true
 }
 
-// seal fixes the rows of a consuming segment to view. next names the segment that
-// takes the rows behind them, "" if it is not here.
+// seal replaces the consuming segment with its final rows. next names the successor, or is "" if
+// that is not on this server.
 func (h *holder) seal(view segment.Segment, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -153,8 +155,8 @@ func (h *holder) seal(view segment.Segment, next string) {
 	h.memory.pending.Add(h.bytes)
 }
 
-// swap puts a file in place of the memory or the remote form, in one step. false means that
-// the segment was dropped meanwhile and the file is the caller's to release.
+// setFile atomically replaces the in-memory or remote form with file. If the segment was dropped,
+// it returns false and the caller must release file.
 func (h *holder) swap(file *immutable.Segment) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -176,7 +178,7 @@ func (h *holder) setState(state string, err error) {
 	h.state, h.err = state, err
 }
 
-// drop releases what the holder has; queries that hold it go on.
+// drop releases the handle's references. Running queries keep their own.
 func (h *holder) drop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -194,7 +196,7 @@ func (h *holder) drop() {
 	h.live, h.view, h.file, h.remote = nil, nil, nil, nil
 }
 
-// snapshot describes the holder for reports.
+// info returns a snapshot of the handle for reports.
 func (h *holder) snapshot() holderInfo {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -212,37 +214,38 @@ func (h *holder) snapshot() holderInfo {
 	return info
 }
 
-// holderInfo is a holder as seen from outside. Meta is nil while it has no rows.
+// handleInfo describes a segment. Meta is nil if the handle has no rows.
 type holderInfo struct {
 	Name, Table, State string
 	TableID, Partition uint32
 	Err                error
 	Meta               *segment.Metadata
 	Bytes              uint64
-	// Sealed tells that it is a file, Remote that it is read from the deep store.
+	// Sealed is true for a local file, and Remote for a segment that is read from the deep store.
 	Sealed, Remote bool
 }
 
-// hasFile tells whether the sealed file is open.
+// hasFile reports whether the segment is served from a local file.
 func (h *holder) hasFile() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil
 }
 
-// isSealed tells whether the rows are fixed.
+// isSealed reports whether the segment has its final rows.
 func (h *holder) isSealed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil || h.remote != nil || h.view != nil
 }
 
-// segmentSet holds the segments of this server by name.
+// segmentSet holds a server's segment handles by name. It is safe for concurrent use.
 type segmentSet struct {
 	mu      sync.RWMutex
 	m       map[string]*holder
-	changed chan struct{} // closed and replaced when a segment can be asked that could not before
-	// impatient counts queries that wait for rows: changed tells them too.
+	changed chan struct{} // closed and replaced when a segment becomes queryable
+	// rowWaiters counts the queries that wait for new rows. While it is positive, appends signal a
+	// change too.
 	impatient atomic.Int32
 }
 
@@ -263,21 +266,21 @@ func (s *segmentSet) add(h *holder) {
 	s.signal()
 }
 
-// announce wakes those who wait for segments: one can be asked now.
+// notify wakes the queries that wait for a segment.
 func (s *segmentSet) announce() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.signal()
 }
 
-// grew tells that a segment has more rows.
+// notifyRows wakes the queries that wait for new rows, if there are any.
 func (s *segmentSet) grew() {
 	if s.impatient.Load() > 0 {
 		s.announce()
 	}
 }
 
-// growth returns a channel that is closed when the set has grown since.
+// nextChange returns a channel that is closed at the next notification.
 func (s *segmentSet) growth() <-chan struct{} {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -289,7 +292,7 @@ func (s *segmentSet) signal() {
 	s.changed = make(chan struct{})
 }
 
-// remove takes a holder out and drops it.
+// remove unregisters and drops the named handle, if it exists.
 func (s *segmentSet) remove(name string) {
 	s.mu.Lock()
 	h := s.m[name]
@@ -300,7 +303,7 @@ func (s *segmentSet) remove(name string) {
 	}
 }
 
-// all returns the holders by name.
+// all returns the handles, sorted by name.
 func (s *segmentSet) all() []*holder {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -318,18 +321,16 @@ func (s *segmentSet) close() {
 	}
 }
 
-// MissingError names segments that a fragment asked for and that are not on
-// this server.
+// MissingError lists the segments of a fragment that this server cannot serve.
 type MissingError struct {
 	Segments []string
-	behind   string // why one of them cannot be asked although it is here, "" if all lack
+	behind   string // why a local segment is not queryable; "" if the segments are absent
 }
 
-// MissingSegments returns the names, for brokers that route again.
+// MissingSegments returns the segments that the broker should reroute.
 func (e *MissingError) MissingSegments() []string { return e.Segments }
 
-// Behind names a partition that is not yet where queries have seen it, "" if
-// there is none.
+// Behind explains which partition is still catching up, or returns "".
 func (e *MissingError) Behind() string { return e.behind }
 
 func (e *MissingError) Error() string {
@@ -345,9 +346,8 @@ func (e *MissingError) Error() string {
 	return text
 }
 
-// acquire retains the named segments, or none and tells which are missing. Those that
-// are not among open must have all their rows here. The channel is closed when the
-// set has grown since.
+// acquire retains all named segments, or none and returns a *MissingError. Only the segments in
+// open may still be consuming. The channel is closed at the next change, when a retry may succeed.
 func (s *segmentSet) acquire(names, open []string) (segs []segment.Segment, grown <-chan struct{}, err error) {
 	s.mu.RLock()
 	holders := make([]*holder, len(names))

@@ -1,8 +1,7 @@
-// Package server is the role that holds rows: it consumes stream partitions
-// into consuming segments, seals, builds and uploads them, opens sealed ones,
-// and runs query fragments over both. It composes segment, ingest and query;
-// what is decided about the cluster is decided by the controller, whose state
-// it follows.
+// Package server implements the server role, which stores rows and executes query fragments. It
+// wires the components in its subpackages together, reconciles them with the cluster state that the
+// controllers decide, and exposes them over gRPC and HTTP. DESIGN.md has the package map, the
+// invariants and the lock order.
 package server
 
 import (
@@ -54,62 +53,59 @@ type Config struct {
 	// Standalone is true if the controller runs in this process, and so has the same deep store.
 	Standalone bool
 	OpenSource OpenSource
-	// LeaveStream gives back what was registered for a table to read a stream, unless one of the others
-	// needs it; nil does nothing.
+	// LeaveStream deregisters a table's stream consumer, unless one of the other streams needs it.
+	// It may be nil.
 	LeaveStream func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
-	// Keys, if not nil, encrypt all that is written to FS. DecryptedBytes bounds the memory that holds segment files
-	// in clear then; zero means a quarter of the machine's.
+	// Keys, if not nil, encrypts the files written to FS. DecryptedBytes then limits the memory for
+	// decrypted segment data; zero means a quarter of the machine's memory.
 	Keys           *keyring.Ring
 	DecryptedBytes int64
-	// StreamUsage tells what the sources have read that costs money; nil: nothing.
+	// StreamUsage returns the billable usage of stream sources. It may be nil.
 	StreamUsage func() []ingest.Usage
 	// Secret is the cluster secret, by which other roles may download segments.
 	Secret string
 	// Dial opens connections to other roles; nil means plain TCP.
 	Dial certs.Dialer
-	// Demo lets HTTP requests of this host pass without a password as long as
-	// the cluster has no user.
+	// Demo allows unauthenticated HTTP requests from this host while the cluster has no users.
 	Demo bool
-	// MaxConsumingBytes bounds the memory of segments that are not yet built:
-	// beyond it the largest is sealed early, a quarter beyond it consumers wait.
-	// 0 means an eighth of the machine's memory, at most 4 GiB.
+	// MaxConsumingBytes limits the memory of unbuilt segments. Above it the largest is sealed
+	// early, and 25% above it consumers pause. Zero means an eighth of the machine's memory, at
+	// most 4 GiB.
 	MaxConsumingBytes int64
 	// DiscoveryInterval is how often partitions are listed; 0 means 10 s.
 	DiscoveryInterval time.Duration
-	// HeartbeatInterval is how often the controller hears of this server; 0
-	// means 1 s.
+	// HeartbeatInterval is the time between heartbeats; 0 means 1 s.
 	HeartbeatInterval time.Duration
 	// Workers bounds the goroutines of queries; see exec.Config.
 	Workers int
-	// CacheBytes bounds the memory for what is kept between queries; see
-	// exec.Config. Zero leaves it to the machine.
+	// CacheBytes limits the query caches; see exec.Config. Zero derives it from the machine's
+	// memory.
 	CacheBytes int64
-	// BlockMemoryBytes and BlockDiskBytes bound what is kept of segments that are read from
-	// the deep store. Zero means an eighth of the machine's memory, and a tenth of the data
-	// folder's disk but at most 10 GiB; a negative BlockDiskBytes keeps nothing there.
+	// BlockMemoryBytes and BlockDiskBytes limit the block cache for remote segments. Zero means an
+	// eighth of the machine's memory, and a tenth of the disk up to 10 GiB. A negative
+	// BlockDiskBytes disables the disk cache.
 	BlockMemoryBytes, BlockDiskBytes int64
-	// DiskBytes tells how full the disk of a folder is; nil means resource.DiskBytes.
+	// DiskBytes returns the usage of a directory's disk; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
 	// CheckDisk returns an error while DataDir is not writable. It must not block, and may be nil.
 	CheckDisk func() error
-	// Memory is what the statements of this process share; nil has no end.
+	// Memory is the pool that this process's statements share; nil means unlimited.
 	Memory *resource.Pool
-	// Spill takes what operators over rows of other servers cannot hold in memory; nil: they
-	// fail.
+	// Spill is where exchange stages spill to disk. If nil, they fail when they run out of memory.
 	Spill *resource.Spill
-	// Meter counts what tables use; nil counts nothing.
+	// Meter records resource usage by table. It may be nil.
 	Meter *metering.Meter
-	// StuckAfter is how long a consumer may stand still and hear nothing of a stream
-	// that has records for it; 0 means 2 min.
+	// StuckAfter is how long a consumer may receive nothing from a stream that has new records; 0
+	// means 2 min.
 	StuckAfter time.Duration
-	// ScrubInterval is how often local files and the copies in the deep store
-	// are looked after, ScrubBytes how much of them is read in a second to compare
-	// checksums; 0 means 5 min and 8 MiB, a negative interval never.
+	// ScrubInterval is the time between scrubs of local files and deep-store objects; 0 means 5
+	// min, and a negative value disables scrubbing. ScrubBytes is the read rate per second; 0 means
+	// 8 MiB.
 	ScrubInterval time.Duration
 	ScrubBytes    int64
 	Now           func() time.Time // nil means time.Now
-	// Refused is called when the cluster does not want this process: another one uses
-	// a copy of its data folder. nil does nothing.
+	// Refused is called when the cluster rejects this process because another one uses a copy of
+	// its data directory. It may be nil.
 	Refused    func(error)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -161,8 +157,8 @@ func (c *Config) engine(turns *resource.Turns) exec.Config {
 	return e
 }
 
-// temporalBytes is the memory for the keys of temporal tables. It is not that of results, of which a large
-// table would leave none: without its keys each question about it reads all of its rows.
+// temporalBytes returns the cache size for the key indexes of temporal tables. The cache is
+// separate from the result cache, which one large table would fill.
 func (c *Config) temporalBytes() int64 {
 	if c.CacheBytes != 0 {
 		return c.CacheBytes
@@ -171,14 +167,13 @@ func (c *Config) temporalBytes() int64 {
 	return max(share-results, results/2)
 }
 
-// leastTexts is the least memory for texts that were unpacked: every query that reads
-// some needs it.
+// minStringCacheBytes is the minimum cache size for decompressed dictionary strings.
 const leastTexts = 32 << 20
 
-// textBytes is the memory for texts of packed dictionaries that were unpacked.
+// stringCacheBytes returns the cache size for decompressed dictionary strings.
 func textBytes(caches int64) int64 { return max(caches/2, leastTexts) }
 
-// Validate reports all faults of the configuration at once.
+// Validate returns all errors in the configuration at once.
 func (c *Config) Validate() error {
 	var errs []error
 	for name, missing := range map[string]bool{
@@ -194,10 +189,8 @@ func (c *Config) Validate() error {
 
 // Server is one server instance.
 //
-// Ownership: reconcile (one goroutine) starts and stops everything else, by
-// comparing the cluster's state with what is here. A segment is in the hands
-// of at most one goroutine at a time: its consumer while it consumes, then at
-// most one task (build, load, upload). Queries only read, through segmentSet.
+// The reconcile loop starts and stops all work on segments. A segment has at most one writer at a
+// time: its consumer, and then one task (build, load, upload). Queries only read.
 type Server struct {
 	cfg       Config
 	log       *slog.Logger
@@ -310,7 +303,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.tables = newTableSet(s)
 	s.memory.limit.Store(cfg.MaxConsumingBytes)
-	if cfg.FS == vfs.OS { // its files are not encrypted
+	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
 		s.memory.arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
 	}
 	s.health.set("controller", "not yet connected")
@@ -320,8 +313,8 @@ func New(cfg Config) (*Server, error) {
 // View returns the server's copy of the cluster state.
 func (s *Server) View() *clusterview.View { return s.view }
 
-// Start prepares the data folder and begins to follow the cluster. It returns
-// at once; Health tells when the server is ready.
+// Start prepares the data directory and starts the background loops. It does not wait for
+// readiness; see Health.
 func (s *Server) Start() error {
 	if err := s.cfg.FS.MkdirAll(s.segmentDir()); err != nil {
 		return fmt.Errorf("could not access the data directory: %w", err)
@@ -351,8 +344,8 @@ func (s *Server) Start() error {
 
 func (s *Server) segmentDir() string { return filepath.Join(s.cfg.DataDir, "segments") }
 
-// Close stops consumers and tasks, waits for them and releases all segments.
-// Rows of consuming segments are in the data folder for the next start.
+// Close stops consumers and tasks, waits for them, and releases all segments. Consuming rows remain
+// in their journals for the next start.
 func (s *Server) Close() error {
 	s.cancel()
 	s.wg.Wait()
@@ -368,7 +361,7 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// poke makes reconcile look again.
+// requestReconcile triggers a reconcile pass without blocking.
 func (s *Server) poke() {
 	select {
 	case s.wake <- struct{}{}:
@@ -376,7 +369,7 @@ func (s *Server) poke() {
 	}
 }
 
-// sleep waits for d or the end of ctx; false means that ctx ended.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -388,7 +381,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// backoff doubles pauses from 50 ms to 5 s.
+// backoff produces exponential retry delays from 50 ms to 5 s.
 type backoff struct{ n int }
 
 func (b *backoff) next() time.Duration {
@@ -399,7 +392,7 @@ func (b *backoff) next() time.Duration {
 
 func (b *backoff) reset() { b.n = 0 }
 
-// healthBoard holds the state of components by name: "ok" or what is wrong.
+// healthBoard maps component names to "ok" or an error message. It is safe for concurrent use.
 type healthBoard struct {
 	mu sync.Mutex
 	m  map[string]string
@@ -430,9 +423,9 @@ func (h *healthBoard) copy() map[string]string {
 	return out
 }
 
-// Health returns the state of the server's components. It is ready when it has
-// registered, has seen the cluster state, and every sealed segment that it should serve is
-// there; a stream or deep store that is away does not take it out of service.
+// Health returns the status of each component. The server is ready once it has registered, has the
+// cluster state, and can serve its assigned segments. A stream or deep-store outage alone does not
+// make it unready.
 func (s *Server) Health() (components map[string]string, ready bool) {
 	st := s.view.State()
 	missing := s.missingSegments(st)
@@ -457,7 +450,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	}
 	for name, err := range s.failures() {
 		h["segments"] = fmt.Sprintf("%s: %v", name, err)
-		// What is wrong with the permanent copy of a segment is its table's matter, too.
+		// A problem with the durable copy is also reported for the table.
 		if step, held := stepOf(err), s.set.get(name); held != nil && (step == stepUpload || step == stepScrub) {
 			if t := st.Tables[held.tableID]; t != nil {
 				h["copies "+t.Name] = h["segments"]

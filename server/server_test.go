@@ -28,7 +28,7 @@ func testSealByRowsAndRestart(t *testing.T) {
 			t.Errorf("segment %v", s)
 		}
 	}
-	// What is sealed is not read again: the stream may forget it.
+	// Sealed rows are not reread, so their records may expire.
 	c.stream.Trim(0, 200)
 	c.restart()
 	c.holds(750)
@@ -98,7 +98,7 @@ func testControllerAway(t *testing.T) {
 	c.holds(50)
 	c.link.down.Store(true)
 	c.add(0, 50, 100)
-	c.holds(150) // beyond the threshold: ingestion goes on
+	c.holds(150) // ingestion continues past the threshold
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["controller"], "away")

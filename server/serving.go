@@ -13,36 +13,34 @@ import (
 )
 
 const (
-	// silentGrace is how long a copy may fail to answer before the cluster hears
-	// of it: ends of segments and damaged files are over sooner.
+	// unavailableGrace is how long a replica may be unqueryable before that is reported. Segment
+	// completion and reloads normally take less.
 	silentGrace = 3 * time.Second
-	// startGrace is how long a start waits for partitions whose stream does not
-	// answer, once all that is sealed is there.
+	// startGrace is how long startup waits for consuming segments after all sealed segments are
+	// ready.
 	startGrace = time.Minute
-	// maxClaims bounds the segments of one call.
+	// maxServingChanges limits each list of segments in one request.
 	maxClaims = 1000
 )
 
-// claims is what this server tells the cluster about its copies: which of them
-// answer queries. Brokers ask no others. The truth is what the state says; every
-// reconcile compares it with what is here, so that nothing has to be remembered.
+// servingReporter tracks the reports of which replicas this server serves. Brokers route only to
+// those. Each reconcile pass compares the cluster state with the local segments, so a lost report
+// is simply sent again.
 type claims struct {
-	busy atomic.Bool // a call is under way
-	// starting is true until the copies that answered queries before the start do
-	// so again.
+	busy     atomic.Bool // a request is in flight
 	starting atomic.Bool
-	// leaving is true from the moment on at which this server is about to stop.
+	// leaving is true once shutdown has begun.
 	leaving atomic.Bool
 
-	// These belong to reconcile, or to the call that is under way.
-	silent  map[string]time.Time // copies that do not answer though the state says so, since when
+	// The fields below are owned by the request in flight, or else by the reconcile loop.
+	silent  map[string]time.Time // when each replica listed as serving became unqueryable
 	retryAt time.Time
 	wait    backoff
 	began   time.Time
 }
 
-// answers tells whether queries get the rows of a segment here, and whether the copy
-// is as good as others: warmed, or near the end of its stream.
+// canServe reports whether a segment is queryable here (can), and whether it is also warmed up or
+// caught up (good).
 func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 	h := s.set.get(seg.Name)
 	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.keys.has(seg)
@@ -70,11 +68,10 @@ func (h *holder) reportedState(state string) string {
 	return state
 }
 
-// serves tells whether the state has this server among those that answer queries
-// of a segment.
+// serves reports whether the cluster state lists this server as serving seg.
 func (s *Server) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, s.cfg.Instance.Id) }
 
-// others tells whether another server answers queries of a segment.
+// othersServe reports whether the cluster state lists another server as serving seg.
 func (s *Server) others(seg *pb.Segment) bool {
 	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != s.cfg.Instance.Id })
 }
@@ -92,8 +89,8 @@ func recordsServing(st *clusterview.State) bool {
 	return true
 }
 
-// tellServing lets the cluster know what changed about the copies here. Only
-// reconcile calls it.
+// reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
+// it.
 func (s *Server) tellServing(st *clusterview.State) {
 	c := &s.claims
 	if c.busy.Load() || s.draining.Load() {
@@ -119,7 +116,7 @@ func (s *Server) tellServing(st *clusterview.State) {
 	})
 }
 
-// newClaims compares the state with what is here.
+// servingChanges returns the segments to report as serving (on) and as no longer serving (off).
 func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 	c, now := &s.claims, time.Now()
 	silent := map[string]time.Time{}
@@ -130,7 +127,7 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 			}
 			told := s.serves(seg)
 			switch can, good := s.answers(seg); {
-			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // what was left to others stays with them
+			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
 			case !can && told && (!c.starting.Load() || s.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.silent[seg.Name]
@@ -148,7 +145,7 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 	return on, off
 }
 
-// claim tells the cluster and waits until the state here shows it.
+// reportServing sends serving changes and waits until the view reflects them.
 func (s *Server) claim(ctx context.Context, on, off []string) error {
 	ctx, cancel := context.WithTimeout(ctx, viewLag)
 	defer cancel()
@@ -162,8 +159,8 @@ func (s *Server) claim(ctx context.Context, on, off []string) error {
 	return err
 }
 
-// settleIn ends the time in which brokers ask other replicas first, once this
-// server has what it served before its start. Only reconcile calls it.
+// finishStartup ends the starting phase, in which brokers prefer other replicas, once this server
+// serves what it served before. Only the reconcile loop calls it.
 func (s *Server) settleIn(st *clusterview.State) {
 	c := &s.claims
 	if !c.starting.Load() {
@@ -185,8 +182,8 @@ func (s *Server) settleIn(st *clusterview.State) {
 	s.log.Info("server ready", "behind", consuming)
 }
 
-// awaited counts the copies that answered queries before the start and do not yet.
-// Those that cannot be loaded are not waited for.
+// pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
+// failed to load.
 func (s *Server) awaited(st *clusterview.State) (sealed, consuming int) {
 	for _, t := range st.Tables {
 		if t.Def == nil {

@@ -14,13 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// servedBy waits until the state has exactly these servers answering queries of
-// every segment.
+// awaitServedBy waits until exactly these servers serve every segment.
 func (c *cluster) servedBy(ids ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("every segment is served by ", ids), func() bool {
 		t := c.srv.View().State().TableByName("events")
-		if t == nil { // this server has not heard of it yet
+		if t == nil { // not in the view yet
 			return false
 		}
 		for _, seg := range t.Segments {
@@ -32,7 +31,7 @@ func (c *cluster) servedBy(ids ...string) {
 	})
 }
 
-// A copy is asked when it has the rows, and no longer when it has them no more.
+// A replica is listed as serving only while it has the rows.
 func TestCopiesSayWhenTheyServe(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testCopiesSayWhenTheyServe)
@@ -46,7 +45,7 @@ func testCopiesSayWhenTheyServe(t *testing.T) {
 	a.durable(2)
 	a.serveController()
 	a.place([]string{a.id}, 0, all)
-	a.servedBy(a.id, b.id) // the controller gives the second copy back
+	a.servedBy(a.id, b.id) // the controller restores the second replica
 	b.holds(250)
 
 	sealed := b.srv.set.get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
@@ -59,7 +58,7 @@ func testCopiesSayWhenTheyServe(t *testing.T) {
 	eventually(t, "the copy serves again", serving)
 }
 
-// A server that begins counts as starting until it has what it served before.
+// A server is registered as starting until it serves its previous segments.
 func TestStartingEndsWhenAllIsServed(t *testing.T) {
 	testutil.VirtualTime(t, testStartingEndsWhenAllIsServed)
 }
@@ -76,7 +75,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	release := c.deep.slow.hold(t)
 	c.start()
 	eventually(t, "the server is starting", starting)
-	time.Sleep(200 * time.Millisecond) // it has what consumes by now
+	time.Sleep(200 * time.Millisecond) // the consuming segment is ready by now
 	if !starting() {
 		t.Error("the start is over although segments are missing")
 	}
@@ -85,8 +84,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c.holds(250)
 }
 
-// The columns that queries used are read before a copy serves: damage in one shows
-// without a query.
+// Warm-up reads the hot columns, so it detects corruption without a query.
 func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }
 
 func testLoadedCopiesAreWarmed(t *testing.T) {
@@ -130,8 +128,7 @@ func damageColumn(t *testing.T, path string, id uint32) {
 	}
 }
 
-// A server that ends leaves its partitions to the other replicas before it stops
-// reading, and takes them up again when it is back.
+// A draining server hands its partitions over, and serves them again after a restart.
 func TestDrainHandsPartitionsOver(t *testing.T) {
 	testutil.VirtualTime(t, testDrainHandsPartitionsOver)
 }
@@ -151,7 +148,7 @@ func testDrainHandsPartitionsOver(t *testing.T) {
 	b.holds(100)
 }
 
-// A server that ends brings what nobody else has into the deep store first.
+// A draining server uploads its sole copies.
 func TestDrainUploadsLastCopies(t *testing.T) { testutil.VirtualTime(t, testDrainUploadsLastCopies) }
 
 func testDrainUploadsLastCopies(t *testing.T) {
@@ -170,7 +167,7 @@ func testDrainUploadsLastCopies(t *testing.T) {
 	}
 }
 
-// A server that is new to a table hears from the others which columns are used.
+// A server that is new to a table fetches its hot columns from a peer.
 func TestNewServerLearnsColumns(t *testing.T) { testutil.VirtualTime(t, testNewServerLearnsColumns) }
 
 func testNewServerLearnsColumns(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// openSides makes the tables of a leaf's joins of the rows that came with a fragment.
-// The leaf is the caller's own; its joins may be shared.
+// buildJoinTables builds the hash tables of a leaf's joins from the broadcast build sides. The
+// caller owns leaf, but leaf.Joins may be shared and is copied.
 func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 	if len(sides) == 0 {
-		return nil // a broker of this process gives tables
+		return nil // an in-process broker passes built hash tables
 	}
 	if len(sides) != len(leaf.Joins) {
 		return sqlerr.New(sqlerr.InternalError, "the fragment has %d joins but %d build sides", len(leaf.Joins), len(sides))
@@ -23,7 +23,7 @@ func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 	for i, raw := range sides {
 		j := &leaf.Joins[i]
 		if len(raw) == 0 {
-			continue // other servers send its rows
+			continue // this build side arrives through an exchange
 		}
 		if err := ctx.Memory.Take(int64(len(raw))); err != nil {
 			return err

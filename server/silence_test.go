@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// What was known of a stream that has fallen silent is not passed off as known.
+// The lag of an unresponsive stream is reported as unknown.
 func TestSilentStreamIsNotWell(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	f := func(heard time.Time, state, wantState string, wantLag int64) {

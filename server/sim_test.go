@@ -31,10 +31,9 @@ var (
 	simSeed = flag.Uint64("sim-seed", 0, "run only the simulation of this seed")
 )
 
-// TestCompletionSimulated runs whole servers in virtual time, over a log without Raft
-// and disks in memory: answers of the log come late or are lost, streams stand still,
-// servers stop, are killed and lose what was not synced. Then everything is well again,
-// and every record must be there once, in the same files everywhere.
+// TestCompletionSimulated runs whole servers in virtual time, with in-memory disks and a log
+// without Raft. It injects delayed and lost responses, stalled streams, kills and power losses.
+// Afterwards every record must be stored once, in identical files on all replicas.
 func TestCompletionSimulated(t *testing.T) {
 	t.Parallel()
 	first, runs := uint64(1), testutil.Scale(min(*simRuns, 2), *simRuns)
@@ -81,7 +80,7 @@ func simulate(t *testing.T, rng *rand.Rand) {
 		s.feed.held.Store(false)
 		s.line.calm.Store(true)
 	}
-	time.Sleep(time.Minute) // costs nothing, asking all the time would
+	time.Sleep(time.Minute) // cheaper than polling in virtual time
 	clusters := make([]*cluster, servers)
 	for i, s := range all {
 		s.holds(rows)
@@ -126,7 +125,7 @@ func (s *simServer) start() {
 	s.srv = srv
 }
 
-// disturb lets something go wrong, or right again.
+// disturb injects or heals a random fault.
 func (s *simServer) disturb(rng *rand.Rand) {
 	switch rng.IntN(10) {
 	case 0:
@@ -136,7 +135,7 @@ func (s *simServer) disturb(rng *rand.Rand) {
 		s.disk.dead.Store(true)
 		s.srv.Close()
 		s.start()
-	case 2: // power
+	case 2: // power loss
 		s.disk.dead.Store(true)
 		s.srv.Close()
 		s.mem = s.mem.CrashClone()
@@ -150,9 +149,9 @@ func (s *simServer) disturb(rng *rand.Rand) {
 	}
 }
 
-// simLog is the cluster's log without Raft: each call is an entry at once.
+// simLog is a cluster log without Raft that applies each command immediately.
 type simLog struct {
-	api.Controller // what servers do not call
+	api.Controller // nil: servers do not call the other methods
 
 	mu      sync.Mutex
 	st      *state.State
@@ -202,8 +201,8 @@ func (l *simLog) makeTable(t *testing.T, config []byte) {
 	}
 }
 
-// simLine is the way from one server to the log: calls take time, and are lost before
-// or after they have their effect.
+// simLine connects one server to the log. Calls are delayed, and may fail before or after they are
+// applied.
 type simLine struct {
 	*simLog
 	calm atomic.Bool
@@ -315,7 +314,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 
 // memStore is a deep store in memory.
 type memStore struct {
-	objstore.Store // what servers do not call here
+	objstore.Store // nil: the other methods are not called
 	down           atomic.Bool
 	mu             sync.Mutex
 	m              map[string][]byte

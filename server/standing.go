@@ -15,9 +15,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// standing leaves out the rows that others took the place of, as a reader sees them who has
-// read each partition up to the last row of the fragment, or of its snapshot. So a query sees
-// one row of each key, whatever comes while it runs.
+// maskSuperseded hides the upsert rows that a later version has replaced. Each partition is
+// evaluated at a fixed sequence number (see readPoints), so the query sees at most one row per key
+// regardless of concurrent ingestion.
+//
+// If the primary-key index lags slightly, the query catches it up. Otherwise the result is a
+// *segstore.MissingError, and the broker retries on another replica.
 func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	t := s.view.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil || !t.Def.Config.Replaces() {
@@ -40,7 +43,7 @@ func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.
 			return nil, k.behind(f)
 		}
 		seen, err := k.index().Visible(seg, end)
-		if errors.Is(err, upsert.ErrClosed) && k.index().Next() >= end { // another one has just taken its place
+		if errors.Is(err, upsert.ErrClosed) && k.index().Next() >= end { // the index was just replaced
 			seen, err = k.index().Visible(seg, end)
 		}
 		switch {
@@ -58,7 +61,7 @@ func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.
 	return out, nil
 }
 
-// moments returns, by partition, the number behind the last row that a fragment sees.
+// readPoints returns, by partition, the sequence number after the last row that a fragment sees.
 func moments(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (map[uint32]uint64, error) {
 	ends, open := map[uint32]uint64{}, map[uint32]bool{}
 	for _, seg := range segs {
@@ -76,7 +79,7 @@ func moments(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (ma
 		}
 	}
 	marks := f.Snapshot
-	if len(marks) == 0 { // rows that SQL wrote since are left out: those that they replace are there
+	if len(marks) == 0 { // later SQL writes are hidden, so they must not supersede rows
 		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != api.WritePartition })
 	}
 	for _, mark := range marks {
@@ -99,11 +102,10 @@ func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 	return end
 }
 
-// maxLacking is how many rows a query takes up itself, if nothing else is said. One that would have to wait for more
-// is left to other replicas.
+// maxIndexLagRows is the default limit on the rows that a query indexes itself.
 const maxLacking = 1 << 20
 
-// behind tells a broker that a partition cannot be asked yet.
+// notReadyError returns the error for a fragment that needs rows that are not indexed yet.
 func (k *keySet) behind(f *plan.Fragment) error {
 	return &MissingError{Segments: f.Segments, behind: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
 }

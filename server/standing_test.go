@@ -24,7 +24,7 @@ const (
 	keyedSums = `"upsertConfig":{"mode":"PARTIAL","comparisonColumns":["at"],"deleteRecordColumn":"gone","partialUpsertStrategies":{"n":"INCREMENT"}}`
 )
 
-// makeKeyed makes a table of which the rows replace others as how says.
+// makeKeyed creates an upsert or dedup table with the config fragment how.
 func (c *cluster) makeKeyed(replicas, rows int, how string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
@@ -35,15 +35,15 @@ func (c *cluster) makeKeyed(replicas, rows int, how string) {
 	}
 }
 
-// keyedRows is what a table whose rows replace others must show: a plain map.
+// keyedRows is the reference model of an upsert table.
 type keyedRows struct {
 	rng  *rand.Rand
-	rows map[string][2]int64 // n and at by user, at only once it is gone
+	rows map[string][2]int64 // n and at by user; n is -1 after a delete
 	at   int64
-	sums bool // n adds to what is there, and some records lack it
+	sums bool // n is an optional increment
 }
 
-// record makes the next record of a random user: some are late, some take their user away.
+// record returns a random record, which may be out of order or a delete.
 func (l *keyedRows) record(users int) string {
 	l.at++
 	user, at, n, gone := fmt.Sprint("u", l.rng.IntN(users)), l.at-int64(l.rng.IntN(40)), l.rng.Int64N(1000), l.rng.IntN(10) == 0
@@ -85,15 +85,15 @@ func (c *cluster) shows(count, sum int64) {
 	})
 }
 
-// TestLatestRows lets two replicas take random updates of few keys through seals, stops
-// and kills, and compares what they show with a map.
+// TestLatestRows compares two replicas with the model through random upserts, seals, restarts and
+// kills.
 func TestLatestRows(t *testing.T) { testutil.VirtualTime(t, testLatestRows) }
 
 func testLatestRows(t *testing.T) {
 	followRows(t, keyedFull, &keyedRows{rng: rand.New(rand.NewPCG(3, 1)), rows: map[string][2]int64{}})
 }
 
-// TestSummedRows is TestLatestRows for rows that are completed by those before them.
+// TestSummedRows is TestLatestRows for partial upserts.
 func TestSummedRows(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testSummedRows)
@@ -138,14 +138,13 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 	}
 }
 
-// startKeyed is newReplicas with a table whose rows replace others.
+// startKeyed is newReplicas with an upsert or dedup table.
 func startKeyed(t *testing.T, servers, rows int, how string) []*cluster {
 	t.Helper()
 	return startServers(t, servers, 1, func(c *cluster) { c.makeKeyed(servers, rows, how) })
 }
 
-// TestEachKeyOnce asks all the time while rows are replaced and segments are sealed: a key
-// is never there twice, and never missing.
+// TestEachKeyOnce checks that no query duplicates or misses a key during upserts and seals.
 func TestEachKeyOnce(t *testing.T) {
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := startKeyed(t, 1, 400, `"upsertConfig":{"mode":"FULL"}`)[0]
@@ -173,7 +172,7 @@ func TestEachKeyOnce(t *testing.T) {
 	for !ended.Load() {
 		count, _, err := c.total()
 		if err != nil {
-			continue // a segment that has just ended may be asked for by its old state
+			continue // the query may have raced with a seal
 		}
 		if answers++; count != users {
 			t.Errorf("%d rows of %d keys", count, users)
@@ -187,21 +186,21 @@ func TestEachKeyOnce(t *testing.T) {
 	}
 }
 
-// TestFirstRows leaves out repeated rows.
+// A dedup table keeps the first row of each key.
 func TestFirstRows(t *testing.T) { testutil.VirtualTime(t, testFirstRows) }
 
 func testFirstRows(t *testing.T) {
 	c := startKeyed(t, 1, 150, `"dedupConfig":{"dedupEnabled":true}`)[0]
 	for i := range 4 {
-		c.add(0, i*50, 100) // half of the users' rows were there before
+		c.add(0, i*50, 100) // overlaps the previous batch by half
 	}
 	c.shows(7, 0+1+2+3+4+5+6)
 	c.restart()
 	c.shows(7, 21)
 }
 
-// TestRowsOfBeforeAreTakenUp: after a restart a table answers though its stream brings nothing, also where a query would
-// have to take up more rows than it does by itself.
+// After a restart, restored rows are indexed even if the stream is idle and they are too many for a
+// query to index.
 func TestRowsOfBeforeAreTakenUp(t *testing.T) { testutil.VirtualTime(t, testRowsOfBeforeAreTakenUp) }
 
 func testRowsOfBeforeAreTakenUp(t *testing.T) {
@@ -217,7 +216,7 @@ func testRowsOfBeforeAreTakenUp(t *testing.T) {
 	c.shows(30, (170+199)*30/2)
 }
 
-// TestPartialRows completes rows by those before them, on all replicas alike.
+// TestPartialRows checks that all replicas merge partial upserts identically.
 func TestPartialRows(t *testing.T) { testutil.VirtualTime(t, testPartialRows) }
 
 func testPartialRows(t *testing.T) {
@@ -246,8 +245,8 @@ func testPartialRows(t *testing.T) {
 	}
 }
 
-// TestMovedPartition gives a partition to another server while its rows are replaced: the
-// new one shows the same rows once it has all of them, and the old one lets go.
+// TestMovedPartition moves an upsert partition during ingestion and expects the same rows on the
+// target.
 func TestMovedPartition(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testMovedPartition)
@@ -300,7 +299,7 @@ func testMovedPartition(t *testing.T) {
 	to.shows(l.total())
 }
 
-// A segment that was lost and given up leaves a gap. A server that starts reads on behind it.
+// The index skips the gap that an abandoned segment leaves, also after a restart.
 func TestLostSegmentBetween(t *testing.T) { testutil.VirtualTime(t, testLostSegmentBetween) }
 
 func testLostSegmentBetween(t *testing.T) {

@@ -14,11 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// steps cuts the line to the controller at the n-th completion call and keeps it
-// cut, as the death of the server does.
+// steps fails the n-th completion call and all later ones, as if the server had died.
 type steps struct {
 	n     int64
-	after bool // the n-th call is applied, only its answer is lost
+	after bool // the n-th call is applied, but its response is lost
 }
 
 func (s *steps) cut() (before, after bool) {
@@ -67,8 +66,7 @@ func TestDeathAtEveryStep(t *testing.T) {
 	}
 }
 
-// contiguous checks that the segments of each partition follow each other
-// without a hole in offsets and row numbers.
+// checkContiguous checks that each partition's segments have no gaps in offsets or row numbers.
 func (c *cluster) contiguous() {
 	c.t.Helper()
 	for _, tab := range c.srv.View().State().Tables {
@@ -85,8 +83,7 @@ func (c *cluster) contiguous() {
 	}
 }
 
-// A segment whose file differs from the committed one is shown and not
-// published over and over.
+// A rebuilt file that conflicts with the committed one is reported and retried with backoff.
 func TestDifferentBuildIsVisible(t *testing.T) { testutil.VirtualTime(t, testDifferentBuildIsVisible) }
 
 func testDifferentBuildIsVisible(t *testing.T) {
@@ -97,7 +94,7 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	seg := c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0]
 	c.srv.Close()
-	// The file is lost and the stream has become another one of the same length.
+	// Lose the file and change a record in the stream.
 	mustRemove(t, c.srv.segmentDir())
 	c.stream.Replace(0, 5, `{"user":"other","n":5000}`)
 	c.start()
@@ -175,7 +172,7 @@ func testDropDuringSeal(t *testing.T, viewLags bool) {
 	}
 }
 
-// A segment that cannot be consumed by this version is shown and not tried hot.
+// A segment that cannot be opened is reported and retried with backoff.
 func TestUnopenableSegmentIsVisible(t *testing.T) {
 	testutil.VirtualTime(t, testUnopenableSegmentIsVisible)
 }

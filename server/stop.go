@@ -12,23 +12,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// errStopped tells that a stopped partition may look again.
+// errStopped means that a stopped partition has waited and should retry.
 var errStopped = errors.New("ingestion stopped at an offset gap")
 
-// gapRecheck is how often a stopped partition looks whether it may go on.
+// gapRecheck is how often a partition that stopped at a gap retries.
 const gapRecheck = 10 * time.Second
 
-// fellBehind handles an offset that the stream does not hold. By the table's
-// policy the partition stops, or goes on behind the gap with a durable record of
-// it. An offset beyond the stream's end (the stream was cut off) always stops it:
-// going back would double rows. A stopped partition goes on when somebody says
-// where.
+// handleOutOfRange handles an offset that the stream does not have. Depending on the table's
+// policy, the partition stops or records the gap and skips it. An offset past the end of a
+// truncated stream always stops it, because rewinding would duplicate rows. An operator can resume
+// a stopped partition.
 func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	c.closeReader()
 	if c.seg.Partition == api.WritePartition {
 		return c.lacksWrites(ctx, out)
 	}
-	def := c.rt.table() // a change from now on ends the stop
+	def := c.rt.table() // any later config change triggers a retry
 	if order := c.order(); order != nil {
 		l, err := c.obey(ctx, order, out)
 		if err != nil {
@@ -53,7 +52,7 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 	return c.goOn(ctx, &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
 }
 
-// goOn begins the next segment behind a leap.
+// resumeAfterGap ends the segment and starts the next one after a gap.
 func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
 	c.srv.log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
@@ -61,7 +60,7 @@ func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
 	return c.overTo(ctx, l, "gap")
 }
 
-// loss says what is wrong and which call helps.
+// gapError describes a gap and how to resume.
 func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
 	if out.Earliest <= out.Wanted {
@@ -78,8 +77,8 @@ func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 		c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Earliest), missing, call)
 }
 
-// order returns what somebody asked for while this segment stood still, nil when
-// it was done or could not be done.
+// resumeRequest returns the operator's pending resume request for this segment. It returns nil if
+// there is none or the request has already failed.
 func (c *consumer) order() *pb.PartitionResume {
 	t := c.srv.view.State().Tables[c.table.ID]
 	if t == nil {
@@ -92,7 +91,7 @@ func (c *consumer) order() *pb.PartitionResume {
 	return order
 }
 
-// obey returns the leap to where somebody wants the partition to go on.
+// resolveResume converts a resume request to the offsets to skip.
 func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*leap, error) {
 	l := &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
 	cut := out.Earliest <= out.Wanted
@@ -103,7 +102,7 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 		}
 		return l, nil
 	case "smallest":
-		l.anew, l.stream = cut, c.seg.Stream // read again: a generation of its own
+		l.anew, l.stream = cut, c.seg.Stream // rereading offsets needs a new generation
 		return l, nil
 	}
 	start, err := startOf(&schema.StreamConfig{Start: order.From})
@@ -124,9 +123,8 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 	return l, nil
 }
 
-// stop shows why the partition stands still and waits until it may look again:
-// after a while, when the table's definition is no longer def, or when somebody
-// says how to go on.
+// stop reports why the partition has stopped. It then waits for gapRecheck, or until the segment
+// ends, the definition differs from def, or an operator intervenes.
 func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	if ctx.Err() != nil { // the cancellation interrupted the search for the rows, so they may not be lost
 		return
@@ -135,13 +133,13 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 		c.srv.log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
 	}
 	c.stopped = true
-	c.release() // the loss is shown; what is there can be asked
+	c.release() // the loss is reported, so serve the remaining rows
 	c.endRefill()
 	c.level()
 	c.setState(consumerStoppedGap, why)
 	c.srv.health.set(c.gapKey(), "stopped: "+why.Error())
 	if c.tell(ctx, why.Error()) {
-		c.healthy, c.toldAt = false, time.Time{} // to be told as soon as it is read again
+		c.healthy, c.toldAt = false, time.Time{} // report the recovery immediately
 	}
 	for end := time.Now().Add(gapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
 		if c.fixed.Load() != nil || c.rt.table() != def || c.order() != nil || c.askedToEnd() {
@@ -151,8 +149,8 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	}
 }
 
-// standsNoMore takes a stop out of health. That is before the next consumer of the
-// partition begins, which may stop as well.
+// clearStopped removes the stop from the server's health. It must run before the partition's next
+// consumer starts, which uses the same key.
 func (c *consumer) standsNoMore() {
 	if c.stopped {
 		c.stopped = false
@@ -160,7 +158,7 @@ func (c *consumer) standsNoMore() {
 	}
 }
 
-// reads notes that the partition is read. It is called for every batch.
+// markHealthy clears any reported stop. It is called for every batch.
 func (c *consumer) reads(ctx context.Context) {
 	c.standsNoMore()
 	if !c.healthy && time.Since(c.toldAt) > gapRecheck {
@@ -168,8 +166,8 @@ func (c *consumer) reads(ctx context.Context) {
 	}
 }
 
-// othersStop tells whether the partition is known to stand still at another replica. What
-// this one says does not end that, unless the other one is gone.
+// stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
+// that stop while the other one exists.
 func (c *consumer) othersStop() bool {
 	t := c.srv.view.State().Tables[c.table.ID]
 	by := ""
@@ -179,8 +177,8 @@ func (c *consumer) othersStop() bool {
 	return by != "" && by != c.srv.cfg.Instance.Id
 }
 
-// tell lets the whole cluster know why the partition stands still, "" when it
-// does not. What the state has already is not told again.
+// reportStop records in the cluster state why the partition has stopped, or clears the stop if why
+// is "". It skips redundant reports and returns true on success.
 func (c *consumer) tell(ctx context.Context, why string) bool {
 	t := c.srv.view.State().Tables[c.table.ID]
 	if t == nil || !c.toldStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {

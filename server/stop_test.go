@@ -27,8 +27,7 @@ func TestCanceledConsumerReportsNoGap(t *testing.T) {
 	})
 }
 
-// stopped waits until the whole cluster knows that partition 0 stands still, and
-// returns why.
+// awaitStopped waits until the cluster state shows partition 0 as stopped, and returns the reason.
 func (c *cluster) stopped() string {
 	c.t.Helper()
 	var stop *pb.PartitionStop
@@ -41,7 +40,7 @@ func (c *cluster) stopped() string {
 	return stop.Reason
 }
 
-// goesOn waits until the table has n rows and no partition is stopped.
+// awaitResumed waits until the table has n rows and no partition is stopped.
 func (c *cluster) goesOn(n int64) {
 	c.t.Helper()
 	eventually(c.t, "the partition goes on", func() bool {
@@ -53,7 +52,7 @@ func (c *cluster) goesOn(n int64) {
 	}
 }
 
-// Every way out that the reason names works on the live table.
+// Every remedy in the error message works.
 func TestWaysOutOfAGap(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testWaysOutOfAGap)
@@ -89,7 +88,7 @@ func testWaysOutOfAGap(t *testing.T) {
 	f(150, 50, func(c *cluster) { c.call("PUT", "/tables/events", eventTable(1, 1000, `,"alluvium.on.gap":"resume"`)) })
 }
 
-// An order that cannot be carried out says so, and the next one counts.
+// An impossible resume request is reported, and a later one still works.
 func TestImpossibleResume(t *testing.T) { testutil.VirtualTime(t, testImpossibleResume) }
 
 func testImpossibleResume(t *testing.T) {
@@ -104,8 +103,7 @@ func testImpossibleResume(t *testing.T) {
 	c.goesOn(150)
 }
 
-// A stream that lost its newest records is neither read again nor skipped until
-// somebody says which.
+// A truncated stream stops the partition until an operator chooses where to resume.
 func TestStreamCutOff(t *testing.T) { testutil.VirtualTime(t, testStreamCutOff) }
 
 func testStreamCutOff(t *testing.T) {
@@ -124,7 +122,7 @@ func testStreamCutOff(t *testing.T) {
 	c.goesOn(110)
 }
 
-// A partition that comes right by itself is no longer called stopped.
+// The stop is cleared when the missing offsets reappear.
 func TestStopEndsByItself(t *testing.T) { testutil.VirtualTime(t, testStopEndsByItself) }
 
 func testStopEndsByItself(t *testing.T) {

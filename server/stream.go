@@ -12,21 +12,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// tableStream is an open stream of a table. Its users hold it between
-// tableRuntime.open and tableRuntime.release; one that was replaced, or whose
-// table is gone, is closed with its last user, so that it is neither leaked nor
-// closed under a reader.
+// tableStream is a reference-counted connection to a table's stream. Once retired, it is closed by
+// its last user, so it is never closed under a reader.
 type tableStream struct {
 	ingest.Source
 	users int  // guarded by the runtime's mu
 	old   bool // guarded by the runtime's mu
 }
 
-// errNoTable is returned to those that want the stream of a table that is gone.
+// errNoTable is returned when the table being read has been dropped.
 var errNoTable = errors.New("the table no longer exists")
 
-// open returns the table's stream for use until release; it is opened at first
-// use.
+// open returns the table's shared stream, connecting on first use. The caller must release it.
 func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
@@ -59,8 +56,8 @@ func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (inge
 	return src, nil
 }
 
-// openStream opens the stream that a definition of the table names. Where that is files, its branches
-// have the same ledger of them, for they begin at its offsets.
+// openStream opens a new connection to the external stream in def. For an S3 source, a table shares
+// its file ledger with its branches, because they start at its offsets.
 func (rt *tableRuntime) openStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
 	if def.Config.Stream.Kind == "s3" {
 		t := rt.srv.view.State().Tables[def.ID]
@@ -83,8 +80,8 @@ func (rt *tableRuntime) release(s *tableStream) {
 	}
 }
 
-// retire gives the present stream up. The caller holds mu and calls the
-// function it gets after giving mu back.
+// retire detaches the current stream. The caller holds rt.mu and must call the result after
+// unlocking.
 func (rt *tableRuntime) retire() (closeUnused func()) {
 	s := rt.stream
 	rt.stream = nil
@@ -104,14 +101,14 @@ func (rt *tableRuntime) closeStream(s *tableStream) {
 	}
 }
 
-// serves tells whether s is still the table's stream.
+// isCurrent reports whether s is still the table's stream.
 func (rt *tableRuntime) serves(s *tableStream) bool {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	return rt.stream == s
 }
 
-// stop ends the runtime of a table that is gone, or of a server that closes.
+// stop shuts the runtime down when its table is dropped or the server closes.
 func (rt *tableRuntime) stop() {
 	rt.cancel()
 	rt.mu.Lock()
@@ -125,8 +122,8 @@ func (rt *tableRuntime) stop() {
 	rt.srv.health.drop("stream " + rt.table().Name)
 }
 
-// show tells how the stream is, as long as the table exists. A stream may call
-// it while it is being opened.
+// setHealth reports the stream's health, unless the runtime has stopped. A source may call it while
+// it is being opened, with rt.mu held.
 func (rt *tableRuntime) show(state string) {
 	rt.healthMu.Lock()
 	defer rt.healthMu.Unlock()
@@ -144,8 +141,7 @@ func (rt *tableRuntime) show(state string) {
 	}
 }
 
-// unread returns why a table's stream was never read, and since when this is
-// known; "" for one that was.
+// startError returns why the table's stream has never been read and since when (Unix µs), or "".
 func (rt *tableRuntime) unread(st *clusterview.State) (why string, since int64) {
 	if t := st.Tables[rt.table().ID]; t == nil || len(t.Partitions) > 0 {
 		return "", 0
@@ -155,11 +151,12 @@ func (rt *tableRuntime) unread(st *clusterview.State) (why string, since int64) 
 	return rt.fault, rt.faultSince
 }
 
-// leaveAttempts is how often a server tries to give back what was registered for a stream.
+// deregisterAttempts limits the attempts to deregister a stream consumer.
 const leaveAttempts = 5
 
-// leaveStream has that given back, which costs money, when a table is gone or reads its stream otherwise. Every
-// server does so, behind its own readers: one that knew later of it may have registered again.
+// deregisterStream removes a billable consumer registration in the background after a table is
+// dropped or changes streams. Every server does this, because one with a stale view may have
+// registered again.
 func (s *Server) leaveStream(def *schema.Table) {
 	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
 		return
@@ -185,7 +182,7 @@ func (s *Server) tryLeave(left *schema.StreamConfig) error {
 	var others []*schema.StreamConfig
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			return nil // it may need anything
+			return nil // the unreadable table may use the registration
 		}
 		if t.Def.Config.Stream != nil {
 			others = append(others, t.Def.Config.Stream)

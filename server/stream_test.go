@@ -159,8 +159,7 @@ func TestUnreadableTableIsInHealth(t *testing.T) {
 	}
 }
 
-// A deletion that the deep store refuses is not forgotten by a restart: until it
-// is done the server does not report the index of the deletion as applied.
+// A failed deletion survives a restart, because its log index is not reported as applied.
 func TestDeletionOutlivesRestart(t *testing.T) { testutil.VirtualTime(t, testDeletionOutlivesRestart) }
 
 func testDeletionOutlivesRestart(t *testing.T) {
@@ -194,7 +193,7 @@ func testDeletionOutlivesRestart(t *testing.T) {
 	eventually(t, "the index is reported", func() bool { return c.srv.heartbeat().AppliedIndex > before })
 }
 
-// silent is a reader that has nothing.
+// blockedReader never returns records.
 type silent struct{ ingest.Reader }
 
 func (silent) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
@@ -232,7 +231,7 @@ func TestLossHorizon(t *testing.T) {
 	f(10_000, 0, 0, consumerConsuming, 0, 10_000)
 	f(10_000, 0, -1, consumerConsuming, 0, 10_000)
 	f(10_000, 5, 3_000, consumerCatchingUp, 0, 7_000)
-	f(10_000, 5, 3_000, consumerRetrying, 4*time.Second, 3_000) // the stream is away
+	f(10_000, 5, 3_000, consumerRetrying, 4*time.Second, 3_000) // the stream is unreachable
 	f(10_000, 5, 30_000, consumerCatchingUp, 0, 0)
 	f(10_000, 5, -1, consumerCatchingUp, 0, -1)
 	f(-1, 0, 0, consumerConsuming, 0, -1)

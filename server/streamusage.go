@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// streamReads lists what this server has read of streams that charge for it.
+// streamReads returns this server's rows of api.SystemStreamReads.
 func (s *Server) streamReads() *column.Batch {
 	text, number, fraction := schema.Text, schema.Int64, schema.Float64
 	b := newRows(text, text, text, number, number, number, number, number, number, number, fraction, fraction, text)
@@ -19,7 +19,7 @@ func (s *Server) streamReads() *column.Batch {
 	return b
 }
 
-// usageMetrics exposes the same by the streams' names.
+// usageMetrics exports billable stream usage, by stream name.
 type usageMetrics struct {
 	read                                     func() []ingest.Usage
 	calls, throttled, dollars, bytes, shards *prometheus.Desc

@@ -7,19 +7,18 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// A consumer is stuck when it stands still, its reader has heard nothing of the
-// stream for as long, and the stream, asked anew, has records for it. First the
-// stream is opened anew; a consumer that stays stuck is reported as such, and the
-// leader gives the partition to another server.
+// A consumer is stuck if it has neither advanced nor received a response for StuckAfter, although
+// the stream has new records. The server first reopens the stream. If that does not help, it
+// reports STUCK, and the leader reassigns the partition.
 
-// progress is what the watch of a table saw of one of its consumers.
+// progress is the last observed position of a consumer.
 type progress struct {
 	offset    string
 	since     time.Time
 	restarted bool
 }
 
-// findStuck looks after the consumers of a table. Only run calls it.
+// detectStuck checks the table's consumers for stalls. Only run calls it.
 func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
 	now, after := rt.srv.cfg.Now(), rt.srv.cfg.StuckAfter
 	seen := map[string]progress{}
@@ -52,7 +51,7 @@ func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
 	}
 }
 
-// reopen gives the table's stream up, so that its consumers open another one.
+// reopen retires the table's stream, so that its consumers reconnect.
 func (rt *tableRuntime) reopen() {
 	rt.mu.Lock()
 	closeUnused := rt.retire()
@@ -61,8 +60,8 @@ func (rt *tableRuntime) reopen() {
 	rt.srv.tables.interrupt(rt.table().ID)
 }
 
-// standing returns where a consumer stands and when it last heard of the stream;
-// reads is false for one that is not to read.
+// progress returns the consumer's offset, when the stream last responded, and whether the consumer
+// should be reading.
 func (c *consumer) standing() (offset string, heard time.Time, reads bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,8 +72,8 @@ func (c *consumer) standing() (offset string, heard time.Time, reads bool) {
 	return c.report.OffsetText, c.asOf, reads
 }
 
-// lacks tells whether the stream has records behind an offset. One that cannot be
-// asked is at fault itself.
+// hasRecordsAfter reports whether the stream has records past offset. It returns false on error,
+// because the consumer is then not to blame.
 func (c *consumer) lacks(ctx context.Context, src ingest.Source, offset string) bool {
 	at, err := src.ParseOffset(offset)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
-// deafStream opens readers that hear nothing, as often as deaf says.
+// deafStream opens a number of readers that never receive anything.
 type deafStream struct {
 	*servertest.Stream
 	deaf *atomic.Int32
@@ -34,8 +34,8 @@ func (deafReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 func (deafReader) Heard() time.Time { return time.Time{} }
 func (deafReader) Close() error     { return nil }
 
-// A consumer that hears nothing gets another stream; if that does not help, it is
-// reported, until it reads.
+// A stalled consumer reconnects. If that does not help, it is reported as stuck until it makes
+// progress.
 func TestStuckConsumer(t *testing.T) { testutil.VirtualTime(t, testStuckConsumer) }
 
 func testStuckConsumer(t *testing.T) {

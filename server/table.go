@@ -22,30 +22,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// tableRuntime is what a server runs for one table: its stream and the search
-// for partitions.
-//
-// It lives as long as the table: a changed definition takes effect in place, so
-// that consuming segments and their rows outlive it.
+// tableRuntime owns a table's stream connection and partition discovery. It lives as long as the
+// table. Definition changes apply in place, so consuming segments survive them.
 type tableRuntime struct {
 	srv     *Server
 	def     atomic.Pointer[schema.Table] // the newest definition
 	ctx     context.Context
 	cancel  context.CancelFunc
-	changed chan struct{} // gets a value when def was replaced
-	// retention is how long the stream keeps records, ms, -1 unknown. Only run
-	// asks the stream; reports must not wait for it.
+	changed chan struct{} // triggers partition discovery
+	// retention is the stream's retention in ms, or -1 if unknown. It is cached so that reports
+	// never wait for the stream.
 	retention atomic.Int64
-	lastFault atomic.Int64 // ms since 1970 of the latest failed fetch
+	lastFault atomic.Int64 // time of the last failed fetch, in Unix ms
 	floors    floors
 	fields    fieldUsage
 	lag       lagProbe
 	fed       fedState // of a temporal table with a stream
-	// effort is what reading backlogs has taken.
-	effort resource.Effort
-	asked  time.Time // when the retention was asked for; run's
-	looked time.Time // when the partitions were listed; run's
-	// progress is what was last seen of the consumers, by segment; run's.
+	effort    resource.Effort
+	asked     time.Time // when the retention was fetched; owned by run
+	looked    time.Time // when the partitions were listed; owned by run
+	// progress is keyed by segment name and owned by run.
 	progress map[string]progress
 
 	mu     sync.Mutex // guards the fields below
@@ -53,7 +49,7 @@ type tableRuntime struct {
 	gone   bool // the table was deleted or the server closes
 
 	healthMu   sync.Mutex // guards the fields below
-	silent     bool       // the stream is no longer in the health
+	silent     bool       // stop has removed the health entry
 	fault      string     // why the stream cannot be read, "" when it can
 	faultSince int64      // µs since 1970
 }
@@ -73,8 +69,8 @@ func newTableSet(s *Server) *tableSet {
 	return &tableSet{srv: s, tables: map[uint32]*tableRuntime{}, consumers: map[string]*consumer{}}
 }
 
-// ensure makes the runtime of a table, or shows it the table's definition. Only
-// reconcile calls it.
+// ensureTable creates a table's runtime or updates its definition. Only the reconcile loop calls
+// it.
 func (ts *tableSet) ensure(t *clusterview.Table) {
 	if !consumed(t) {
 		return
@@ -99,9 +95,8 @@ func (ts *tableSet) ensure(t *clusterview.Table) {
 	}
 }
 
-// update takes up a newer definition. A stream that is configured otherwise is
-// opened anew; its readers notice at their next fetch.
-// Only reconcile calls it.
+// update applies a newer definition. If the stream config changed, readers reconnect before their
+// next fetch. Only the reconcile loop calls it.
 func (rt *tableRuntime) update(def *schema.Table) (changed bool) {
 	old := rt.table()
 	if def.Version <= old.Version {
@@ -122,7 +117,7 @@ func (rt *tableRuntime) update(def *schema.Table) (changed bool) {
 	return true
 }
 
-// lookNow has the stream asked for its partitions at once.
+// requestDiscovery triggers partition discovery without blocking.
 func (rt *tableRuntime) lookNow() {
 	select {
 	case rt.changed <- struct{}{}:
@@ -130,8 +125,7 @@ func (rt *tableRuntime) lookNow() {
 	}
 }
 
-// interrupt lets the consumers of a table look at its definition at once,
-// instead of after the fetch that is under way.
+// interrupt wakes a table's consumers, so that they notice a change immediately.
 func (ts *tableSet) interrupt(tableID uint32) {
 	for _, c := range ts.allConsumers() {
 		if c.table.ID == tableID {
@@ -140,7 +134,7 @@ func (ts *tableSet) interrupt(tableID uint32) {
 	}
 }
 
-// sameStream tells whether two configs read the same stream in the same way.
+// sameStream reports whether two configs can share a connection.
 func sameStream(a, b *schema.StreamConfig) bool {
 	return a.Kind == b.Kind && a.Topic == b.Topic && a.Metadata == b.Metadata && maps.Equal(a.Properties, b.Properties) &&
 		slices.EqualFunc(a.Others, b.Others, sameStream)
@@ -158,7 +152,7 @@ func (ts *tableSet) runtime(id uint32) *tableRuntime {
 	return ts.tables[id]
 }
 
-// retain stops the runtimes of tables that no longer exist.
+// stopDroppedTables stops the runtimes of tables that no longer exist.
 func (ts *tableSet) retain(st *clusterview.State) {
 	for _, rt := range ts.take(func(id uint32) bool { return st.Tables[id] == nil }) {
 		rt.stop()
@@ -167,15 +161,15 @@ func (ts *tableSet) retain(st *clusterview.State) {
 	}
 }
 
-// close closes the streams; everything that reads them has ended before.
+// close closes all streams. Their readers must have exited.
 func (ts *tableSet) close() {
 	for _, rt := range ts.take(func(uint32) bool { return true }) {
 		rt.stop()
 	}
 }
 
-// take takes runtimes out. They are stopped outside of mu: a stream that closes
-// may wait for events that look for consumers.
+// removeRuntimes unregisters and returns the matching runtimes. Stop them without holding mu:
+// closing a source may wait for event callbacks that list the consumers.
 func (ts *tableSet) take(which func(id uint32) bool) (out []*tableRuntime) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -188,8 +182,7 @@ func (ts *tableSet) take(which func(id uint32) bool) (out []*tableRuntime) {
 	return out
 }
 
-// addConsumer makes c the consumer of its segment; false means that there is
-// one already.
+// addConsumer registers c. It returns false if the segment already has a consumer.
 func (ts *tableSet) addConsumer(c *consumer) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -200,7 +193,7 @@ func (ts *tableSet) addConsumer(c *consumer) bool {
 	return true
 }
 
-// consumes tells whether a segment of a partition is being consumed here.
+// consumes reports whether a partition has a consumer on this server.
 func (ts *tableSet) consumes(tableID, partition uint32) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -244,7 +237,7 @@ func (ts *tableSet) stopConsumer(name string) {
 	}
 }
 
-// run looks for partitions until the table is gone.
+// run polls the stream until the runtime stops.
 func (rt *tableRuntime) run() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
@@ -254,7 +247,7 @@ func (rt *tableRuntime) run() {
 			rt.show(err.Error())
 			pause = min(pause, wait.next())
 		} else {
-			// A stream that lists its partitions may still refuse to be read.
+			// Listing partitions can succeed while fetches fail.
 			if time.Since(time.UnixMilli(rt.lastFault.Load())) >= min(pause, faultMemory) {
 				rt.show("ok")
 			}
@@ -264,7 +257,7 @@ func (rt *tableRuntime) run() {
 	}
 }
 
-// look asks the stream for its partitions, and now and then for its retention.
+// poll discovers partitions, refreshes the retention, and checks for stalls and lag.
 func (rt *tableRuntime) look() error {
 	src, err := rt.open(rt.ctx)
 	if err != nil {
@@ -283,7 +276,7 @@ func (rt *tableRuntime) look() error {
 	return nil
 }
 
-// pause waits for d, a change of the definition or the end.
+// pause sleeps for d, or until discovery is requested or the runtime stops.
 func (rt *tableRuntime) pause(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -302,9 +295,9 @@ func (rt *tableRuntime) askRetention(ctx context.Context, src ingest.Source) {
 	rt.retention.Store(ms)
 }
 
-// discover proposes partitions that the cluster does not know yet. The first
-// ones begin where the table's config says, later ones at their first record,
-// so that nothing between two looks is lost.
+// discover proposes partitions that the cluster does not know yet. The initial partitions start at
+// the configured position. Later ones start at their first record, so nothing written between two
+// polls is lost.
 func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	now := rt.srv.cfg.Now()
 	parts, err := src.Partitions(ctx)
@@ -351,14 +344,14 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	return err
 }
 
-// known tells whether the cluster needs to hear nothing of a partition. It does
-// of one that has got a stream, or another stream while nobody reads it: what is
-// read is told by its consumer.
+// isRegistered reports whether a listed partition needs no proposal. It needs one if it is new, has
+// gained a stream identity, or changed identity while it has no consumer. A consumer reports such a
+// change itself.
 func known(p *pb.Partition, seen ingest.Partition) bool {
 	return p != nil && (seen.Stream == "" || p.Stream == seen.Stream || p.Stream != "" && p.Opened && !p.Done)
 }
 
-// startOf reads the start position of a stream config.
+// parseStart parses the start position of a stream config.
 func startOf(cfg *schema.StreamConfig) (ingest.Start, error) {
 	switch cfg.Start {
 	case "", "smallest", "earliest", "TRIM_HORIZON":
@@ -379,9 +372,9 @@ func startOf(cfg *schema.StreamConfig) (ingest.Start, error) {
 	return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: t.UnixMilli()}, nil
 }
 
-// startIn returns where a partition begins. A position may be given by partitions,
-// as 0=17,1=5; those that it does not name begin at their start. One for all means
-// nothing in a shard that came of another, but a time does.
+// partitionStart returns the start position of one partition. Explicit offsets can be given per
+// partition, as in "0=17,1=5"; unlisted partitions start at their first record. A single offset for
+// all partitions does not apply to child shards.
 func startIn(p ingest.Partition, start ingest.Start) ingest.Start {
 	if start.Kind != ingest.StartExplicit {
 		return start

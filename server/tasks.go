@@ -14,15 +14,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// taskSet allows one task per segment at a time and remembers which failed, so
-// that they are tried again after growing pauses and their errors are reported.
+// taskSet allows one background task per name, usually a segment's, at a time. It remembers
+// failures for backoff and reporting. It is safe for concurrent use.
 type taskSet struct {
 	mu sync.Mutex
 	m  map[string]*task
 }
 
-// task is what is known of a segment's background work. It is forgotten when
-// the work succeeds.
+// task is a running or failed task. Success removes it.
 type task struct {
 	running bool
 	fails   int
@@ -32,7 +31,7 @@ type task struct {
 
 func newTaskSet() *taskSet { return &taskSet{m: map[string]*task{}} }
 
-// begin claims a segment; false means that a task runs or rests after a failure.
+// begin claims a name. It returns false if a task is running or backing off.
 func (t *taskSet) begin(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,7 +47,7 @@ func (t *taskSet) begin(name string) bool {
 	return true
 }
 
-// Pauses after failures double from firstRetry to lastRetry.
+// The backoff doubles from firstRetry to lastRetry, with jitter.
 const (
 	firstRetry = 250 * time.Millisecond
 	lastRetry  = 15 * time.Second
@@ -68,7 +67,7 @@ func (t *taskSet) end(name string, err error) {
 	x.retryAt = time.Now().Add(pause/2 + rand.N(pause))
 }
 
-// forget ends the rest after a failure, for work of another kind.
+// clear discards the failure and backoff of a task that is not running.
 func (t *taskSet) forget(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,15 +76,15 @@ func (t *taskSet) forget(name string) {
 	}
 }
 
-// failed tells whether the last task of a segment failed.
+// failed reports whether the last attempt of a task failed.
 func (t *taskSet) failed(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.m[name] != nil && t.m[name].err != nil
 }
 
-// healed forgets that a step failed which somebody else has done, or which is no longer wanted. It tells
-// whether it had.
+// clearStep discards a failure of the given step, which is no longer needed, and reports whether
+// there was one.
 func (t *taskSet) healed(name, step string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -102,8 +101,8 @@ func (t *taskSet) busy(name string) bool {
 	return t.m[name] != nil && t.m[name].running
 }
 
-// failures returns the last error of each segment whose work failed, and
-// forgets those that keep refuses.
+// failures returns the last error of each failed task that keep accepts, and discards the other
+// failures.
 func (t *taskSet) failures(keep func(name string) bool) map[string]error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +129,7 @@ func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
 
 func (e *stepError) Unwrap() error { return e.err }
 
-// stepOf returns the step that an error belongs to.
+// stepOf returns the step that err is labeled with, or "task".
 func stepOf(err error) string {
 	var e *stepError
 	if errors.As(err, &e) {
@@ -139,7 +138,7 @@ func stepOf(err error) string {
 	return "task"
 }
 
-// failed marks the step that an error belongs to.
+// stepFailed labels err with a step. It returns nil and already labeled errors unchanged.
 func failed(step string, err error) error {
 	if err == nil {
 		return nil
@@ -151,8 +150,8 @@ func failed(step string, err error) error {
 	return &stepError{step, err}
 }
 
-// task runs f for a segment unless something already does or it rests after a
-// failure; afterwards reconcile looks again.
+// startTask runs f in the background, unless a task with that name is running or backing off.
+// Success triggers a reconcile pass.
 func (s *Server) task(name string, f func(context.Context) error) {
 	if !s.tasks.begin(name) {
 		return
@@ -171,8 +170,9 @@ func (s *Server) task(name string, f func(context.Context) error) {
 	})
 }
 
-// segmentTask is task for work that is only needed while the segment exists. DROP TABLE, TRUNCATE or
-// a merge can delete the segment at any step of the work, and the resulting error is not a failure.
+// startSegmentTask is startTask for work that is only needed while the segment exists. DROP TABLE,
+// TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
+// not a failure.
 func (s *Server) segmentTask(seg *pb.Segment, f func(context.Context) error) {
 	s.task(seg.Name, func(ctx context.Context) error {
 		err := f(ctx)
@@ -195,7 +195,7 @@ func (s *Server) taskFailed(name string, err error) {
 	s.log.Error("segment operation failed; retrying", "segment", name, "step", step, "err", err)
 }
 
-// slot takes a place in a bounded pool; an error means that ctx ended.
+// acquireSlot acquires a slot of a semaphore. It fails only if ctx is done.
 func slot(ctx context.Context, pool chan struct{}) (release func(), err error) {
 	select {
 	case pool <- struct{}{}:
@@ -205,11 +205,11 @@ func slot(ctx context.Context, pool chan struct{}) (release func(), err error) {
 	}
 }
 
-// viewLag bounds how long a task waits for the state to show what it did.
+// viewLag limits the wait for the view to reflect this server's own proposal.
 const viewLag = 5 * time.Second
 
-// awaitStatus waits until the state shows a segment at or beyond a status, so
-// that the step just taken is not begun again.
+// awaitStatus waits until the view shows that a segment has reached status or was deleted, so that
+// the finished step is not scheduled again.
 func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
 	if !s.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
 		return fmt.Errorf("timed out waiting for segment %s to reach status %s in the cluster state", seg.Name, status)

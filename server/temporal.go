@@ -23,11 +23,11 @@ import (
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
 
-// temporals are the temporal tables that were asked for lately, by id. They share a room, which
-// each may have to leave at any time: it is made anew then.
+// temporalFilter resolves the events of temporal tables. It caches a key index per table, which may
+// be evicted at any time and is then rebuilt.
 type temporals struct {
 	room *cache.Cache
-	// warned is when it was last said that a table does not fit, in seconds since 1970.
+	// warned is the Unix time of the last warning that a table does not fit in the cache.
 	warned atomic.Int64
 
 	mu sync.Mutex
@@ -40,7 +40,7 @@ type temporalTable struct {
 	item *cache.Item
 }
 
-// find returns what is known of a table.
+// find returns a table's index, creating it if necessary.
 func (t *temporals) find(def *schema.Table) *temporalTable {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,7 +65,7 @@ func (t *temporals) drop(id uint32, x *temporalTable) {
 	}
 }
 
-// keepTemporal notes that a table was used, and what it takes now.
+// updateCache records a use of a table's index and its current size.
 func (s *Server) keepTemporal(t *temporalTable, name string) {
 	room, bytes := s.temporals.room, t.Bytes()
 	room.Put(t.item, bytes)
@@ -78,16 +78,15 @@ func (s *Server) keepTemporal(t *temporalTable, name string) {
 	}
 }
 
-// extraColumns are the columns of temporal tables that no segment has, by the names that leaves
-// give them.
+// extraColumns maps the names of temporal pseudo-columns, which are computed, to their kinds.
 var extraColumns = map[string]temporal.ExtraKind{
 	"_valid_from": temporal.ValidFrom, "_valid_to": temporal.ValidTo, "_sys_from": temporal.SystemFrom, "_sys_to": temporal.SystemTo,
 	"_asserted_at": temporal.AssertedAt, "_commit": temporal.Commit,
 }
 
-// resolveTimes returns, for the leaf of a temporal table, segments that show what was known to be
-// true at the times that it asks for, and the leaf as it runs over them. What it does there is
-// what any leaf does.
+// resolveTimes turns a temporal table's event segments into segments with the row versions at the
+// requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
+// them.
 func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	table, err := s.knowCommits(fctx, leaf)
 	if err != nil {
@@ -162,7 +161,8 @@ func rowsIn(segs []segment.Segment) (n int) {
 	return n
 }
 
-// among returns those of some keys, with what parts says of each, that are wanted; nil for all.
+// intersectKeys filters keys, and the corresponding parts, in place by the sorted list wanted. A
+// nil wanted keeps all.
 func among(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [][]temporal.Span) {
 	if wanted == nil {
 		return keys, parts
@@ -180,8 +180,8 @@ func among(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [
 	return keys[:n], parts[:min(n, len(parts))]
 }
 
-// ask adds to a query what the columns of a leaf need, and returns them as segments have them.
-// Those of leaves without extra columns stay as they are: the executor knows them again.
+// bindColumns adds the pseudo-columns in cols to q, and returns cols with their column IDs. Without
+// pseudo-columns it returns the same slice, which the executor recognizes.
 func (t *temporalTable) ask(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
 	out := cols
 	for i, c := range cols {
@@ -205,7 +205,6 @@ func (t *temporalTable) ask(q *temporal.Query, cols []plan.LeafCol) []plan.LeafC
 	return out
 }
 
-// validSpan returns the valid time that a leaf asks for.
 func validSpan(r plan.TimeSpan) temporal.Span {
 	if r.AsOf {
 		return temporal.At(r.From)
@@ -213,8 +212,8 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 	return temporal.Span{From: r.From, To: r.To}
 }
 
-// forgotten returns the rows, as they were written, that a table would lose if its horizon moved to where a leaf
-// says.
+// expirableRows returns the stored rows that would be removed if the table's history horizon moved
+// to the leaf's times, for EXPIRE ... DRY RUN.
 func (s *Server) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	st, asked := s.view.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
@@ -240,8 +239,8 @@ func (s *Server) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Tabl
 	return &out, seen, nil
 }
 
-// askSystem says which rows count at the commits that a leaf asks for. base is the first commit that the table
-// still knows.
+// setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
+// retained commit.
 func (s *Server) askSystem(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
 		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
@@ -270,7 +269,7 @@ func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
 	return out
 }
 
-// knowCommits waits until this server knows the commits that a leaf asks for.
+// awaitCommits waits until the view includes the commits that a leaf reads.
 func (s *Server) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
 	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
 	st := s.view.State()
@@ -292,10 +291,10 @@ func (s *Server) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview
 	return t, nil
 }
 
-// commitTimes tells which commit wrote a row, and when. It belongs to a leaf and is read by all of
-// its goroutines.
+// commitTimes maps rows to their commits and commit times. It is immutable, and shared by the
+// goroutines of one leaf.
 type commitTimes struct {
-	ends    []uint64 // behind the rows of each commit that wrote some, rising
+	ends    []uint64 // exclusive end row of each commit that wrote rows, ascending
 	commits []uint64
 	micros  []int64
 	st      *clusterview.State
@@ -313,7 +312,7 @@ func newCommitTimes(st *clusterview.State, t *clusterview.Table, now int64) *com
 // CommitOf implements temporal.Commits. Rows of an open transaction are those of the next commit.
 func (c *commitTimes) CommitOf(seq uint64) uint64 {
 	i, found := slices.BinarySearch(c.ends, seq)
-	if found { // the end is not part of it
+	if found { // ends are exclusive
 		i++
 	}
 	if i == len(c.ends) {
@@ -322,12 +321,12 @@ func (c *commitTimes) CommitOf(seq uint64) uint64 {
 	return c.commits[i]
 }
 
-// Micros implements temporal.Commits. The next commit has no time yet: that of the statement stands for it.
+// Micros implements temporal.Commits. It uses the statement's time for the pending commit.
 func (c *commitTimes) Micros(commit uint64) int64 {
 	if i, found := slices.BinarySearch(c.commits, commit); found {
 		return c.micros[i]
 	}
-	if at := c.st.CommitMicros(commit); at != 0 { // one that wrote no rows
+	if at := c.st.CommitMicros(commit); at != 0 { // a commit without rows
 		return at
 	}
 	return c.now

@@ -26,7 +26,7 @@ type crashing struct {
 	mem *vfs.MemFS
 }
 
-// crash leaves of the server what was synced, and starts it again.
+// crash discards the unsynced data and restarts the server.
 func (c *crashing) crash() {
 	c.t.Helper()
 	c.disk.left.Store(0)
@@ -40,14 +40,14 @@ func (c *crashing) crash() {
 	}
 }
 
-// seal asks for the end of the segment that takes a table's rows.
+// seal forces a commit of the table's consuming segment.
 func (c *crashing) seal(table string) {
 	cmd := &pb.CommitSegments{TableId: c.ctl.State().TableByName(table).GetId()}
 	c.ctl.Propose(context.Background(), &pb.Command{Key: fmt.Sprint(table, time.Now()), Body: &pb.Command_CommitSegments{CommitSegments: cmd}})
 }
 
-// TestTemporalWithCrashes writes random histories of temporal tables over SQL, to a server that crashes at any write
-// of any file. Each commit is there once and whole, and all that was known when is as in the model.
+// TestTemporalWithCrashes writes random histories with SQL to a server that crashes at random file
+// writes. Each commit must be applied exactly once, and the history must match the model.
 func TestTemporalWithCrashes(t *testing.T) { testutil.VirtualTime(t, testTemporalWithCrashes) }
 
 func testTemporalWithCrashes(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// lookUp tells a query which keys a join looks up at which moments, if it does: what is true then is a small part of a
-// table. The join still compares the times.
+// restrictToProbes limits q to the keys and timestamps that an as-of join probes, if there are few.
+// The join still evaluates its conditions.
 func (t *temporalTable) lookUp(q *temporal.Query, leaf *plan.Leaf, rows int) error {
 	if t.cols.Forward() {
 		return nil
@@ -37,10 +37,11 @@ func (t *temporalTable) lookUp(q *temporal.Query, leaf *plan.Leaf, rows int) err
 	return nil
 }
 
-// fewLooks is the part of a table's rows up to which moments are looked up one by one.
+// fewProbesRatio is the minimum number of table rows per probe row for restrictToProbes.
 const fewLooks = 8
 
-// keyOf returns the columns that a join compares the key of the table with, nil if these are not all of it.
+// joinKey returns the build-side columns that are joined to the table's key, or nil unless they
+// cover the whole key.
 func (t *temporalTable) keyOf(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
 	out := make([]*column.Vector, len(t.cols.Key))
 	for n, e := range j.Keys {
@@ -63,15 +64,16 @@ func (t *temporalTable) keyOf(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vecto
 	return out
 }
 
-// looker is what a join compares with the times of a temporal table.
+// asOfJoin describes the time conditions of a join with a temporal table.
 type looker struct {
-	// at is the column of the other side that lies within the valid time of each row that the join gives, and known the
-	// one that says as of which moment of system time; -1 for none.
+	// at and known are the build-side columns that must be within a row's valid time and system
+	// time, or -1.
 	at, known int
-	rest      []plan.Expr // conditions beside
+	rest      []plan.Expr // other conditions
 }
 
-// lookerOf returns what a join looks up. Of a leaf that reads one state of the table, known is -1.
+// analyzeJoin extracts a join's time conditions. known is -1 if the leaf reads a single system
+// time.
 func (t *temporalTable) lookerOf(leaf *plan.Leaf, join int) looker {
 	out, conds := looker{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
 	pairs := make([]timeCond, len(conds))
@@ -96,14 +98,14 @@ func (t *temporalTable) lookerOf(leaf *plan.Leaf, join int) looker {
 	return out
 }
 
-// timeCond is a condition that column col of a join's other side is not before the beginning, or is before the end, of one
-// of the times of a row.
+// timeCond is a predicate "start <= col" or "end > col" between a period bound and a build-side
+// column.
 type timeCond struct {
 	of  temporal.ExtraKind
 	col int
 }
 
-// noTime is a condition about something else.
+// noTime stands for any other predicate.
 var noTime = timeCond{temporal.Asker, -1}
 
 func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
@@ -112,7 +114,7 @@ func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 		if c := t.compared(leaf, join, e); c.of != temporal.SystemTo {
 			return c
 		}
-		return noTime // by itself it leaves out what is still known, whose end is NULL
+		return noTime // without IS NULL, it excludes current rows
 	}
 	if len(or.Args) != 2 {
 		return noTime
@@ -128,7 +130,7 @@ func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 	return noTime
 }
 
-// compared is timeCond for a comparison alone.
+// comparison is timeCond for a single comparison.
 func (t *temporalTable) compared(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	c, ok := e.(*plan.Call)
 	if !ok || len(c.Args) != 2 {
@@ -165,12 +167,13 @@ func (t *temporalTable) compared(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 	return noTime
 }
 
-// manyLooks is the part of a table's rows from which on reading all events once costs less than looking up each moment.
+// manyProbesRatio is the number of table rows per probe row below which one scan of all events is
+// cheaper than separate lookups.
 const manyLooks = 512
 
-// lookEach finds, for each row of the other side of a join, the one that is true of its key at its moment, and as it was known
-// then if the row says when. It returns the leaf, which joins these by the number of the row, and nil if the leaf asks for
-// something else. q is the query for the leaf as it was.
+// resolveAsOfJoin finds, for each build-side row, the version of its key at the row's valid time
+// and optional system time. It returns a leaf that joins those versions by row number, or nil if no
+// join qualifies. q is the query of the original leaf.
 func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *temporal.Query, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	sys, rows := leaf.Temporal.System, rowsIn(segs)
 	if t.cols.Forward() || sys.AsOf && sys.To > 0 || !sys.AsOf && (sys.From > 0 || sys.Shadowed || sys.Changes || leaf.Temporal.Base > 0) {
@@ -194,7 +197,8 @@ func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *tem
 		own.Extra, own.Clip, own.System = nil, false, nil
 		out.Cols = t.ask(&own, out.Cols)
 		if !sys.AsOf {
-			// Of rows that were known at any time, the times end where any commit said otherwise.
+			// Across system time, period bounds depend on all commits, which the lookup does not
+			// compute.
 			times := own.Clip || slices.ContainsFunc(own.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
 			if times || q.Seen[len(q.Seen)-1].From == privateSeq {
 				return nil, nil, nil
@@ -211,8 +215,8 @@ func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *tem
 	return nil, nil, nil
 }
 
-// byNumber returns a leaf of which one join takes, for each row, the row of the other side that the column Asker names and that
-// fulfils the conditions.
+// joinByRowNumber returns a copy of leaf whose join i matches on the build-side row number, with
+// conds as the residual predicate.
 func byNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	out := *leaf
 	out.Temporal, out.Joins = nil, slices.Clone(leaf.Joins)
@@ -239,10 +243,10 @@ func byNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	return &out
 }
 
-// knownAt returns what each of n rows sees that tell a moment of system time, as a number or a time, by the number of one of the
-// first results. last is the latest commit that counts.
+// visibleAtTimes returns the visible row ranges for each of n system times, given as commit numbers
+// or timestamps: row i sees seen[of[i]]. Commits after last are ignored.
 func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
-	// The commits that change what is seen, and their times: both rise.
+	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
 	var micros []int64
 	for c := range table.CommitRows(0) {
@@ -255,7 +259,7 @@ func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vecto
 	}
 	most := upTo(commits, last)
 	when = when.Flatten()
-	seen, of = append(seen, nil), make([]uint32, n) // the first is for those that see nothing
+	seen, of = append(seen, nil), make([]uint32, n) // entry 0 sees nothing
 	known := make([]uint32, most+1)
 	for i := range of {
 		if when.IsNull(i) {
@@ -276,7 +280,7 @@ func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vecto
 	return seen, of
 }
 
-// upTo returns how many numbers of a rising list are at most x.
+// countAtMost returns the number of elements of an ascending list that are at most x.
 func upTo[T cmp.Ordered](list []T, x T) int {
 	i, found := slices.BinarySearch(list, x)
 	if found {

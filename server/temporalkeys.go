@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// maxJudged is the number of values of a key column up to which a condition is computed
-	// for all of them, to find the keys that matter.
+	// maxEvaluatedKeys is the largest key count for which a predicate is evaluated on all key
+	// values.
 	maxJudged = 100_000
-	// fewKeys is the part of a table's keys up to which these are resolved one by one.
+	// fewKeys limits pushdown to selective predicates: at most this many keys, or one key in this
+	// many.
 	fewKeys = 64
 )
 
-// wantedKeys returns the keys that conditions of the leaf on key columns let through, nil if
-// these are many. The leaf still applies the conditions: to leave out keys that none of its rows
-// may have only spares work.
+// matchingKeys pushes the leaf's predicates on key columns down to the key index. It returns nil if
+// they are not selective. This is only an optimization: the leaf still applies the predicates.
 func wantedKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, error) {
 	conds := []plan.Expr{leaf.Filter}
 	if and, ok := leaf.Filter.(*plan.And); ok {
@@ -61,8 +61,7 @@ func wantedKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, e
 	return keys, nil
 }
 
-// onlyColumn returns the column of a leaf that a condition is about, -1 if these are several or
-// none, or if it depends on more than that.
+// onlyColumn returns the single column that a predicate's result depends on, or -1.
 func onlyColumn(e plan.Expr) int {
 	at := -1
 	var look func(plan.Expr)
@@ -83,8 +82,8 @@ func onlyColumn(e plan.Expr) int {
 	return at
 }
 
-// judged returns the codes of a key column whose values fulfil a condition, never nil but where it
-// is not worth asking.
+// matchingCodes returns the dictionary codes of a key column that satisfy cond, or nil if it does
+// not evaluate cond.
 func judged(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
 	keys, typ := t.Keys(), leaf.Cols[at].Type
 	if v, ok := equalTo(cond, typ); ok {
@@ -110,13 +109,13 @@ func judged(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *tempora
 	in, set := &column.Batch{N: vals.N, Cols: make([]*column.Vector, len(leaf.Cols))}, column.NewBitmap(vals.N)
 	in.Cols[at] = vals
 	if err := prog.Filter(ctx, in, nil, set); err != nil {
-		return nil, nil // an error counts only for rows that other conditions let through
+		return nil, nil // other predicates may exclude the failing rows
 	}
 	return set, nil
 }
 
-// equalTo returns the value that a condition compares a column of type t with, where values that
-// are equal have the same code.
+// equalTo returns the constant of a "column = constant" predicate, if equal values of type t share
+// one code.
 func equalTo(cond plan.Expr, t schema.Type) (column.Value, bool) {
 	c, ok := cond.(*plan.Call)
 	if !ok || c.Fn.Name != "=" || len(c.Args) != 2 {

@@ -16,13 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// Whether a segment is served from a file or from the deep store follows from the table's
-// config and the clock. The log knows nothing of it, and brokers need not: both forms have the
-// same rows, and one takes the place of the other in one step. Queries go on with the one that
-// they hold.
+// A segment's tier follows from the table config and the clock, and is not recorded in the Raft
+// log. Brokers need not know it: the local and remote forms have the same rows and are swapped
+// atomically.
 
-// tierStep returns the work that keeps a segment as its tier says, nil when there is none. h is
-// nil, or has a file or a remote form.
+// tierStep returns the task that moves a segment to its tier, or nil. h is nil, local or remote.
 func (s *Server) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
 	now := s.cfg.Now().UnixMicro()
 	remote := api.IsRemote(t.Def, seg, now)
@@ -44,9 +42,8 @@ func (s *Server) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 	return s.tierMove(t, seg, func(ctx context.Context) error { return s.setClass(ctx, seg, h, tier.StorageClass) })
 }
 
-// tierMove returns work that makes a move when its turn has come. All segments of a table may
-// wait for theirs, for hours. So nothing is done once the table was changed or the segment has
-// left: reconcile then decides anew, and a tier that was taken back moves no more.
+// tierMove wraps move in a task that waits for a slot. The wait can take hours, so the task does
+// nothing if the table has changed or the segment was reassigned meanwhile.
 func (s *Server) tierMove(t *clusterview.Table, seg *pb.Segment, move func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		release, err := slot(ctx, s.tierSlots)
@@ -62,8 +59,8 @@ func (s *Server) tierMove(t *clusterview.Table, seg *pb.Segment, move func(conte
 	}
 }
 
-// loadRemote brings a segment of a remote tier into service. A file that is still here serves
-// first: it goes as that of a running server does.
+// loadRemote opens a segment of a remote tier. If a local file remains, it is loaded instead and
+// later moved like any other.
 func (s *Server) loadRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	if _, err := s.cfg.FS.Stat(s.path(seg.TableId, seg.Name)); !errors.Is(err, fs.ErrNotExist) {
 		return s.load(ctx, t, seg)
@@ -71,15 +68,15 @@ func (s *Server) loadRemote(ctx context.Context, t *clusterview.Table, seg *pb.S
 	if err := s.serveRemote(ctx, t, seg); !isLost(err) {
 		return err
 	}
-	return s.load(ctx, t, seg) // another server may have a file, or the stream the rows
+	return s.load(ctx, t, seg) // fall back to other servers and the stream
 }
 
-// isLost tells the error of an object that is gone or damaged.
+// isLost reports whether err means that an object is missing or corrupt.
 func isLost(err error) bool {
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, segment.ErrCorrupt)
 }
 
-// serveRemote brings a segment into service that has no file here.
+// serveRemote opens a segment directly from the deep store.
 func (s *Server) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := slot(ctx, s.footerSlots)
 	if err != nil {
@@ -94,13 +91,13 @@ func (s *Server) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb.
 	h.swapRemote(r)
 	s.set.add(h)
 	if seg.Staged {
-		s.reportSoon() // the commit of its load waits for it
+		s.reportSoon() // the batch load cannot commit until this is reported
 	}
 	return nil
 }
 
-// toRemote gives up the file of a segment. Its object is then the only copy, so it is read to
-// its end first, and written anew if it is not the committed one.
+// toRemote deletes a segment's local file. The object becomes the only copy, so it is first
+// verified in full and repaired if necessary.
 func (s *Server) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	start, object := time.Now(), &scrubbed{t: t, seg: seg, place: placeObject}
 	err := s.readCopy(ctx, object, math.MaxInt64)
@@ -140,11 +137,11 @@ func (s *Server) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	return nil
 }
 
-// diskReserve is the most that files which the deep store can stand in for leave free on the disk, which is a tenth
-// of it: consuming segments, seals and spills have no other place.
+// diskReserve caps the disk space, otherwise a tenth, that downloads leave free for journals,
+// builds and spills.
 const diskReserve = 4 << 30
 
-// roomFor returns an error if the file of a segment would take of that reserve.
+// checkDiskSpace returns an error if a segment's file would use the reserved space.
 func (s *Server) roomFor(seg *pb.Segment) error {
 	used, total := s.cfg.DiskBytes(s.cfg.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
@@ -153,8 +150,8 @@ func (s *Server) roomFor(seg *pb.Segment) error {
 	return nil
 }
 
-// crowdedOut tells a segment that is not here and is read from the deep store for now, although no tier says so,
-// because its file has no room. Where rows decide about others there must be files.
+// overflowsDisk reports whether a segment should be served remotely because its file does not fit.
+// Upsert, dedup and temporal tables always need local files.
 func (s *Server) crowdedOut(t *clusterview.Table, seg *pb.Segment) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Config.Together() || t.Def.Temporal() != nil || s.roomFor(seg) == nil {
 		return false
@@ -163,7 +160,7 @@ func (s *Server) crowdedOut(t *clusterview.Table, seg *pb.Segment) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// setClass gives the object of a segment a storage class, unless it has it.
+// setClass changes the storage class of a segment's object.
 func (s *Server) setClass(ctx context.Context, seg *pb.Segment, h *holder, class string) error {
 	key, err := s.cfg.DeepStore.Key(seg.Uri)
 	if err != nil {
@@ -178,8 +175,8 @@ func (s *Server) setClass(ctx context.Context, seg *pb.Segment, h *holder, class
 	return nil
 }
 
-// readsCost tells that the object of a segment is not read merely to compare its checksum: the
-// store charges for that, or there is no file to mend it from and queries check what they read.
+// skipsChecksum reports whether the scrubber should not read an object: either its storage class
+// charges for reads, or there is no local file to repair it from.
 func (s *Server) readsCost(t *clusterview.Table, seg *pb.Segment) bool {
 	if t.Def == nil {
 		return false
@@ -188,8 +185,8 @@ func (s *Server) readsCost(t *clusterview.Table, seg *pb.Segment) bool {
 	return tier != nil && (tier.Remote || tier.StorageClass != "" && tier.StorageClass != objstore.Standard)
 }
 
-// reportedLayout returns the layout of a remote segment as the controllers are told it: they
-// wait for no other where it will not come.
+// reportedLayout returns a remote segment's layout for heartbeats. Remote segments are not
+// reindexed, so an outdated layout is reported as api.LayoutKept, and reloads do not wait for it.
 func (s *Server) reportedLayout(info holderInfo) string {
 	t := s.view.State().Tables[info.TableID]
 	if t == nil || t.Def == nil {
@@ -201,8 +198,8 @@ func (s *Server) reportedLayout(info holderInfo) string {
 	return info.Meta.Layout
 }
 
-// swapRemote puts the remote form in the place of a file, or of nothing, in one step. false means
-// that the segment was dropped meanwhile.
+// setRemote atomically switches the segment to its remote form. It returns false if the segment was
+// dropped.
 func (h *holder) swapRemote(r *immutable.Remote) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -229,8 +226,8 @@ func (h *holder) storageClass() string {
 	return h.class
 }
 
-// differs tells whether a remote segment is not laid out as the config of its table asks for. A
-// definition is compared once.
+// remoteLayoutDiffers reports whether a remote segment's layout differs from the table config. The
+// result is cached per definition.
 func (h *holder) differs(t *clusterview.Table, m *segment.Metadata) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

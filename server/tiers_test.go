@@ -75,7 +75,7 @@ func (c *tiered) putTiers(tiers string) {
 	c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 200, "")), `"tenants"`, `"tierConfigs":[`+tiers+`],"tenants"`, 1)))
 }
 
-// forms waits until all durable segments are remote and have no files, or the reverse.
+// awaitTier waits until all durable segments are remote and have no files, or the reverse.
 func (c *tiered) forms(remote bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
@@ -117,7 +117,7 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 		}
 	})
 	c.forms(false)
-	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // which is mended before the file goes
+	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
 		t.Fatal(err)
 	}
 	c.age(8)
@@ -192,7 +192,7 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	c.age(8)
 	c.forms(true)
 	c.holds(1000)
-	c.srv.Close() // what it fetches ahead is not counted
+	c.srv.Close() // exclude its prefetches from the count
 	away := func(context.Context) error { return errors.New("connection refused") }
 	c.store.before.Store(&away)
 	before := c.store.ranges.Load()
@@ -210,7 +210,8 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	})
 }
 
-// Files do not come back to a disk that has no room for them, not by a restart either, and nothing is missing meanwhile.
+// Segments stay remote and queryable while the disk is too full for their files, also across a
+// restart.
 func TestFilesWaitForRoom(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForRoom) }
 
 func testFilesWaitForRoom(t *testing.T) {

@@ -57,8 +57,7 @@ func TestCutBatch(t *testing.T) {
 	f("g", "a", 0, "a")
 }
 
-// What is cut off a batch lies ahead in the stream: a replica that took it for the end
-// would show fewer rows than queries have seen.
+// Truncated records count as lag. Otherwise a replica would clear its watermark too early.
 func TestCutBatchIsNotTheEnd(t *testing.T) {
 	offsets := []ingest.Offset{"b", "d", "f"}
 	f := func(lag, millis int64, end ingest.Offset, wantLag, wantMillis int64) {
@@ -72,7 +71,7 @@ func TestCutBatchIsNotTheEnd(t *testing.T) {
 	f(7, 30, "f", 8, 30)
 	f(-1, 0, "f", -1, 1) // a source that does not count records
 	f(-1, -1, "f", -1, -1)
-	f(0, 0, "g", 0, 0) // no record lies behind it
+	f(0, 0, "g", 0, 0) // no record is truncated
 }
 
 func TestDeleter(t *testing.T) {
@@ -111,7 +110,7 @@ func TestMemoryMarks(t *testing.T) {
 	f(400, 0, false, false)
 	f(401, 0, true, false)
 	f(501, 0, true, true)
-	m.keys.Store(1 << 40) // a part stays
+	m.keys.Store(1 << 40) // a quarter stays reserved for segments
 	f(250, 0, false, false)
 	f(251, 0, true, false)
 }
@@ -192,8 +191,7 @@ func TestConfigNamesAllFaults(t *testing.T) {
 	}
 }
 
-// While nothing can be built, consumers stop at the memory limit, and go on
-// when it can.
+// While builds fail, consumers pause at the memory limit. They resume when builds succeed.
 func TestMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	testutil.VirtualTime(t, testMemoryIsBoundedWhileBuildsFail)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// usageOf returns what a leaf has used that ran for some time.
+// usageOf returns the metered usage of a leaf.
 func usageOf(st *stats.Leaf, took time.Duration) *pb.UsageCounts {
 	return &pb.UsageCounts{
 		QuerySeconds: st.Work.Seconds(), ValuesRead: uint64(st.EntriesScannedInFilter + st.EntriesScannedPostFilter),
@@ -16,7 +16,7 @@ func usageOf(st *stats.Leaf, took time.Duration) *pb.UsageCounts {
 	}
 }
 
-// valueBytes returns the size of the values of a vector, whatever room it has beside them.
+// valueBytes returns the size of a vector's values, excluding spare capacity.
 func valueBytes(v *column.Vector) int64 {
 	n := len(v.Bools) + 4*(len(v.Int32s)+len(v.Float32s)) + 8*(len(v.Int64s)+len(v.Float64s)) + 16*(len(v.Decimals)+len(v.Intervals))
 	switch {

@@ -20,29 +20,28 @@ import (
 )
 
 const (
-	// warmTime bounds the warm-up of one copy, warmStart that of all copies after
-	// a start.
+	// warmTime limits the warm-up of one segment, and warmStart the total warm-up at startup.
 	warmTime  = 5 * time.Second
 	warmStart = time.Minute
 	// maxHot is the number of columns that are remembered for a table.
 	maxHot = 32
-	// hotFile keeps them over a restart, written at most every hotInterval.
+	// hotFile persists the hot columns across restarts. It is written at most every hotInterval.
 	hotFile     = "hot-columns.json"
 	hotInterval = time.Minute
 )
 
-// hotColumns remembers which columns of each table queries read lately. A copy
-// that was loaded has them read before it serves, so that its first queries find
-// checked columns in memory and not a cold disk.
+// hotColumns tracks the recently queried columns of each table. A loaded segment reads them before
+// it is reported as serving, so its first queries do not hit a cold disk. It is safe for concurrent
+// use.
 type hotColumns struct {
 	mu    sync.Mutex
-	m     map[uint32]map[uint32]int64 // by table and column: seconds since 1970
+	m     map[uint32]map[uint32]int64 // Unix time of the last use, by table and column
 	dirty bool
 	saved time.Time
-	asked map[uint32]bool // tables of which other servers were asked for their columns
+	asked map[uint32]bool // tables whose hot columns were requested from other servers
 }
 
-// used notes the columns that a leaf reads.
+// record marks the columns of a leaf as used.
 func (c *hotColumns) used(leaf *plan.Leaf, now time.Time) {
 	at := now.Unix()
 	c.mu.Lock()
@@ -73,7 +72,7 @@ func latestFirst(t map[uint32]int64) []uint32 {
 	return slices.SortedFunc(maps.Keys(t), func(a, b uint32) int { return cmp.Or(cmp.Compare(t[b], t[a]), cmp.Compare(a, b)) })
 }
 
-// of returns the columns of a table, those used last first.
+// of returns a table's hot column IDs, most recently used first.
 func (c *hotColumns) of(tableID uint32) []uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +80,7 @@ func (c *hotColumns) of(tableID uint32) []uint32 {
 	return ids[:min(len(ids), maxHot)]
 }
 
-// ask tells whether nothing is known of a table and nobody was asked yet.
+// shouldFetch returns true once for a table without hot columns.
 func (c *hotColumns) ask(tableID uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,8 +94,7 @@ func (c *hotColumns) ask(tableID uint32) bool {
 	return true
 }
 
-// learnHot asks the other servers of a segment which columns of its table are used:
-// this one is new to the table.
+// fetchHotColumns gets the hot columns from another replica if the table is new to this server.
 func (s *Server) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
 	if !s.others(seg) || !s.hot.ask(seg.TableId) {
 		return
@@ -128,7 +126,7 @@ func (s *Server) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
 	}
 }
 
-// load reads what the process before this one knew. Without it copies serve cold.
+// load restores the persisted hot columns. It ignores errors, which only cost a cold start.
 func (c *hotColumns) load(fsys vfs.FS, dir string) {
 	raw, err := vfs.ReadFile(fsys, filepath.Join(dir, hotFile))
 	if err != nil {
@@ -141,7 +139,7 @@ func (c *hotColumns) load(fsys vfs.FS, dir string) {
 	}
 }
 
-// save writes the columns down if they changed, now and then or when forced.
+// save persists changes, at most every hotInterval unless forced.
 func (c *hotColumns) save(fsys vfs.FS, dir string, force bool) error {
 	c.mu.Lock()
 	if !c.dirty || !force && time.Since(c.saved) < hotInterval {
@@ -157,16 +155,16 @@ func (c *hotColumns) save(fsys vfs.FS, dir string, force bool) error {
 	return vfs.WriteFile(fsys, filepath.Join(dir, hotFile), raw)
 }
 
-// saveHot writes down which columns are used; a disk that does not take it costs
-// a cold start.
+// saveHotColumns persists the hot columns if they changed, at most once a minute unless forced.
+// Errors are only logged.
 func (s *Server) saveHot(force bool) {
 	if err := s.hot.save(s.cfg.FS, s.cfg.DataDir, force); err != nil {
 		s.log.Warn("could not save column usage", "err", err)
 	}
 }
 
-// warm reads of a copy what queries are likely to, and then lets it serve. Opening
-// a column reads all of it, since its checksums are compared.
+// warm opens a segment's hot columns and then clears its cold flag. Opening a column reads all of
+// it to verify the checksums.
 func (s *Server) warm(ctx context.Context, seg *pb.Segment, h *holder) {
 	defer s.poke()
 	defer h.cold.Store(false)

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// wipe does this server's part of a job that takes what is left of purged rows from all disks: their keys,
-// the blocks that they came in, and files that crashes or an absence left. Only reconcile calls it.
+// wipe performs this server's part of a job that erases all traces of purged rows from disk: index
+// keys, write blocks and orphaned files. Only the reconcile loop calls it.
 func (s *Server) wipe(st *clusterview.State) {
 	job := api.WantedWipe(maps.Values(st.Jobs))
 	if job == nil || job.Number <= s.wiped.Load() {
@@ -18,7 +18,7 @@ func (s *Server) wipe(st *clusterview.State) {
 	}
 	for _, k := range s.keys.all() {
 		if k.purged.Load() < purgedIndex(st.Tables[k.id.table], k.id.partition) {
-			return // reconcile comes again when its index is renewed
+			return // a later pass continues after the index is rebuilt
 		}
 	}
 	if since := time.UnixMicro(job.CreatedMicros); since.After(s.wipedBefore) {
@@ -39,8 +39,9 @@ func (s *Server) wipe(st *clusterview.State) {
 	})
 }
 
-// neverCommitted tells the blocks that no commit can name any more: those behind the fence of their table,
-// and those of a table that was dropped. Ids of tables rise, so that one below a known one is not still to come.
+// neverCommitted returns a predicate for blocks that can no longer be committed: those staged
+// before their table's fence, and those of dropped tables. Table IDs increase, so an unknown ID
+// below a known one was dropped.
 func neverCommitted(st *clusterview.State) func(id string, staged time.Time) bool {
 	newest := uint32(0)
 	for id := range st.Tables {

@@ -13,23 +13,17 @@ import (
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
-// Rows that SQL writes come as blocks. A broker has them staged here, commits them by an
-// entry of the log, and the consumer of the table's write partition reads them in the order
-// that the log gave them, as it would read a stream (writesource.go). So replicas, seals,
-// merges and audits are those of streams.
-
-// sweepBlocksInterval is how often blocks are looked for that nobody wants any more.
+// sweepBlocksInterval is how often unneeded blocks are deleted.
 const sweepBlocksInterval = 10 * time.Second
 
-// writeStream is what consumers of the write partition go by in the place of a stream's config.
+// writeStream is the stream config of write partitions.
 var writeStream = &schema.StreamConfig{Kind: "writes", Decoder: "writes", Start: "smallest"}
 
-// maxWriteBlocks is the number of blocks from which on the segment that takes them ends: the
-// state names each of them until then.
+// maxWriteBlocks is the block count at which a segment ends. It bounds the cluster state, which
+// lists every block.
 const maxWriteBlocks = 20_000
 
-// streamOf returns the config of the stream that a table's partitions are read from, which may be
-// its write partition.
+// streamOf returns the stream config for a table's consumers, which may read its write partition.
 func streamOf(t *schema.Table) *schema.StreamConfig {
 	s := t.Config.Stream
 	switch {
@@ -43,19 +37,19 @@ func streamOf(t *schema.Table) *schema.StreamConfig {
 	return &w
 }
 
-// consumed tells whether a table has partitions that are read.
+// needsConsumers reports whether a table has a stream or a write partition.
 func consumed(t *clusterview.Table) bool {
 	return t.Def.Config.Stream != nil || t.Partitions[api.WritePartition] != nil
 }
 
-// openBlocks opens the folder of staged blocks.
+// openBlocks opens the block files. It must be called before the store is used.
 func (s *Server) openBlocks() (err error) {
 	s.blocks, err = blocks.Open(s.cfg.FS, filepath.Join(s.cfg.DataDir, "blocks"))
 	return err
 }
 
-// StageBlock keeps rows until their block is committed or dropped. When it returns without an
-// error they outlive a crash.
+// StageBlock durably stores a block of rows ahead of its commit. It fails if the checksum is wrong
+// or the server is draining.
 func (s *Server) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
 	if s.draining.Load() {
 		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.cfg.Instance.Id)
@@ -66,14 +60,14 @@ func (s *Server) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) er
 	return s.blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
 }
 
-// DropBlocks forgets staged blocks that are not going to be committed.
+// DropBlocks discards staged blocks that will not be committed.
 func (s *Server) DropBlocks(_ context.Context, ids []string) error {
 	s.blocks.Drop(ids...)
 	return nil
 }
 
-// keepBlocks forgets blocks of rows that are in the deep store by now, or that nobody is going
-// to commit, until the server closes.
+// runSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,
+// and those that expired uncommitted.
 func (s *Server) keepBlocks() {
 	for sleep(s.ctx, sweepBlocksInterval) {
 		s.sweepBlocks()
@@ -82,13 +76,13 @@ func (s *Server) keepBlocks() {
 
 func (s *Server) sweepBlocks() {
 	if s.blocks.Len() > 0 {
-		// An hour more than a transaction has: clocks differ.
+		// The extra hour allows for clock skew.
 		s.blocks.Sweep(s.wantedBlocks, s.cfg.Now().Add(-api.StagedFor-time.Hour))
 	}
 }
 
-// wantedBlocks returns the committed blocks whose rows are not in the deep store yet; false means that
-// the state is not known well enough.
+// wantedBlocks returns the committed blocks whose segments are not durable yet. known is false if
+// the view is stale.
 func (s *Server) wantedBlocks() (wanted map[string]bool, known bool) {
 	st := s.view.State()
 	if !st.Synced || s.view.Stale() != 0 {

@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
-// writeSource is a table's write partition as a stream: its records are the committed blocks,
-// its offsets the numbers of their rows. What is in it follows from the state alone.
+// writeSource presents a table's write partition as a stream. Its records are the committed blocks
+// in the cluster state, and its offsets are row sequence numbers.
 type writeSource struct {
 	srv   *Server
 	table uint32
@@ -81,8 +81,8 @@ func (w *writeSource) RetentionMillis(context.Context) (int64, error) { return -
 // Close implements ingest.Source.
 func (w *writeSource) Close() error { return nil }
 
-// writeReader reads committed blocks, one at a time: whoever asks for the rows of a commit
-// then finds a state of the segment that has them and no more.
+// writeReader returns one committed block per batch, so the segment is published at every commit
+// boundary.
 type writeReader struct {
 	w       *writeSource
 	next    uint64
@@ -113,8 +113,8 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// lost tells that the rows up to a number are in no block any more: the segments with them are in the deep store, or
-// they are lost.
+// outOfRange returns the error for rows before from that no longer have blocks, because they are in
+// durable segments or lost.
 func (r *writeReader) lost(from uint64) error {
 	return &ingest.OutOfRangeError{Wanted: ingest.Offset(api.WriteOffset(r.next)), Earliest: ingest.Offset(api.WriteOffset(from)),
 		Latest: ingest.Offset(api.WriteOffset(from)), Missing: int64(from - r.next)}
@@ -184,19 +184,19 @@ func (r *writeReader) Close() error {
 	return nil
 }
 
-// writeDecoder reads the rows of blocks. The log takes only blocks of a table's present
-// schema, and a change of that ends the segment: so the columns are those of the segment.
+// writeDecoder decodes blocks. Their columns match the segment's, because the log accepts only
+// blocks of the current schema and a schema change ends the segment.
 type writeDecoder struct {
 	fields []schema.Field
-	// refused are records of a stream that gave no rows, of which the last block tells: as its key.
+	// rejected holds the rejected records attached to the last block, which arrive as the record
+	// key.
 	refused refusals
 }
 
 var _ ingest.Decoder = (*writeDecoder)(nil)
 
-// Decode implements ingest.Decoder, for a block at a time, as writeReader gives them. What cannot
-// be read is refused, and then the segment lacks rows that the state knows of, which its consumer
-// reports.
+// Decode implements ingest.Decoder for one block at a time. An unreadable block is rejected, which
+// leaves the segment with fewer rows than the cluster state records.
 func (d *writeDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.Rejected, out.RecordRows, out.Rows.N = out.Rejected[:0], out.RecordRows[:0], 0
 	out.Runs = make([]column.Encoded, len(d.fields))

@@ -20,12 +20,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// writeFault is what happens at a step of a statement that writes: a block on its way to a server,
-// or a commit on its way to the log.
+// writeFault is a fault injected while a statement stages a block or commits.
 type writeFault struct {
 	name string
-	// after tells that the step is done and only its answer is lost; kill that the server dies
-	// there and is started again; disk that the server cannot write meanwhile.
+	// after loses the response of an applied step, kill restarts the server, and disk fails its
+	// writes.
 	after, kill, disk bool
 }
 
@@ -34,7 +33,7 @@ var writeFaults = []writeFault{
 	{name: "death before", kill: true}, {name: "death after", kill: true, after: true},
 }
 
-// writeSteps is a broker's way to the cluster, with one fault at a time.
+// writeSteps connects a broker to the cluster and injects one fault at a time.
 type writeSteps struct {
 	api.Controller
 	c *cluster
@@ -51,14 +50,14 @@ func (w *writeSteps) arm(step int, f writeFault) {
 	w.left, w.fault = step, f
 }
 
-// reached tells whether the fault has come.
+// reached reports whether the fault was injected.
 func (w *writeSteps) reached() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.left <= 0
 }
 
-// step carries out a step, or what the fault makes of it.
+// step runs a step, injecting the fault if it is due.
 func (w *writeSteps) step(do func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,10 +109,8 @@ func (s stepServer) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byt
 	return s.steps.step(func() error { return s.Server.StageBlock(ctx, b, data) })
 }
 
-// TestWritesWithFaultsAtEveryStep lets something fail at every step that statements take with
-// servers and the log. What a client was told is so: acknowledged rows are there once, refused
-// ones never; where the client was told that nobody knows, all rows of the statement are there or
-// none.
+// TestWritesWithFaultsAtEveryStep injects each fault at each step of a write. Acknowledged rows
+// must exist once, rejected rows never, and a write with an unknown outcome must be atomic.
 func TestWritesWithFaultsAtEveryStep(t *testing.T) {
 	testutil.VirtualTime(t, testWritesWithFaultsAtEveryStep)
 }
@@ -131,12 +128,12 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 		testutil.Eventually(t, func() error { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) })
 		return n
 	}
-	// More rows than a statement gathers: they are staged by themselves. Few rows come with the commit.
+	// Enough rows to be staged as a block instead of inlined.
 	const copied = 10_001
 	kinds := []struct {
-		sql   string // with rows behind it for COPY
+		sql   string // COPY data is generated separately
 		steps int
-		// rows that are there before, and after it was done
+		// expected result before and after the statement
 		before, after int
 		count         string
 	}{
@@ -167,7 +164,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 					if err == nil || w.reached() {
 						return true
 					}
-					conn.Exec(context.Background(), "ROLLBACK") // it found that a server has not come back yet
+					conn.Exec(context.Background(), "ROLLBACK") // the server was still restarting
 					return false
 				})
 				if !w.reached() {
@@ -187,7 +184,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 			}
 		}
 	}
-	// By and by the rows that came with commits are in files, and the state has them no more.
+	// Inline rows are eventually flushed to files and leave the state.
 	rows := count("SELECT (SELECT count(*) FROM one) + (SELECT count(*) FROM two)")
 	eventually(t, "rows in files", func() bool {
 		held := uint64(0)
@@ -205,7 +202,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	}
 }
 
-// copyLines are different enough to be no small block.
+// copyLines returns rows that are varied enough not to fit in an inline block.
 func copyLines(id, rows int) string {
 	var b strings.Builder
 	for i := range rows {
@@ -214,7 +211,7 @@ func copyLines(id, rows int) string {
 	return b.String()
 }
 
-// connectBroker starts a broker that reaches the cluster by steps, and connects to it.
+// connectBroker starts a broker that reaches the cluster through w, and connects to it.
 func connectBroker(t *testing.T, w *writeSteps) *pgx.Conn {
 	t.Helper()
 	return connectTo(t, w, w)

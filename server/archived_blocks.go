@@ -19,9 +19,10 @@ import (
 // reads these copies when no server has a block, as after a restore. It writes them only when it
 // shuts down, because the leader cannot fetch its blocks afterwards.
 
+// archiveLookupTimeout limits the listing and download needed to read one block.
+const archiveLookupTimeout = 2 * time.Minute
+
 const (
-	// archiveLookupTimeout limits the listing and download needed to read one block.
-	archiveLookupTimeout = 2 * time.Minute
 	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
 	finalArchiveTimeout = 10 * time.Second
 	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
@@ -82,12 +83,12 @@ func (r *writeReader) committedBlock(ctx context.Context, t *clusterview.Table, 
 }
 
 // read returns a block from the deep store, or the error of ctx if the lookup is still running.
-func (a *archiveReader) read(ctx context.Context, s *Server, b *pb.WriteBlock) ([]byte, error) {
+func (a *archiveReader) read(ctx context.Context, s *writeStore, b *pb.WriteBlock) ([]byte, error) {
 	if a.pending != nil && a.pending.blockID != b.Id {
 		a.reset()
 	}
 	if a.pending == nil {
-		lookupCtx, cancel := context.WithTimeout(s.ctx, archiveLookupTimeout)
+		lookupCtx, cancel := context.WithTimeout(s.env.ctx, archiveLookupTimeout)
 		l := &archiveLookup{blockID: b.Id, cancel: cancel, done: make(chan struct{}), packs: a.packs}
 		a.pending, a.packs = l, nil
 		safego.Go(nil, func() error { return l.run(lookupCtx, s, b) }, func(err error) {
@@ -111,14 +112,14 @@ func (a *archiveReader) read(ctx context.Context, s *Server, b *pb.WriteBlock) (
 }
 
 // run reads block b. It tries the cached listing of the packs first, and lists them again on a miss.
-func (l *archiveLookup) run(ctx context.Context, s *Server, b *pb.WriteBlock) (err error) {
+func (l *archiveLookup) run(ctx context.Context, s *writeStore, b *pb.WriteBlock) (err error) {
 	if l.packs != nil {
 		if l.data, err = l.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
 			return err
 		}
 	}
-	st := s.view.State()
-	if l.packs, err = blockarchive.OpenReader(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st), b.TableId); err != nil {
+	st := s.env.view.State()
+	if l.packs, err = blockarchive.OpenReader(ctx, s.env.DeepStore, st.ClusterID, predecessors(st), b.TableId); err != nil {
 		return err
 	}
 	l.data, err = l.packs.Read(ctx, b)
@@ -141,25 +142,31 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
 	// on an unreachable stream, must not use up the time for the upload.
 	deadline := time.Now().Add(feederStopTimeout)
-	for s.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
+	for s.feeds.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
 	}
+	return s.writes.archive(ctx, s.cfg.Standalone)
+}
+
+// archive uploads the committed blocks that are not in the deep store yet. standalone is true if
+// the controller runs in this process.
+func (s *writeStore) archive(ctx context.Context, standalone bool) error {
 	if s.blocks.Len() == 0 {
 		return nil
 	}
-	st := s.view.State()
+	st := s.env.view.State()
 	// If the controllers do not archive to this deep store, nothing would ever delete the packs. A
 	// standalone or restored cluster always archives to it, so it needs no check, which would fail
 	// until its first state has been archived.
-	if !s.cfg.Standalone && len(predecessors(st)) == 0 {
-		if archived, err := hasObjects(ctx, s.cfg.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
+	if !standalone && len(predecessors(st)) == 0 {
+		if archived, err := hasObjects(ctx, s.env.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
 			return err
 		}
 	}
-	w, err := blockarchive.OpenWriter(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st))
+	w, err := blockarchive.OpenWriter(ctx, s.env.DeepStore, st.ClusterID, predecessors(st))
 	if err != nil {
 		return err
 	}
-	st, _ = s.latestState(ctx)
+	st, _ = s.env.latestState(ctx)
 	tables := func(yield func([]*pb.WriteBlock) bool) {
 		for _, t := range st.Tables {
 			if !yield(slices.Collect(t.Blocks(0))) {

@@ -116,7 +116,7 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 		c := newArchivedCluster(t)
 		rows := c.write()
 		// A feeder that never stops must not prevent the upload.
-		c.srv.feeders.Add(1)
+		c.srv.feeds.feeders.Add(1)
 		c.disconnect() // a process closes its listeners first
 		c.srv.Drain(t.Context())
 		c.srv.Close()

@@ -24,8 +24,8 @@ import (
 )
 
 // segmentPath returns the path of a segment's local file.
-func (s *Server) path(tableID uint32, name string) string {
-	return filepath.Join(s.segmentDir(), strconv.Itoa(int(tableID)), name+".seg")
+func (e *serverEnv) path(tableID uint32, name string) string {
+	return filepath.Join(e.segmentDir(), strconv.Itoa(int(tableID)), name+".seg")
 }
 
 // objectKey is the content-addressed name of a segment in the deep store.
@@ -35,7 +35,7 @@ func objectKey(table, name string, crc uint32) string {
 
 // buildAndPublish builds the file of an ended segment, swaps it in for the in-memory rows, and
 // commits it.
-func (s *Server) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.buildSlots)
 	if err != nil {
 		return err
@@ -51,15 +51,15 @@ func (s *Server) buildAndPublish(ctx context.Context, t *clusterview.Table, seg 
 	return s.publish(ctx, t, seg, h)
 }
 
-func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	start := time.Now()
 	src, ok := h.acquire()
 	if !ok {
 		return errors.New("the segment has no rows on this server")
 	}
 	defer src.Release()
-	path := s.path(seg.TableId, seg.Name)
-	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {
+	path := s.env.path(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	table, err := t.At(seg.SchemaVersion)
@@ -71,11 +71,11 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
 	polite := s.newDeference()
-	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.segmentFormat(), Yield: polite.yield}
-	if _, err := build.Segment(ctx, s.cfg.FS, path, src, cfg); err != nil {
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.segmentFormat(), Yield: polite.yield}
+	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}
-	file, err := immutable.Open(s.cfg.FS, path, immutable.Options{})
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
 	if err != nil {
 		return err
 	}
@@ -85,32 +85,32 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	if h.journal != nil {
 		if err := h.journal.Remove(); err != nil {
-			s.log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the sweep retries
+			s.env.log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the sweep retries
 		}
 	}
 	took := time.Since(start)
-	s.metrics.steps.WithLabelValues(stepBuild).Observe(took.Seconds())
-	s.cfg.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - polite.waited).Seconds()})
-	s.log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
+	s.env.metrics.steps.WithLabelValues(stepBuild).Observe(took.Seconds())
+	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - polite.waited).Seconds()})
+	s.env.log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
 	return nil
 }
 
 // segmentFormat returns the format version for new segment files. Replicas can disagree during a
 // rolling upgrade; they then adopt the file that was committed first.
-func (s *Server) segmentFormat() uint32 {
-	return api.SegmentFormat(maps.Values(s.view.State().Instances))
+func (e *serverEnv) segmentFormat() uint32 {
+	return api.SegmentFormat(maps.Values(e.view.State().Instances))
 }
 
 // publish commits the checksum and statistics of a built file for all replicas. It does nothing if
 // identical bytes are already committed. If different bytes are, the controller records a conflict
 // and this replica fetches the committed file.
-func (s *Server) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	start := time.Now()
-	crc, size, err := s.checksum(s.path(seg.TableId, seg.Name))
+	crc, size, err := s.checksum(s.env.path(seg.TableId, seg.Name))
 	if err != nil {
 		return failed(stepCommit, err)
 	}
-	if now := s.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
+	if now := s.env.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
 		h.verified.Store(true)
 		return nil
 	}
@@ -119,35 +119,35 @@ func (s *Server) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return nil
 	}
 	req := &pb.PublishSegmentRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, Segment: seg.Name, Crc: crc, Bytes: size,
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Crc: crc, Bytes: size,
 		RowSum: info.Meta.RowSum, HasTime: info.Meta.HasTime, MinTime: info.Meta.MinTime, MaxTime: info.Meta.MaxTime,
-		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: s.cfg.Now().UnixMicro(),
+		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: s.env.Now().UnixMicro(),
 	}
 	if seg.Rereads != "" {
 		req.Rows, req.Records, req.Rejected = uint64(info.Meta.NumDocs), info.Meta.Records, info.Meta.Rejected
 	}
-	if _, err := s.cfg.Controller.PublishSegment(ctx, req); err != nil {
+	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
 		return failed(stepCommit, s.refused(seg, err))
 	}
 	h.verified.Store(true)
-	s.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(start).Seconds())
-	s.log.Info("segment committed", "table", t.Name, "segment", seg.Name, "crc", fmt.Sprintf("%08x", crc), "bytes", size)
-	return failed(stepCommit, s.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
+	s.env.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(start).Seconds())
+	s.env.log.Info("segment committed", "table", t.Name, "segment", seg.Name, "crc", fmt.Sprintf("%08x", crc), "bytes", size)
+	return failed(stepCommit, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
 }
 
 // handlePublishError quarantines a file that differs from the committed one, provided that the deep
 // store or another replica can supply the committed file. It returns err.
-func (s *Server) refused(seg *pb.Segment, err error) error {
-	now := s.view.State().Segment(seg.TableId, seg.Name)
-	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.others(now)) {
+func (s *sealedService) refused(seg *pb.Segment, err error) error {
+	now := s.env.view.State().Segment(seg.TableId, seg.Name)
+	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.others(now)) {
 		s.Quarantine(seg.Name, err)
 	}
 	return err
 }
 
 // checksum returns the CRC32C and size of a file.
-func (s *Server) checksum(path string) (uint32, uint64, error) {
-	f, err := s.cfg.FS.Open(path)
+func (s *sealedService) checksum(path string) (uint32, uint64, error) {
+	f, err := s.env.FS.Open(path)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -165,27 +165,27 @@ const uploadTurn = 15 * time.Second
 
 // shouldUpload reports whether it is this server's turn to upload a committed segment. Turns follow
 // Segment.Replicas: Segment.Serving changes during a commit, so two servers could both come first.
-func (s *Server) uploads(seg *pb.Segment) bool {
+func (s *sealedService) uploads(seg *pb.Segment) bool {
 	ids := seg.Replicas
-	at, n := slices.Index(ids, s.cfg.Instance.Id), max(len(ids), 1)
+	at, n := slices.Index(ids, s.env.Instance.Id), max(len(ids), 1)
 	if at < 0 {
 		at = n // assigned replicas go first
 	} else {
 		at = (at + int(crc32.ChecksumIEEE([]byte(seg.Name))%uint32(n))) % n
 	}
-	return at == 0 || s.draining.Load() || s.since(seg.CommittedMicros) > time.Duration(at)*s.uploadTurn
+	return at == 0 || s.env.draining.Load() || s.env.since(seg.CommittedMicros) > time.Duration(at)*s.uploadTurn
 }
 
 // upload copies a committed file to the deep store and records where.
-func (s *Server) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := slot(ctx, s.uploadSlots)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if now := s.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status == pb.SegmentStatus_SEGMENT_DURABLE {
-		if s.tasks.failed(seg.Name) { // another replica was faster
-			s.deepStoreAnswered(ctx, nil)
+	if now := s.env.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+		if s.env.tasks.failed(seg.Name) { // another replica was faster
+			s.env.deepStoreAnswered(ctx, nil)
 		}
 		return nil // the task was scheduled from an older state
 	}
@@ -195,35 +195,35 @@ func (s *Server) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	}
 	key := objectKey(t.Name, seg.Name, seg.Crc)
 	kept, err := s.put(ctx, key, seg, t.Def.Config.Encryption)
-	s.deepStoreAnswered(ctx, err)
+	s.env.deepStoreAnswered(ctx, err)
 	if err != nil {
 		return failed(stepUpload, err)
 	}
-	s.cfg.Meter.Add(t.Def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: seg.Bytes})
+	s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: seg.Bytes})
 	if gone, err := s.tellDurable(ctx, key, seg, kept); gone || err != nil {
 		return err
 	}
-	s.metrics.steps.WithLabelValues(stepUpload).Observe(time.Since(start).Seconds())
-	s.log.Info("segment durable", "table", t.Name, "segment", seg.Name, "key", key, "took", time.Since(start))
-	return failed(stepUpload, s.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
+	s.env.metrics.steps.WithLabelValues(stepUpload).Observe(time.Since(start).Seconds())
+	s.env.log.Info("segment durable", "table", t.Name, "segment", seg.Name, "key", key, "took", time.Since(start))
+	return failed(stepUpload, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
 }
 
 // markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
 // or backup references its file, markDurable deletes the orphaned object instead.
-func (s *Server) tellDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
-	res, err := s.cfg.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, Segment: seg.Name, Uri: s.cfg.DeepStore.URI(key),
+func (s *sealedService) tellDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
+	res, err := s.env.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key),
 		Encryption: kept.SSE, KmsKey: kept.KMSKey, EncryptedBy: kept.EncryptedBy,
 	})
 	if errors.Is(err, api.ErrNotFound) {
-		return true, failed(stepDelete, s.cfg.DeepStore.Delete(ctx, key))
+		return true, failed(stepDelete, s.env.DeepStore.Delete(ctx, key))
 	}
 	return err == nil && res.GetSegment() == nil, failed(stepUpload, err)
 }
 
 // verify checks the local file against the committed checksum. It caches success, because uploads
 // are retried often during a deep-store outage.
-func (s *Server) verify(seg *pb.Segment) error {
+func (s *sealedService) verify(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {
 		return errors.New("the segment is no longer hosted on this server")
@@ -231,7 +231,7 @@ func (s *Server) verify(seg *pb.Segment) error {
 	if h.verified.Load() {
 		return nil
 	}
-	crc, _, err := s.checksum(s.path(seg.TableId, seg.Name))
+	crc, _, err := s.checksum(s.env.path(seg.TableId, seg.Name))
 	switch {
 	case err != nil:
 		return err
@@ -245,18 +245,18 @@ func (s *Server) verify(seg *pb.Segment) error {
 }
 
 // recordDeepStoreResult updates the deep store's health from the result of a request.
-func (s *Server) deepStoreAnswered(ctx context.Context, err error) {
+func (e *serverEnv) deepStoreAnswered(ctx context.Context, err error) {
 	switch {
 	case err == nil || errors.Is(err, objstore.ErrNotFound):
-		s.health.set("deep store", "ok")
+		e.health.set("deep store", "ok")
 	case ctx.Err() == nil:
-		s.health.set("deep store", err.Error())
+		e.health.set("deep store", err.Error())
 	}
 }
 
 // put copies the local file of a segment to the deep store, and returns how it is encrypted there.
-func (s *Server) put(ctx context.Context, key string, seg *pb.Segment, e schema.Encryption) (objstore.Storage, error) {
-	f, err := s.cfg.FS.Open(s.path(seg.TableId, seg.Name))
+func (s *sealedService) put(ctx context.Context, key string, seg *pb.Segment, e schema.Encryption) (objstore.Storage, error) {
+	f, err := s.env.FS.Open(s.env.path(seg.TableId, seg.Name))
 	if err != nil {
 		return objstore.Storage{}, err
 	}
@@ -265,5 +265,5 @@ func (s *Server) put(ctx context.Context, key string, seg *pb.Segment, e schema.
 	if err != nil {
 		return objstore.Storage{}, err
 	}
-	return objstore.PutEncrypted(ctx, s.cfg.DeepStore, key, io.NewSectionReader(f, 0, size), size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
+	return objstore.PutEncrypted(ctx, s.env.DeepStore, key, io.NewSectionReader(f, 0, size), size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
 }

@@ -12,11 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/server/servertest"
@@ -44,7 +46,8 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 	c.t.Helper()
 	st := c.srv.View().State().TableByName("events")
 	def, cfg, stream := *st.Def, *st.Def.Config, *st.Def.Config.Stream
-	def.Version = c.srv.tables.runtime(def.ID).table().Version + 1
+	c.version = max(c.version, def.Version) + 1
+	def.Version = c.version
 	def.Config, cfg.Stream = &cfg, &stream
 	change(&cfg)
 	t := *st
@@ -138,7 +141,7 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	// A replay of the first segment still uses the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	mustRemove(t, c.srv.path(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
+	mustRemove(t, c.srv.env.path(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
 	c.start()
 	c.holds(52)
 	check()
@@ -244,7 +247,7 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 	c.add(0, 0, 250)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 2 })
 	c.srv.Close()
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.segmentDir())
 	c.start()
 	c.holds(250)
 	c.deep.down.Store(false)
@@ -285,11 +288,11 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				}
 				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 				eventually(t, "an empty data folder", func() bool {
-					files, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"))
+					files, _ := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*"))
 					return len(files) == 0
 				})
 				eventually(t, "no consumer", func() bool { return len(c.srv.tables.allConsumers()) == 0 && len(c.srv.set.all()) == 0 })
-				if held := c.srv.memory.held.Load(); held != 0 {
+				if held := c.srv.set.memory.held.Load(); held != 0 {
 					t.Errorf("%d bytes are still counted", held)
 				}
 			})
@@ -302,7 +305,7 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 // ageFiles backdates all files under dir.
 func aged(t *testing.T, dir string) {
 	t.Helper()
-	then := time.Now().Add(-2 * sweepAge)
+	then := time.Now().Add(-2 * time.Hour)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -322,7 +325,7 @@ func testSweepAtStart(t *testing.T) {
 	c.holds(150)
 	c.durable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.path(seg.TableId, seg.Name)
 	c.srv.Close()
 	dir := filepath.Dir(path)
 	write := func(name string) string {
@@ -401,7 +404,13 @@ func testDrain(t *testing.T) {
 	c.holds(50)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	qctx, long := c.srv.queries.begin(context.Background(), "long")
+	c.srv.env.waitForSegments = time.Hour
+	long := make(chan error, 1)
+	go func() { // waits for a segment that never arrives
+		_, err := c.srv.Execute(t.Context(), "long", &plan.Fragment{Segments: []string{"x"}}, nil)
+		long <- err
+	}()
+	synctest.Wait()
 	ended := make(chan struct{})
 	go func() { defer close(ended); c.srv.Drain(ctx) }()
 	eventually(t, "the consumer stops", func() bool { return len(c.srv.tables.allConsumers()) == 0 })
@@ -418,10 +427,9 @@ func testDrain(t *testing.T) {
 	if c.srv.heartbeat().Draining != true {
 		t.Error("the heartbeat does not say that the server drains")
 	}
-	if !c.srv.Cancel("long") || qctx.Err() == nil {
+	if !c.srv.Cancel("long") || sqlerr.Code(<-long) != sqlerr.QueryCanceled {
 		t.Error("the query was not cancelled")
 	}
-	c.srv.queries.done(long)
 	<-ended
 	c.restart()
 	c.holds(100)
@@ -452,7 +460,7 @@ func testSegmentDownload(t *testing.T) {
 			t.Errorf("%s from %s: %d, want %d", path, from, w.Code, want)
 		}
 	}
-	want, err := os.ReadFile(c.srv.path(seg.TableId, seg.Name))
+	want, err := os.ReadFile(c.srv.env.path(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

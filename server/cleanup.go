@@ -19,12 +19,12 @@ import (
 )
 
 // removeFile deletes the local file of a dropped segment.
-func (s *Server) removeFile(tableID uint32, name string) error {
+func (s *sealedService) removeFile(tableID uint32, name string) error {
 	s.removeDerived(tableID, name)
-	if err := s.forgetRows(tableID, name); err != nil {
+	if err := s.env.forgetRows(tableID, name); err != nil {
 		return failed(stepDelete, err)
 	}
-	if err := s.cfg.FS.Remove(s.path(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := s.env.FS.Remove(s.env.path(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return failed(stepDelete, err)
 	}
 	return nil
@@ -96,17 +96,17 @@ func deleter(st *clusterview.State, seg *pb.Segment) string {
 }
 
 // deleteObjects removes the objects of deleted segments from the deep store.
-func (s *Server) deleteObjects(st *clusterview.State) {
+func (s *sealedService) deleteObjects(st *clusterview.State) {
 	for _, seg := range s.deletions.all() {
 		if st.Segment(seg.TableId, seg.Name) != nil {
 			continue // st is older than the deletion
 		}
 		s.removeForgotten(seg)
-		if deleter(st, seg) != s.cfg.Instance.Id {
+		if deleter(st, seg) != s.env.Instance.Id {
 			s.deletions.drop(seg.Name)
 			continue
 		}
-		s.task("delete "+seg.Name, func(ctx context.Context) error {
+		s.env.task("delete "+seg.Name, func(ctx context.Context) error {
 			err := s.deleteObject(ctx, seg)
 			if err == nil {
 				s.deletions.drop(seg.Name)
@@ -117,24 +117,24 @@ func (s *Server) deleteObjects(st *clusterview.State) {
 }
 
 // removeUnopenedFiles removes the files of a deleted segment that has no handle, as after a crash.
-func (s *Server) removeForgotten(seg *pb.Segment) {
-	if s.set.get(seg.Name) != nil || s.tasks.busy(seg.Name) {
+func (s *sealedService) removeForgotten(seg *pb.Segment) {
+	if s.set.get(seg.Name) != nil || s.env.tasks.busy(seg.Name) {
 		return // dropping the handle removes the files
 	}
 	if err := s.removeFile(seg.TableId, seg.Name); err != nil {
-		s.log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
+		s.env.log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
 	}
 }
 
-func (s *Server) deleteObject(ctx context.Context, seg *pb.Segment) error {
-	key, err := s.cfg.DeepStore.Key(seg.Uri)
+func (s *sealedService) deleteObject(ctx context.Context, seg *pb.Segment) error {
+	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {
 		// The object is in a store that this server is not configured for.
-		s.log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		s.env.log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
-	err = s.cfg.DeepStore.Delete(ctx, key)
-	s.deepStoreAnswered(ctx, err)
+	err = s.env.DeepStore.Delete(ctx, key)
+	s.env.deepStoreAnswered(ctx, err)
 	return err
 }
 
@@ -148,7 +148,7 @@ const (
 // sweep removes files orphaned by crashes or missed deletions, on its first call and then every
 // sweepInterval. The file of a known segment is removed only if the segment is durable and assigned
 // elsewhere. Only the reconcile loop calls it.
-func (s *Server) sweep(st *clusterview.State) {
+func (s *sealedService) sweep(st *clusterview.State) {
 	if now := time.Now(); now.Sub(s.swept) > sweepInterval {
 		first := s.swept.IsZero()
 		s.swept = now
@@ -158,10 +158,10 @@ func (s *Server) sweep(st *clusterview.State) {
 	}
 }
 
-func (s *Server) sweepFolder(st *clusterview.State, first bool) {
-	tables, err := s.cfg.FS.List(s.segmentDir())
+func (s *sealedService) sweepFolder(st *clusterview.State, first bool) {
+	tables, err := s.env.FS.List(s.env.segmentDir())
 	if err != nil {
-		s.log.Warn("could not list data directory", "err", err)
+		s.env.log.Warn("could not list data directory", "err", err)
 		return
 	}
 	for _, dir := range tables {
@@ -169,16 +169,16 @@ func (s *Server) sweepFolder(st *clusterview.State, first bool) {
 		if err != nil {
 			continue // not ours
 		}
-		folder := filepath.Join(s.segmentDir(), dir)
-		names, err := s.cfg.FS.List(folder)
+		folder := filepath.Join(s.env.segmentDir(), dir)
+		names, err := s.env.FS.List(folder)
 		if err != nil {
 			continue
 		}
 		for _, name := range names {
 			path := filepath.Join(folder, name)
 			if s.leftOver(st, uint32(id), path, name, first) {
-				s.log.Info("removing orphaned file", "file", path)
-				s.cfg.FS.Remove(path) // the next sweep retries on failure
+				s.env.log.Info("removing orphaned file", "file", path)
+				s.env.FS.Remove(path) // the next sweep retries on failure
 			}
 		}
 	}
@@ -186,22 +186,22 @@ func (s *Server) sweepFolder(st *clusterview.State, first bool) {
 
 // isOrphan reports whether a file in a table's directory may be removed. Temporary files qualify
 // only in the first sweep, when no task is writing yet.
-func (s *Server) leftOver(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
+func (s *sealedService) leftOver(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
 	if strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".fetch") {
 		return first
 	}
 	base, ok := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(name, ".corrupt"), derivedSuffix), ".seg")
-	if !ok || s.set.get(base) != nil || s.tasks.busy(base) {
+	if !ok || s.set.get(base) != nil || s.env.tasks.busy(base) {
 		return false
 	}
 	if seg := st.Segment(tableID, base); seg != nil {
-		return !s.placedHere(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.old(path)
+		return !s.env.placedHere(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.old(path)
 	}
 	return s.old(path)
 }
 
-func (s *Server) old(path string) bool {
-	info, err := s.cfg.FS.Stat(path)
+func (s *sealedService) old(path string) bool {
+	info, err := s.env.FS.Stat(path)
 	return err == nil && (time.Since(info.ModTime) > sweepAge || info.ModTime.Before(s.wipedBefore))
 }
 
@@ -221,16 +221,16 @@ func withSum(cluster string) string {
 // bindCluster restricts the view to the cluster that owns the data directory. In any other cluster,
 // all local segments would be unknown and therefore dropped.
 func (s *Server) bindCluster() error {
-	raw, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile))
+	raw, err := vfs.ReadFile(s.env.FS, filepath.Join(s.env.DataDir, clusterFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		s.emptyAtStart = true
+		s.env.emptyAtStart = true
 		return nil
 	case err != nil:
 		return fmt.Errorf("could not access the data directory: %w", err)
 	}
 	s.clusterID = strings.TrimSpace(string(raw))
-	sum, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterSumFile))
+	sum, err := vfs.ReadFile(s.env.FS, filepath.Join(s.env.DataDir, clusterSumFile))
 	if noted, _, _ := strings.Cut(string(sum), " "); err == nil && string(sum) == withSum(noted) {
 		s.clusterID = noted
 	}
@@ -239,15 +239,15 @@ func (s *Server) bindCluster() error {
 			return fmt.Errorf("could not access the data directory: %w", err)
 		}
 	}
-	s.view.Expect(s.clusterID)
+	s.env.view.Expect(s.clusterID)
 	return nil
 }
 
 func (s *Server) writeCluster(id string) error {
-	if err := vfs.WriteFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterSumFile), []byte(withSum(id))); err != nil {
+	if err := vfs.WriteFile(s.env.FS, filepath.Join(s.env.DataDir, clusterSumFile), []byte(withSum(id))); err != nil {
 		return err
 	}
-	return vfs.WriteFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile), []byte(id+"\n"))
+	return vfs.WriteFile(s.env.FS, filepath.Join(s.env.DataDir, clusterFile), []byte(id+"\n"))
 }
 
 // persistClusterID stores the cluster ID on first contact, and again when a recovered cluster
@@ -270,12 +270,27 @@ func (s *Server) rememberCluster(st *clusterview.State) error {
 
 // failures returns the last error of each failing segment task or deletion, by task name.
 func (s *Server) failures() map[string]error {
-	st := s.view.State()
+	st := s.env.view.State()
 	var tables []*clusterview.Table
 	for _, t := range st.Tables {
 		tables = append(tables, t)
 	}
-	return s.tasks.failures(func(name string) bool {
+	return s.env.tasks.failures(func(name string) bool {
 		return strings.HasPrefix(name, "delete ") || slices.ContainsFunc(tables, func(t *clusterview.Table) bool { return t.Segment(name) != nil })
 	})
 }
+
+// sweepBefore immediately removes the orphaned files from before a wipe job's creation time. Only
+// the reconcile loop calls it.
+func (s *sealedService) sweepBefore(st *clusterview.State, created time.Time) {
+	if created.After(s.wipedBefore) {
+		s.wipedBefore = created
+		s.sweepFolder(st, false)
+		s.sweepRows(st)
+		s.sweepCache(st)
+	}
+}
+
+// appliedIndex returns the state index to report in heartbeats, given the index of the view. It
+// stays behind while a deletion is pending.
+func (s *sealedService) appliedIndex(seen uint64) uint64 { return s.deletions.applied(seen) }

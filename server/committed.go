@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -9,6 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
+
+// snapshotFilter hides the rows that are newer than the fragment's snapshot.
+type snapshotFilter struct{}
+
+func (snapshotFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = committed(in.Fragment, in.Segments)
+	return in, err
+}
 
 // maskAfterSnapshot hides rows past the fragment's snapshot or, without a snapshot, SQL writes
 // committed after the fragment was planned. A query therefore sees a transaction's writes in all

@@ -41,7 +41,7 @@ func (c *consumer) observedEnd() bool {
 // reconcile may not have passed on yet. The state drops the write blocks of such a segment, so a
 // view that catches up after a controller restart can skip them. Their rows are not lost.
 func (c *consumer) observedDurable() bool {
-	seg := c.srv.view.State().Segment(c.seg.TableId, c.seg.Name)
+	seg := c.env.view.State().Segment(c.seg.TableId, c.seg.Name)
 	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
 		return false
 	}
@@ -76,7 +76,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 	c.leaveFloor(end)
 	view, err := c.cut(end)
 	c.setState(consumerEnded, nil)
-	c.srv.log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
+	c.env.log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
 		"rows", end.Rows, "start", end.StartOffsetText, "end", end.EndOffsetText)
 	if next == nil {
 		next = c.srv.successor(end)
@@ -86,7 +86,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 		left = c.leftover(view.Position(), next)
 		c.h.seal(view, c.srv.nameHere(next))
 	} else {
-		c.srv.log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
+		c.env.log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
 		c.srv.set.remove(end.Name)
 	}
 	c.goOver(next, left)
@@ -95,7 +95,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 // abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
 // stays, in case no other server has the segment.
 func (c *consumer) abandon(end *pb.Segment, why error) {
-	c.srv.log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
+	c.env.log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
 	if err := c.keep(); err != nil {
 		c.srv.keptFailed(c.name(), err)
 	}
@@ -112,7 +112,7 @@ func (c *consumer) goOver(next *pb.Segment, left *leftover) {
 	c.beginNext(next, left)
 	c.h.behind.Store(false) // the next segment has inherited any watermark
 	c.srv.set.announce()
-	c.srv.poke()
+	c.env.poke()
 }
 
 // truncate returns the rows up to the agreed end.
@@ -146,6 +146,6 @@ func (c *consumer) readAll() error {
 // serving.
 func (c *consumer) level() {
 	if c.h.cold.Swap(false) {
-		c.srv.poke()
+		c.env.poke()
 	}
 }

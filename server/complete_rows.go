@@ -40,7 +40,7 @@ func (c *consumer) awaitsKeys(ctx context.Context) bool {
 		return false
 	}
 	c.setState(consumerCatchingUp, errKeys)
-	c.srv.poke()
+	c.env.poke()
 	c.pause(ctx, 50*time.Millisecond)
 	return true
 }
@@ -60,7 +60,7 @@ func (c *consumer) complete() error {
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := c.keys.take(x, view, c.srv.cfg.Now()); err != nil {
+		if err := c.keys.take(x, view, c.env.Now()); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func (c *consumer) mergeChanges(x *upsert.Index) error {
 	if out.RecordRows == nil {
 		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
 	}
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
 	records := make([]int, 0, out.Rows.N) // record index of each row
 	for record, change := range out.Changes {

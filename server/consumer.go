@@ -44,7 +44,8 @@ const (
 // EndSegment is lost, the consumer continues and later truncates at whichever proposal won.
 type consumer struct {
 	pace   pace
-	srv    *Server
+	env    *serverEnv
+	srv    *tableSet
 	rt     *tableRuntime
 	table  *schema.Table
 	seg    *pb.Segment
@@ -134,21 +135,21 @@ const hardBound = 2
 // the partition's previous segment is still consuming, because the rows past that segment's end
 // would be visible twice. A failure to open the segment is reported, and later calls retry it with
 // backoff.
-func (s *Server) startConsumer(t *clusterview.Table, seg *pb.Segment) {
-	rt := s.tables.runtime(t.Def.ID)
-	if rt == nil || s.tables.consumes(seg.TableId, seg.Partition) || !s.tasks.begin(seg.Name) {
+func (s *tableSet) startConsumer(t *clusterview.Table, seg *pb.Segment) {
+	rt := s.runtime(t.Def.ID)
+	if rt == nil || s.consumes(seg.TableId, seg.Partition) || !s.env.tasks.begin(seg.Name) {
 		return
 	}
 	launch := func() error { return s.launch(rt, t, seg, &heritage{cold: true}) }
 	launched := func(err error) {
 		err = failed(stepOpen, err)
-		s.tasks.end(seg.Name, err)
+		s.env.tasks.end(seg.Name, err)
 		if err != nil {
-			s.taskFailed(seg.Name, err)
+			s.env.taskFailed(seg.Name, err)
 		}
 	}
 	if s.hasRows(seg) {
-		safego.Go(&s.wg, launch, launched) // restoring a journal is slow
+		safego.Go(&s.env.wg, launch, launched) // restoring a journal is slow
 	} else {
 		launched(safego.Call(launch))
 	}
@@ -156,15 +157,15 @@ func (s *Server) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 
 // launch starts a consumer for seg unless one exists. Rows carried over from the previous segment
 // become its first rows.
-func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *heritage) error {
-	if s.draining.Load() {
+func (s *tableSet) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *heritage) error {
+	if s.env.draining.Load() {
 		return nil
 	}
 	table, cfg, dec, err := newConsuming(t, seg)
 	if err != nil {
 		return err
 	}
-	cfg.Format = s.segmentFormat()
+	cfg.Format = s.env.segmentFormat()
 	j, live, rows, err := s.openRows(seg, cfg)
 	if err != nil {
 		return err
@@ -178,13 +179,14 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	}
 	ctx, cancel := context.WithCancel(rt.ctx)
 	c := &consumer{
-		srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
-		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, begun: s.cfg.Now(),
-		h: s.newHolder(t, seg, stateConsuming), merger: newMerger(table),
+		env: s.env, srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
+		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, begun: s.env.Now(),
+		h: s.set.newHolder(t, seg, stateConsuming, s.env.Now()), merger: newMerger(table),
 	}
-	c.keys = c.h.keys
+	c.keys = s.keys.attach(c.h, t.Def)
 	c.keys.beginAt(seg.FirstSeq + uint64(live.Rows()))
-	c.h.live, c.h.journal, c.kept.journal = live, j, j
+	c.h.setConsuming(live, j)
+	c.kept.journal = j
 	c.h.cold.Store(from.cold)
 	c.h.saved.Store(from.saved)
 	c.report = pb.ConsumerReport{TableId: table.ID, Partition: seg.Partition, Segment: seg.Name, State: consumerCatchingUp,
@@ -195,15 +197,15 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	if from.cold || from.refilling {
 		c.beginRefill(t, rows)
 	}
-	if !s.tables.addConsumer(c) {
+	if !s.addConsumer(c) {
 		cancel()
 		c.h.drop()
 		j.Close()
 		return nil
 	}
 	s.set.add(c.h)
-	safego.Go(&s.wg, func() error { c.run(ctx); return nil }, func(err error) {
-		defer s.poke()
+	safego.Go(&s.env.wg, func() error { c.run(ctx); return nil }, func(err error) {
+		defer s.env.poke()
 		defer close(c.done)
 		if err != nil {
 			c.halt(ctx, err)
@@ -219,8 +221,8 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 func (c *consumer) halt(ctx context.Context, err error) {
 	c.closeReader()
 	c.setState(consumerStuck, err)
-	c.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
-	c.srv.log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+	c.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+	c.env.log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 	for ctx.Err() == nil {
 		if end := c.fixed.Load(); end != nil {
 			c.abandon(end, err)
@@ -236,10 +238,10 @@ func (c *consumer) finish() {
 	c.releaseStream()
 	c.settle()
 	c.standsNoMore()
-	ts := c.srv.tables
+	ts := c.srv
 	ts.removeConsumer(c)
 	if !ts.consumes(c.table.ID, c.seg.Partition) {
-		c.srv.metrics.forgetPartition(c.table.Name, c.seg.Partition)
+		c.env.metrics.forgetPartition(c.table.Name, c.seg.Partition)
 	}
 }
 
@@ -269,11 +271,15 @@ func (c *consumer) wake() {
 	}
 }
 
+// tableID returns the ID of the consumer's table.
+func (c *consumer) tableID() uint32 { return c.table.ID }
+
+// name returns the name of the consumer's segment.
 func (c *consumer) name() string { return c.seg.Name }
 
 // run consumes until the segment ends or ctx is canceled. It retries stream errors with backoff.
 func (c *consumer) run(ctx context.Context) {
-	c.srv.log.Info("consuming", "table", c.table.Name, "partition", c.seg.Partition, "segment", c.seg.Name, "offset", c.seg.StartOffsetText)
+	c.env.log.Info("consuming", "table", c.table.Name, "partition", c.seg.Partition, "segment", c.seg.Name, "offset", c.seg.StartOffsetText)
 	var wait backoff
 	for ctx.Err() == nil {
 		before := c.next
@@ -299,8 +305,8 @@ func (c *consumer) run(ctx context.Context) {
 			continue
 		}
 		c.setState(consumerRetrying, err)
-		c.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
-		c.srv.log.Warn("consumption interrupted", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+		c.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+		c.env.log.Warn("consumption interrupted", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 		c.pause(ctx, wait.next())
 	}
 }
@@ -432,10 +438,10 @@ func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	wait := time.Second
 	if c.seg.Partition == api.WritePartition { // a commit ends the wait
-		wait *= leisure(c.srv.view.State())
+		wait *= leisure(c.env.view.State())
 	}
 	if c.records > 0 && c.goal == nil {
-		wait = min(wait, max(c.deadline().Sub(c.srv.cfg.Now()), 10*time.Millisecond))
+		wait = min(wait, max(c.deadline().Sub(c.env.Now()), 10*time.Millisecond))
 	}
 	fctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -455,7 +461,7 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if c.told = heard; heard.IsZero() {
 		c.told = start
 	}
-	c.srv.metrics.steps.WithLabelValues(stepFetch).Observe(time.Since(start).Seconds())
+	c.env.metrics.steps.WithLabelValues(stepFetch).Observe(time.Since(start).Seconds())
 	if c.goal != nil {
 		return cutBatch(b, ingest.Offset(c.goal.EndOffset)), nil
 	}
@@ -493,7 +499,7 @@ func (c *consumer) endReachedInState() *pb.Segment {
 	if c.seg.Partition != api.WritePartition {
 		return nil
 	}
-	seg := c.srv.view.State().Segment(c.seg.TableId, c.seg.Name)
+	seg := c.env.view.State().Segment(c.seg.TableId, c.seg.Name)
 	if seg == nil || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || c.next < ingest.Offset(seg.EndOffset) {
 		return nil
 	}
@@ -543,7 +549,7 @@ func (c *consumer) due() string {
 		return "bytes"
 	case c.seg.Partition == api.WritePartition && c.records >= maxWriteBlocks:
 		return "blocks"
-	case !c.srv.cfg.Now().Before(c.deadline()) && !c.yields():
+	case !c.env.Now().Before(c.deadline()) && !c.yields():
 		return "time"
 	}
 	return ""
@@ -582,10 +588,10 @@ func (c *consumer) take(b *ingest.RawBatch) error {
 		return err
 	}
 	if c.first == 0 && len(b.Records) > 0 {
-		c.first = min(b.Records[0].Timestamp, c.srv.cfg.Now().UnixMicro())
+		c.first = min(b.Records[0].Timestamp, c.env.Now().UnixMicro())
 		c.kept.first.Store(c.first)
 	}
-	c.pace.took(c.srv.cfg.Now(), len(b.Records), c.allowed())
+	c.pace.took(c.env.Now(), len(b.Records), c.allowed())
 	c.keys.follow(c.live)
 	c.h.account(c.live.Bytes())
 	c.checkFloor(b)
@@ -594,7 +600,7 @@ func (c *consumer) take(b *ingest.RawBatch) error {
 	}
 	c.srv.set.grew()
 	c.observeBatch(b, newestArrival(b))
-	c.unmatched = c.rt.fields.observe(c.table.Schema, &c.out, c.unmatched, c.srv.cfg.Now())
+	c.unmatched = c.rt.fields.observe(c.table.Schema, &c.out, c.unmatched, c.env.Now())
 	return nil
 }
 
@@ -621,7 +627,7 @@ func (c *consumer) appendFirst(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 
 // append appends the rows of a batch whose decoding began at start.
 func (c *consumer) append(b *ingest.RawBatch, start time.Time) error {
-	m := c.srv.metrics
+	m := c.env.metrics
 	if err := c.complete(); err != nil {
 		c.closeReader()
 		return fmt.Errorf("segment %s: %w", c.seg.Name, err)

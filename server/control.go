@@ -19,7 +19,7 @@ const wishPause = time.Second
 // already seen, or to committed rows that a new replica lacks. An unknown watermark does not
 // override a pause, because reaching it means reading the whole stream.
 func (c *consumer) paused() bool {
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	switch {
 	case t == nil || c.floor != nil && c.floor.seq != unknownFloor || c.h.refilling.Load():
 		return false
@@ -31,7 +31,7 @@ func (c *consumer) paused() bool {
 
 // commitRequested reports whether a job has requested that the segment end now.
 func (c *consumer) askedToEnd() bool {
-	return len(c.srv.view.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
+	return len(c.env.view.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
 }
 
 // endAsked records when a consumer of the write partition first saw a request to end its segment.
@@ -48,7 +48,7 @@ func (c *consumer) hasRowsBeforeRequest() bool {
 		return true
 	}
 	if c.endAsked.at.IsZero() {
-		written := c.srv.view.State().Tables[c.table.ID].Written()
+		written := c.env.view.State().Tables[c.table.ID].Written()
 		c.endAsked = endAsked{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
 	}
 	return c.next >= c.endAsked.written || time.Since(c.endAsked.at) >= endTimeout
@@ -79,7 +79,7 @@ func (c *consumer) rest(ctx context.Context) {
 
 // pauseError returns the reason for a pause that requires a decision by an operator, or nil.
 func (c *consumer) pauseError() error {
-	if t := c.srv.view.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == api.TableRepartitioned {
+	if t := c.env.view.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == api.TableRepartitioned {
 		return errors.New(t.Pause().Reason)
 	}
 	return nil
@@ -89,7 +89,7 @@ func (c *consumer) pauseError() error {
 func (c *consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
 	c.closeReader()
 	l := &leap{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
-	c.srv.log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)
 	return c.overTo(ctx, l, "skip")
 }

@@ -65,7 +65,7 @@ func testDiskFaultPasses(t *testing.T) {
 	broken.down.Store(false)
 	c.durable(3)
 	c.holds(350)
-	if p := c.srv.memory.pending.Load(); p != 0 {
+	if p := c.srv.set.memory.pending.Load(); p != 0 {
 		t.Errorf("%d bytes wait for builds that are done", p)
 	}
 }

@@ -27,7 +27,7 @@ func testTruncatedFileHeals(t *testing.T) {
 	c.add(0, 0, 2500)
 	c.durable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.path(seg.TableId, seg.Name)
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func testUnopenedFileIsKept(t *testing.T) {
 	c.add(0, 0, 250)
 	c.durable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.path(seg.TableId, seg.Name)
 	c.srv.Close()
 	before, err := os.Stat(path)
 	if err != nil {
@@ -96,7 +96,7 @@ func testScrubRestores(t *testing.T) {
 	c.add(0, 0, 1500)
 	c.durable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	file := c.srv.path(seg.TableId, seg.Name)
+	file := c.srv.env.path(seg.TableId, seg.Name)
 	object := strings.TrimPrefix(seg.Uri, "file://")
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -108,7 +108,7 @@ func testScrubRestores(t *testing.T) {
 		return os.WriteFile(path, b, 0o600)
 	}
 	cut := func(path string) error { return os.Truncate(path, int64(len(whole)/2)) }
-	for _, place := range []struct{ name, path string }{{placeFile, file}, {placeObject, object}} {
+	for _, place := range []struct{ name, path string }{{"file", file}, {"object", object}} {
 		for i, damage := range []func(string) error{os.Remove, flip, cut} {
 			if err := damage(place.path); err != nil {
 				t.Fatal(err)
@@ -133,10 +133,10 @@ func testRepairKeepsObjectOfOwner(t *testing.T) {
 	c.durable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	dropped := &pb.Segment{Name: "of_a_clone", FileOf: seg.Name, TableId: seg.TableId, Uri: seg.Uri, Crc: seg.Crc, Bytes: seg.Bytes}
-	if err := os.Link(c.srv.path(seg.TableId, seg.Name), c.srv.path(seg.TableId, dropped.Name)); err != nil {
+	if err := os.Link(c.srv.env.path(seg.TableId, seg.Name), c.srv.env.path(seg.TableId, dropped.Name)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.srv.repairObject(t.Context(), &scrubbed{seg: dropped, place: placeObject}, nil); err != nil {
+	if err := c.srv.sealed.repairObject(t.Context(), dropped); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(strings.TrimPrefix(seg.Uri, "file://")); err != nil {
@@ -165,7 +165,7 @@ func testScrubReports(t *testing.T) {
 				return r.Name == seg.Name && strings.Contains(r.Error, "it is missing")
 			})
 	})
-	whole, err := os.ReadFile(c.srv.path(seg.TableId, seg.Name))
+	whole, err := os.ReadFile(c.srv.env.path(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

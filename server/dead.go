@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -22,13 +23,24 @@ type mask struct {
 	seg   *segment.Masked
 }
 
+// deletedFilter applies delete bitmaps.
+type deletedFilter struct {
+	env *serverEnv
+	set *segmentSet
+}
+
+func (s *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = s.visible(in.Fragment, in.Segments)
+	return in, err
+}
+
 // maskDeleted hides the rows that were deleted as of the fragment's planning state or by its own
 // transaction. A query therefore sees an UPDATE in all segments or in none.
-func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (s *deletedFilter) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
 		return segs, nil
 	}
-	st, out := s.view.State(), slices.Clone(segs)
+	st, out := s.env.view.State(), slices.Clone(segs)
 	t := st.Tables[f.Leaf.Table.ID]
 	if t != nil && t.Def != nil && t.Def.Config.Replaces() {
 		return segs, nil // its only dead rows are late rows, which the primary-key index hides
@@ -144,7 +156,7 @@ func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (se
 }
 
 // maskCached hides the rows in sets. Masks of sealed segments are cached in the segment's handle.
-func (s *Server) masked(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
+func (s *deletedFilter) masked(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
 	index := sets[len(sets)-1].Index
 	h, file := s.set.get(name), seg
 	if v, ok := seg.(*immutable.View); ok { // views are per query, so cache by the underlying segment
@@ -171,7 +183,7 @@ func (s *Server) masked(seg segment.Segment, name string, sets []*pb.DeadSet) (s
 	}
 	m := segment.MaskDead(file, docs, new(segment.Identity))
 	if h != nil {
-		h.keepMask(&mask{file, index, m})
+		h.keepMask(file, index, m)
 	}
 	return over(m), nil
 }
@@ -189,7 +201,8 @@ func (h *holder) maskOf(file segment.Segment, index uint64) *segment.Masked {
 // maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
-func (h *holder) keepMask(m *mask) {
+func (h *holder) keepMask(file segment.Segment, index uint64, masked *segment.Masked) {
+	m := &mask{file, index, masked}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if m.file != segment.Segment(h.file) && m.file != segment.Segment(h.remote) && !h.encrypted.is(m.file) {

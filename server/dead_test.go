@@ -85,7 +85,7 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 			for _, seg := range tc.state {
 				changes = append(changes, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 			}
-			s := &Server{view: viewOf(t, &pb.WatchEvent{Index: 2, Snapshot: true, SnapshotEnd: true, Changes: changes})}
+			s := &deletedFilter{env: &serverEnv{envConfig: envConfig{view: viewOf(t, &pb.WatchEvent{Index: 2, Snapshot: true, SnapshotEnd: true, Changes: changes})}}}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, Dead: 1}}
 			segs, err := s.visible(f, []segment.Segment{tc.seg})
 			var missing *MissingError

@@ -59,11 +59,11 @@ type encryptedFile struct {
 
 // reserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
 // elements of segs that do not fit with block-cache views. Call done after releasing the segments.
-func (s *Server) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
+func (s *sealedService) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
 	var promised int64
 	var viewed []segment.Segment
 	var session *blockcache.Session
-	d, now, t := &s.decrypted, s.cfg.Now().Unix(), s.view.State().Tables[f.Leaf.Table.ID]
+	d, now, t := &s.decrypted, s.env.Now().Unix(), s.env.view.State().Tables[f.Leaf.Table.ID]
 	for i, seg := range segs {
 		file, ok := seg.(*immutable.Segment)
 		h := s.set.get(seg.Metadata().Name)
@@ -127,7 +127,7 @@ func (e *encryptedFile) is(seg segment.Segment) bool {
 
 // evictDecrypted measures the decrypted memory and, near the limit, reopens the least recently used
 // segments. Only the reconcile loop calls it.
-func (s *Server) boundDecrypted(st *clusterview.State) {
+func (s *sealedService) boundDecrypted(st *clusterview.State) {
 	if s.cfg.Keys == nil {
 		return
 	}
@@ -138,14 +138,12 @@ func (s *Server) boundDecrypted(st *clusterview.State) {
 	var uses []use
 	var held, size int64
 	for _, h := range s.set.all() {
-		h.mu.Lock()
-		if h.file != nil && h.file.Sparse() {
-			uses = append(uses, use{h, h.file.Held(), h.encrypted.used.Load()})
-			held, size = held+h.file.Held(), size+int64(h.file.SizeBytes())
+		if n, total, ok := h.decryptedSize(); ok {
+			uses = append(uses, use{h, n, h.encrypted.used.Load()})
+			held, size = held+n, size+total
 		}
-		h.mu.Unlock()
 	}
-	limit, idle := s.cfg.DecryptedBytes, s.cfg.Now().Add(-decryptedIdle).Unix()
+	limit, idle := s.cfg.DecryptedBytes, s.env.Now().Add(-decryptedIdle).Unix()
 	s.decrypted.held.Store(held)
 	s.decrypted.tight.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {
@@ -161,6 +159,9 @@ func (s *Server) boundDecrypted(st *clusterview.State) {
 			continue
 		}
 		held -= u.held
-		s.task(seg.Name, func(context.Context) error { return failed(stepLoad, s.reopen(t, seg, u.h)) })
+		s.env.task(seg.Name, func(context.Context) error { return failed(stepLoad, s.reopen(t, seg, u.h)) })
 	}
 }
+
+// decryptionLimited reports whether fragments must call reserveDecrypted.
+func (s *sealedService) decryptionLimited() bool { return s.decrypted.tight.Load() }

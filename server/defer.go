@@ -28,9 +28,9 @@ type deference struct {
 
 // newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is
 // over budget or the server is draining.
-func (s *Server) newDeference() *deference {
+func (s *sealedService) newDeference() *deference {
 	wanted := func() bool {
-		return s.leaves.Load() > 0 && s.memory.held.Load() <= s.memory.room() && !s.draining.Load()
+		return s.env.leaves.Load() > 0 && s.set.memory.held.Load() <= s.set.memory.room() && !s.env.draining.Load()
 	}
 	return &deference{wanted: wanted, now: time.Now, sleep: time.Sleep, since: time.Now()}
 }

@@ -17,13 +17,13 @@ func (s *Server) Leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	s.claims.leaving.Store(true)
-	s.reportSoon()
-	_, err := s.view.WaitFor(ctx, func(st *clusterview.State) bool {
-		in := st.Instances[s.cfg.Instance.Id]
+	s.env.reportSoon()
+	_, err := s.env.view.WaitFor(ctx, func(st *clusterview.State) bool {
+		in := st.Instances[s.env.Instance.Id]
 		return in == nil || in.Starting
 	})
 	if err != nil {
-		s.log.Warn("could not notify brokers of shutdown", "err", err)
+		s.env.log.Warn("could not notify brokers of shutdown", "err", err)
 	}
 	s.handOver(ctx)
 }
@@ -33,17 +33,15 @@ func (s *Server) Leave(ctx context.Context) {
 // copies are uploaded, or until ctx is done. New fragments are still accepted; brokers stop sending
 // them.
 func (s *Server) Drain(ctx context.Context) {
-	s.draining.Store(true)
-	s.reportSoon()
-	s.poke() // uploads no longer wait for their turn
+	s.env.draining.Store(true)
+	s.env.reportSoon()
+	s.env.poke() // uploads no longer wait for their turn
 	s.handOver(ctx)
-	for _, c := range s.tables.allConsumers() {
-		c.cancel()
-	}
+	s.tables.cancelConsumers()
 	if err := s.archiveBlocks(ctx); err != nil {
-		s.log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
+		s.env.log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
 	}
-	for (s.queries.running() > 0 || s.lastCopies()) && sleep(ctx, 20*time.Millisecond) {
+	for (s.executor.running() > 0 || s.lastCopies()) && sleep(ctx, 20*time.Millisecond) {
 	}
 }
 
@@ -54,8 +52,8 @@ func (s *Server) handOver(ctx context.Context) {
 	defer cancel()
 	var off []string
 	for _, c := range s.tables.allConsumers() {
-		seg := s.view.State().Segment(c.table.ID, c.name())
-		if seg != nil && s.serves(seg) && s.others(seg) {
+		seg := s.env.view.State().Segment(c.tableID(), c.name())
+		if seg != nil && s.env.serves(seg) && s.env.others(seg) {
 			off = append(off, seg.Name)
 		}
 	}
@@ -63,17 +61,17 @@ func (s *Server) handOver(ctx context.Context) {
 		return
 	}
 	if err := s.claim(ctx, nil, off); err != nil {
-		s.log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
+		s.env.log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
 	}
 }
 
 // hasSoleCopies reports whether a committed segment that no other server serves still awaits
 // upload. Failed uploads do not count, so a deep-store outage does not block shutdown.
 func (s *Server) lastCopies() bool {
-	st := s.view.State()
+	st := s.env.view.State()
 	for _, h := range s.set.all() {
 		seg := st.Segment(h.tableID, h.name)
-		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.placedHere(seg) && !s.others(seg) && !s.tasks.failed(seg.Name) {
+		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.placedHere(seg) && !s.env.others(seg) && !s.env.tasks.failed(seg.Name) {
 			return true
 		}
 	}

@@ -52,7 +52,7 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 // encrypted.
 func (s *Server) checkEncryption(st *clusterview.State) error {
 	if encrypts, known := api.Encrypts(maps.Values(st.Instances)); known {
-		return api.CheckEncrypts(encrypts, s.cfg.Instance.Id, s.cfg.Keys != nil)
+		return api.CheckEncrypts(encrypts, s.env.Instance.Id, s.cfg.Keys != nil)
 	}
 	return nil
 }
@@ -60,13 +60,13 @@ func (s *Server) checkEncryption(st *clusterview.State) error {
 // tableLocked reports whether a table is disabled because its encryption key is unavailable.
 func locked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
 
-func (s *Server) keyOf(t *clusterview.Table) string {
+func (s *sealedService) keyOf(t *clusterview.Table) string {
 	return cmp.Or(t.Def.Config.Encryption.Key, s.cfg.Keys.ClusterKey())
 }
 
 // needsKeyCheck reports whether a segment's files have yet to be checked against the table's
 // current key.
-func (s *Server) keyUnchecked(t *clusterview.Table, h *holder) bool {
+func (s *sealedService) keyUnchecked(t *clusterview.Table, h *holder) bool {
 	if s.cfg.Keys == nil || locked(t) {
 		return false
 	}
@@ -75,18 +75,18 @@ func (s *Server) keyUnchecked(t *clusterview.Table, h *holder) bool {
 }
 
 // reencrypt rewrites a segment's files with the table's key, unless they already use it.
-func (s *Server) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.warmSlots)
 	if err != nil {
 		return err
 	}
 	defer release()
-	path, key := s.path(seg.TableId, seg.Name), s.keyOf(t)
-	derived, _ := crypt.Outdated(s.cfg.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // usually there is no derived file
+	path, key := s.env.path(seg.TableId, seg.Name), s.keyOf(t)
+	derived, _ := crypt.Outdated(s.env.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // usually there is no derived file
 	if derived {
 		s.removeDerived(seg.TableId, seg.Name)
 	}
-	old, err := crypt.Outdated(s.cfg.FS, s.cfg.Keys, path)
+	old, err := crypt.Outdated(s.env.FS, s.cfg.Keys, path)
 	if old {
 		err = s.writeAgain(path, seg)
 	}
@@ -107,8 +107,8 @@ func (s *Server) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Se
 }
 
 // rewriteFile replaces a segment file with a fresh copy of the same plaintext.
-func (s *Server) writeAgain(path string, seg *pb.Segment) error {
-	f, err := s.cfg.FS.Open(path)
+func (s *sealedService) writeAgain(path string, seg *pb.Segment) error {
+	f, err := s.env.FS.Open(path)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (s *Server) writeAgain(path string, seg *pb.Segment) error {
 
 // reopen serves a segment from a new mapping of its file. The last query that uses the old mapping
 // releases it.
-func (s *Server) reopen(t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) reopen(t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	file, err := s.openLocal(seg)
 	if err != nil {
 		return err
@@ -132,8 +132,6 @@ func (s *Server) reopen(t *clusterview.Table, seg *pb.Segment, h *holder) error 
 	if !h.replace(file) {
 		file.Release()
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.laidOut = nil
+	h.invalidateLayout()
 	return nil
 }

@@ -61,10 +61,10 @@ func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
 	c.asked, c.lastTry = a, a.start
 	c.propose()
 	request := c.endRequest(reason, partitionDone)
-	safego.Go(&c.srv.wg, func() (err error) {
+	safego.Go(&c.env.wg, func() (err error) {
 		ctx, cancel := context.WithTimeout(ctx, endTimeout)
 		defer cancel()
-		a.res, err = c.srv.cfg.Controller.EndSegment(ctx, request)
+		a.res, err = c.env.Controller.EndSegment(ctx, request)
 		return err
 	}, func(err error) {
 		a.err = err
@@ -90,9 +90,9 @@ func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
 		c.endFailed(ctx, a.err)
 		return false
 	}
-	c.srv.health.set("controller", "ok")
-	c.srv.metrics.steps.WithLabelValues(stepSeal).Observe(time.Since(a.start).Seconds())
-	c.srv.metrics.sealed.WithLabelValues(a.reason).Inc()
+	c.env.health.set("controller", "ok")
+	c.env.metrics.steps.WithLabelValues(stepSeal).Observe(time.Since(a.start).Seconds())
+	c.env.metrics.sealed.WithLabelValues(a.reason).Inc()
 	return c.ended(a.res, a.reason)
 }
 
@@ -119,10 +119,10 @@ func (c *consumer) propose() {
 
 func (c *consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentRequest {
 	r := &pb.EndSegmentRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.srv.cfg.Instance.Id, Segment: c.seg.Name,
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name,
 		EndOffset: []byte(c.next), EndOffsetText: c.src.FormatOffset(c.next), Rows: uint64(c.live.Rows()),
 		Records: c.records, Rejected: c.rejected, PartitionDone: partitionDone,
-		TimeMicros: c.srv.cfg.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
+		TimeMicros: c.env.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
 	}
 	if l := c.leap; l != nil {
 		r.Gap, r.NewGeneration, r.Stream, r.EndMark = l.gap(c, r.TimeMicros), l.anew, l.stream, ""
@@ -136,11 +136,11 @@ func (c *consumer) endFailed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.srv.metrics.stepErrors.WithLabelValues(stepSeal).Inc()
-	c.srv.log.Warn("could not propose segment end", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	c.env.metrics.stepErrors.WithLabelValues(stepSeal).Inc()
+	c.env.log.Warn("could not propose segment end", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 	refused := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrFenced)
 	if !refused {
-		c.srv.health.set("controller", err.Error())
+		c.env.health.set("controller", err.Error())
 	}
 	if refused || c.beyond(hardBound) {
 		c.setState(consumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
@@ -170,20 +170,20 @@ func (c *consumer) yields() bool {
 // are reread.
 func (c *consumer) beginNext(next *pb.Segment, left *leftover) {
 	s := c.srv
-	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.placedHere(next) || s.set.get(next.Name) != nil {
+	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.placedHere(next) || s.set.get(next.Name) != nil {
 		return
 	}
-	t := s.view.State().Tables[next.TableId]
+	t := s.env.view.State().Tables[next.TableId]
 	if t == nil || t.Def == nil || t.Def.Schema.Version < next.SchemaVersion {
 		return
 	}
 	if err := s.launch(c.rt, t, next, &heritage{left: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load(), saved: c.h.saved.Load()}); err != nil {
-		s.log.Warn("cannot consume next segment yet", "table", t.Name, "segment", next.Name, "err", err)
+		s.env.log.Warn("cannot consume next segment yet", "table", t.Name, "segment", next.Name, "err", err)
 	}
 }
 
-func (s *Server) placedHere(seg *pb.Segment) bool {
-	return slices.Contains(seg.Replicas, s.cfg.Instance.Id)
+func (e *serverEnv) placedHere(seg *pb.Segment) bool {
+	return slices.Contains(seg.Replicas, e.Instance.Id)
 }
 
 // endPartition ends the last segment of a closed partition, retrying until it succeeds.

@@ -19,9 +19,9 @@ import (
 )
 
 // senderFactory returns a function that connects to a receiver of the fragment's rows.
-func (s *Server) ways(ctx *fn.Context) exchange.Ways {
+func (s *execService) ways(ctx *fn.Context) exchange.Ways {
 	return func(to plan.Receiver, port int) (exchange.Outlet, error) {
-		if me := s.cfg.Instance.Id; to.Instance == me {
+		if me := s.env.Instance.Id; to.Instance == me {
 			return s.stages.Way(ctx, to.Stage, port, "server "+me)
 		}
 		return s.outlet(ctx, to, port)
@@ -29,7 +29,7 @@ func (s *Server) ways(ctx *fn.Context) exchange.Ways {
 }
 
 // runStage runs operators over rows that other servers send.
-func (s *Server) runStage(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *execService) runStage(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	fctx := f.Context()
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
@@ -38,9 +38,9 @@ func (s *Server) runStage(ctx context.Context, end context.CancelCauseFunc, f *p
 }
 
 // openSender connects to a stage on another server.
-func (s *Server) outlet(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
-	me := s.cfg.Instance.Id
-	inst := s.view.State().Instances[to.Instance]
+func (s *execService) outlet(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
+	me := s.env.Instance.Id
+	inst := s.env.view.State().Instances[to.Instance]
 	if inst == nil || inst.GrpcAddr == "" {
 		return nil, sqlerr.New(sqlerr.ConnectionFailure, "server %s does not know the address of server %s", me, to.Instance)
 	}
@@ -122,7 +122,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 	if err := checkVersion(c.ProtocolVersion); err != nil {
 		return err
 	}
-	in, err := g.s.stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
+	in, err := g.s.executor.stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
 	for err == nil {
 		if c, err = from.Recv(); err != nil || c.Last {
 			in.End(err)

@@ -136,14 +136,13 @@ func TestNothingStaysRetained(t *testing.T) {
 	seen := map[segment.Segment]bool{}
 	note := func() {
 		for _, h := range c.srv.set.all() {
-			h.mu.Lock()
-			if h.view != nil {
-				seen[h.view] = true
+			if !h.isSealed() {
+				continue
 			}
-			if h.file != nil {
-				seen[h.file] = true
+			if seg, ok := h.acquire(); ok {
+				seen[seg] = true
+				seg.Release()
 			}
-			h.mu.Unlock()
 		}
 	}
 	for i := range 30 {
@@ -165,7 +164,7 @@ func TestNothingStaysRetained(t *testing.T) {
 			t.Errorf("segment %s is still open", seg.Metadata().Name)
 		}
 	}
-	if n := c.srv.memory.held.Load(); n != 0 {
+	if n := c.srv.set.memory.held.Load(); n != 0 {
 		t.Errorf("%d bytes are still counted", n)
 	}
 }

@@ -129,12 +129,12 @@ func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.W
 		}
 		return out, nil
 	}
-	if err := f.srv.blocks.Put(files...); err != nil {
+	if err := f.srv.writes.blocks.Put(files...); err != nil {
 		return nil, err
 	}
 	others := f.copies(out, files)
 	for _, b := range out {
-		b.Servers = append([]string{f.srv.cfg.Instance.Id}, others...)
+		b.Servers = append([]string{f.env.Instance.Id}, others...)
 	}
 	return out, nil
 }
@@ -170,9 +170,9 @@ func joined(parts []*feedPart) (out []*feedBlock, err error) {
 }
 
 // canInline reports whether the cluster state has capacity for more inline blocks of a table.
-func (s *Server) holdsMore(table uint32) bool {
+func (s *feedService) holdsMore(table uint32) bool {
 	held := uint64(0)
-	tables := s.view.State().Tables
+	tables := s.env.view.State().Tables
 	for _, t := range tables {
 		held += t.HeldBytes()
 	}
@@ -182,18 +182,18 @@ func (s *Server) holdsMore(table uint32) bool {
 // replicate copies blocks to other replicas and returns the servers that stored them. It skips
 // unavailable replicas, so that ingestion continues.
 func (f *feeder) copies(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
-	st := f.srv.view.State()
+	st := f.env.view.State()
 	seg := st.Tables[f.table.ID].WriteSegment()
 	for _, id := range seg.GetReplicas() {
 		in := st.Instances[id]
 		if len(out)+1 >= min(api.BlockCopies, f.table.Config.Replication) {
 			break
 		}
-		if id == f.srv.cfg.Instance.Id || in == nil || in.GrpcAddr == "" {
+		if id == f.env.Instance.Id || in == nil || in.GrpcAddr == "" {
 			continue
 		}
 		if err := f.copyTo(in, list, files); err != nil {
-			f.srv.log.Warn("could not replicate stream rows to another server", "table", f.table.Name, "server", id, "err", api.Plain(err))
+			f.env.log.Warn("could not replicate stream rows to another server", "table", f.table.Name, "server", id, "err", api.Plain(err))
 			continue
 		}
 		out = append(out, id)

@@ -182,7 +182,7 @@ func (f *feeder) commit(c *feedCut) error {
 		refused = refusals{}
 	}
 	f.rt.fed.keep(refused)
-	f.srv.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(begun).Seconds())
+	f.env.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(begun).Seconds())
 	f.rt.fed.committed(f, c)
 	return f.awaitConsumer()
 }
@@ -201,13 +201,8 @@ func offsetsOf(list []*pb.FedRange) string {
 // commits.
 func (f *feeder) awaitConsumer() error {
 	for f.ctx.Err() == nil {
-		t := f.srv.view.State().Tables[f.table.ID]
-		taken := uint64(0)
-		for _, c := range f.srv.tables.allConsumers() {
-			if c.table.ID == f.table.ID && c.seg.Partition == api.WritePartition {
-				taken = max(taken, c.seg.FirstSeq+uint64(c.live.Rows()))
-			}
-		}
+		t := f.env.view.State().Tables[f.table.ID]
+		taken := f.rt.appended(f.table.ID)
 		if taken == 0 || t.Written() <= taken+feedAhead {
 			return nil
 		}

@@ -38,7 +38,7 @@ var errFeedsNoMore = errors.New("the table's ingestion settings changed")
 
 // runFeed feeds the table whenever this server is its feeder. It returns when the table's context
 // is canceled.
-func (rt *tableRuntime) keepFed() {
+func (rt *feedTable) keepFed() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
 		def := rt.table()
@@ -60,25 +60,25 @@ func (rt *tableRuntime) keepFed() {
 			wait.reset()
 		}
 		rt.fed.fault(err)
-		rt.srv.log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
+		rt.env.log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
 		sleep(rt.ctx, wait.next())
 	}
 }
 
 // isFeeder reports whether this server should feed the table, and whether the table is paused. A
 // server that cannot reach the stream defers to one that can.
-func (rt *tableRuntime) feeds() (feeds, paused bool) {
+func (rt *feedTable) feeds() (feeds, paused bool) {
 	s := rt.srv
-	st := s.view.State()
+	st := s.env.view.State()
 	t := st.Tables[rt.table().ID]
 	seg := t.WriteSegment()
-	if seg == nil || s.draining.Load() || !slices.Contains(seg.Replicas, s.cfg.Instance.Id) {
+	if seg == nil || s.env.draining.Load() || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
 		return false, false
 	}
 	order := feedOrder(seg)
-	before := slices.Index(order, s.cfg.Instance.Id)
+	before := slices.Index(order, s.env.Instance.Id)
 	takes := func(id string) bool { return rt.ctx.Err() != nil || s.isThere(st.Instances[id], seg) }
-	if slices.ContainsFunc(order[:before], takes) || rt.fed.cutOff(s.feedPatience) && slices.ContainsFunc(order[before+1:], takes) {
+	if slices.ContainsFunc(order[:before], takes) || rt.unreachable() && slices.ContainsFunc(order[before+1:], takes) {
 		return false, false
 	}
 	return true, t.Pause() != nil
@@ -92,7 +92,7 @@ func feedOrder(seg *pb.Segment) []string {
 }
 
 // recheckStream periodically tests whether an unreachable stream has recovered.
-func (rt *tableRuntime) listen(def *schema.Table) {
+func (rt *feedTable) listen(def *schema.Table) {
 	if !rt.fed.tries(rt.srv.feedAgain) {
 		return
 	}
@@ -108,14 +108,14 @@ func (rt *tableRuntime) listen(def *schema.Table) {
 
 // peerCanFeed reports whether another server is reachable and has not lost contact with the table's
 // stream.
-func (s *Server) isThere(in *pb.Instance, seg *pb.Segment) bool {
+func (s *feedService) isThere(in *pb.Instance, seg *pb.Segment) bool {
 	if in == nil || in.GrpcAddr == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, feedAnswer)
+	ctx, cancel := context.WithTimeout(s.env.ctx, feedAnswer)
 	defer cancel()
 	r := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true, Feeds: true}
-	err := s.fromPeer(ctx, in, r, func(r *copyReader) error {
+	err := s.peers.fromPeer(ctx, in, r, func(r *copyReader) error {
 		_, err := r.next()
 		return err
 	})
@@ -130,8 +130,9 @@ func (s *Server) isThere(in *pb.Instance, seg *pb.Segment) bool {
 // of settings. One reader per partition sends parts to gather, which forms micro-batches, and
 // runCommits commits one while the next is gathered.
 type feeder struct {
-	srv    *Server
-	rt     *tableRuntime
+	env    *serverEnv
+	srv    *feedService
+	rt     *feedTable
 	table  *schema.Table
 	rules  *eventRules
 	src    ingest.Source
@@ -147,24 +148,24 @@ type feeder struct {
 }
 
 // runSession runs one feeder session with the given table definition.
-func (rt *tableRuntime) feed(def *schema.Table) error {
+func (rt *feedTable) feed(def *schema.Table) error {
 	s := rt.srv
 	rules, err := newEventRules(def)
 	if err != nil {
 		return err
 	}
-	src, warnings, err := rt.openStream(rt.ctx, def, streamEvents{rt})
+	src, warnings, err := rt.openStream(rt.ctx, def, rt.events)
 	if err != nil {
 		rt.fed.heard(err)
 		return err
 	}
 	defer src.Close()
 	for _, w := range warnings {
-		s.log.Info("stream configuration warning", "table", def.Name, "warning", w)
+		s.env.log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}
 	ctx, cancel := context.WithCancelCause(rt.ctx)
-	f := &feeder{srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
-	s.log.Info("transactional stream ingestion started", "table", def.Name)
+	f := &feeder{env: s.env, srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
+	s.env.log.Info("transactional stream ingestion started", "table", def.Name)
 	var tasks sync.WaitGroup
 	for _, run := range []func() error{f.watch, f.discover, f.gather, f.commits} {
 		safego.Go(&tasks, run, f.abortOn)
@@ -193,8 +194,8 @@ func (f *feeder) watch() error {
 }
 
 // offsetResets returns how many times operators have moved the table's offsets.
-func (rt *tableRuntime) moves() (n uint32) {
-	t := rt.srv.view.State().Tables[rt.table().ID]
+func (rt *feedTable) moves() (n uint32) {
+	t := rt.env.view.State().Tables[rt.table().ID]
 	if t == nil {
 		return 0
 	}
@@ -218,11 +219,11 @@ func (f *feeder) discover() error {
 		case err != nil && len(readers) == 0:
 			return err
 		case err != nil:
-			f.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
-			f.srv.log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
+			f.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+			f.env.log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
 		}
 		f.rt.fed.keeps(f.src.RetentionMillis(f.ctx))
-		if !sleep(f.ctx, f.srv.cfg.DiscoveryInterval) {
+		if !sleep(f.ctx, f.srv.discoveryInterval) {
 			return nil
 		}
 	}
@@ -258,7 +259,7 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 // expiredPartitions returns the partitions that left the stream before they were fully read. Their
 // readers detect and record the gap.
 func (f *feeder) forgotten(parts []ingest.Partition) (out []ingest.Partition) {
-	t := f.srv.view.State().Tables[f.table.ID]
+	t := f.env.view.State().Tables[f.table.ID]
 	if t == nil || len(parts) == 0 {
 		return nil
 	}
@@ -278,7 +279,7 @@ func readToEnd(p ingest.Partition, at *pb.FedPartition) bool {
 
 // committed returns a partition's committed position in this server's view, or nil.
 func (f *feeder) committed(partition uint32) *pb.FedPartition {
-	return fedUpTo(f.srv.view.State().Tables[f.table.ID], partition)
+	return fedUpTo(f.env.view.State().Tables[f.table.ID], partition)
 }
 
 func fedUpTo(t *clusterview.Table, partition uint32) *pb.FedPartition {
@@ -309,7 +310,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 	if err != nil {
 		return err
 	}
-	if t := f.srv.view.State().Tables[f.table.ID]; t != nil && len(t.Partitions[api.WritePartition].GetFed()) > 0 {
+	if t := f.env.view.State().Tables[f.table.ID]; t != nil && len(t.Partitions[api.WritePartition].GetFed()) > 0 {
 		start = ingest.Start{Kind: ingest.StartEarliest}
 	}
 	w := &pb.TableWrites{TableId: f.table.ID}
@@ -330,7 +331,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.srv.view.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= index })
+	_, err = f.env.view.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= index })
 	return err
 }
 
@@ -340,7 +341,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 	var wait backoff
 	for {
 		ctx, cancel := context.WithTimeout(f.ctx, endTimeout)
-		res, err := f.srv.cfg.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
+		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
 		cancel()
 		var refused *api.Error
 		if err == nil {
@@ -349,7 +350,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {
 			return 0, fmt.Errorf("commit: %w", err)
 		}
-		f.srv.metrics.stepErrors.WithLabelValues(stepCommit).Inc()
+		f.env.metrics.stepErrors.WithLabelValues(stepCommit).Inc()
 		if !sleep(f.ctx, wait.next()) {
 			return 0, f.ctx.Err()
 		}

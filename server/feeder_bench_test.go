@@ -42,8 +42,8 @@ func BenchmarkFeed(b *testing.B) {
 			}
 			taken := uint64(0)
 			for _, x := range c.srv.tables.allConsumers() {
-				if x.table.Name == name {
-					taken = x.seg.FirstSeq + uint64(x.live.Rows())
+				if seg := t.Segment(x.name()); seg != nil {
+					taken = seg.FirstSeq + x.describe().Rows
 				}
 			}
 			return taken == records*quotes

@@ -163,7 +163,7 @@ func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEn
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feedHeld = 4 << 10 } // force open commits to spill
+	c.tune = func(s *Server) { s.feeds.feedHeld = 4 << 10 } // force open commits to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -243,7 +243,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 		c.srv.peerSlots <- struct{}{}
 	}
 	st := c.srv.View().State()
-	if !c.srv.isThere(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
+	if !c.srv.feeds.isThere(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
 		t.Error("a busy server seems to be away")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {
@@ -256,7 +256,7 @@ func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOf
 
 func testOffsetsOfFedTable(t *testing.T) {
 	c := newController(t, 1)
-	c.tune = func(s *Server) { s.feedLook = 10 * time.Millisecond }
+	c.tune = func(s *Server) { s.feeds.feedLook = 10 * time.Millisecond }
 	c.start()
 	c.serveController()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
@@ -278,7 +278,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 		t.Error("the table is not paused")
 	}
 	eventually(t, "the feeder rests", func() bool {
-		reports := c.srv.tables.runtimes()[0].describeFed()
+		reports := c.srv.tables.feedReports()
 		return len(reports) == 1 && reports[0].State == consumerPaused
 	})
 	eventually(t, "the pause status omits the segment of SQL writes", func() bool {
@@ -347,7 +347,7 @@ func TestStreamOutOfReach(t *testing.T) { testutil.VirtualTime(t, testStreamOutO
 func testStreamOutOfReach(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) {
-		s.feedLook, s.feedPatience, s.feedAgain = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+		s.feeds.feedLook, s.feeds.feedPatience, s.feeds.feedAgain = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
 	}
 	both := [2]*farStream{{Stream: c.stream}, {Stream: c.stream}}
 	c.open = func() ingest.Source { return both[0] }
@@ -362,7 +362,7 @@ func testStreamOutOfReach(t *testing.T) {
 	feeds := func() int {
 		for i, s := range servers {
 			if t := s.View().State().TableByName("fed"); t != nil && t.Def != nil {
-				if rt := s.tables.runtime(t.Def.ID); rt != nil && rt.fed.count() > 0 {
+				if len(s.tables.feedReports()) > 0 {
 					return i
 				}
 			}

@@ -97,7 +97,7 @@ func (r *partFeeder) run() {
 		if r.at != before {
 			wait.reset()
 		}
-		r.f.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+		r.f.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
 		sleep(r.f.ctx, wait.next())
 	}
 }
@@ -197,10 +197,10 @@ func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset
 					Time: rec.Timestamp, Reason: b.Reason(x), Sample: sampleOf(r.f.table, rec)})
 			}
 		}
-		r.unmatched = r.f.rt.fields.observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.srv.cfg.Now())
+		r.unmatched = r.f.rt.fields.observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.env.Now())
 		err := p.keep(rows, n)
-		r.f.srv.metrics.steps.WithLabelValues(stepDecode).Observe(time.Since(begun).Seconds())
-		r.f.srv.cfg.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended
+		r.f.env.metrics.steps.WithLabelValues(stepDecode).Observe(time.Since(begun).Seconds())
+		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended
 		return err
 	}
 	if to > from {
@@ -281,7 +281,7 @@ func (r *partFeeder) leap(to ingest.Offset, stream string, g *pb.Gap) error {
 	next := r.position(to, "")
 	next.Stream = stream
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
-	r.f.srv.log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	r.f.env.log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
 	return r.hand(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 

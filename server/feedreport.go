@@ -34,7 +34,7 @@ type fedPartition struct {
 }
 
 // partition returns the report of a partition that is about to be read.
-func (s *fedState) partition(rt *tableRuntime, id uint32, at *pb.FedPartition) *fedPartition {
+func (s *fedState) partition(rt *feedTable, id uint32, at *pb.FedPartition) *fedPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.ensure(rt, id)
@@ -45,7 +45,7 @@ func (s *fedState) partition(rt *tableRuntime, id uint32, at *pb.FedPartition) *
 }
 
 // ensure returns the state of a partition, creating it if necessary. s.mu must be held.
-func (s *fedState) ensure(rt *tableRuntime, id uint32) *fedPartition {
+func (s *fedState) ensure(rt *feedTable, id uint32) *fedPartition {
 	p := s.parts[id]
 	if p == nil {
 		p = &fedPartition{s: s}
@@ -132,7 +132,7 @@ func (s *fedState) tries(every time.Duration) bool {
 
 // setInactive records that this server does not read the stream. If paused is true, the server is
 // still the table's feeder and keeps reporting its partitions, at their committed offsets.
-func (s *fedState) rest(rt *tableRuntime, paused bool) {
+func (s *fedState) rest(rt *feedTable, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !paused {
@@ -142,12 +142,12 @@ func (s *fedState) rest(rt *tableRuntime, paused bool) {
 		}
 		s.unread = ""
 		for id := range s.parts { // stale gauges would keep a lag alert firing
-			rt.srv.metrics.forgetPartition(rt.table().Name, id)
+			rt.env.metrics.forgetPartition(rt.table().Name, id)
 		}
 		s.parts = nil
 		return
 	}
-	if t := rt.srv.view.State().Tables[rt.table().ID]; t != nil {
+	if t := rt.env.view.State().Tables[rt.table().ID]; t != nil {
 		for _, at := range t.Partitions[api.WritePartition].GetFed() {
 			if !at.Done {
 				s.ensure(rt, at.Partition).report.OffsetText = at.OffsetText
@@ -199,7 +199,7 @@ func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
 	if b.HighWatermark != "" {
 		part.high = f.src.FormatOffset(b.HighWatermark)
 	}
-	f.srv.metrics.records.WithLabelValues(f.table.Name).Add(float64(part.records))
+	f.env.metrics.records.WithLabelValues(f.table.Name).Add(float64(part.records))
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	p.asOf = time.Now()
@@ -207,7 +207,7 @@ func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
 
 // committed updates the reports and metrics after a commit.
 func (s *fedState) committed(f *feeder, c *feedCut) {
-	now, m := f.srv.cfg.Now(), f.srv.metrics
+	now, m := f.env.Now(), f.env.metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, part := range c.all {
@@ -236,7 +236,7 @@ func (s *fedState) committed(f *feeder, c *feedCut) {
 		}
 		if x := part.refused; x.Count > 0 {
 			m.rejected.WithLabelValues(f.table.Name, strconv.Itoa(int(part.to.Partition))).Add(float64(x.Count))
-			f.srv.log.Warn("records rejected", "table", f.table.Name, "partition", part.to.Partition, "count", x.Count,
+			f.env.log.Warn("records rejected", "table", f.table.Name, "partition", part.to.Partition, "count", x.Count,
 				"offset", x.List[0].Offset, "reason", x.List[0].Reason)
 		}
 	}
@@ -278,8 +278,8 @@ func (s *fedState) keeps(ms int64, err error) {
 }
 
 // feedReports returns the current report of each partition and updates the lag gauges.
-func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
-	s, now := &rt.fed, rt.srv.cfg.Now()
+func (rt *feedTable) describeFed() (out []*pb.ConsumerReport) {
+	s, now := &rt.fed, rt.env.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.parts {
@@ -306,7 +306,7 @@ func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
 			r.LagRecords, r.LagMillis = -1, -1
 		}
 		r.LossHorizonMillis = lossHorizon(s.retention, r, lagAge)
-		rt.srv.metrics.publishLag(rt.table().Name, r)
+		rt.env.metrics.publishLag(rt.table().Name, r)
 		out = append(out, r)
 	}
 	return out

@@ -12,19 +12,19 @@ import (
 // fence waits until this server's view has the table definition and the deletes that a fragment was
 // planned with. It returns plan.ErrFenced on a timeout, or if the fragment comes from another
 // cluster. Segments are checked separately, when they are acquired.
-func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
-	st := s.view.State()
+func (s *execService) fence(ctx context.Context, f *plan.Fragment) error {
+	st := s.env.view.State()
 	if want := f.Fence.Cluster; want != "" && st.ClusterID != "" && want != st.ClusterID {
 		return sqlerr.New(sqlerr.IOError, "%w: server %s belongs to cluster %s, but the broker belongs to cluster %s",
-			plan.ErrFenced, s.cfg.Instance.Id, st.ClusterID, want)
+			plan.ErrFenced, s.env.Instance.Id, st.ClusterID, want)
 	}
 	if f.Leaf == nil || f.Leaf.Table == nil || defined(st, f) && st.Index >= f.Fence.Dead {
 		return nil
 	}
-	wait, cancel := context.WithTimeout(ctx, s.waitForSegments)
+	wait, cancel := context.WithTimeout(ctx, s.env.waitForSegments)
 	defer cancel()
 	// A view that has reached the broker's index without the definition has seen a later change.
-	st, err := s.view.WaitFor(wait, func(st *clusterview.State) bool {
+	st, err := s.env.view.WaitFor(wait, func(st *clusterview.State) bool {
 		return st.Index >= f.Fence.Index || defined(st, f) && st.Index >= f.Fence.Dead
 	})
 	switch {
@@ -34,7 +34,7 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 		return interruption(ctx)
 	}
 	return sqlerr.New(sqlerr.IOError, "%w: server %s has applied the cluster state only up to log index %d, but table %q was changed at log index %d",
-		plan.ErrFenced, s.cfg.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
+		plan.ErrFenced, s.env.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
 }
 
 // hasDefinition reports whether st has the fragment's version of the table, or a later one.
@@ -48,12 +48,12 @@ const latestStateTimeout = time.Second
 
 // latestState returns a state with every commit so far. If the controllers do not respond in time,
 // it returns the latest state that this server has seen, and current is false.
-func (s *Server) latestState(ctx context.Context) (st *clusterview.State, current bool) {
+func (e *serverEnv) latestState(ctx context.Context) (st *clusterview.State, current bool) {
 	ctx, cancel := context.WithTimeout(ctx, latestStateTimeout)
 	defer cancel()
-	index, err := s.cfg.Controller.LatestIndex(ctx)
+	index, err := e.Controller.LatestIndex(ctx)
 	if err == nil {
-		_, err = s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+		_, err = e.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
 	}
-	return s.view.State(), err == nil
+	return e.view.State(), err == nil
 }

@@ -15,7 +15,7 @@ const blockHedgeDelay = 250 * time.Millisecond
 
 // block returns the data of a block, from this server or from one of servers. It returns
 // errBlockLost only if every server has confirmed that it does not have the block.
-func (s *Server) block(ctx context.Context, id string, servers []string, crc uint32) ([]byte, error) {
+func (s *writeStore) block(ctx context.Context, id string, servers []string, crc uint32) ([]byte, error) {
 	data, err := s.blocks.Get(id)
 	if err == nil {
 		return data, nil
@@ -30,12 +30,12 @@ func (s *Server) block(ctx context.Context, id string, servers []string, crc uin
 		data []byte
 		err  error
 	}
-	servers = slices.DeleteFunc(slices.Clone(servers), func(id string) bool { return id == s.cfg.Instance.Id })
+	servers = slices.DeleteFunc(slices.Clone(servers), func(id string) bool { return id == s.env.Instance.Id })
 	responses := make(chan response, len(servers))
 	for pending := 0; len(servers)+pending > 0; {
 		var hedge <-chan time.Time
 		if len(servers) > 0 {
-			in := s.view.State().Instances[servers[0]]
+			in := s.env.view.State().Instances[servers[0]]
 			var data []byte
 			safego.Go(nil, func() (err error) {
 				data, err = s.blockFrom(ctx, in, id, crc)

@@ -79,9 +79,9 @@ func isOptionalByDesign(cfg *schema.TableConfig, f *schema.Field) bool {
 		cfg.Temporal != nil && f.Name == cfg.Temporal.ValidTo
 }
 
-func (s *Server) ingestionFields() *column.Batch {
+func (s *tableSet) ingestionFields() *column.Batch {
 	b := newRows(schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
-	for _, rt := range s.tables.runtimes() {
+	for _, rt := range s.runtimes() {
 		rt.fields.appendRows(b, rt.table())
 	}
 	return b

@@ -61,7 +61,7 @@ func (c *consumer) findFloor(rows journal.Restored) {
 	if before := c.srv.predecessor(c.seg); before != nil && rows.Shown == 0 && c.srv.set.get(before.Name) == nil {
 		// Before a crash, the previous segment may have served rows past its end that never reached
 		// this journal.
-		c.atLeast(before.FirstSeq + uint64(journal.ReadShown(c.srv.cfg.FS, c.srv.journalDir(before.TableId, before.Name))))
+		c.atLeast(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.journalDir(before.TableId, before.Name))))
 	}
 	if c.floor != nil && c.floor.seq != unknownFloor && c.floor.seq > c.seg.FirstSeq+uint64(rows.Shown) {
 		c.show(uint32(c.floor.seq - c.seg.FirstSeq)) // persist it for the next restart

@@ -22,11 +22,11 @@ type folderName struct{ name, process string }
 
 // loadDirIdentity reads the data directory's ID, creating it if necessary.
 func (s *Server) nameFolder() error {
-	path := filepath.Join(s.cfg.DataDir, folderFile)
-	raw, err := vfs.ReadFile(s.cfg.FS, path)
+	path := filepath.Join(s.env.DataDir, folderFile)
+	raw, err := vfs.ReadFile(s.env.FS, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		raw = []byte(rand.Text() + "\n")
-		err = vfs.WriteFile(s.cfg.FS, path, raw)
+		err = vfs.WriteFile(s.env.FS, path, raw)
 	}
 	s.folder = folderName{strings.TrimSpace(string(raw)), rand.Text()}
 	return err

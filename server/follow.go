@@ -13,7 +13,7 @@ import (
 // consuming has ended here, its successors are included, because the query would otherwise miss
 // rows that earlier queries saw. If a segment that the broker knows as ended is still consuming
 // here, the call waits for it.
-func (s *Server) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
+func (s *execService) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
 		open = names // version 2 does not list consuming segments
@@ -33,7 +33,7 @@ func (s *Server) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Se
 }
 
 // missingSuccessors returns the successors of the consuming segments that are not in names.
-func (s *Server) followers(consuming, names []string) (more []string) {
+func (s *execService) followers(consuming, names []string) (more []string) {
 	for _, name := range consuming {
 		for next := s.follower(name); next != ""; next = s.follower(next) {
 			if !slices.Contains(names, next) {
@@ -47,7 +47,7 @@ func (s *Server) followers(consuming, names []string) (more []string) {
 // successorName returns the segment after an ended one, or "" if the segment is still consuming or
 // is the last. It also returns a successor on another server, so that the broker learns that this
 // replica is incomplete.
-func (s *Server) follower(name string) string {
+func (s *execService) follower(name string) string {
 	h := s.set.get(name)
 	if h == nil {
 		return ""
@@ -56,7 +56,7 @@ func (s *Server) follower(name string) string {
 	if !sealed || next != "" {
 		return next
 	}
-	if seg := s.view.State().Segment(h.tableID, name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+	if seg := s.env.view.State().Segment(h.tableID, name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return s.goesOn(seg)
 	}
 	return ""
@@ -64,8 +64,8 @@ func (s *Server) follower(name string) string {
 
 // nextKnownSegment returns the first segment after seg in this server's view, which omits some
 // segments of other servers.
-func (s *Server) goesOn(seg *pb.Segment) string {
-	t := s.view.State().Tables[seg.TableId]
+func (s *execService) goesOn(seg *pb.Segment) string {
+	t := s.env.view.State().Tables[seg.TableId]
 	if t == nil {
 		return ""
 	}
@@ -86,13 +86,13 @@ func (h *holder) followed() (sealed bool, next string) {
 }
 
 // successor returns the partition's next segment, or nil if the view has none.
-func (s *Server) successor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence+1) }
+func (s *tableSet) successor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence+1) }
 
 // predecessor returns the partition's previous segment, or nil if the view has none.
-func (s *Server) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence-1) }
+func (s *tableSet) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence-1) }
 
-func (s *Server) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
-	t := s.view.State().Tables[seg.TableId]
+func (s *tableSet) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
+	t := s.env.view.State().Tables[seg.TableId]
 	if t == nil {
 		return nil
 	}
@@ -108,8 +108,8 @@ func (s *Server) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
 }
 
 // nameIfAssigned returns the name of seg if it is assigned to this server, and "" otherwise.
-func (s *Server) nameHere(seg *pb.Segment) string {
-	if seg == nil || !s.placedHere(seg) {
+func (s *tableSet) nameHere(seg *pb.Segment) string {
+	if seg == nil || !s.env.placedHere(seg) {
 		return ""
 	}
 	return seg.Name

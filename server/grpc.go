@@ -64,7 +64,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	}
 	if err != nil {
 		if cause := sqlerr.Cause(err); cause != "" {
-			g.s.log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
+			g.s.env.log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
 		}
 		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // failed work is metered too
 	}

@@ -46,6 +46,8 @@ func TestMain(m *testing.M) {
 // Most tests run it under testutil.VirtualTime. A test that fails logs the state of the controller
 // and of every running server.
 type cluster struct {
+	version uint32 // of the last definition that define created
+
 	t      testing.TB
 	dir    string
 	ctl    *controller.Controller
@@ -349,7 +351,7 @@ func (c *cluster) tryStart() error {
 	}
 	c.srv = s
 	c.t.Cleanup(func() {
-		if c.t.Failed() && s.ctx.Err() == nil {
+		if c.t.Failed() && s.env.ctx.Err() == nil {
 			c.t.Log(describeServer(s))
 		}
 		s.Close()
@@ -566,9 +568,9 @@ func describeController(ctl *controller.Controller) string {
 func describeServer(s *Server) string {
 	var b strings.Builder
 	beat := s.heartbeat()
-	fmt.Fprintf(&b, "%s at index %d: health %q", s.cfg.Instance.Id, s.View().State().Index, beat.Health)
+	fmt.Fprintf(&b, "%s at index %d: health %q", s.env.Instance.Id, s.View().State().Index, beat.Health)
 	for _, seg := range beat.Segments {
-		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.tasks.busy(seg.Name))
+		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.env.tasks.busy(seg.Name))
 	}
 	for _, consumer := range beat.Consumers {
 		fmt.Fprintf(&b, "\n  consumer %v", consumer)

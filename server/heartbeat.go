@@ -18,14 +18,14 @@ import (
 func (s *Server) heartbeats() {
 	var told registration
 	var wait backoff
-	for s.ctx.Err() == nil {
+	for s.env.ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
 		err := s.beat(&told)
-		if err != nil && s.ctx.Err() == nil {
-			s.health.set("controller", err.Error())
+		if err != nil && s.env.ctx.Err() == nil {
+			s.env.health.set("controller", err.Error())
 			pause = wait.next()
 		} else {
-			s.health.set("controller", "ok")
+			s.env.health.set("controller", "ok")
 			wait.reset()
 		}
 		s.untilBeat(pause)
@@ -33,9 +33,9 @@ func (s *Server) heartbeats() {
 }
 
 // requestHeartbeat triggers a heartbeat without blocking.
-func (s *Server) reportSoon() {
+func (e *serverEnv) reportSoon() {
 	select {
-	case s.beatNow <- struct{}{}:
+	case e.beatNow <- struct{}{}:
 	default:
 	}
 }
@@ -46,8 +46,8 @@ func (s *Server) untilBeat(pause time.Duration) {
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-s.beatNow:
-	case <-s.ctx.Done():
+	case <-s.env.beatNow:
+	case <-s.env.ctx.Done():
 	}
 }
 
@@ -58,18 +58,18 @@ type registration struct {
 }
 
 func (s *Server) beat(told *registration) error {
-	ctx, cancel := context.WithTimeout(s.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(s.env.ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.claims.starting.Load() || s.claims.leaving.Load()}); *told != now {
-		inst := proto.Clone(s.cfg.Instance).(*pb.Instance)
+	if now := (registration{true, s.env.starting.Load() || s.claims.leaving.Load()}); *told != now {
+		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
-		if _, err := s.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
+		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}
 		*told = now
 	}
-	res, err := s.cfg.Controller.Heartbeat(ctx, s.beats.shorten(s.named(s.heartbeat())))
+	res, err := s.env.Controller.Heartbeat(ctx, s.beats.shorten(s.named(s.heartbeat())))
 	if err != nil {
 		return s.unwanted(err)
 	}
@@ -81,12 +81,12 @@ func (s *Server) beat(told *registration) error {
 func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
 	r := &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, AppliedIndex: s.deletions.applied(s.view.State().Index),
-		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.draining.Load(), Wiped: s.wiped.Load(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, AppliedIndex: s.sealed.appliedIndex(s.env.view.State().Index),
+		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.env.draining.Load(), Wiped: s.wiped.Load(),
 	}
 	r.Usage = &pb.Usage{}
 	r.Usage.Cpu, r.Usage.Queue = s.usage.Read()
-	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.cfg.DataDir)
+	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
 	failures := s.failures()
 	var disk, pending float64
 	for _, h := range s.set.all() {
@@ -104,12 +104,12 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 		}
 		delete(failures, info.Name)
 		if info.Remote {
-			sr.Layout = s.reportedLayout(info)
+			sr.Layout = s.sealed.reportedLayout(info)
 		}
 		if info.Sealed {
 			sr.Layout = info.Meta.Layout
 			disk += float64(info.Bytes)
-			if seg := s.view.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
+			if seg := s.env.view.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
 				pending++
 			}
 		}
@@ -119,14 +119,12 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: stateError, Error: err.Error()})
 	}
 	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
-	s.metrics.diskBytes.Set(disk)
-	s.metrics.pendingUploads.Set(pending)
-	s.metrics.memoryHeld.Set(float64(s.memory.held.Load()))
+	s.env.metrics.diskBytes.Set(disk)
+	s.env.metrics.pendingUploads.Set(pending)
+	s.env.metrics.memoryHeld.Set(float64(s.set.memory.held.Load()))
 	for _, c := range s.tables.allConsumers() {
 		r.Consumers = append(r.Consumers, c.describe())
 	}
-	for _, rt := range s.tables.runtimes() {
-		r.Consumers = append(r.Consumers, rt.describeFed()...)
-	}
+	r.Consumers = append(r.Consumers, s.tables.feedReports()...)
 	return r
 }

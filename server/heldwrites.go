@@ -24,20 +24,20 @@ const (
 )
 
 // runInlineFlushLoop writes inline blocks to local files until the server closes.
-func (s *Server) keepHeld() {
-	for sleep(s.ctx, fileHeldInterval) {
-		if err := s.fileHeld(); err != nil && s.ctx.Err() == nil {
-			s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-			s.log.Warn("could not flush committed rows to files yet", "err", err)
+func (s *writeStore) keepHeld() {
+	for sleep(s.env.ctx, fileHeldInterval) {
+		if err := s.fileHeld(); err != nil && s.env.ctx.Err() == nil {
+			s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
+			s.env.log.Warn("could not flush committed rows to files yet", "err", err)
 		}
 	}
 }
 
-func (s *Server) fileHeld() error {
+func (s *writeStore) fileHeld() error {
 	var put []blocks.Block
 	told := &pb.KeepWrites{}
-	for id, t := range s.view.State().Tables {
-		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.cfg.Instance.Id) {
+	for id, t := range s.env.view.State().Tables {
+		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.env.Instance.Id) {
 			continue
 		}
 		list, below := heldBlocks(t)
@@ -45,7 +45,7 @@ func (s *Server) fileHeld() error {
 			continue // only other replicas still have to flush
 		}
 		put = append(put, list...)
-		told.Kept = append(told.Kept, &pb.KeptWrites{TableId: id, Server: s.cfg.Instance.Id, Below: below})
+		told.Kept = append(told.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
 	}
 	if len(told.Kept) == 0 {
 		return nil
@@ -53,9 +53,9 @@ func (s *Server) fileHeld() error {
 	if err := s.blocks.Put(put...); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, fileHeldTime)
+	ctx, cancel := context.WithTimeout(s.env.ctx, fileHeldTime)
 	defer cancel()
-	_, err := s.cfg.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: told}})
+	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: told}})
 	return err
 }
 
@@ -71,9 +71,9 @@ func heldBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 }
 
 // flushedUpTo returns the sequence number up to which the state records this server's flushes.
-func (s *Server) toldKept(t *clusterview.Table) uint64 {
+func (s *writeStore) toldKept(t *clusterview.Table) uint64 {
 	for _, k := range t.Partitions[api.WritePartition].GetKept() {
-		if k.Server == s.cfg.Instance.Id {
+		if k.Server == s.env.Instance.Id {
 			return k.Below
 		}
 	}

@@ -80,7 +80,7 @@ func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no such sealed segment on this server", http.StatusNotFound)
 		return
 	}
-	f, err := s.cfg.FS.Open(s.path(h.tableID, h.name))
+	f, err := s.env.FS.Open(s.env.path(h.tableID, h.name))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -94,7 +94,9 @@ func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, filepath.Base(h.name)+".seg", time.Time{}, io.NewSectionReader(f, 0, size))
 }
 
-func (q *queryList) running() int {
+// running returns the number of running fragments.
+func (s *execService) running() int {
+	q := s.queries
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.m)

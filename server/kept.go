@@ -44,29 +44,29 @@ type keptNote struct {
 }
 
 // journalDir returns the directory of a consuming segment's journal.
-func (s *Server) journalDir(tableID uint32, name string) string {
-	return filepath.Join(s.consumingDir(), strconv.Itoa(int(tableID)), name)
+func (e *serverEnv) journalDir(tableID uint32, name string) string {
+	return filepath.Join(e.consumingDir(), strconv.Itoa(int(tableID)), name)
 }
 
-func (s *Server) consumingDir() string { return filepath.Join(s.cfg.DataDir, "consuming") }
+func (e *serverEnv) consumingDir() string { return filepath.Join(e.DataDir, "consuming") }
 
 // openJournal restores a mutable segment from its journal, up to the segment's end offset if it has
 // one.
-func (s *Server) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
-	start, dir := time.Now(), s.journalDir(seg.TableId, seg.Name)
-	if err := s.cfg.FS.MkdirAll(dir); err != nil {
+func (s *tableSet) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
+	start, dir := time.Now(), s.env.journalDir(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(dir); err != nil {
 		s.keptFailed(seg.Name, err)
 	}
-	j, live, res, err := journal.Open(s.cfg.FS, dir, cfg, string(seg.EndOffset))
+	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(seg.EndOffset))
 	if err != nil {
 		return nil, nil, res, err
 	}
 	if res.Fault != nil {
-		s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-		s.log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
+		s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
+		s.env.log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
 	}
 	if live.Rows() > 0 {
-		s.log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+		s.env.log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	}
 	return j, live, res, nil
 }
@@ -117,8 +117,8 @@ func (c *consumer) keep() error {
 		c.kept.offer(blocks)
 	}
 	c.h.saveFailed.Store(err != nil)
-	if wasSaved := c.h.saved.Swap(err == nil); err == nil && !wasSaved && !c.srv.serves(c.seg) {
-		c.srv.poke() // a new replica can now report that it serves
+	if wasSaved := c.h.saved.Swap(err == nil); err == nil && !wasSaved && !c.env.serves(c.seg) {
+		c.env.poke() // a new replica can now report that it serves
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (c *consumer) settle() {
 		return // already built
 	}
 	end := func() error { return j.End(view, c.note()) }
-	if c.srv.ctx.Err() != nil {
+	if c.env.ctx.Err() != nil {
 		end = func() error { return j.Settle(view, c.note(), c.live.Rows()) }
 	}
 	err := end()
@@ -162,44 +162,49 @@ func (c *consumer) settle() {
 
 // runJournalLoop flushes the journals and the hot-column list until the server closes.
 func (s *Server) keepRows() {
-	for sleep(s.ctx, keepInterval) {
-		failed := false
-		for _, c := range s.tables.allConsumers() {
-			if err := c.keep(); err != nil {
-				s.keptFailed(c.name(), err)
-				failed = true
-			}
+	for sleep(s.env.ctx, keepInterval) {
+		s.tables.flushJournals()
+		s.sealed.saveHot(false)
+	}
+}
+
+// flushJournals journals the new rows of all consumers and reports the outcome in the health.
+func (s *tableSet) flushJournals() {
+	failed := false
+	for _, c := range s.allConsumers() {
+		if err := c.keep(); err != nil {
+			s.keptFailed(c.name(), err)
+			failed = true
 		}
-		if !failed {
-			s.health.drop(keptHealth)
-		}
-		s.saveHot(false)
+	}
+	if !failed {
+		s.env.health.drop(keptHealth)
 	}
 }
 
 const keptHealth = "consuming rows on disk"
 
 // journalFailed reports a journal write error. Consumption continues regardless.
-func (s *Server) keptFailed(name string, err error) {
-	s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-	s.health.set(keptHealth, fmt.Sprintf("segment %s: %v", name, err))
-	s.log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
+func (s *tableSet) keptFailed(name string, err error) {
+	s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
+	s.env.health.set(keptHealth, fmt.Sprintf("segment %s: %v", name, err))
+	s.env.log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
 // removeJournal deletes a segment's journal.
-func (s *Server) forgetRows(tableID uint32, name string) error {
-	return journal.Remove(s.cfg.FS, s.journalDir(tableID, name))
+func (e *serverEnv) forgetRows(tableID uint32, name string) error {
+	return journal.Remove(e.FS, e.journalDir(tableID, name))
 }
 
 // hasJournal reports whether a segment has journal files.
-func (s *Server) hasRows(seg *pb.Segment) bool {
-	names, err := s.cfg.FS.List(s.journalDir(seg.TableId, seg.Name))
+func (s *tableSet) hasRows(seg *pb.Segment) bool {
+	names, err := s.env.FS.List(s.env.journalDir(seg.TableId, seg.Name))
 	return err == nil && len(names) > 0
 }
 
 // sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.
-func (s *Server) sweepRows(st *clusterview.State) {
-	tables, err := s.cfg.FS.List(s.consumingDir())
+func (s *sealedService) sweepRows(st *clusterview.State) {
+	tables, err := s.env.FS.List(s.env.consumingDir())
 	if err != nil {
 		return // no journal has been created yet
 	}
@@ -208,32 +213,32 @@ func (s *Server) sweepRows(st *clusterview.State) {
 		if err != nil {
 			continue // not ours
 		}
-		names, err := s.cfg.FS.List(filepath.Join(s.consumingDir(), dir))
+		names, err := s.env.FS.List(filepath.Join(s.env.consumingDir(), dir))
 		if err != nil {
 			continue
 		}
 		for _, name := range names {
 			if s.rowsLeftOver(st, uint32(id), name) {
-				s.log.Info("removing journal of segment that is not consuming", "segment", name)
-				s.forgetRows(uint32(id), name) // the next sweep retries on failure
+				s.env.log.Info("removing journal of segment that is not consuming", "segment", name)
+				s.env.forgetRows(uint32(id), name) // the next sweep retries on failure
 			}
 		}
 	}
 }
 
-func (s *Server) rowsLeftOver(st *clusterview.State, tableID uint32, name string) bool {
+func (s *sealedService) rowsLeftOver(st *clusterview.State, tableID uint32, name string) bool {
 	if h := s.set.get(name); h != nil {
 		return h.hasFile()
 	}
 	seg := st.Segment(tableID, name)
-	return (seg == nil || !s.placedHere(seg)) && !s.tasks.busy(name) && s.old(s.journalDir(tableID, name))
+	return (seg == nil || !s.env.placedHere(seg)) && !s.env.tasks.busy(name) && s.old(s.env.journalDir(tableID, name))
 }
 
 // restartUnbuilt drops an unbuilt segment whose journal is unreadable. The reconcile loop then
 // restores it from the intact part of the journal and from the stream.
-func (s *Server) takeUpAgain(name string, cause error) {
-	s.log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
-	s.task("take up "+name, func(context.Context) error {
+func (s *sealedService) takeUpAgain(name string, cause error) {
+	s.env.log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
+	s.env.task("take up "+name, func(context.Context) error {
 		s.set.remove(name)
 		s.tables.stopConsumer(name)
 		return nil

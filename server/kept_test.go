@@ -161,8 +161,8 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 		return false
 	})
 	for range 3 { // the second request is received only after a complete pass
-		c.srv.poke()
-		eventually(t, "reconcile looks", func() bool { return len(c.srv.wake) == 0 })
+		c.srv.env.poke()
+		eventually(t, "reconcile looks", func() bool { return len(c.srv.env.wake) == 0 })
 	}
 	c.stream.Trim(0, 350)
 	release()
@@ -186,7 +186,7 @@ func testReadAgainIsTheSameFile(t *testing.T) {
 	c.durable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	if err := os.Remove(c.srv.path(seg.TableId, seg.Name)); err != nil {
+	if err := os.Remove(c.srv.env.path(seg.TableId, seg.Name)); err != nil {
 		t.Fatal(err)
 	}
 	key, err := c.deep.Key(seg.Uri)
@@ -199,8 +199,8 @@ func testReadAgainIsTheSameFile(t *testing.T) {
 	c.start()
 	c.holds(rows + 57)
 	eventually(t, "the file is there", func() bool { h := c.srv.set.get(seg.Name); return h != nil && h.hasFile() })
-	if crc, _, err := c.srv.checksum(c.srv.path(seg.TableId, seg.Name)); err != nil || crc != seg.Crc {
-		t.Errorf("checksum %08x, committed is %08x: %v", crc, seg.Crc, err)
+	if err := c.srv.sealed.checkFile(seg); err != nil {
+		t.Error(err)
 	}
 }
 

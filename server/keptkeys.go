@@ -35,7 +35,7 @@ type keptKeys struct {
 	resumed uint64 // end of the checkpoint that was loaded, or 0
 }
 
-func (s *Server) keysDir() string { return filepath.Join(s.cfg.DataDir, "keys") }
+func (e *serverEnv) keysDir() string { return filepath.Join(e.DataDir, "keys") }
 
 // checkpointName returns the file name. It includes the purge index, so a checkpoint from before a
 // purge is never loaded.
@@ -46,7 +46,7 @@ func (k *keySet) keptName() string {
 	return fmt.Sprintf("%d-%d%s", k.id.table, k.id.partition, keptKeysSuffix)
 }
 
-func (k *keySet) keptPath() string { return filepath.Join(k.srv.keysDir(), k.keptName()) }
+func (k *keySet) keptPath() string { return filepath.Join(k.env.keysDir(), k.keptName()) }
 
 // checkpoint returns the state of the checkpoint file, reading its header on first use.
 func (k *keySet) kept() keptKeys {
@@ -61,7 +61,7 @@ func (k *keySet) kept() keptKeys {
 }
 
 func (k *keySet) savedAt() uint64 {
-	f, err := k.srv.cfg.FS.Open(k.keptPath())
+	f, err := k.env.FS.Open(k.keptPath())
 	if err != nil {
 		return 0
 	}
@@ -108,7 +108,7 @@ func (k *keySet) resume() {
 		err = errors.New("the key checkpoint does not cover the first rows of the partition")
 	}
 	if err != nil {
-		k.srv.log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)
+		k.env.log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)
 		k.dropKept()
 		return
 	}
@@ -133,11 +133,11 @@ func (k *keySet) upTo(row uint64) *upsert.Index {
 			x.Close()
 		}
 	}
-	return upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.memory.arena)
+	return upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.set.memory.arena)
 }
 
 func (k *keySet) readKept() (*upsert.Index, error) {
-	f, err := k.srv.cfg.FS.Open(k.keptPath())
+	f, err := k.env.FS.Open(k.keptPath())
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (k *keySet) readKept() (*upsert.Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	return upsert.Restored(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.srv.memory.arena)
+	return upsert.Restored(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.srv.set.memory.arena)
 }
 
 // dropCheckpoint deletes the checkpoint. The caller holds k.work.
@@ -156,7 +156,7 @@ func (k *keySet) dropKept() {
 	k.file = keptKeys{known: true}
 	k.mu.Unlock()
 	if had {
-		_ = k.srv.cfg.FS.Remove(k.keptPath()) // best effort: a checkpoint is validated when loaded
+		_ = k.env.FS.Remove(k.keptPath()) // best effort: a checkpoint is validated when loaded
 	}
 }
 
@@ -172,8 +172,8 @@ func (k *keySet) worthKeeping(end uint64) bool {
 
 // writeCheckpoint saves the index as of row end, which is a segment boundary.
 func (k *keySet) keep(ctx context.Context, end uint64) error {
-	fs, path := k.srv.cfg.FS, k.keptPath()
-	if err := fs.MkdirAll(k.srv.keysDir()); err != nil {
+	fs, path := k.env.FS, k.keptPath()
+	if err := fs.MkdirAll(k.env.keysDir()); err != nil {
 		return err
 	}
 	f, err := fs.Create(path + ".tmp")
@@ -219,8 +219,8 @@ func (w *boundWriter) Write(data []byte) (int, error) {
 }
 
 // sweepCheckpoints removes the checkpoints of unassigned partitions and those from before a purge.
-func (s *Server) sweepKeys(wanted map[partitionID]*keySet) {
-	names, err := s.cfg.FS.List(s.keysDir())
+func (s *keySets) sweepKeys(wanted map[partitionID]*keySet) {
+	names, err := s.env.FS.List(s.env.keysDir())
 	if err != nil {
 		return // no checkpoint has been written yet
 	}
@@ -230,7 +230,7 @@ func (s *Server) sweepKeys(wanted map[partitionID]*keySet) {
 	}
 	for _, name := range names {
 		if !here[strings.TrimSuffix(name, ".tmp")] {
-			_ = s.cfg.FS.Remove(filepath.Join(s.keysDir(), name)) // the next start tries again
+			_ = s.env.FS.Remove(filepath.Join(s.env.keysDir(), name)) // the next start tries again
 		}
 	}
 }

@@ -27,16 +27,16 @@ func testKeysAreKept(t *testing.T) {
 		if all := c.srv.keys.all(); len(all) == 1 {
 			return all[0]
 		}
-		return &keySet{srv: c.srv}
+		return nil
 	}
 	for range 3 {
 		add()
 	}
-	eventually(t, "keys are kept", func() bool { return keys().kept().end >= 200 })
+	eventually(t, "keys are kept", func() bool { k := keys(); return k != nil && k.kept().end >= 200 })
 	c.kill()
 	c.start()
 	// Check before querying, because a query would index these few rows itself.
-	eventually(t, "the index begins with what was kept", func() bool { return keys().kept().resumed >= 200 })
+	eventually(t, "the index begins with what was kept", func() bool { k := keys(); return k != nil && k.kept().resumed >= 200 })
 	c.shows(l.total())
 	add()
 	path := keys().keptPath()

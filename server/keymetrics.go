@@ -8,11 +8,11 @@ import (
 
 // keyMetrics exports the size of the primary-key indexes, by table.
 type keyMetrics struct {
-	s                  *Server
+	s                  *keySets
 	keys, bytes, total *prometheus.Desc
 }
 
-func newKeyMetrics(s *Server) *keyMetrics {
+func newKeyMetrics(s *keySets) prometheus.Collector {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_keys"+name, help, []string{"table"}, nil)
 	}
@@ -31,7 +31,7 @@ func (m *keyMetrics) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *keyMetrics) Collect(ch chan<- prometheus.Metric) {
 	sums := map[string]upsert.Stats{}
-	for _, k := range m.s.keys.all() {
+	for _, k := range m.s.all() {
 		at, of := sums[k.def.Name], k.index().Stats()
 		sums[k.def.Name] = upsert.Stats{Keys: at.Keys + of.Keys, KeyBytes: at.KeyBytes + of.KeyBytes, Bytes: at.Bytes + of.Bytes}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -23,16 +24,42 @@ import (
 
 // keySets holds the primary-key indexes of a server. It is safe for concurrent use.
 type keySets struct {
+	// maxLacking is the most rows that a query indexes itself. Tests lower it before the start.
+	maxLacking uint64
+
+	env       *serverEnv
+	set       *segmentSet
+	onCorrupt func([]segment.Segment, error)
+	keySlots  chan struct{} // limits concurrent index tasks
+	crowded   bool          // the indexes use most of the memory limit; owned by the reconcile loop
+
 	mu    sync.Mutex
 	m     map[partitionID]*keySet
 	swept bool // stale checkpoints were removed; owned by the reconcile loop
+}
+
+// newKeySets returns an empty set of indexes over the segments in set. It calls onCorrupt, possibly
+// with a partition's work lock held, when reading a segment fails with segment.ErrCorrupt.
+func newKeySets(env *serverEnv, set *segmentSet, onCorrupt func([]segment.Segment, error)) *keySets {
+	return &keySets{maxLacking: maxLacking, env: env, set: set, onCorrupt: onCorrupt, keySlots: make(chan struct{}, resource.Cores())}
+}
+
+// attach links a new handle to its partition's index and returns that index, or nil if table t has
+// none.
+func (s *keySets) attach(h *holder, t *schema.Table) *keySet {
+	k := s.keysOf(t, h.partition)
+	if k != nil {
+		h.keys = k
+	}
+	return k
 }
 
 type partitionID struct{ table, partition uint32 }
 
 // keySet maintains the primary-key index of one partition. It is safe for concurrent use.
 type keySet struct {
-	srv *Server
+	env *serverEnv
+	srv *keySets
 	id  partitionID
 	def *schema.Table
 	// purged is the log index of the last purge that the index and its checkpoint reflect.
@@ -60,7 +87,7 @@ type keyPart struct {
 
 // forPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
 // upsert or dedup table.
-func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
+func (s *keySets) keysOf(t *schema.Table, partition uint32) *keySet {
 	if t == nil {
 		return nil
 	}
@@ -69,17 +96,17 @@ func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
 		return nil
 	}
 	id := partitionID{t.ID, partition}
-	s.keys.mu.Lock()
-	defer s.keys.mu.Unlock()
-	k := s.keys.m[id]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k := s.m[id]
 	if k == nil {
-		k = &keySet{srv: s, id: id, def: t}
-		k.purged.Store(purgedIndex(s.view.State().Tables[t.ID], partition))
-		k.x = upsert.New(*rule, 0, k.find, k.srv.memory.arena)
-		if s.keys.m == nil {
-			s.keys.m = map[partitionID]*keySet{}
+		k = &keySet{env: s.env, srv: s, id: id, def: t}
+		k.purged.Store(purgedIndex(s.env.view.State().Tables[t.ID], partition))
+		k.x = upsert.New(*rule, 0, k.find, k.srv.set.memory.arena)
+		if s.m == nil {
+			s.m = map[partitionID]*keySet{}
 		}
-		s.keys.m[id] = k
+		s.m[id] = k
 	}
 	return k
 }
@@ -96,7 +123,7 @@ func (k *keySet) reset() {
 	if k.gone {
 		return
 	}
-	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.memory.arena)
+	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.set.memory.arena)
 	k.mu.Lock()
 	old := k.x
 	k.x, k.file.waits = next, k.file.end > 0
@@ -107,9 +134,6 @@ func (k *keySet) reset() {
 // covers reports whether the index has all rows of an ended segment, or all rows before a consuming
 // one.
 func (k *keySet) has(seg *pb.Segment) bool {
-	if k == nil {
-		return true
-	}
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		end += api.Numbers(seg)
@@ -123,7 +147,7 @@ func (k *keySet) find(row uint64) segment.Segment {
 		k.mu.Lock()
 		parts := k.parts
 		k.mu.Unlock()
-		t := k.srv.view.State().Tables[k.id.table]
+		t := k.env.view.State().Tables[k.id.table]
 		for i := upperPart(parts, row); i >= 0; i-- {
 			seg, ok := parts[i].h.acquire()
 			if !ok {
@@ -210,9 +234,9 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 		}
 		err := segment.Guard(func() error { return k.take(x, seg, k.came(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
-			k.srv.checkCorrupt([]segment.Segment{seg}, err)
+			k.srv.onCorrupt([]segment.Segment{seg}, err)
 		}
-		behind := purgedEnd(k.srv.view.State().Tables[k.id.table], seg.Metadata())
+		behind := purgedEnd(k.env.view.State().Tables[k.id.table], seg.Metadata())
 		seg.Release()
 		if err != nil {
 			return err
@@ -225,7 +249,7 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 // skipGap returns the first row at or after row that exists or may still arrive. A partition has a
 // gap where an operator abandoned a lost segment.
 func (k *keySet) gap(row uint64) uint64 {
-	t := k.srv.view.State().Tables[k.id.table]
+	t := k.env.view.State().Tables[k.id.table]
 	if t == nil {
 		return row
 	}
@@ -248,7 +272,7 @@ func (k *keySet) gap(row uint64) uint64 {
 // arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
 // window. Within the window it also expires older history.
 func (k *keySet) came(seg segment.Segment) time.Time {
-	now, keep := k.srv.cfg.Now(), upsert.Moments(k.def)
+	now, keep := k.env.Now(), upsert.Moments(k.def)
 	at := now
 	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
 		at = time.UnixMicro(sealed)
@@ -274,7 +298,7 @@ func (k *keySet) follow(live *mutable.Segment) {
 		return
 	}
 	if err := k.take(x, view, k.came(view)); err != nil && !k.gone {
-		k.srv.log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
+		k.env.log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
 		k.dropKept()
 		k.reset()
 	}
@@ -295,7 +319,7 @@ func (k *keySet) beginAt(row uint64) {
 
 // reconcileKeys schedules the indexing of local sealed rows and closes the indexes of unassigned
 // partitions. Only the reconcile loop calls it.
-func (s *Server) followKeys(st *clusterview.State) {
+func (s *keySets) followKeys(st *clusterview.State) {
 	wanted := map[partitionID]*keySet{}
 	for _, t := range st.Tables {
 		if t.Def == nil || !t.Def.Config.Replaces() {
@@ -315,14 +339,14 @@ func (s *Server) followKeys(st *clusterview.State) {
 			k.reconcileLateRows(t)
 		}
 	}
-	if gone := s.keys.retain(wanted); st.Synced && (gone || !s.keys.swept) {
-		s.keys.swept = true
+	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
+		s.swept = true
 		s.sweepKeys(wanted)
 	}
 }
 
 // scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
-func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
+func (s *keySets) takeUp(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
 	var do func(ctx context.Context) error
 	switch {
 	case k.index().Next() < span.end && k.begins(st, span):
@@ -340,7 +364,7 @@ func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged u
 	default:
 		return
 	}
-	s.task(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+	s.env.task(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
 		release, err := slot(ctx, s.keySlots)
 		if err != nil {
 			return err
@@ -370,7 +394,7 @@ type keySpan struct{ first, end, exist uint64 }
 
 // spans returns the contiguous prefix of locally sealed rows for each partition that has a segment
 // assigned here.
-func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
+func (s *keySets) spans(t *clusterview.Table) map[uint32]keySpan {
 	all, here := map[uint32]keySpan{}, map[uint32]bool{}
 	for _, seg := range t.Sorted() {
 		if seg.Staged {
@@ -388,42 +412,42 @@ func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
 		if h := s.set.get(seg.Name); h != nil && h.isSealed() && seg.FirstSeq <= span.end {
 			span.end = max(span.end, seg.FirstSeq+api.Numbers(seg))
 		}
-		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.placedHere(seg)
+		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.placedHere(seg)
 	}
 	maps.DeleteFunc(all, func(partition uint32, _ keySpan) bool { return !here[partition] })
 	return all
 }
 
 // retain closes the idle indexes that are not in wanted, and reports whether it closed any.
-func (ks *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
-	ks.mu.Lock()
-	defer ks.mu.Unlock()
-	for id, k := range ks.m {
+func (s *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, k := range s.m {
 		if wanted[id] == nil && k.work.TryLock() {
 			k.gone, gone = true, true
 			k.index().Close()
 			k.work.Unlock()
-			delete(ks.m, id)
+			delete(s.m, id)
 		}
 	}
 	return gone
 }
 
-func (ks *keySets) close() { ks.retain(nil) }
+func (s *keySets) close() { s.retain(nil) }
 
 // bytes returns the memory that the indexes of this server hold.
-func (ks *keySets) bytes() (n int64) {
-	for _, k := range ks.all() {
+func (s *keySets) bytes() (n int64) {
+	for _, k := range s.all() {
 		n += k.index().Stats().Bytes
 	}
 	return n
 }
 
 // all returns the indexes of this server.
-func (ks *keySets) all() (out []*keySet) {
-	ks.mu.Lock()
-	defer ks.mu.Unlock()
-	for _, k := range ks.m {
+func (s *keySets) all() (out []*keySet) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.m {
 		out = append(out, k)
 	}
 	return out

@@ -52,14 +52,14 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 		defer stream.Close()
 		src = stream
 	}
-	rt.lag.measure(ctx, src, offsets, rt.srv.cfg.Now().Add(3*rt.srv.cfg.DiscoveryInterval+lagProbeTimeout))
+	rt.lag.measure(ctx, src, offsets, rt.env.Now().Add(3*rt.srv.cfg.DiscoveryInterval+lagProbeTimeout))
 }
 
 // stalledOffsets returns the positions of the table's stream partitions that are not being read.
 func (rt *tableRuntime) stalledOffsets() map[uint32]string {
-	reports := rt.describeFed()
+	reports := rt.feed.describeFed()
 	if rt.table().Config.Consumes() {
-		for _, c := range rt.srv.tables.allConsumers() {
+		for _, c := range rt.srv.allConsumers() {
 			if c.rt == rt {
 				reports = append(reports, c.describe())
 			}

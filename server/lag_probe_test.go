@@ -63,7 +63,7 @@ func (c *cluster) awaitUnknownLag() {
 func TestLagOfPausedTemporalTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
-		c.tune = func(s *Server) { s.feedLook = 10 * time.Millisecond }
+		c.tune = func(s *Server) { s.feeds.feedLook = 10 * time.Millisecond }
 		c.start()
 		c.serveController()
 		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))

@@ -33,7 +33,7 @@ const (
 
 // apply adds the rows of a segment to x, except recorded late rows.
 func (k *keySet) take(x *upsert.Index, seg segment.Segment, at time.Time) error {
-	sets := k.srv.view.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
+	sets := k.env.view.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
 	if len(sets) == 0 {
 		return x.Take(seg, at)
 	}
@@ -47,17 +47,17 @@ func (k *keySet) take(x *upsert.Index, seg segment.Segment, at time.Time) error 
 // reconcileLateRows starts recording the rows that lost to a deleted segment, if there are any.
 func (k *keySet) reconcileLateRows(t *clusterview.Table) {
 	first := firstVisibleRow(t, k.id.partition)
-	if first == 0 || k.srv.cfg.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.index().Late(first, 1)) == 0 {
+	if first == 0 || k.env.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.index().Late(first, 1)) == 0 {
 		return
 	}
-	k.srv.task(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+	k.env.task(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
 		x := k.index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := k.recordLateRows(ctx, rows); err != nil {
 			return fmt.Errorf("could not record late rows: %w", err)
 		}
 		if x.ForgetLate(rows); len(rows) < lateRowsPerCommit {
-			k.lateRowsDue.Store(k.srv.cfg.Now().Add(lateRowsInterval).UnixMicro())
+			k.lateRowsDue.Store(k.env.Now().Add(lateRowsInterval).UnixMicro())
 		}
 		return nil
 	})
@@ -75,7 +75,7 @@ func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 
 // recordLateRows commits the ascending rows as deleted, unless another replica has done so.
 func (k *keySet) recordLateRows(ctx context.Context, rows []uint64) error {
-	st := k.srv.view.State()
+	st := k.env.view.State()
 	t := st.Tables[k.id.table]
 	if t == nil {
 		return nil
@@ -107,7 +107,7 @@ func (k *keySet) recordLateRows(ctx context.Context, rows []uint64) error {
 		return nil
 	}
 	commit := &pb.CommitWrites{Tables: []*pb.TableWrites{writes}}
-	_, err := k.srv.cfg.Controller.Propose(ctx, &pb.Command{Key: uuid.NewString(), Body: &pb.Command_CommitWrites{CommitWrites: commit}})
+	_, err := k.env.Controller.Propose(ctx, &pb.Command{Key: uuid.NewString(), Body: &pb.Command_CommitWrites{CommitWrites: commit}})
 	return err
 }
 

@@ -18,7 +18,7 @@ type lateRows struct {
 
 // timeBoundary returns the boundary of the consumer's table, or nil if it has none.
 func (c *consumer) timeBoundary() *pb.TimeBoundary {
-	st, l := c.srv.view.State(), &c.lateRows
+	st, l := c.env.view.State(), &c.lateRows
 	if l.tablesVersion != st.TablesVersion {
 		l.offlineID, l.tablesVersion = 0, st.TablesVersion
 		own := st.Tables[c.table.ID]
@@ -52,10 +52,10 @@ func (c *consumer) reportLateRows() {
 	if late == 0 {
 		return
 	}
-	c.srv.metrics.lateRows.WithLabelValues(c.table.Name).Add(float64(late))
+	c.env.metrics.lateRows.WithLabelValues(c.table.Name).Add(float64(late))
 	if !c.lateRows.logged {
 		c.lateRows.logged = true
-		c.srv.log.Warn("rows arrived with times before the time boundary; they are visible only in the REALTIME table",
+		c.env.log.Warn("rows arrived with times before the time boundary; they are visible only in the REALTIME table",
 			"table", c.table.Name, "segment", c.seg.Name, "rows", late)
 	}
 }

@@ -32,7 +32,7 @@ func crcOf(r io.Reader) (uint32, error) {
 
 // load opens a committed segment. It tries the local file, the deep store, other servers, and
 // finally a replay of the stream.
-func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := slot(ctx, s.loadSlots)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	// segments by one that has no good copy in the deep store. The task is retried instead.
 	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
-		s.log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
+		s.env.log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
 	}
 	if err != nil {
@@ -60,13 +60,13 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	h.cold.Store(true)
 	s.set.add(h)
 	if seg.Staged {
-		s.reportSoon() // the batch load cannot commit until this is reported
+		s.env.reportSoon() // the batch load cannot commit until this is reported
 	}
 	s.warm(ctx, seg, h)
 	return nil
 }
 
-func (s *Server) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
+func (s *sealedService) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
 	start := time.Now()
 	file, err := s.openTrusted(seg)
 	if err != nil {
@@ -86,13 +86,13 @@ func (s *Server) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.
 		}
 	}
 	s.suspects.Delete(seg.Name)
-	s.metrics.steps.WithLabelValues(stepLoad).Observe(time.Since(start).Seconds())
+	s.env.metrics.steps.WithLabelValues(stepLoad).Observe(time.Since(start).Seconds())
 	return file, nil
 }
 
 // openVerified is like openLocal, but first verifies the checksum of a quarantined segment, since
 // only its derived file may have been corrupt.
-func (s *Server) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
+func (s *sealedService) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
 	if _, suspect := s.suspects.Load(seg.Name); suspect {
 		if err := s.checkFile(seg); err != nil {
 			return nil, err
@@ -103,8 +103,8 @@ func (s *Server) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
 
 // checkFile reads a committed segment's local file. It returns segment.ErrCorrupt on a size or
 // checksum mismatch, or on EIO.
-func (s *Server) checkFile(seg *pb.Segment) error {
-	crc, size, err := s.checksum(s.path(seg.TableId, seg.Name))
+func (s *sealedService) checkFile(seg *pb.Segment) error {
+	crc, size, err := s.checksum(s.env.path(seg.TableId, seg.Name))
 	switch {
 	case errors.Is(err, syscall.EIO):
 		return segment.Corruptf("%v", err)
@@ -120,16 +120,16 @@ func (s *Server) checkFile(seg *pb.Segment) error {
 
 // openLocal opens a committed segment's local file and checks its size and footer. Each column is
 // verified on first use.
-func (s *Server) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
-	path := s.path(seg.TableId, seg.Name)
-	info, err := s.cfg.FS.Stat(path)
+func (s *sealedService) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
+	path := s.env.path(seg.TableId, seg.Name)
+	info, err := s.env.FS.Stat(path)
 	if err != nil {
 		return nil, err
 	}
 	if seg.Bytes != 0 && uint64(info.Size) != seg.Bytes {
 		return nil, segment.Corruptf("file has %d bytes, expected %d", info.Size, seg.Bytes)
 	}
-	file, err := immutable.Open(s.cfg.FS, path, immutable.Options{})
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -151,19 +151,19 @@ func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 }
 
 // quarantineFile renames a corrupt file so that operators can inspect it.
-func (s *Server) quarantineFile(seg *pb.Segment, cause error) {
-	s.metrics.quarantined.Inc()
+func (s *sealedService) quarantineFile(seg *pb.Segment, cause error) {
+	s.env.metrics.quarantined.Inc()
 	s.removeDerived(seg.TableId, seg.Name)
-	path := s.path(seg.TableId, seg.Name)
-	s.log.Error("corrupt segment file quarantined", "segment", seg.Name, "file", path+".corrupt", "err", cause)
-	if err := s.cfg.FS.Rename(path, path+".corrupt"); err != nil {
-		s.log.Error("could not rename corrupt file", "file", path, "err", err)
+	path := s.env.path(seg.TableId, seg.Name)
+	s.env.log.Error("corrupt segment file quarantined", "segment", seg.Name, "file", path+".corrupt", "err", cause)
+	if err := s.env.FS.Rename(path, path+".corrupt"); err != nil {
+		s.env.log.Error("could not rename corrupt file", "file", path, "err", err)
 	}
 }
 
 // Quarantine takes a segment that appears corrupt out of service. The reconcile loop then reloads
 // it, from another source if the committed file is damaged.
-func (s *Server) Quarantine(name string, cause error) {
+func (s *sealedService) Quarantine(name string, cause error) {
 	h := s.set.get(name)
 	if h == nil || h.remoteForm() != nil {
 		return
@@ -172,21 +172,21 @@ func (s *Server) Quarantine(name string, cause error) {
 		s.takeUpAgain(name, cause)
 		return
 	}
-	seg := s.view.State().Segment(h.tableID, name)
+	seg := s.env.view.State().Segment(h.tableID, name)
 	if seg == nil {
 		return
 	}
-	s.log.Warn("segment taken offline: file appears to be corrupt", "segment", name, "err", cause)
+	s.env.log.Warn("segment taken offline: file appears to be corrupt", "segment", name, "err", cause)
 	s.suspects.Store(name, cause)
 	s.set.remove(name)
 	s.removeDerived(seg.TableId, name)
-	s.poke()
+	s.env.poke()
 }
 
 // download fetches the committed file from the deep store or, failing that, from another server.
-func (s *Server) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	err := s.fetch(ctx, t, seg)
-	s.deepStoreAnswered(ctx, err)
+	s.env.deepStoreAnswered(ctx, err)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -198,10 +198,10 @@ func (s *Server) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 }
 
 // fetchObject downloads a segment from the deep store and verifies its checksum.
-func (s *Server) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	key := objectKey(t.Name, seg.Name, seg.Crc)
 	if seg.Uri != "" {
-		k, err := s.cfg.DeepStore.Key(seg.Uri)
+		k, err := s.env.DeepStore.Key(seg.Uri)
 		if err != nil {
 			return err
 		}
@@ -212,25 +212,25 @@ func (s *Server) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 		return err
 	}
 	defer r.Close()
-	path := s.path(seg.TableId, seg.Name)
-	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {
+	path := s.env.path(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return s.store(path, r, seg)
 }
 
 // getObject opens a segment's deep-store object and meters a full read.
-func (s *Server) getObject(ctx context.Context, seg *pb.Segment, key string) (io.ReadCloser, error) {
-	r, err := s.cfg.DeepStore.Get(ctx, key)
-	if t := s.view.State().Tables[seg.TableId]; t != nil && err == nil {
-		s.cfg.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: seg.Bytes})
+func (s *sealedService) getObject(ctx context.Context, seg *pb.Segment, key string) (io.ReadCloser, error) {
+	r, err := s.env.DeepStore.Get(ctx, key)
+	if t := s.env.view.State().Tables[seg.TableId]; t != nil && err == nil {
+		s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: seg.Bytes})
 	}
 	return r, err
 }
 
-func (s *Server) store(path string, r io.Reader, seg *pb.Segment) error {
+func (s *sealedService) store(path string, r io.Reader, seg *pb.Segment) error {
 	tmp := path + ".fetch"
-	f, err := s.cfg.FS.Create(tmp)
+	f, err := s.env.FS.Create(tmp)
 	if err != nil {
 		return err
 	}
@@ -243,18 +243,18 @@ func (s *Server) store(path string, r io.Reader, seg *pb.Segment) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		s.cfg.FS.Remove(tmp)
+		s.env.FS.Remove(tmp)
 		return err
 	}
-	if err := s.cfg.FS.Rename(tmp, path); err != nil {
+	if err := s.env.FS.Rename(tmp, path); err != nil {
 		return err
 	}
-	return s.cfg.FS.SyncDir(filepath.Dir(path))
+	return s.env.FS.SyncDir(filepath.Dir(path))
 }
 
 // recoverEnded recovers a segment that ended but was never committed, from its built file or by
 // replay.
-func (s *Server) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	file, err := s.openBuilt(seg)
 	if err != nil {
 		return s.rebuild(ctx, t, seg)
@@ -266,8 +266,8 @@ func (s *Server) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb
 }
 
 // openBuilt opens a file that was built before a crash, checking all of it.
-func (s *Server) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
-	file, err := immutable.Open(s.cfg.FS, s.path(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
+func (s *sealedService) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
+	file, err := immutable.Open(s.env.FS, s.env.path(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
 	if err != nil {
 		return nil, err
 	}
@@ -281,9 +281,9 @@ func (s *Server) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 
 // rebuild replays a segment's offset range and builds its file. The rows become queryable when the
 // replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
-func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	rt := s.tables.runtime(t.Def.ID)
-	if rt == nil {
+func (s *sealedService) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	replay := s.tables.replayer(t)
+	if replay == nil {
 		return failed(stepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
 	}
 	release, err := slot(ctx, s.rebuildSlots)
@@ -291,7 +291,7 @@ func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return err
 	}
 	start := time.Now()
-	live, j, err := s.reread(ctx, rt, t, seg)
+	live, j, err := replay(ctx, seg)
 	release()
 	if err != nil {
 		return failed(stepRebuild, err)
@@ -301,14 +301,26 @@ func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	h.account(live.Bytes())
 	h.seal(live.Snapshot(), "")
 	s.set.add(h)
-	s.metrics.steps.WithLabelValues(stepRebuild).Observe(time.Since(start).Seconds())
-	s.log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+	s.env.metrics.steps.WithLabelValues(stepRebuild).Observe(time.Since(start).Seconds())
+	s.env.log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	return s.buildAndPublish(ctx, t, seg, h)
+}
+
+// replayer returns a function that restores the rows of an ended segment of t, along with its
+// closed journal. It returns nil if this server does not consume t.
+func (s *tableSet) replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+	rt := s.runtime(t.Def.ID)
+	if rt == nil {
+		return nil
+	}
+	return func(ctx context.Context, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+		return s.reread(ctx, rt, t, seg)
+	}
 }
 
 // replay restores exactly the rows of an ended segment, first from its journal and then from the
 // stream.
-func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Table, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+func (s *tableSet) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Table, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
 	table, cfg, dec, err := newConsuming(t, seg)
 	if err != nil {
 		return nil, nil, err
@@ -318,10 +330,10 @@ func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Ta
 		return nil, nil, err
 	}
 	defer j.Close()
-	c := &consumer{srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
+	c := &consumer{env: s.env, srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
 	c.resume(rows)
 	if c.merger != nil {
-		c.keys = s.keysOf(t.Def, seg.Partition)
+		c.keys = s.keys.keysOf(t.Def, seg.Partition)
 		if c.past, err = c.keys.before(ctx, seg.FirstSeq); err != nil {
 			return nil, nil, err
 		}

@@ -24,7 +24,7 @@ var errBlockLost = errors.New("the rows are no longer on any server")
 
 // blockFrom fetches a block from another server. It returns errBlockLost if that server lacks the
 // block or was removed.
-func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc uint32) ([]byte, error) {
+func (s *writeStore) blockFrom(ctx context.Context, in *pb.Instance, id string, crc uint32) ([]byte, error) {
 	switch {
 	case in == nil: // removed
 		return nil, errBlockLost
@@ -50,7 +50,7 @@ func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc 
 // lostRange returns an out-of-range error for the consecutive lost blocks that start at first.
 func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 	to := first.FirstSeq + first.Rows
-	t := r.w.srv.view.State().Tables[r.w.table]
+	t := r.w.srv.env.view.State().Tables[r.w.table]
 	if t == nil {
 		return errNoTable
 	}
@@ -82,7 +82,7 @@ func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError)
 	}
 	// Other servers delete blocks once their segment is uploaded or dropped, and this server's view may
 	// not show that yet. Missing blocks therefore prove a loss only if the latest state still needs them.
-	st, current := c.srv.latestState(ctx)
+	st, current := c.env.latestState(ctx)
 	switch seg := st.Segment(c.seg.TableId, c.seg.Name); {
 	case !current:
 		return false, errors.New("could not locate committed rows because this server's cluster state is out of date")
@@ -97,8 +97,8 @@ func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError)
 }
 
 // lostWrites returns why a table's write partition is stopped, or "".
-func (s *Server) lostWrites(table uint32) string {
-	t := s.view.State().Tables[table]
+func (s *writeStore) lostWrites(table uint32) string {
+	t := s.env.view.State().Tables[table]
 	if t == nil {
 		return ""
 	}
@@ -114,7 +114,7 @@ func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return nil, err
 	}
-	data, err := g.s.blocks.Get(r.Id)
+	data, err := g.s.writes.blocks.Get(r.Id)
 	switch {
 	case errors.Is(err, blocks.ErrNone):
 		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))

@@ -111,7 +111,7 @@ func testAwayIsNotLost(t *testing.T) {
 	}
 	eventually(t, "the other server is known", func() bool { return c.srv.View().State().Instances[away.Id] != nil })
 	for server, lost := range map[string]bool{away.Id: false, "Server_removed": true, c.id: true} {
-		if _, err := c.srv.block(t.Context(), "a block", []string{c.id, server}, 0); err == nil || errors.Is(err, errBlockLost) != lost {
+		if _, err := c.srv.writes.block(t.Context(), "a block", []string{c.id, server}, 0); err == nil || errors.Is(err, errBlockLost) != lost {
 			t.Errorf("a block of %s: %v", server, err)
 		}
 	}
@@ -200,6 +200,6 @@ func TestStaleViewReportsNoLoss(t *testing.T) {
 // logErrorsTo returns a value for cluster.tune that records the server's error log.
 func logErrorsTo(w io.Writer) func(*Server) {
 	return func(s *Server) {
-		s.log = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+		s.env.log = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
 	}
 }

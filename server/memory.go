@@ -22,7 +22,7 @@ type memory struct {
 	held    atomic.Int64 // by all segments
 	pending atomic.Int64 // by ended segments that wait for their build
 	keys    atomic.Int64 // by primary-key indexes
-	crowded bool
+
 }
 
 // budget returns the bytes available to segments.
@@ -44,28 +44,28 @@ var errMemory = errors.New("consuming segment memory is at its limit: waiting fo
 // waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
 // empty segment proceeds if no build is pending, because waiting would free nothing.
 func (c *consumer) mustWait(ctx context.Context) bool {
-	m := &c.srv.memory
+	m := &c.srv.set.memory
 	if !m.over() || c.records == 0 && m.pending.Load() == 0 {
 		return false
 	}
 	c.setState(consumerRetrying, errMemory)
-	c.srv.metrics.memoryWaits.Inc()
-	c.srv.poke()
+	c.env.metrics.memoryWaits.Inc()
+	c.env.poke()
 	c.pause(ctx, 50*time.Millisecond)
 	return true
 }
 
 // accountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
 // also adjusts the garbage collector's limit. Only the reconcile loop calls it.
-func (s *Server) countKeys() {
-	m, filed := &s.memory, s.memory.arena.Filed()
-	n := max(s.keys.bytes()-filed, 0)
+func (s *keySets) countKeys() {
+	m, filed := &s.set.memory, s.set.memory.arena.Filed()
+	n := max(s.bytes()-filed, 0)
 	m.keys.Store(n)
-	s.metrics.keysHeld.Set(float64(n))
+	s.env.metrics.keysHeld.Set(float64(n))
 	resource.Yield()
-	if crowded := filed > 0 || n > m.limit.Load()/4*3; crowded != m.crowded {
-		if m.crowded = crowded; crowded {
-			s.log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
+	if crowded := filed > 0 || n > m.limit.Load()/4*3; crowded != s.crowded {
+		if s.crowded = crowded; crowded {
+			s.env.log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
 				"bytes", n, "filed", filed, "limit", m.limit.Load())
 		}
 	}
@@ -73,17 +73,17 @@ func (s *Server) countKeys() {
 
 // sealLargest seals the largest consuming segment early when all together are
 // over the memory limit.
-func (s *Server) sealLargest() {
-	if !s.memory.seals() {
+func (s *tableSet) sealLargest() {
+	if !s.set.memory.seals() {
 		return
 	}
 	var largest *consumer
-	for _, c := range s.tables.allConsumers() {
+	for _, c := range s.allConsumers() {
 		if c.live.Rows() > 0 && (largest == nil || c.live.Bytes() > largest.live.Bytes()) {
 			largest = c
 		}
 	}
 	if largest != nil && !largest.forced.Swap(true) {
-		s.log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.memory.held.Load(), "keys", s.memory.keys.Load(), "limit", s.memory.limit.Load(), "segment", largest.name())
+		s.env.log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.set.memory.held.Load(), "keys", s.set.memory.keys.Load(), "limit", s.set.memory.limit.Load(), "segment", largest.name())
 	}
 }

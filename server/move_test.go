@@ -89,7 +89,7 @@ func (c *cluster) empty() {
 		files, _ := filepath.Glob(filepath.Join(c.data, "segments", "*", "*"))
 		return len(c.srv.set.all()) == 0 && len(c.srv.tables.allConsumers()) == 0 && len(files) == 0
 	})
-	if n := c.srv.memory.held.Load(); n != 0 {
+	if n := c.srv.set.memory.held.Load(); n != 0 {
 		c.t.Errorf("%s still counts %d bytes", c.id, n)
 	}
 }

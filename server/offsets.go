@@ -12,8 +12,8 @@ import (
 
 // StreamOffsets resolves positions in a table's stream for the controllers, which do not connect to
 // streams. An error that affects one partition is returned in that partition's entry.
-func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
-	rt := s.tables.runtime(r.TableId)
+func (s *tableSet) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+	rt := s.runtime(r.TableId)
 	if rt == nil {
 		return nil, api.Errorf(http.StatusNotFound, "table with id %d does not consume a stream on this server", r.TableId)
 	}

@@ -32,7 +32,7 @@ func (c *consumer) allowed() float64 {
 	if limit <= 0 {
 		return 0
 	}
-	t := c.srv.view.State().Tables[c.rt.table().ID]
+	t := c.env.view.State().Tables[c.rt.table().ID]
 	if t == nil {
 		return limit
 	}
@@ -42,7 +42,7 @@ func (c *consumer) allowed() float64 {
 // waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
 // pause is short, so that the consumer stays responsive.
 func (c *consumer) early(ctx context.Context) bool {
-	wait := c.pace.next.Sub(c.srv.cfg.Now())
+	wait := c.pace.next.Sub(c.env.Now())
 	if wait <= 0 || c.stream().RowsPerSecond <= 0 {
 		return false
 	}

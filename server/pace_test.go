@@ -31,7 +31,7 @@ func TestPace(t *testing.T) {
 // them.
 func TestBacklogsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rt := &tableRuntime{effort: resource.Effort{Turns: resource.NewTurns(2), Backlog: true}}
+		rt := &tableRuntime{streamTable: &streamTable{effort: resource.Effort{Turns: resource.NewTurns(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {
 			time.Sleep(time.Second)

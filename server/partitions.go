@@ -7,7 +7,7 @@ import (
 
 // partitions returns the partitions that a built segment's values belong to, which brokers use for
 // pruning. A failure only makes pruning less effective.
-func (s *Server) partitions(t *schema.Table, h *holder) map[uint32]*segment.Partitions {
+func (s *sealedService) partitions(t *schema.Table, h *holder) map[uint32]*segment.Partitions {
 	if t == nil {
 		return nil
 	}
@@ -18,7 +18,7 @@ func (s *Server) partitions(t *schema.Table, h *holder) map[uint32]*segment.Part
 	defer seg.Release()
 	out, err := segment.PartitionsOf(seg, t)
 	if err != nil {
-		s.log.Warn("could not determine segment partitions", "segment", h.name, "err", err)
+		s.env.log.Warn("could not determine segment partitions", "segment", h.name, "err", err)
 	}
 	return out
 }

@@ -24,12 +24,19 @@ import (
 
 // peers is a pool of gRPC connections to other servers. It is safe for concurrent use.
 type peers struct {
+	env     *serverEnv
 	options []grpc.DialOption
 
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn // by address
 }
 
+// newPeers returns a pool that connects on demand with the given options.
+func newPeers(env *serverEnv, options []grpc.DialOption) *peers {
+	return &peers{env: env, options: options}
+}
+
+// client returns a client for the server at addr.
 func (p *peers) client(addr string) (pb.ServerClient, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,10 +69,10 @@ var errNoPeer = errors.New("no other server is available to provide the segment"
 // candidates lists the servers that may have a copy of a segment: serving replicas, assigned
 // replicas, and then all others, because a former replica retains the last copy. For a durable
 // segment, other servers are listed only if no replica is.
-func (s *Server) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
+func (p *peers) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
 	add := func(id string) {
 		in := st.Instances[id]
-		if in != nil && in.Role == pb.Role_ROLE_SERVER && in.GrpcAddr != "" && id != s.cfg.Instance.Id && !slices.Contains(out, in) {
+		if in != nil && in.Role == pb.Role_ROLE_SERVER && in.GrpcAddr != "" && id != p.env.Instance.Id && !slices.Contains(out, in) {
 			out = append(out, in)
 		}
 	}
@@ -82,13 +89,13 @@ func (s *Server) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Inst
 }
 
 // copyFromAny sends r to each server in turn until fetch succeeds on the response.
-func (s *Server) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, servers []*pb.Instance, fetch func(*copyReader) error) error {
+func (p *peers) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, servers []*pb.Instance, fetch func(*copyReader) error) error {
 	errs := []error{errNoPeer}
 	r.ProtocolVersion = api.ProtocolVersion
 	for _, in := range servers {
-		err := s.fromPeer(ctx, in, r, fetch)
+		err := p.fromPeer(ctx, in, r, fetch)
 		if err == nil {
-			s.log.Info("segment copied from another server", "segment", r.Segment, "server", in.Id, "rows", r.Rows, "taken", !r.Probe)
+			p.env.log.Info("segment copied from another server", "segment", r.Segment, "server", in.Id, "rows", r.Rows, "taken", !r.Probe)
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -102,8 +109,8 @@ func (s *Server) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, server
 	return errors.Join(errs...)
 }
 
-func (s *Server) fromPeer(ctx context.Context, in *pb.Instance, r *pb.CopySegmentRequest, fetch func(*copyReader) error) error {
-	client, err := s.peers.client(in.GrpcAddr)
+func (p *peers) fromPeer(ctx context.Context, in *pb.Instance, r *pb.CopySegmentRequest, fetch func(*copyReader) error) error {
+	client, err := p.client(in.GrpcAddr)
 	if err != nil {
 		return err
 	}
@@ -117,13 +124,13 @@ func (s *Server) fromPeer(ctx context.Context, in *pb.Instance, r *pb.CopySegmen
 }
 
 // fetchPeer downloads a committed file from another server and verifies its checksum.
-func (s *Server) fetchPeer(ctx context.Context, seg *pb.Segment) error {
-	path := s.path(seg.TableId, seg.Name)
-	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {
+func (s *sealedService) fetchPeer(ctx context.Context, seg *pb.Segment) error {
+	path := s.env.path(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name}
-	return s.fromPeers(ctx, r, s.peersOf(s.view.State(), seg), func(r *copyReader) error {
+	return s.peers.fromPeers(ctx, r, s.peers.peersOf(s.env.view.State(), seg), func(r *copyReader) error {
 		if _, err := r.next(); err != nil {
 			return err
 		}
@@ -134,10 +141,10 @@ func (s *Server) fetchPeer(ctx context.Context, seg *pb.Segment) error {
 // ensureOtherCopy makes sure that a segment that is neither assigned here nor durable has a copy
 // elsewhere. It probes the other replicas, because the cluster state may be stale, and falls back
 // to an upload.
-func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	var servers []*pb.Instance
 	for _, id := range seg.Serving {
-		in := s.view.State().Instances[id]
+		in := s.env.view.State().Instances[id]
 		if in != nil && in.GrpcAddr == "" { // cannot be probed, so trust the state
 			h.left.Store(true)
 			return nil
@@ -149,7 +156,7 @@ func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	rows, _ := h.consumingRows()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
 	ask := func() error {
-		return s.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) })
+		return s.peers.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) })
 	}
 	err := ask()
 	if errors.Is(err, errFewerRows) && sleep(ctx, replicaLag) {
@@ -254,11 +261,11 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 		return false
 	}
 	s.copied.Store(c.name(), time.Now())
-	dir := s.journalDir(c.seg.TableId, c.seg.Name)
+	dir := s.env.journalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
-	err := s.fetchRows(ctx, c.seg, tmp)
+	err := s.peers.fetchRows(ctx, c.seg, tmp)
 	if err != nil && !errors.Is(err, errNoPeer) && sleep(ctx, replicaLag) { // a journal file can be replaced during the transfer
-		err = s.fetchRows(ctx, c.seg, tmp)
+		err = s.peers.fetchRows(ctx, c.seg, tmp)
 	}
 	if err == nil {
 		err = c.further(tmp)
@@ -267,11 +274,11 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 		err = c.kept.journal.Remove()
 	}
 	if err == nil {
-		err = s.cfg.FS.Rename(tmp, dir)
+		err = s.env.FS.Rename(tmp, dir)
 	}
 	if err != nil {
-		s.log.Warn("could not fetch expired stream rows from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
-		s.cfg.FS.RemoveAll(tmp)
+		s.env.log.Warn("could not fetch expired stream rows from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+		s.env.FS.RemoveAll(tmp)
 		return false
 	}
 	c.live.Seal()
@@ -285,7 +292,7 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 
 // checkJournalAhead returns an error unless the journal in dir is ahead of this consumer.
 func (c *consumer) further(dir string) error {
-	t := c.srv.view.State().Tables[c.seg.TableId]
+	t := c.env.view.State().Tables[c.seg.TableId]
 	if t == nil {
 		return errNoTable
 	}
@@ -293,7 +300,7 @@ func (c *consumer) further(dir string) error {
 	if err != nil {
 		return err
 	}
-	j, live, _, err := journal.Open(c.srv.cfg.FS, dir, cfg, "")
+	j, live, _, err := journal.Open(c.env.FS, dir, cfg, "")
 	if err != nil {
 		return err
 	}
@@ -306,10 +313,10 @@ func (c *consumer) further(dir string) error {
 
 // fetchJournal copies a consuming segment's journal from another server into dir, replacing its
 // contents.
-func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) error {
+func (p *peers) fetchRows(ctx context.Context, seg *pb.Segment, dir string) error {
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Rows: true}
-	return s.fromPeers(ctx, r, s.peersOf(s.view.State(), seg), func(r *copyReader) error {
-		if err := errors.Join(s.cfg.FS.RemoveAll(dir), s.cfg.FS.MkdirAll(dir)); err != nil {
+	return p.fromPeers(ctx, r, p.peersOf(p.env.view.State(), seg), func(r *copyReader) error {
+		if err := errors.Join(p.env.FS.RemoveAll(dir), p.env.FS.MkdirAll(dir)); err != nil {
 			return err
 		}
 		for n := 0; ; n++ {
@@ -318,13 +325,13 @@ func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) err
 			case errors.Is(err, io.EOF) && n == 0:
 				return errors.New("it has no rows")
 			case errors.Is(err, io.EOF):
-				return s.cfg.FS.SyncDir(dir)
+				return p.env.FS.SyncDir(dir)
 			case err != nil:
 				return err
 			case !journal.IsFile(name):
 				return fmt.Errorf("received unexpected file name %q", name)
 			}
-			if err := s.storeRows(filepath.Join(dir, name), r); err != nil {
+			if err := p.storeRows(filepath.Join(dir, name), r); err != nil {
 				return err
 			}
 		}
@@ -332,8 +339,8 @@ func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) err
 }
 
 // writeJournalFile writes and syncs one file. Corruption is detected when the journal is opened.
-func (s *Server) storeRows(path string, r io.Reader) error {
-	f, err := s.cfg.FS.Create(path)
+func (p *peers) storeRows(path string, r io.Reader) error {
+	f, err := p.env.FS.Create(path)
 	if err != nil {
 		return err
 	}
@@ -349,10 +356,10 @@ const chunkBytes = 256 << 10
 
 // sendCopy sends the copy of a segment to another server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
-	if rt := s.tables.runtime(r.TableId); r.Feeds && rt != nil && rt.fed.cutOff(s.feedPatience) {
+	if r.Feeds && s.tables.feedUnreachable(r.TableId) {
 		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
 	}
-	seg := s.view.State().Segment(r.TableId, r.Segment)
+	seg := s.env.view.State().Segment(r.TableId, r.Segment)
 	if seg == nil {
 		return api.Errorf(http.StatusNotFound, "segment %s is not known to this server", r.Segment)
 	}
@@ -365,15 +372,15 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	}
 	defer release()
 	if !r.Rows {
-		return s.sendFile(s.path(seg.TableId, seg.Name), "file", send)
+		return s.peers.sendFile(s.env.path(seg.TableId, seg.Name), "file", send)
 	}
 	if c := s.tables.consumer(seg.Name); c != nil {
 		if err := c.keep(); err != nil {
 			return err
 		}
 	}
-	dir := s.journalDir(seg.TableId, seg.Name)
-	names, err := s.cfg.FS.List(dir)
+	dir := s.env.journalDir(seg.TableId, seg.Name)
+	names, err := s.env.FS.List(dir)
 	if err != nil {
 		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
 	}
@@ -382,7 +389,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 		if !journal.IsFile(name) {
 			continue
 		}
-		if err := s.sendFile(filepath.Join(dir, name), name, send); err != nil {
+		if err := s.peers.sendFile(filepath.Join(dir, name), name, send); err != nil {
 			return err
 		}
 	}
@@ -396,7 +403,7 @@ func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) er
 	if can, _ := s.answers(seg); !can || h == nil {
 		return api.Errorf(http.StatusNotFound, "segment %s is not served by this server", seg.Name)
 	}
-	raw, err := json.Marshal(s.hot.of(seg.TableId))
+	raw, err := json.Marshal(s.sealed.hot.of(seg.TableId))
 	if err == nil {
 		err = send(&pb.CopySegmentChunk{File: hotFile, Data: raw})
 	}
@@ -406,8 +413,8 @@ func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) er
 	return err
 }
 
-func (s *Server) sendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {
-	f, err := s.cfg.FS.Open(path)
+func (p *peers) sendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {
+	f, err := p.env.FS.Open(path)
 	if err != nil {
 		return api.Errorf(http.StatusNotFound, "could not open the segment file on this server: %v", err)
 	}

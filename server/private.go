@@ -28,8 +28,16 @@ const privateSeq = schema.PrivateSeq
 // reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
 // safe for concurrent use.
 type privates struct {
+	env    *serverEnv
+	writes *writeStore
+
 	mu sync.Mutex
 	m  map[string]*privateRows
+}
+
+// newPrivates returns an empty cache that reads staged blocks from writes.
+func newPrivates(env *serverEnv, writes *writeStore) *privates {
+	return &privates{env: env, writes: writes}
 }
 
 type privateRows struct {
@@ -44,21 +52,21 @@ type privateRows struct {
 
 // find returns the entry that starts with a block, creating it if necessary, and evicts expired
 // entries.
-func (p *privates) find(first string, now time.Time) *privateRows {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for id, r := range p.m {
+func (s *privates) find(first string, now time.Time) *privateRows {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, r := range s.m {
 		if now.Sub(r.used) > privateTime {
-			delete(p.m, id)
+			delete(s.m, id)
 		}
 	}
-	r := p.m[first]
+	r := s.m[first]
 	if r == nil {
 		r = &privateRows{}
-		if p.m == nil {
-			p.m = map[string]*privateRows{}
+		if s.m == nil {
+			s.m = map[string]*privateRows{}
 		}
-		p.m[first] = r
+		s.m[first] = r
 	}
 	r.used = now
 	return r
@@ -70,7 +78,7 @@ func isPrivate(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= pri
 // private returns the rows that a fragment's transaction has written to the table, as one segment
 // for each schema version. Sequence numbers continue from one segment to the next, because they
 // order the writes to a temporal table and make ctid unique.
-func (s *Server) private(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+func (s *privates) private(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
 	firstSeq := uint64(privateSeq)
 	for list := f.Private; len(list) > 0; {
 		n := 1
@@ -88,13 +96,13 @@ func (s *Server) private(ctx context.Context, f *plan.Fragment) (out []segment.S
 	return out, nil
 }
 
-func (s *Server) privateSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
-	r := s.privates.find(blocks[0].ID, s.cfg.Now())
+func (s *privates) privateSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
+	r := s.find(blocks[0].ID, s.env.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.PrivateBlock) bool { return id == b.ID })
 	if r.live == nil || !known { // after ROLLBACK TO
-		t := s.view.State().Tables[table]
+		t := s.env.view.State().Tables[table]
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "the table is not known to this server")
 		}
@@ -104,7 +112,7 @@ func (s *Server) privateSegment(ctx context.Context, table uint32, firstSeq uint
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: s.cfg.Now().UnixMicro(),
+			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: s.env.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}
@@ -114,7 +122,7 @@ func (s *Server) privateSegment(ctx context.Context, table uint32, firstSeq uint
 	for _, b := range blocks[len(r.ids):] {
 		data, err := b.Data, error(nil)
 		if len(data) == 0 {
-			if data, err = s.block(ctx, b.ID, b.Servers, b.CRC); err != nil {
+			if data, err = s.writes.block(ctx, b.ID, b.Servers, b.CRC); err != nil {
 				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 			}
 		}

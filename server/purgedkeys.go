@@ -64,7 +64,7 @@ func beforePurge(t *clusterview.Table, m *segment.Metadata) bool {
 // immutable, so they are indexed without blocking consumers and queries.
 func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 	k.work.Lock()
-	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.memory.arena)
+	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.set.memory.arena)
 	k.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
 	if err := k.advance(ctx, x, sealed); err != nil {
@@ -84,7 +84,7 @@ func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", k.def.Name, k.id.partition)
 	}
 	for _, path := range []string{k.keptPath(), k.keptPath() + ".tmp"} {
-		if err := k.srv.cfg.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := k.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return failed(stepDelete, err)
 		}
 	}
@@ -93,4 +93,14 @@ func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 	k.x, k.file, x = x, keptKeys{known: true}, old
 	k.purged.Store(purged)
 	return nil
+}
+
+// purgesApplied reports whether every index reflects the latest purge of its partition.
+func (s *keySets) purgesApplied(st *clusterview.State) bool {
+	for _, k := range s.all() {
+		if k.purged.Load() < purgedIndex(st.Tables[k.id.table], k.id.partition) {
+			return false
+		}
+	}
+	return true
 }

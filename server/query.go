@@ -21,9 +21,51 @@ import (
 // state.
 const defaultWait = time.Second
 
+// execConfig holds the query engine and its resources.
+type execConfig struct {
+	Engine  *exec.Engine
+	Filters *Filters
+	Memory  *resource.Pool  // nil means unlimited
+	Spill   *resource.Spill // nil disables spilling
+}
+
+// ingestProgress reports how far ingestion has come. Package consume implements it.
+type ingestProgress interface {
+	// freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
+	freshness(segs []segment.Segment) int64
+	// atEnd reports whether a partition had no more records at some point after the given time.
+	atEnd(table, partition uint32, after time.Time) bool
+	// expectsWrites reports whether the committed rows up to seq are worth waiting for.
+	expectsWrites(table uint32, seq uint64) bool
+}
+
+// execService runs query fragments. It is safe for concurrent use.
+type execService struct {
+	// stages routes the rows that other servers send to the fragments running here.
+	stages exchange.Hub
+
+	cfg      execConfig
+	env      *serverEnv
+	set      *segmentSet
+	peers    *peers
+	writes   *writeStore
+	tables   ingestProgress
+	sealed   *sealedService
+	privates *privates
+	queries  *queryList
+}
+
+// newExecService returns a service that runs fragments over the segments in set.
+func newExecService(env *serverEnv, set *segmentSet, pool *peers, writes *writeStore, consumers ingestProgress, sealed *sealedService, cfg execConfig) *execService {
+	return &execService{
+		cfg: cfg, env: env, set: set, peers: pool, writes: writes, tables: consumers, sealed: sealed,
+		privates: newPrivates(env, writes), queries: newQueryList(),
+	}
+}
+
 // Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
 // any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
-func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *execService) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if limit := time.Duration(f.TimeoutMicros) * time.Microsecond; limit > 0 && !endsWithin(ctx, limit) {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, limit)
@@ -33,11 +75,11 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	defer s.queries.done(running)
 	start := time.Now()
 	st, err := s.execute(ctx, running.end, f, emit)
-	s.metrics.queryTime.Observe(time.Since(start).Seconds())
+	s.env.metrics.queryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
-		s.metrics.queriesOK.Inc()
+		s.env.metrics.queriesOK.Inc()
 	} else {
-		s.metrics.queries.WithLabelValues(sqlerr.Code(err)).Inc()
+		s.env.metrics.queries.WithLabelValues(sqlerr.Code(err)).Inc()
 	}
 	return st, err
 }
@@ -50,7 +92,7 @@ func endsWithin(ctx context.Context, limit time.Duration) bool {
 }
 
 // runFragment acquires the fragment's segments and runs it. end cancels ctx.
-func (s *Server) execute(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *execService) execute(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if err := s.fence(ctx, f); err != nil {
 		return stats.Leaf{}, err
 	}
@@ -63,55 +105,50 @@ func (s *Server) execute(ctx context.Context, end context.CancelCauseFunc, f *pl
 		return stats.Leaf{}, err
 	}
 	if len(f.Private) > 0 {
-		own, err := s.private(ctx, f)
+		own, err := s.privates.private(ctx, f)
 		if err != nil {
 			releaseAll(segs)
 			return stats.Leaf{}, err
 		}
 		segs = append(segs, own...)
 	}
-	far := s.viewRemote(ctx, segs)
-	if s.decrypted.tight.Load() && f.Leaf != nil && f.Leaf.Table != nil {
-		defer s.fitDecrypted(ctx, f, segs)()
+	far := s.sealed.viewRemote(ctx, segs)
+	if s.sealed.decryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
+		defer s.sealed.fitDecrypted(ctx, f, segs)()
 	}
 	defer releaseAll(segs)
-	s.leaves.Add(1)
-	defer s.leaves.Add(-1)
+	s.env.leaves.Add(1)
+	defer s.env.leaves.Add(-1)
 	var st stats.Leaf
 	err = segment.Guard(func() (err error) {
 		st, err = s.runLeaf(ctx, end, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.freshness(segs), shown, far.stats()
-	if far.session != nil {
-		if failure := s.remoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
+	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.tables.freshness(segs), shown, far.stats()
+	if far.used() {
+		if failure := s.sealed.remoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure
 		}
 	}
 	if errors.Is(err, segment.ErrCorrupt) {
-		s.checkCorrupt(segs, err)
+		s.sealed.checkCorrupt(segs, err)
 		return st, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
 	}
 	return st, err
 }
 
 // runLeaf runs the leaf of a fragment over its segments.
-func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *execService) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	leaf, err := s.resolve(f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	seen, err := s.standing(ctx, f, segs)
-	if err == nil {
-		seen, err = s.visible(f, seen)
-	}
-	if err == nil && leaf.Temporal == nil {
-		seen, err = committed(f, seen)
-	}
+	early, late := s.cfg.Filters.For(leaf)
+	scan, err := early.Apply(ctx, Scan{Fragment: f, Leaf: leaf, Segments: segs})
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	s.hot.used(leaf, s.cfg.Now())
+	s.sealed.hot.used(leaf, s.env.Now())
 	fctx := f.Context()
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
@@ -138,16 +175,15 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 		return to.Put(b)
 	}
 	err = to.End(segment.Guard(func() (err error) {
-		if leaf.Temporal != nil {
-			if leaf, seen, err = s.resolveTimes(fctx, leaf, seen); err != nil {
-				return err
-			}
+		scan.Eval = fctx
+		if scan, err = late.Apply(ctx, scan); err != nil {
+			return err
 		}
-		st, err = s.engine.RunLeaf(fctx, leaf, seen, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Wanted}, put)
+		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Wanted}, put)
 		return err
 	}))
 	st.AnswerBytes = handed
-	s.cfg.Meter.AddFor(table, resource.Payer{User: f.User}, usageOf(&st, time.Since(begun)))
+	s.env.Meter.AddFor(table, resource.Payer{User: f.User}, usageOf(&st, time.Since(begun)))
 	if f.Trace && f.Send != nil {
 		st.Operators = []stats.Operator{{Rows: to.Rows()}}
 	}
@@ -156,11 +192,11 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 
 // resolve returns a copy of the fragment's leaf with this server's table definition. With an
 // in-process broker, the original belongs to a plan that concurrent queries share.
-func (s *Server) resolve(f *plan.Fragment) (*plan.Leaf, error) {
+func (s *execService) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 	if f.Leaf == nil || f.Leaf.Table == nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "query fragment has no table")
 	}
-	t := s.view.State().Tables[f.Leaf.Table.ID]
+	t := s.env.view.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q is not known to this server", f.Leaf.Table.Name)
 	}
@@ -170,12 +206,12 @@ func (s *Server) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 }
 
 // acquire retains the segments, waiting briefly for missing ones.
-func (s *Server) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
+func (s *execService) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
 	segs, grown, err := s.set.acquire(names, open)
-	if err == nil || s.draining.Load() {
+	if err == nil || s.env.draining.Load() {
 		return segs, err // a draining server does not wait for segments
 	}
-	deadline := time.NewTimer(s.waitForSegments)
+	deadline := time.NewTimer(s.env.waitForSegments)
 	defer deadline.Stop()
 	for ; err != nil; segs, grown, err = s.set.acquire(names, open) {
 		select {
@@ -204,14 +240,14 @@ func interruption(ctx context.Context) error {
 
 // freshness returns the minimum, over the consuming segments in segs, of the newest record's
 // timestamp in Unix ms. It returns 0 if there is none.
-func (s *Server) freshness(segs []segment.Segment) int64 {
+func (s *tableSet) freshness(segs []segment.Segment) int64 {
 	oldest := int64(0)
 	for _, seg := range segs {
 		m := seg.Metadata()
 		if !m.Consuming {
 			continue
 		}
-		c := s.tables.consumer(m.Name)
+		c := s.consumer(m.Name)
 		if c == nil {
 			continue
 		}
@@ -227,7 +263,7 @@ func (s *Server) freshness(segs []segment.Segment) int64 {
 
 // quarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from
 // reading them.
-func (s *Server) checkCorrupt(segs []segment.Segment, cause error) {
+func (s *sealedService) checkCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
 			s.Quarantine(seg.Metadata().Name, cause)
@@ -279,7 +315,7 @@ func (q *queryList) done(f *running) {
 }
 
 // Cancel cancels the running fragments of a query and reports whether there were any.
-func (s *Server) Cancel(queryID string) (found bool) {
+func (s *execService) Cancel(queryID string) (found bool) {
 	s.queries.mu.Lock()
 	defer s.queries.mu.Unlock()
 	for f := range s.queries.m {

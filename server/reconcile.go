@@ -26,17 +26,17 @@ func leisure(st *clusterview.State) time.Duration {
 
 // runReconcileLoop reconciles the server with the cluster state until it closes.
 func (s *Server) reconcileLoop() {
-	changed, cancel := s.view.Subscribe()
+	changed, cancel := s.env.view.Subscribe()
 	defer cancel()
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	for {
-		st := s.view.State()
+		st := s.env.view.State()
 		if st.Synced {
 			if err := cmp.Or(s.rememberCluster(st), s.checkEncryption(st)); err != nil {
-				s.health.set("data folder", err.Error())
+				s.env.health.set("data folder", err.Error())
 			} else {
-				s.health.set("data folder", "ok")
+				s.env.health.set("data folder", "ok")
 				s.reconcile(st)
 			}
 		}
@@ -52,15 +52,15 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 	for ticks := leisure(st); ; {
 		select {
 		case <-changed:
-			if now := s.view.State(); now.Synced == st.Synced && now.Steady == st.Steady && st.Steady > 0 {
+			if now := s.env.view.State(); now.Synced == st.Synced && now.Steady == st.Steady && st.Steady > 0 {
 				continue
 			}
 		case <-tick:
-			if ticks--; ticks > 0 && !s.memory.seals() {
+			if ticks--; ticks > 0 && !s.set.memory.seals() {
 				continue
 			}
-		case <-s.wake:
-		case <-s.ctx.Done():
+		case <-s.env.wake:
+		case <-s.env.ctx.Done():
 			return false
 		}
 		return true
@@ -70,7 +70,7 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 // reconcile starts what the cluster state assigns to this server and drops what it does not. Slow
 // work runs in background tasks.
 func (s *Server) reconcile(st *clusterview.State) {
-	s.sweep(st) // first, before anything is written
+	s.sealed.sweep(st) // first, before anything is written
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
@@ -78,18 +78,18 @@ func (s *Server) reconcile(st *clusterview.State) {
 		}
 		s.tables.ensure(t)
 		for _, seg := range t.Segments {
-			if s.placedHere(seg) {
+			if s.env.placedHere(seg) {
 				s.ensureSegment(t, seg)
 			}
 		}
 	}
 	s.tables.retain(st)
 	s.dropUnwanted(st)
-	s.deleteObjects(st)
-	s.boundDecrypted(st)
-	s.countKeys()
-	s.sealLargest()
-	s.followKeys(st)
+	s.sealed.deleteObjects(st)
+	s.sealed.boundDecrypted(st)
+	s.keys.countKeys()
+	s.tables.sealLargest()
+	s.keys.followKeys(st)
 	s.tellServing(st)
 	s.settleIn(st)
 	s.wipe(st)
@@ -109,26 +109,26 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 	}
 	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		if h == nil {
-			s.startConsumer(t, seg)
+			s.tables.startConsumer(t, seg)
 		}
 		return
 	}
 	if h == nil && s.tables.consumer(seg.Name) != nil {
 		return // the exiting consumer still owns the journal
 	}
-	if work := s.nextStep(t, seg, h); work != nil {
-		s.segmentTask(seg, work)
-	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.tasks.failed(seg.Name) {
-		s.tasks.healed(seg.Name, stepTier)        // the tier change was reverted
-		if s.tasks.healed(seg.Name, stepUpload) { // another replica was faster
-			s.deepStoreAnswered(s.ctx, nil)
+	if work := s.sealed.nextStep(t, seg, h); work != nil {
+		s.env.segmentTask(seg, work)
+	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.tasks.failed(seg.Name) {
+		s.env.tasks.healed(seg.Name, stepTier)        // the tier change was reverted
+		if s.env.tasks.healed(seg.Name, stepUpload) { // another replica was faster
+			s.env.deepStoreAnswered(s.env.ctx, nil)
 		}
 	}
 }
 
 // nextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
 // on this server.
-func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
+func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	remote := h != nil && h.remoteForm() != nil
 	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.hasFile()) {
@@ -137,7 +137,7 @@ func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 		}
 	}
 	switch {
-	case h == nil && ended && s.others(seg) && s.since(seg.EndedMicros) < othersTime:
+	case h == nil && ended && s.env.others(seg) && s.env.since(seg.EndedMicros) < othersTime:
 		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
@@ -151,7 +151,7 @@ func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 		return func(ctx context.Context) error { return s.upload(ctx, t, seg) }
 	case s.keyUnchecked(t, h):
 		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
-	case outdated(t, h):
+	case h.needsReindex(t):
 		return func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
 	}
 	return nil
@@ -162,7 +162,7 @@ func (s *Server) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 const othersTime = 10 * time.Second
 
 // since returns the time elapsed since a timestamp in Unix µs.
-func (s *Server) since(micros int64) time.Duration { return s.cfg.Now().Sub(time.UnixMicro(micros)) }
+func (e *serverEnv) since(micros int64) time.Duration { return e.Now().Sub(time.UnixMicro(micros)) }
 
 // dropUnassigned drops the segments that are no longer assigned to this server. A possible last
 // copy stays until another server or the deep store has the segment.
@@ -170,11 +170,11 @@ func (s *Server) dropUnwanted(st *clusterview.State) {
 	for _, h := range s.set.all() {
 		seg := st.Segment(h.tableID, h.name)
 		h.shown = h.shown || seg != nil
-		if seg != nil && s.placedHere(seg) {
+		if seg != nil && s.env.placedHere(seg) {
 			h.left.Store(false)
 			continue
 		}
-		if s.tasks.busy(h.name) || s.unseen(st, h) {
+		if s.env.tasks.busy(h.name) || s.unseen(st, h) {
 			continue
 		}
 		if seg != nil && !s.mayLeave(st.Tables[h.tableID], seg, h) {
@@ -182,16 +182,16 @@ func (s *Server) dropUnwanted(st *clusterview.State) {
 		}
 		s.tables.stopConsumer(h.name)
 		if st.Tables[h.tableID] == nil {
-			s.metrics.forgetTable(h.table)
+			s.env.metrics.forgetTable(h.table)
 		}
 		r := h.remoteForm()
 		s.set.remove(h.name)
-		s.tasks.forget(h.name)
-		s.task(h.name, func(ctx context.Context) error {
+		s.env.tasks.forget(h.name)
+		s.env.task(h.name, func(ctx context.Context) error {
 			if r != nil {
 				s.cache.Forget(r.Object())
 			}
-			return s.removeFile(h.tableID, h.name)
+			return s.sealed.removeFile(h.tableID, h.name)
 		})
 	}
 }
@@ -204,13 +204,13 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.left.Load():
 		return true
 	case len(seg.Serving) > 0:
-		s.segmentTask(seg, func(ctx context.Context) error { return s.leave(ctx, t, seg, h) })
+		s.env.segmentTask(seg, func(ctx context.Context) error { return s.sealed.leave(ctx, t, seg, h) })
 	case committed:
-		s.segmentTask(seg, func(ctx context.Context) error { return s.upload(ctx, t, seg) })
+		s.env.segmentTask(seg, func(ctx context.Context) error { return s.sealed.upload(ctx, t, seg) })
 	default:
 		// No replica serves the segment yet, so this may be the only copy. Under an older
 		// controller Serving stays empty forever, and the copy would never be dropped.
-		return !recordsServing(s.view.State())
+		return !recordsServing(s.env.view.State())
 	}
 	return false
 }
@@ -218,7 +218,7 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 // aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
 // appeared in the view yet.
 func (s *Server) unseen(st *clusterview.State, h *holder) bool {
-	return st.Tables[h.tableID] != nil && !h.shown && s.cfg.Now().Sub(h.opened) < 30*time.Second
+	return st.Tables[h.tableID] != nil && !h.shown && s.env.Now().Sub(h.opened) < 30*time.Second
 }
 
 // missingSegments counts the assigned segments that are not ready for queries.
@@ -226,7 +226,7 @@ func (s *Server) missingSegments(st *clusterview.State) int {
 	n := 0
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !seg.Staged && s.placedHere(seg) && s.isMissing(t, seg) {
+			if !seg.Staged && s.env.placedHere(seg) && s.isMissing(t, seg) {
 				n++
 			}
 		}
@@ -240,10 +240,10 @@ func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	case locked(t): // it cannot be queried, and must not block readiness
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
-		return h == nil || !h.isSealed() || !h.keys.has(seg)
+		return h == nil || !h.isSealed() || !h.indexed(seg)
 	case h != nil:
-		return h.behind.Load() || h.refilling.Load() || !h.keys.has(seg)
+		return h.behind.Load() || h.refilling.Load() || !h.indexed(seg)
 	}
 	// The consumer is about to start, unless it failed or the server is draining.
-	return t.Def != nil && !s.draining.Load() && !s.tasks.failed(seg.Name)
+	return t.Def != nil && !s.env.draining.Load() && !s.env.tasks.failed(seg.Name)
 }

@@ -24,16 +24,16 @@ import (
 // recoveryHealth is the health component that reports discarded files.
 const recoveryHealth = "recovery"
 
-func (s *Server) discardedDir() string { return filepath.Join(s.cfg.DataDir, "discarded") }
+func (s *Server) discardedDir() string { return filepath.Join(s.env.DataDir, "discarded") }
 
 // rollBack discards the local data that the recovered cluster with the state st does not know.
 func (s *Server) rollBack(st *clusterview.State) error {
 	// Checkpoints of primary-key indexes may include lost rows. The indexes are rebuilt.
-	if err := s.cfg.FS.RemoveAll(s.keysDir()); err != nil {
+	if err := s.env.FS.RemoveAll(s.env.keysDir()); err != nil {
 		return err
 	}
 	endedByRecovery := func(seg *pb.Segment) bool { return seg.EndReason == api.RecoveryEndReason(s.clusterID) }
-	err := s.forEachTableFile(s.segmentDir(), func(tableID uint32, path string) error {
+	err := s.forEachTableFile(s.env.segmentDir(), func(tableID uint32, path string) error {
 		name, ok := strings.CutSuffix(filepath.Base(path), ".seg")
 		seg := st.Segment(tableID, name)
 		if !ok || seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !endedByRecovery(seg) {
@@ -44,7 +44,7 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	if err != nil {
 		return err
 	}
-	err = s.forEachTableFile(s.consumingDir(), func(tableID uint32, path string) error {
+	err = s.forEachTableFile(s.env.consumingDir(), func(tableID uint32, path string) error {
 		switch seg := st.Segment(tableID, filepath.Base(path)); {
 		case seg == nil:
 			return s.discard(path, filepath.Base(path))
@@ -56,8 +56,8 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	if err != nil {
 		return err
 	}
-	s.log.Info("joining the recovered cluster", "cluster", st.ClusterID, "previous_cluster", s.clusterID)
-	return s.cfg.FS.SyncDir(s.cfg.DataDir)
+	s.env.log.Info("joining the recovered cluster", "cluster", st.ClusterID, "previous_cluster", s.clusterID)
+	return s.env.FS.SyncDir(s.env.DataDir)
 }
 
 // rollBackWrites removes the journal of a write segment that the recovery has ended. The segment is
@@ -70,30 +70,30 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	if err != nil {
 		return err
 	}
-	dir := s.journalDir(seg.TableId, seg.Name)
-	j, live, _, err := journal.Open(s.cfg.FS, dir, cfg, "")
+	dir := s.env.journalDir(seg.TableId, seg.Name)
+	j, live, _, err := journal.Open(s.env.FS, dir, cfg, "")
 	if err != nil {
 		return err
 	}
 	j.Close()
 	lost := int64(live.Rows()) - int64(seg.Rows)
 	if lost > 0 {
-		s.log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
+		s.env.log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
 	}
 	switch {
-	case !s.hasBlocks(t, seg):
+	case !s.writes.hasBlocks(t, seg):
 		if lost <= 0 {
 			return nil
 		}
 		// The journal may be the only copy of the earlier rows, so it stays and is cut.
-		if err := s.cfg.FS.MkdirAll(s.discardedDir()); err != nil {
+		if err := s.env.FS.MkdirAll(s.discardedDir()); err != nil {
 			return err
 		}
-		return vfs.WriteFile(s.cfg.FS, filepath.Join(s.discardedDir(), lostRowsName(seg, lost)), nil)
+		return vfs.WriteFile(s.env.FS, filepath.Join(s.discardedDir(), lostRowsName(seg, lost)), nil)
 	case lost > 0:
 		return s.discard(dir, lostRowsName(seg, lost))
 	}
-	return s.forgetRows(seg.TableId, seg.Name)
+	return s.env.forgetRows(seg.TableId, seg.Name)
 }
 
 func lostRowsName(seg *pb.Segment, rows int64) string {
@@ -101,7 +101,7 @@ func lostRowsName(seg *pb.Segment, rows int64) string {
 }
 
 // hasBlocks reports whether this server can rebuild a write segment without other servers.
-func (s *Server) hasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
+func (s *writeStore) hasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
 	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
 	for b := range t.Blocks(next) {
 		if next >= end || b.FirstSeq != next {
@@ -119,7 +119,7 @@ func (s *Server) hasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
 
 // forEachTableFile calls f for each entry of the per-table directories in root.
 func (s *Server) forEachTableFile(root string, f func(tableID uint32, path string) error) error {
-	tables, err := s.cfg.FS.List(root)
+	tables, err := s.env.FS.List(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -129,7 +129,7 @@ func (s *Server) forEachTableFile(root string, f func(tableID uint32, path strin
 			continue
 		}
 		dir := filepath.Join(root, table)
-		names, err := s.cfg.FS.List(dir)
+		names, err := s.env.FS.List(dir)
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (s *Server) forEachTableFile(root string, f func(tableID uint32, path strin
 				return err
 			}
 		}
-		if err := s.cfg.FS.SyncDir(dir); err != nil {
+		if err := s.env.FS.SyncDir(dir); err != nil {
 			return err
 		}
 	}
@@ -148,14 +148,14 @@ func (s *Server) forEachTableFile(root string, f func(tableID uint32, path strin
 // discard moves a segment file or a journal to the directory of discarded files.
 func (s *Server) discard(path, name string) error {
 	to := filepath.Join(s.discardedDir(), name)
-	if err := errors.Join(s.cfg.FS.MkdirAll(s.discardedDir()), s.cfg.FS.RemoveAll(to)); err != nil {
+	if err := errors.Join(s.env.FS.MkdirAll(s.discardedDir()), s.env.FS.RemoveAll(to)); err != nil {
 		return err
 	}
-	if err := s.cfg.FS.Rename(path, to); err != nil {
+	if err := s.env.FS.Rename(path, to); err != nil {
 		return err
 	}
-	s.log.Warn("discarded data that is not part of the recovered cluster", "path", to)
-	return s.cfg.FS.SyncDir(s.discardedDir())
+	s.env.log.Warn("discarded data that is not part of the recovered cluster", "path", to)
+	return s.env.FS.SyncDir(s.discardedDir())
 }
 
 // reportDiscarded lists the discarded files in the server's health until an operator deletes them.
@@ -164,13 +164,13 @@ func (s *Server) reportDiscarded() {
 	if s.nothingDiscarded {
 		return
 	}
-	names, err := s.cfg.FS.List(s.discardedDir())
+	names, err := s.env.FS.List(s.discardedDir())
 	switch {
 	case len(names) > 0:
-		s.health.set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
+		s.env.health.set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
 			s.discardedDir(), len(names), strings.Join(names[:min(len(names), 10)], ", ")))
 	case err == nil || errors.Is(err, fs.ErrNotExist):
 		s.nothingDiscarded = true
-		s.health.drop(recoveryHealth)
+		s.env.health.drop(recoveryHealth)
 	}
 }

@@ -35,7 +35,7 @@ func (c *consumer) beginRefill(t *clusterview.Table, restored journal.Restored) 
 	if c.seg.Partition == api.WritePartition {
 		c.refillTo = t.Written()
 		c.h.refilling.Store(!c.refilled())
-	} else if s.emptyAtStart && s.claims.starting.Load() && s.serves(c.seg) && restored.Shown == 0 {
+	} else if s.env.emptyAtStart && s.env.starting.Load() && s.env.serves(c.seg) && restored.Shown == 0 {
 		c.floor = &floor{seq: unknownFloor}
 		c.h.behind.Store(true)
 	}
@@ -55,19 +55,19 @@ func (c *consumer) releaseUnknownFloor() {
 // at the gap, it would count as a replica without those rows. If it skipped the gap, it would make
 // the other replica discard them.
 func (c *consumer) confirmGap(ctx context.Context) error {
-	s, st := c.srv, c.srv.view.State()
+	s, st := c.srv, c.env.view.State()
 	seg := st.Segment(c.table.ID, c.name())
 	lostDisk := c.floor != nil && c.floor.seq == unknownFloor
-	if seg == nil || s.serves(seg) && !lostDisk {
+	if seg == nil || s.env.serves(seg) && !lostDisk {
 		return nil
 	}
 	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true}
 	for _, id := range seg.Serving {
 		peer := st.Instances[id]
-		if id == s.cfg.Instance.Id || peer.GetGrpcAddr() == "" {
+		if id == s.env.Instance.Id || peer.GetGrpcAddr() == "" {
 			continue
 		}
-		err := s.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.reaches(c.live.Rows() + 1) })
+		err := s.peers.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.reaches(c.live.Rows() + 1) })
 		if !errors.Is(err, errFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
 			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
 		}
@@ -80,6 +80,6 @@ func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows())
 // endRefill lets the replica count as ready.
 func (c *consumer) endRefill() {
 	if c.h.refilling.Swap(false) {
-		c.srv.poke()
+		c.env.poke()
 	}
 }

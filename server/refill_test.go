@@ -226,7 +226,7 @@ func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
 				}
 				intact.srv.Close()
 				intact.start()
-				time.Sleep(copyAgain)
+				time.Sleep(time.Minute) // until the next attempt to copy the journal
 				intact.holds(50)
 				wiped.holds(50)
 			})

@@ -19,8 +19,8 @@ import (
 // When the table's encodings or indexes change, the server builds a local derived file with the
 // same rows and serves that instead.
 
-func (s *Server) derivedPath(tableID uint32, name string) string {
-	return s.path(tableID, name) + derivedSuffix
+func (s *sealedService) derivedPath(tableID uint32, name string) string {
+	return s.env.path(tableID, name) + derivedSuffix
 }
 
 // derivedSuffix is appended to a segment's path to name its reindexed file.
@@ -34,7 +34,7 @@ func wanted(t *clusterview.Table, m *segment.Metadata) (*schema.Table, error) {
 
 // needsReindex reports whether the file's layout differs from the table config. A match is cached
 // per definition.
-func outdated(t *clusterview.Table, h *holder) bool {
+func (h *holder) needsReindex(t *clusterview.Table) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.file == nil || h.laidOut == t.Def {
@@ -49,7 +49,7 @@ func outdated(t *clusterview.Table, h *holder) bool {
 }
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
-func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	release, err := slot(ctx, s.reindexSlots)
 	if err != nil {
 		return err
@@ -65,15 +65,15 @@ func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		file.Release()
 		return nil
 	}
-	s.metrics.steps.WithLabelValues(stepReindex).Observe(time.Since(start).Seconds())
-	s.log.Info("segment reindexed", "table", t.Name, "segment", seg.Name,
+	s.env.metrics.steps.WithLabelValues(stepReindex).Observe(time.Since(start).Seconds())
+	s.env.log.Info("segment reindexed", "table", t.Name, "segment", seg.Name,
 		"layout", layout, "bytes", bytes, "took", time.Since(start))
 	return nil
 }
 
 // derive returns a file with the configured layout: the committed file, an existing derived file,
 // or a newly built one.
-func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) (*immutable.Segment, error) {
+func (s *sealedService) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) (*immutable.Segment, error) {
 	src, ok := h.acquire()
 	if !ok {
 		return nil, errors.New("the segment has no rows on this server")
@@ -93,7 +93,7 @@ func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	if file, err := s.openDerived(def, seg); err == nil {
 		return file, nil
 	}
-	if _, err := build.Segment(ctx, s.cfg.FS, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}, Format: s.segmentFormat()}); err != nil {
+	if _, err := build.Segment(ctx, s.env.FS, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}, Format: s.env.segmentFormat()}); err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
 			s.Quarantine(seg.Name, err)
 		}
@@ -103,8 +103,8 @@ func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 }
 
 // openDerived opens a segment's derived file if its rows and layout match.
-func (s *Server) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Segment, error) {
-	file, err := immutable.Open(s.cfg.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{})
+func (s *sealedService) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Segment, error) {
+	file, err := immutable.Open(s.env.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (s *Server) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Seg
 
 // preferDerived releases file and returns the derived file if only the latter has the configured
 // layout.
-func (s *Server) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
+func (s *sealedService) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
 	def, err := wanted(t, file.Metadata())
 	if err != nil || file.Metadata().Layout == def.Layout() {
 		return file
@@ -131,10 +131,10 @@ func (s *Server) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immu
 	return derived
 }
 
-func (s *Server) removeDerived(tableID uint32, name string) {
+func (s *sealedService) removeDerived(tableID uint32, name string) {
 	path := s.derivedPath(tableID, name)
-	if err := s.cfg.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("could not remove reindexed file", "file", path, "err", err)
+	if err := s.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.env.log.Warn("could not remove reindexed file", "file", path, "err", err)
 	}
 }
 

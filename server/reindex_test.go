@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 // indexed counts the sealed segments and those whose column user has exactly
@@ -86,9 +87,8 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		crc, _, err := c.srv.checksum(c.srv.path(seg.TableId, seg.Name))
-		if err != nil || crc != seg.Crc {
-			t.Errorf("committed file of %s: checksum %08x, want %08x, %v", seg.Name, crc, seg.Crc, err)
+		if err := c.srv.sealed.checkFile(seg); err != nil {
+			t.Errorf("committed file of %s: %v", seg.Name, err)
 		}
 		if sum := c.srv.set.get(seg.Name).snapshot().Meta.RowSum; sum != seg.RowSum {
 			t.Errorf("segment %s has the row sum %x, want %x", seg.Name, sum, seg.RowSum)
@@ -96,7 +96,7 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	}
 	c.putIndexes(200, `"invertedIndexColumns":["user"]`)
 	c.allIndexed(5, "inverted")
-	if left, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"+derivedSuffix)); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*.derived")); len(left) > 0 {
 		t.Errorf("derived files stay though the committed ones serve: %v", left)
 	}
 	c.add(0, 1000, 200)
@@ -114,7 +114,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	c.durable(4)
 	c.putIndexes(100, moreIndexes)
 	c.allIndexed(4, "inverted", "bloom")
-	files, err := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"+derivedSuffix))
+	files, err := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*.derived"))
 	if err != nil || len(files) != 4 {
 		t.Fatalf("derived files %v, %v", files, err)
 	}
@@ -137,7 +137,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	c.restart()
 	c.allIndexed(4)
 	c.holds(400)
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.segmentDir())
 	c.restart()
 	c.allIndexed(4)
 	c.holds(400)
@@ -180,11 +180,12 @@ func testStarTreeOfALiveTable(t *testing.T) {
 // starTrees counts the segments that serve with a star-tree.
 func (c *cluster) starTrees() (n int) {
 	for _, h := range c.srv.set.all() {
-		h.mu.Lock()
-		if h.file != nil && len(h.file.StarTrees()) == 1 {
-			n++
+		if seg, ok := h.acquire(); ok {
+			if file, ok := seg.(*immutable.Segment); ok && len(file.StarTrees()) == 1 {
+				n++
+			}
+			seg.Release()
 		}
-		h.mu.Unlock()
 	}
 	return n
 }

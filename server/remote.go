@@ -76,19 +76,19 @@ func cacheName(seg *pb.Segment) string {
 
 // openRemote reads the footer of a segment from the block cache or the deep store, and checks that it
 // is that of the committed file.
-func (s *Server) openRemote(ctx context.Context, seg *pb.Segment) (*immutable.Remote, error) {
-	key, err := s.cfg.DeepStore.Key(seg.Uri)
+func (s *sealedService) openRemote(ctx context.Context, seg *pb.Segment) (*immutable.Remote, error) {
+	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {
 		return nil, err
 	}
 	read := func(ctx context.Context, off int64, p []byte) error {
-		err := s.cfg.DeepStore.GetRange(ctx, key, off, p)
+		err := s.env.DeepStore.GetRange(ctx, key, off, p)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the request's own timeout; query deadlines do not reach here
 			ctx = context.WithoutCancel(ctx)
 		}
-		s.deepStoreAnswered(ctx, err)
-		if t := s.view.State().Tables[seg.TableId]; t != nil && t.Def != nil && err == nil {
-			s.cfg.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: uint64(len(p))})
+		s.env.deepStoreAnswered(ctx, err)
+		if t := s.env.view.State().Tables[seg.TableId]; t != nil && t.Def != nil && err == nil {
+			s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: uint64(len(p))})
 		}
 		return err
 	}
@@ -116,7 +116,7 @@ type remoteQuery struct {
 }
 
 // viewRemote replaces the remote segments in segs with views that read under ctx.
-func (s *Server) viewRemote(ctx context.Context, segs []segment.Segment) (q remoteQuery) {
+func (s *sealedService) viewRemote(ctx context.Context, segs []segment.Segment) (q remoteQuery) {
 	for i, seg := range segs {
 		if r, ok := seg.(*immutable.Remote); ok {
 			if q.session == nil {
@@ -129,6 +129,10 @@ func (s *Server) viewRemote(ctx context.Context, segs []segment.Segment) (q remo
 	return q
 }
 
+// used reports whether the fragment has any remote segment.
+func (q remoteQuery) used() bool { return q.session != nil }
+
+// stats returns the statistics of the reads so far.
 func (q remoteQuery) stats() stats.Remote {
 	if q.session == nil {
 		return stats.Remote{}
@@ -142,7 +146,7 @@ func (q remoteQuery) stats() stats.Remote {
 // remoteFailure converts a failed remote read to a SQL error, and returns nil for other errors. The
 // SQLSTATE makes the broker retry on another replica, or reroute in case the segment was just
 // deleted.
-func (s *Server) remoteFailure(ctx context.Context, tableID uint32, err error) error {
+func (s *sealedService) remoteFailure(ctx context.Context, tableID uint32, err error) error {
 	var failed *blockcache.SourceError
 	switch {
 	case err == nil:
@@ -166,11 +170,11 @@ func (s *Server) remoteFailure(ctx context.Context, tableID uint32, err error) e
 
 // sweepCache evicts segments that are no longer remote from the block cache, and drops the counters
 // of deleted tables.
-func (s *Server) sweepCache(st *clusterview.State) {
-	placed, now := map[string]bool{}, s.cfg.Now().UnixMicro()
+func (s *sealedService) sweepCache(st *clusterview.State) {
+	placed, now := map[string]bool{}, s.env.Now().UnixMicro()
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.placedHere(seg) {
+			if !s.env.placedHere(seg) {
 				continue
 			}
 			// A segment that does not fit on the disk is remote too.
@@ -193,8 +197,8 @@ type remoteTable struct {
 }
 
 // remoteTables summarizes the tables that have or had remote segments here.
-func (s *Server) remoteTables() []*remoteTable {
-	st, byID := s.view.State(), map[uint32]*remoteTable{}
+func (s *sealedService) remoteTables() []*remoteTable {
+	st, byID := s.env.view.State(), map[uint32]*remoteTable{}
 	s.reads.mu.Lock()
 	for id, reads := range s.reads.tables {
 		if t := st.Tables[id]; t != nil && t.Def != nil {
@@ -219,7 +223,7 @@ func (s *Server) remoteTables() []*remoteTable {
 }
 
 // remoteRows returns this server's rows of api.SystemRemoteReads.
-func (s *Server) remoteRows() *column.Batch {
+func (s *sealedService) remoteRows() *column.Batch {
 	b := newRows(slices.Concat([]schema.Type{schema.Text}, slices.Repeat([]schema.Type{schema.Int64}, 9), []schema.Type{schema.Text})...)
 	for _, t := range s.remoteTables() {
 		failure := ""

@@ -4,12 +4,12 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // remoteMetrics exports block cache statistics, and remote reads by table.
 type remoteMetrics struct {
-	s                                             *Server
+	s                                             *sealedService
 	segments, stored, requests, failures, read    *prometheus.Desc
 	cached, limit, held, evictions, cacheFailures *prometheus.Desc
 }
 
-func newRemoteMetrics(s *Server) *remoteMetrics {
+func newRemoteMetrics(s *sealedService) *remoteMetrics {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_"+name, help, labels, nil)
 	}

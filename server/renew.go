@@ -65,7 +65,7 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
-	c.srv.log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
 	return c.overTo(ctx, &leap{from: c.next, to: start, missing: -1, reason: c.renewal(e), anew: true, stream: e.Is}, "new_stream")
 }
@@ -83,7 +83,7 @@ func (c *consumer) renewal(e *ingest.ReplacedError) string {
 
 // lastSegmentOf returns the partition's last ended segment from a stream, or nil.
 func (c *consumer) lastOf(stream string) (last *pb.Segment) {
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	if t == nil || stream == "" {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (c *consumer) lastOf(stream string) (last *pb.Segment) {
 
 // switchConfirmed reports whether the source has reported a stream for at least switchDelay.
 func (c *consumer) insists(stream string) bool {
-	now := c.srv.cfg.Now()
+	now := c.env.Now()
 	if c.other != stream {
 		c.other, c.otherSince = stream, now
 	}
@@ -106,12 +106,12 @@ func (c *consumer) insists(stream string) bool {
 
 // reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity
 // than theirs.
-func (ts *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
+func (s *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 	streams := make(map[uint32]string, len(parts))
 	for _, p := range parts {
 		streams[p.ID] = p.Stream
 	}
-	for _, c := range ts.allConsumers() {
+	for _, c := range s.allConsumers() {
 		if c.table.ID != tableID || c.seg.Stream == "" {
 			continue
 		}
@@ -124,7 +124,7 @@ func (ts *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 
 // checkReplayable returns an error if the segment's stream is known to have been recreated.
 func (c *consumer) cannotReread() error {
-	seg, t := c.seg, c.srv.view.State().Tables[c.table.ID]
+	seg, t := c.seg, c.env.view.State().Tables[c.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
 		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, c.giveUp())
 	}

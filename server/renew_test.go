@@ -120,7 +120,8 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 	eventually(t, "no fault is told of partitions that are gone", func() bool {
 		states := map[uint32]string{}
 		for _, x := range c.srv.tables.allConsumers() {
-			states[x.seg.Partition] = x.describe().State
+			r := x.describe()
+			states[r.Partition] = r.State
 		}
 		h, _ := c.srv.Health()
 		return states[0] == consumerConsuming && states[1] == consumerNoPartition && states[2] == consumerNoPartition && h["stream events"] == "ok"
@@ -167,7 +168,7 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	c.add(0, 5000, 150)
 	c.durable(2)
 	c.srv.Close()
-	mustRemove(t, c.srv.path(seg.TableId, seg.Name), c.dir+"/deep")
+	mustRemove(t, c.srv.env.path(seg.TableId, seg.Name), c.dir+"/deep")
 	c.start()
 	eventually(t, "the reason", func() bool {
 		h, _ := c.srv.Health()

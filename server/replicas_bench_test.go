@@ -44,7 +44,7 @@ func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 		for _, c := range r {
 			files, read := 0, 0
 			for _, h := range c.srv.set.all() {
-				if seg := c.srv.view.State().Segment(h.tableID, h.name); h.hasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+				if seg := c.srv.env.view.State().Segment(h.tableID, h.name); h.hasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 					files++
 				}
 				if m := h.snapshot().Meta; m != nil {

@@ -43,7 +43,7 @@ func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster
 		c.link, c.disk = &link{Controller: c.ctl}, &mortalDisk{FS: c.disk.FS}
 		c.feed = &feed{Stream: c.stream}
 		c.open = func() ingest.Source { return c.feed }
-		c.tune = func(s *Server) { s.uploadTurn = time.Second }
+		c.tune = func(s *Server) { s.sealed.uploadTurn = time.Second }
 		c.start()
 		out[i] = &c
 	}
@@ -122,7 +122,7 @@ func alike(t *testing.T, servers []*cluster) {
 				if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 					continue
 				}
-				if err := c.srv.checkFile(seg); err != nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+				if err := c.srv.sealed.checkFile(seg); err != nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 					return errors.Join(fmt.Errorf("%s lacks the durable file of %s (%s)", c.id, seg.Name, seg.Status), err)
 				}
 			}
@@ -252,7 +252,7 @@ func TestReplicaBehind(t *testing.T) {
 				a, b := r[0], r[1]
 				if late {
 					b.srv.Close()
-					b.tune = func(s *Server) { s.catchUpTime = time.Millisecond }
+					b.tune = func(s *Server) { s.tables.catchUpTime = time.Millisecond }
 					b.start()
 				}
 				a.add(0, 0, 40)
@@ -280,7 +280,7 @@ func testReplicaThatDiffers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	b.srv.Close()
-	b.tune = func(s *Server) { s.catchUpTime = time.Hour }
+	b.tune = func(s *Server) { s.tables.catchUpTime = time.Hour }
 	b.start()
 	b.feed.held.Store(true)
 	other := func(batch *ingest.RawBatch) {
@@ -365,7 +365,7 @@ func testScrubHealsFromPeers(t *testing.T) {
 	seg := a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	mustRemove(t, strings.TrimPrefix(seg.Uri, "file://"))
 	b.srv.Close()
-	mustRemove(t, b.srv.path(seg.TableId, seg.Name))
+	mustRemove(t, b.srv.env.path(seg.TableId, seg.Name))
 	b.scrub = 20 * time.Millisecond
 	b.start()
 	b.holds(1500)
@@ -409,23 +409,23 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	a.holds(50)
 	b.holds(50)
 	b.srv.Close()
-	mustRemove(t, b.srv.consumingDir())
+	mustRemove(t, b.srv.env.consumingDir())
 	b.feed.held.Store(true)
 	b.start()
 	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
 	eventually(t, "the empty copy answers", func() bool {
 		can, _ := b.srv.answers(seg)
-		return can && a.srv.View().State().Instances[b.id].GrpcAddr == b.srv.cfg.Instance.GrpcAddr
+		return can && a.srv.View().State().Instances[b.id].GrpcAddr == b.srv.env.Instance.GrpcAddr
 	})
 	seg = proto.CloneOf(seg)
 	seg.Serving = []string{b.id}
 	h := a.srv.set.get(seg.Name)
-	if err := a.srv.leave(t.Context(), nil, seg, h); err == nil || h.left.Load() {
+	if err := a.srv.sealed.leave(t.Context(), nil, seg, h); err == nil || h.left.Load() {
 		t.Fatalf("the only copy with rows may go: %v", err)
 	}
 	b.feed.held.Store(false)
 	b.holds(50)
-	if err := a.srv.leave(t.Context(), nil, seg, h); err != nil {
+	if err := a.srv.sealed.leave(t.Context(), nil, seg, h); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -53,7 +53,7 @@ func sampleOf(t *schema.Table, rec *ingest.Record) string {
 
 // count adds a batch to the metrics.
 func (c *consumer) count(b *ingest.RawBatch) {
-	m, name := c.srv.metrics, c.table.Name
+	m, name := c.env.metrics, c.table.Name
 	m.records.WithLabelValues(name).Add(float64(len(b.Records)))
 	m.rows.WithLabelValues(name).Add(float64(c.out.Rows.N))
 	c.reportLateRows()
@@ -62,7 +62,7 @@ func (c *consumer) count(b *ingest.RawBatch) {
 		return
 	}
 	m.rejected.WithLabelValues(name, strconv.Itoa(int(c.seg.Partition))).Add(float64(n))
-	c.srv.log.Warn("records rejected", "table", name, "partition", c.seg.Partition, "count", n,
+	c.env.log.Warn("records rejected", "table", name, "partition", c.seg.Partition, "count", n,
 		"offset", c.rowErrs[0].Offset, "reason", c.rowErrs[0].Reason)
 }
 
@@ -72,7 +72,7 @@ func (c *consumer) charge(b *ingest.RawBatch, took time.Duration) {
 	for i := range b.Records {
 		bytes += len(b.Records[i].Value)
 	}
-	c.srv.cfg.Meter.Add(c.table, &pb.UsageCounts{IngestedRows: uint64(c.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
+	c.env.Meter.Add(c.table, &pb.UsageCounts{IngestedRows: uint64(c.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
 }
 
 // isBacklog reports whether a batch is far from the end of its partition.
@@ -80,7 +80,7 @@ func behind(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.L
 
 // observeBatch updates the report and the metrics of the partition.
 func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
-	now := c.srv.cfg.Now()
+	now := c.env.Now()
 	c.count(b)
 	if !behind(b) {
 		c.level()
@@ -102,7 +102,7 @@ func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 	fresh := arrival > 0 && r.State == consumerConsuming // a backlog would distort the freshness metric
 	c.mu.Unlock()
 	if fresh {
-		c.srv.metrics.freshness.WithLabelValues(c.table.Name).Observe(max(now.Sub(time.UnixMicro(arrival)).Seconds(), 0))
+		c.env.metrics.freshness.WithLabelValues(c.table.Name).Observe(max(now.Sub(time.UnixMicro(arrival)).Seconds(), 0))
 	}
 }
 
@@ -115,7 +115,7 @@ func (c *consumer) heard() time.Time {
 	if l, ok := c.reader.(ingest.Listener); ok {
 		return l.Heard()
 	}
-	return c.srv.cfg.Now()
+	return c.env.Now()
 }
 
 // idle records a fetch that returned no records. heard must be read before the fetch, because a
@@ -134,7 +134,7 @@ func (c *consumer) idle(heard time.Time) {
 	if !faulty && !c.asOf.IsZero() {
 		c.level()
 	}
-	lives := c.srv.cfg.Now().Sub(c.asOf) < faultMemory
+	lives := c.env.Now().Sub(c.asOf) < faultMemory
 	if c.report.State == consumerCatchingUp || c.report.State == consumerRetrying && !faulty || c.report.State == consumerNoPartition && lives {
 		c.report.State, c.report.Error = consumerConsuming, ""
 	}
@@ -191,7 +191,7 @@ func (c *consumer) setState(state string, err error) {
 // describe returns the consumer's current report and updates its gauges. It never contacts the
 // stream, so an outage cannot block heartbeats.
 func (c *consumer) describe() *pb.ConsumerReport {
-	now := c.srv.cfg.Now()
+	now := c.env.Now()
 	c.mu.Lock()
 	r := &pb.ConsumerReport{
 		TableId: c.report.TableId, Partition: c.report.Partition, Segment: c.report.Segment, State: c.report.State,
@@ -242,8 +242,8 @@ func lossHorizon(retention int64, r *pb.ConsumerReport, since time.Duration) int
 }
 
 func (c *consumer) publish(r *pb.ConsumerReport) {
-	c.srv.metrics.publishLag(c.table.Name, r)
-	c.srv.metrics.memory.WithLabelValues(c.table.Name, strconv.Itoa(int(r.Partition))).Set(float64(r.MemoryBytes))
+	c.env.metrics.publishLag(c.table.Name, r)
+	c.env.metrics.memory.WithLabelValues(c.table.Name, strconv.Itoa(int(r.Partition))).Set(float64(r.MemoryBytes))
 }
 
 // rateMeter is an exponentially weighted moving rate over about ten seconds. It corrects for

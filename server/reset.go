@@ -34,28 +34,28 @@ func (s *Server) reset(table uint32, names []string) []string {
 	found := []string{}
 	reopen := false
 	for _, name := range names {
-		seg := s.view.State().Segment(table, name)
-		if seg == nil || !slices.Contains(seg.Replicas, s.cfg.Instance.Id) {
+		seg := s.env.view.State().Segment(table, name)
+		if seg == nil || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
 			continue
 		}
 		found = append(found, name)
-		s.tasks.forget(name)
+		s.env.tasks.forget(name)
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			reopen = true
 		} else if h := s.set.get(name); h != nil && h.hasFile() {
-			s.task(name, func(ctx context.Context) error { return s.recheck(ctx, seg) })
+			s.env.task(name, func(ctx context.Context) error { return s.sealed.recheck(ctx, seg) })
 		}
 	}
-	if rt := s.tables.runtime(table); rt != nil && reopen {
-		rt.reopen()
+	if reopen {
+		s.tables.reopenStream(table)
 	}
-	s.poke()
-	s.log.Info("resetting segment replicas on request", "segments", len(found))
+	s.env.poke()
+	s.env.log.Info("resetting segment replicas on request", "segments", len(found))
 	return found
 }
 
 // recheck verifies a segment's file and quarantines the segment if the file is corrupt or missing.
-func (s *Server) recheck(ctx context.Context, seg *pb.Segment) error {
+func (s *sealedService) recheck(ctx context.Context, seg *pb.Segment) error {
 	release, err := slot(ctx, s.loadSlots)
 	if err != nil {
 		return err

@@ -35,7 +35,8 @@ const (
 // Every pass checks the existence, size and version of all copies. It reads changed copies first,
 // and then the least recently verified ones, at a limited rate. One goroutine owns all fields.
 type scrubber struct {
-	srv      *Server
+	env      *serverEnv
+	srv      *sealedService
 	interval time.Duration
 	rate     int64
 	seen     map[string]*copyState // by place and segment
@@ -61,11 +62,11 @@ type scrubbed struct {
 }
 
 // runScrubLoop verifies and repairs segment copies until the server closes.
-func (s *Server) scrub() {
-	b := &scrubber{srv: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
-	for b.interval > 0 && sleep(s.ctx, b.interval) {
-		if st := s.view.State(); st.Synced {
-			b.pass(s.ctx, st)
+func (s *sealedService) scrub() {
+	b := &scrubber{env: s.env, srv: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
+	for b.interval > 0 && sleep(s.env.ctx, b.interval) {
+		if st := s.env.view.State(); st.Synced {
+			b.pass(s.env.ctx, st)
 		}
 	}
 }
@@ -83,7 +84,7 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	}
 	// An object whose repair is under way, or has failed, is remembered while it is another replica's turn.
 	for key, c := range b.seen {
-		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.hurt && (b.srv.tasks.busy(name) || b.srv.tasks.failed(name)) {
+		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.hurt && (b.env.tasks.busy(name) || b.env.tasks.failed(name)) {
 			known[key] = c
 		}
 	}
@@ -130,7 +131,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
 			if seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED || h == nil || !h.hasFile() || seg.Bytes == 0 {
 				continue
 			}
-			info, err := b.srv.cfg.FS.Stat(b.srv.path(seg.TableId, seg.Name))
+			info, err := b.env.FS.Stat(b.env.path(seg.TableId, seg.Name))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				continue // inconclusive
 			}
@@ -144,14 +145,14 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
 // objects lists the deep-store objects for this server to check. Replicas take turns, so that one
 // with an intact file eventually checks each object.
 func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubbed) {
-	turn := int(b.srv.cfg.Now().UnixNano() / int64(b.interval))
+	turn := int(b.env.Now().UnixNano() / int64(b.interval))
 	wanted := map[string]*scrubbed{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != b.srv.cfg.Instance.Id {
+			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != b.env.Instance.Id {
 				continue
 			}
-			if key, err := b.srv.cfg.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
+			if key, err := b.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
 				wanted[key] = &scrubbed{t: t, seg: seg, place: placeObject, gone: true, unread: b.srv.readsCost(t, seg)}
 			}
 		}
@@ -168,8 +169,8 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 		}
 		return nil
 	}
-	err := errors.Join(b.srv.cfg.DeepStore.List(ctx, "segments/", note), b.srv.cfg.DeepStore.List(ctx, "loads/", note))
-	b.srv.deepStoreAnswered(ctx, err)
+	err := errors.Join(b.env.DeepStore.List(ctx, "segments/", note), b.env.DeepStore.List(ctx, "loads/", note))
+	b.env.deepStoreAnswered(ctx, err)
 	if err != nil {
 		return nil
 	}
@@ -189,10 +190,10 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		}
 		switch {
 		case err == nil:
-			c.copyState.version, c.copyState.read = c.version, b.srv.cfg.Now()
+			c.copyState.version, c.copyState.read = c.version, b.env.Now()
 			if c.copyState.hurt { // stays set while the repair is running
-				b.srv.tasks.healed(c.seg.Name, stepScrub)
-				c.copyState.hurt = b.srv.tasks.busy(c.seg.Name) || b.srv.tasks.failed(c.seg.Name)
+				b.env.tasks.healed(c.seg.Name, stepScrub)
+				c.copyState.hurt = b.env.tasks.busy(c.seg.Name) || b.env.tasks.failed(c.seg.Name)
 			}
 			return
 		case !errors.Is(err, segment.ErrCorrupt):
@@ -201,31 +202,33 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		damage = err
 	}
 	s := b.srv
-	if now := s.view.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.placedHere(now) || ctx.Err() != nil {
+	if now := s.env.view.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.placedHere(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
 	if h := s.set.get(c.seg.Name); c.place == placeFile && h != nil && h.remoteForm() != nil {
 		return // moved to a remote tier meanwhile
 	}
-	s.metrics.scrubDamaged.WithLabelValues(c.place).Inc()
-	s.log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
+	s.env.metrics.scrubDamaged.WithLabelValues(c.place).Inc()
+	s.env.log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
 	c.copyState.version, c.copyState.hurt = "", true
-	s.task(c.seg.Name, func(ctx context.Context) error {
-		repair := s.repairObject
+	s.env.task(c.seg.Name, func(ctx context.Context) error {
+		var err error
 		if c.place == placeFile {
-			repair = s.repairFile
+			err = s.repairFile(ctx, c, damage)
+		} else {
+			err = s.repairObject(ctx, c.seg)
 		}
-		if err := repair(ctx, c, damage); err != nil {
+		if err != nil {
 			return failed(stepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
 		}
-		s.metrics.scrubRepaired.WithLabelValues(c.place).Inc()
-		s.log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
+		s.env.metrics.scrubRepaired.WithLabelValues(c.place).Inc()
+		s.env.log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
 		return nil
 	})
 }
 
 // readCopy reads a copy at a bounded rate and compares its checksum.
-func (s *Server) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
+func (s *sealedService) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
 	r, err := s.openCopy(ctx, c)
 	if err != nil {
 		return err
@@ -233,7 +236,7 @@ func (s *Server) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
 	defer r.Close()
 	h := crc32.New(castagnoli)
 	n, err := io.Copy(h, &paced{ctx: ctx, r: r, rate: rate})
-	s.metrics.scrubBytes.WithLabelValues(c.place).Add(float64(n))
+	s.env.metrics.scrubBytes.WithLabelValues(c.place).Add(float64(n))
 	if err != nil {
 		return err
 	}
@@ -243,15 +246,15 @@ func (s *Server) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
 	return nil
 }
 
-func (s *Server) openCopy(ctx context.Context, c *scrubbed) (io.ReadCloser, error) {
+func (s *sealedService) openCopy(ctx context.Context, c *scrubbed) (io.ReadCloser, error) {
 	if c.place == placeObject {
-		key, err := s.cfg.DeepStore.Key(c.seg.Uri)
+		key, err := s.env.DeepStore.Key(c.seg.Uri)
 		if err != nil {
 			return nil, err
 		}
 		return s.getObject(ctx, c.seg, key)
 	}
-	f, err := s.cfg.FS.Open(s.path(c.seg.TableId, c.seg.Name))
+	f, err := s.env.FS.Open(s.env.path(c.seg.TableId, c.seg.Name))
 	if err != nil {
 		return nil, err
 	}
@@ -287,28 +290,28 @@ func (p *paced) Read(b []byte) (int, error) {
 
 // repairObject uploads a segment's object again. If the local file is damaged too, it first fetches
 // the file from another server.
-func (s *Server) repairObject(ctx context.Context, c *scrubbed, _ error) error {
-	if err := s.checkFile(c.seg); err != nil {
-		if peer := s.fetchPeer(ctx, c.seg); peer != nil {
+func (s *sealedService) repairObject(ctx context.Context, seg *pb.Segment) error {
+	if err := s.checkFile(seg); err != nil {
+		if peer := s.fetchPeer(ctx, seg); peer != nil {
 			return fmt.Errorf("could not use the local file (%w) or fetch a copy from another server (%w)", err, peer)
 		}
 	}
-	key, err := s.cfg.DeepStore.Key(c.seg.Uri)
+	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {
 		return err
 	}
-	kept, err := s.put(ctx, key, c.seg, schema.Encryption{SSE: c.seg.Encryption, KMSKey: c.seg.KmsKey, Key: c.seg.EncryptedBy})
+	kept, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
 	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
 	// so it is left to orphan collection.
-	if err == nil && c.seg.FileOf == "" && s.view.State().Segment(c.seg.TableId, c.seg.Name) == nil {
-		_, err = s.tellDurable(ctx, key, c.seg, kept)
+	if err == nil && seg.FileOf == "" && s.env.view.State().Segment(seg.TableId, seg.Name) == nil {
+		_, err = s.tellDurable(ctx, key, seg, kept)
 	}
 	return err
 }
 
 // repairFile restores the local file. A deleted file stays in service and is rewritten from its
 // mapping or downloaded. A corrupt file is quarantined and reloaded.
-func (s *Server) repairFile(ctx context.Context, c *scrubbed, cause error) error {
+func (s *sealedService) repairFile(ctx context.Context, c *scrubbed, cause error) error {
 	if !c.gone {
 		s.Quarantine(c.seg.Name, cause)
 		return s.load(ctx, c.t, c.seg)
@@ -321,7 +324,7 @@ func (s *Server) repairFile(ctx context.Context, c *scrubbed, cause error) error
 }
 
 // restoreMapped rewrites a segment's file from its memory mapping, which survives an unlink.
-func (s *Server) restoreMapped(seg *pb.Segment) error {
+func (s *sealedService) restoreMapped(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {
 		return errors.New("the segment is no longer hosted on this server")
@@ -335,8 +338,8 @@ func (s *Server) restoreMapped(seg *pb.Segment) error {
 	if !ok {
 		return errors.New("the segment has no file on this server")
 	}
-	path := s.path(seg.TableId, seg.Name)
-	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {
+	path := s.env.path(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return s.store(path, bytes.NewReader(mapped.Raw()), seg)

@@ -22,9 +22,9 @@ const (
 
 // acquireMonotonic retains a fragment's segments once they reach the broker's read watermarks
 // (Fragment.Seen), and returns how far each partition extends.
-func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
+func (s *execService) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
 	var end <-chan time.Time // timeout; nil before the first wait
-	began := s.cfg.Now()
+	began := s.env.Now()
 	for {
 		grown := s.set.growth()
 		var ended []bool
@@ -41,10 +41,10 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 			return segs, shown, nil
 		}
 		releaseAll(segs)
-		if s.draining.Load() {
+		if s.env.draining.Load() {
 			return nil, nil, s.shortOf(f, f.Seen[short].Partition)
 		}
-		if why := s.lostWrites(f.Leaf.Table.ID); why != "" && f.Seen[short].Partition == api.WritePartition {
+		if why := s.writes.lostWrites(f.Leaf.Table.ID); why != "" && f.Seen[short].Partition == api.WritePartition {
 			return nil, nil, &MissingError{Segments: f.Consuming, behind: why}
 		}
 		if end == nil {
@@ -59,7 +59,7 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 		case <-grown:
 		case <-time.After(seenCheck):
 		case <-end:
-			if m := f.Seen[short]; m.Partition == api.WritePartition && s.expectsWrites(f.Leaf.Table.ID, m.Seq) {
+			if m := f.Seen[short]; m.Partition == api.WritePartition && s.tables.expectsWrites(f.Leaf.Table.ID, m.Seq) {
 				end = time.After(seenWait) // a large commit takes a while to be read
 				continue
 			}
@@ -73,17 +73,17 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 // expectsWrites reports whether a query should keep waiting for the committed rows of a table up to
 // seq. It should not if this server has lost contact with the controllers, or if this replica is
 // not making progress and another one serves the rows.
-func (s *Server) expectsWrites(table uint32, seq uint64) bool {
-	t := s.view.State().Tables[table]
+func (s *tableSet) expectsWrites(table uint32, seq uint64) bool {
+	t := s.env.view.State().Tables[table]
 	seg := t.WriteSegment()
-	alone := seg == nil || !s.others(seg)
+	alone := seg == nil || !s.env.others(seg)
 	if t.Written() < seq {
-		return alone && s.view.Stale() == 0
+		return alone && s.env.view.Stale() == 0
 	}
 	if alone {
 		return true
 	}
-	c := s.tables.consumer(seg.Name)
+	c := s.consumer(seg.Name)
 	return c == nil || !c.h.refilling.Load() && !c.failing()
 }
 
@@ -124,21 +124,21 @@ func short(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 
 // partitionsAtEnd reports, for each watermark of f, whether the consumer was at the end of the
 // stream after the given time.
-func (s *Server) ended(f *plan.Fragment, after time.Time) []bool {
+func (s *execService) ended(f *plan.Fragment, after time.Time) []bool {
 	out := make([]bool, len(f.Seen))
 	for i, m := range f.Seen {
 		if m.Partition == api.WritePartition {
 			continue // committed rows always arrive eventually
 		}
-		out[i] = s.atEnd(f.Leaf.Table.ID, m.Partition, after)
+		out[i] = s.tables.atEnd(f.Leaf.Table.ID, m.Partition, after)
 	}
 	return out
 }
 
 // atEnd reports whether a partition's consumer was at the end of the stream after the given time. A
 // paused or stopped consumer also qualifies if no other replica serves the segment.
-func (s *Server) atEnd(table, partition uint32, after time.Time) bool {
-	for _, c := range s.tables.allConsumers() {
+func (s *tableSet) atEnd(table, partition uint32, after time.Time) bool {
+	for _, c := range s.allConsumers() {
 		if c.table.ID != table || c.seg.Partition != partition {
 			continue
 		}
@@ -148,8 +148,8 @@ func (s *Server) atEnd(table, partition uint32, after time.Time) bool {
 		rests := r.State == consumerStoppedGap || r.State == consumerPaused
 		c.mu.Unlock()
 		if rests {
-			seg := s.view.State().Segment(table, c.name())
-			end = end || seg != nil && !s.others(seg)
+			seg := s.env.view.State().Segment(table, c.name())
+			end = end || seg != nil && !s.env.others(seg)
 		}
 		return end
 	}
@@ -157,7 +157,7 @@ func (s *Server) atEnd(table, partition uint32, after time.Time) bool {
 }
 
 // laggingError returns the error for a partition that is below its watermark.
-func (s *Server) shortOf(f *plan.Fragment, partition uint32) error {
+func (s *execService) shortOf(f *plan.Fragment, partition uint32) error {
 	e := &MissingError{Segments: f.Consuming}
 	for _, name := range f.Consuming {
 		if h := s.set.get(name); h != nil && h.partition == partition {

@@ -52,7 +52,7 @@ type holder struct {
 	// handedOver is true once another server has confirmed its copy of this unassigned segment.
 	left atomic.Bool
 	// keys is the partition's primary-key index, or nil. It is set before the handle is shared.
-	keys *keySet
+	keys keyIndex
 	// superseded counts the rows that keys hides from queries. supersededCount is the result that it
 	// was taken from; only countSupersededRows uses it.
 	superseded      atomic.Uint64
@@ -85,11 +85,49 @@ type holder struct {
 	otherLayout bool
 }
 
-func (s *Server) newHolder(t *clusterview.Table, seg *pb.Segment, state string) *holder {
+// keyIndex is the primary-key index of a segment's partition. Package pkindex implements it.
+type keyIndex interface {
+	has(*pb.Segment) bool
+	index() *upsert.Index
+}
+
+// newHolder returns an empty handle for seg. Queries find it only after Add.
+func (s *segmentSet) newHolder(t *clusterview.Table, seg *pb.Segment, state string, now time.Time) *holder {
 	return &holder{
 		name: seg.Name, table: t.Name, tableID: seg.TableId, partition: seg.Partition, memory: &s.memory, state: state,
-		opened: s.cfg.Now(), shown: state != stateConsuming, keys: s.keysOf(t.Def, seg.Partition),
+		opened: now, shown: state != stateConsuming,
 	}
+}
+
+// setConsuming gives a new handle its consuming segment. The handle must not be shared yet.
+func (h *holder) setConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.journal = live, j }
+
+// indexed reports whether the primary-key index, if the table has one, covers seg.
+func (h *holder) indexed(seg *pb.Segment) bool { return h.keys == nil || h.keys.has(seg) }
+
+// decryptedSize returns the decrypted and total bytes of the file. ok is false unless the segment
+// is served from an encrypted file.
+func (h *holder) decryptedSize() (held, total int64, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.file == nil || !h.file.Sparse() {
+		return 0, 0, false
+	}
+	return h.file.Held(), int64(h.file.SizeBytes()), true
+}
+
+// invalidateLayout discards the cached result of the last layout comparison.
+func (h *holder) invalidateLayout() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.laidOut = nil
+}
+
+// setStorageClass records the storage class of the segment's object.
+func (h *holder) setStorageClass(class string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.class = class
 }
 
 // account sets the number of bytes charged for the segment's in-memory rows.
@@ -241,6 +279,9 @@ func (h *holder) isSealed() bool {
 
 // segmentSet holds a server's segment handles by name. It is safe for concurrent use.
 type segmentSet struct {
+	// memory is the budget that the handles are charged to.
+	memory memory
+
 	mu      sync.RWMutex
 	m       map[string]*holder
 	changed chan struct{} // closed and replaced when a segment becomes queryable

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/metering"
@@ -30,12 +31,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/encoding"
-	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
 // OpenSource opens the stream of a table.
@@ -192,77 +194,33 @@ func (c *Config) Validate() error {
 // The reconcile loop starts and stops all work on segments. A segment has at most one writer at a
 // time: its consumer, and then one task (build, load, upload). Queries only read.
 type Server struct {
-	cfg       Config
-	log       *slog.Logger
-	metrics   *metrics
-	view      *clusterview.View
-	gate      *auth.Gate
-	set       *segmentSet
-	tables    *tableSet
-	tasks     *taskSet
-	engine    *exec.Engine
-	cache     *blockcache.Cache
-	reads     remoteReads
-	queries   *queryList
-	stages    exchange.Hub
-	turns     *resource.Turns // of queries and backlogs
+	cfg    Config
+	env    *serverEnv
+	cancel context.CancelFunc // cancels the context of env
+	gate   *auth.Gate
+	cache  *blockcache.Cache
+
+	// The components, from the lowest layer up.
+	set      *segmentSet
+	peers    *peers
+	keys     *keySets
+	writes   *writeStore
+	feeds    *feedService
+	tables   *tableSet
+	sealed   *sealedService
+	executor *execService
+
 	usage     resource.Usage
-	memory    memory
-	decrypted decrypted
-	// waitForSegments is how long fragments wait for segments that are not here.
-	waitForSegments time.Duration
-	// maxLacking is how many rows a query takes up itself (standing.go).
-	maxLacking uint64
-	// uploadTurn and catchUpTime are the constants of these names, less in tests.
-	uploadTurn, catchUpTime           time.Duration
-	feedHeld                          int64 // the constant of this name, less in tests
-	feedLook, feedPatience, feedAgain time.Duration
-	// draining tells that no segment is to be consumed any more.
-	draining atomic.Bool
-	feeders  atomic.Int32 // running feeder sessions
-
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	wake   chan struct{}
-	// beatNow asks for a heartbeat at once.
-	beatNow chan struct{}
-
-	health healthBoard
-	leaves atomic.Int64 // that are being run
-	// The slots bound background work, so that it leaves the cores to queries
-	// and consumers.
-	buildSlots, loadSlots, uploadSlots, rebuildSlots, reindexSlots, warmSlots, peerSlots, keySlots chan struct{}
-	footerSlots, tierSlots                                                                         chan struct{}
-
-	blocks    *blocks.Store // rows that SQL wrote
-	privates  privates
-	temporals temporals
-	keys      keySets
-	deletions deletions
+	peerSlots chan struct{} // limits concurrent copies to other servers
 	claims    claims
-	peers     peers
-	hot       hotColumns
-	started   time.Time // Start
 	folder    folderName
-	beats     beats // belongs to heartbeats
-	// These belong to Start and then to reconcile.
+	beats     beats         // owned by the heartbeat loop
+	wiped     atomic.Uint64 // number of the last wipe job that is complete here
+
+	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
-	// emptyAtStart is true if the data directory was new when this process started.
-	emptyAtStart bool
 	// nothingDiscarded is true once the directory of discarded files was found empty (recovery.go).
 	nothingDiscarded bool
-	swept            time.Time
-	// wipedBefore is when the last wipe began: the state knows the segments of all files from before. It is
-	// reconcile's. wiped is the number of the last one that is done here.
-	wipedBefore time.Time
-	wiped       atomic.Uint64
-	// suspects are segments found corrupt, by name, whose committed file is to
-	// be checked before it serves again.
-	suspects sync.Map
-	// copied tells when rows of a consuming segment were asked of other servers, by
-	// name.
-	copied sync.Map
 }
 
 // New returns a server that does nothing until Start.
@@ -276,95 +234,100 @@ func New(cfg Config) (*Server, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	encoding.KeepTexts(textBytes(cfg.engine(nil).CacheBytes))
 	turns := resource.NewTurns(resource.Cores())
+	env := newEnv(ctx, envConfig{
+		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
+		Meter: cfg.Meter, Now: cfg.Now, view: view, log: cfg.Logger.With("instance", cfg.Instance.Id),
+	}, newMetrics(cfg.Registerer))
 	s := &Server{
-		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), metrics: newMetrics(cfg.Registerer),
-		view: view, set: newSegmentSet(),
-		tasks: newTaskSet(), engine: exec.New(cfg.engine(turns)), turns: turns, usage: resource.Usage{Turns: turns}, queries: newQueryList(),
-		waitForSegments: defaultWait, maxLacking: maxLacking, uploadTurn: uploadTurn, catchUpTime: catchUpTime, feedHeld: feedHeld, feedLook: feedLook, feedPatience: feedPatience, feedAgain: feedAgain,
-		ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1), beatNow: make(chan struct{}, 1),
-		buildSlots: make(chan struct{}, 1), loadSlots: make(chan struct{}, 4), uploadSlots: make(chan struct{}, 2), rebuildSlots: make(chan struct{}, 1),
-		reindexSlots: make(chan struct{}, 1), warmSlots: make(chan struct{}, 2),
-		peerSlots: make(chan struct{}, 4), keySlots: make(chan struct{}, resource.Cores()), peers: peers{options: api.DialOptions(cfg.Secret, api.Over(cfg.Dial))},
-		footerSlots: make(chan struct{}, 16), tierSlots: make(chan struct{}, 2), cache: cfg.blockCache(),
+		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),
+		usage: resource.Usage{Turns: turns}, peerSlots: make(chan struct{}, 4),
 	}
-	s.temporals.room = cache.New(cfg.temporalBytes())
 	s.cfg.OpenSource = func(ctx context.Context, stream *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
-		return cfg.OpenSource(ingest.WithCluster(ctx, s.view.State().ClusterID), stream, ev)
+		return cfg.OpenSource(ingest.WithCluster(ctx, view.State().ClusterID), stream, ev)
 	}
-	s.claims.starting.Store(true)
-	s.view.WantSecrets()
-	s.view.WantOwn()
-	s.gate = auth.NewGate(s.view, cfg.Secret, func() bool { return cfg.Demo && s.view.NoUsers() })
-	if cfg.Registerer != nil {
-		cfg.Registerer.MustRegister(newCacheMetrics(s.engine, s.temporals.room), newKeyMetrics(s), newUsageMetrics(cfg.StreamUsage), newRemoteMetrics(s))
-	}
-	if cfg.Registerer != nil && cfg.Keys != nil {
-		s.decrypted.register(cfg.Registerer)
-	}
-	s.tables = newTableSet(s)
-	s.memory.limit.Store(cfg.MaxConsumingBytes)
+	view.WantSecrets()
+	view.WantOwn()
+	s.gate = auth.NewGate(view, cfg.Secret, func() bool { return cfg.Demo && view.NoUsers() })
+
+	s.set = newSegmentSet()
+	s.set.memory.limit.Store(cfg.MaxConsumingBytes)
 	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
-		s.memory.arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
+		s.set.memory.arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
 	}
-	s.health.set("controller", "not yet connected")
+	s.peers = newPeers(env, api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))
+	s.keys = newKeySets(env, s.set, func(segs []segment.Segment, cause error) { s.sealed.checkCorrupt(segs, cause) })
+	s.writes = newWriteStore(env, s.peers)
+	s.feeds = newFeedService(env, s.peers, s.writes, cfg.DiscoveryInterval)
+	s.tables = newTableSet(env, s.set, s.peers, s.keys, s.writes, s.feeds, consumeConfig{
+		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: turns,
+		DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter,
+	})
+	s.sealed = newSealedService(env, s.set, s.peers, s.keys, s.tables, s.cache, sealedConfig{
+		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
+		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
+	})
+	engine, temporalCache := exec.New(cfg.engine(turns)), cache.New(cfg.temporalBytes())
+	s.executor = newExecService(env, s.set, s.peers, s.writes, s.tables, s.sealed, execConfig{
+		Engine: engine, Filters: newFilters(env, s.set, s.keys, temporalCache), Memory: cfg.Memory, Spill: cfg.Spill,
+	})
+	if cfg.Registerer != nil {
+		cfg.Registerer.MustRegister(newCacheMetrics(engine, temporalCache), newKeyMetrics(s.keys), newUsageMetrics(cfg.StreamUsage))
+		s.sealed.registerMetrics(cfg.Registerer)
+	}
+	env.health.set("controller", "not yet connected")
 	return s, nil
 }
 
 // View returns the server's copy of the cluster state.
-func (s *Server) View() *clusterview.View { return s.view }
+func (s *Server) View() *clusterview.View { return s.env.view }
 
 // Start prepares the data directory and starts the background loops. It does not wait for
 // readiness; see Health.
 func (s *Server) Start() error {
-	if err := s.cfg.FS.MkdirAll(s.segmentDir()); err != nil {
+	if err := s.env.FS.MkdirAll(s.env.segmentDir()); err != nil {
 		return fmt.Errorf("could not access the data directory: %w", err)
 	}
 	if err := s.bindCluster(); err != nil {
 		return err
 	}
-	if err := s.openBlocks(); err != nil {
+	if err := s.writes.openBlocks(); err != nil {
 		return fmt.Errorf("could not open the files of unsealed SQL writes: %w", err)
 	}
-	s.started = time.Now()
-	s.hot.load(s.cfg.FS, s.cfg.DataDir)
+	s.sealed.init()
 	if err := s.nameFolder(); err != nil {
 		return err
 	}
-	s.view.OnDeleted(s.deletions.add)
-	safego.Daemon(&s.wg, func() { s.view.Run(s.ctx, s.cfg.Controller) })
-	safego.Daemon(&s.wg, s.heartbeats)
-	safego.Daemon(&s.wg, s.keepRows)
-	safego.Daemon(&s.wg, s.reconcileLoop)
-	safego.Daemon(&s.wg, s.scrub)
-	safego.Daemon(&s.wg, s.countSupersededRows)
-	safego.Daemon(&s.wg, s.keepBlocks)
-	safego.Daemon(&s.wg, s.keepHeld)
+	safego.Daemon(&s.env.wg, func() { s.env.view.Run(s.env.ctx, s.env.Controller) })
+	safego.Daemon(&s.env.wg, s.heartbeats)
+	safego.Daemon(&s.env.wg, s.keepRows)
+	safego.Daemon(&s.env.wg, s.reconcileLoop)
+	safego.Daemon(&s.env.wg, s.sealed.scrub)
+	safego.Daemon(&s.env.wg, s.countSupersededRows)
+	safego.Daemon(&s.env.wg, s.writes.keepBlocks)
+	safego.Daemon(&s.env.wg, s.writes.keepHeld)
 	return nil
 }
 
-func (s *Server) segmentDir() string { return filepath.Join(s.cfg.DataDir, "segments") }
+func (e *serverEnv) segmentDir() string { return filepath.Join(e.DataDir, "segments") }
 
 // Close stops consumers and tasks, waits for them, and releases all segments. Consuming rows remain
 // in their journals for the next start.
 func (s *Server) Close() error {
 	s.cancel()
-	s.wg.Wait()
-	s.saveHot(true)
+	s.env.wg.Wait()
+	s.sealed.saveHot(true)
 	s.peers.close()
 	s.tables.close()
 	s.keys.close()
 	s.set.close()
 	s.cache.Close()
-	if s.blocks != nil {
-		return s.blocks.Close()
-	}
-	return nil
+	return s.writes.close()
 }
 
 // requestReconcile triggers a reconcile pass without blocking.
-func (s *Server) poke() {
+func (e *serverEnv) poke() {
 	select {
-	case s.wake <- struct{}{}:
+	case e.wake <- struct{}{}:
 	default:
 	}
 }
@@ -427,9 +390,9 @@ func (h *healthBoard) copy() map[string]string {
 // cluster state, and can serve its assigned segments. A stream or deep-store outage alone does not
 // make it unready.
 func (s *Server) Health() (components map[string]string, ready bool) {
-	st := s.view.State()
+	st := s.env.view.State()
 	missing := s.missingSegments(st)
-	registered := st.Instances[s.cfg.Instance.Id] != nil
+	registered := st.Instances[s.env.Instance.Id] != nil
 	return s.components(st, missing), st.Synced && registered && missing == 0
 }
 
@@ -443,7 +406,7 @@ func (s *Server) diskError() error {
 
 // components describes the state of the server's components by name.
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
-	h := s.health.copy()
+	h := s.env.health.copy()
 	h["segments"] = "ok"
 	if missing > 0 {
 		h["segments"] = fmt.Sprintf("%d not yet ready for queries", missing)
@@ -461,7 +424,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	if err := s.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
-	if r := s.view.Refused(); r != "" {
+	if r := s.env.view.Refused(); r != "" {
 		h["cluster"] = r
 	}
 	for _, t := range st.Tables {
@@ -470,4 +433,23 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 		}
 	}
 	return h
+}
+
+// Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
+// any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
+func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	return s.executor.Execute(ctx, queryID, f, emit)
+}
+
+// Cancel cancels the running fragments of a query and reports whether there were any.
+func (s *Server) Cancel(queryID string) bool { return s.executor.Cancel(queryID) }
+
+// StageBlock durably stores a block of rows ahead of its commit.
+func (s *Server) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
+	return s.writes.StageBlock(ctx, b, data)
+}
+
+// StreamOffsets resolves positions in a table's stream for the controllers.
+func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+	return s.tables.StreamOffsets(ctx, r)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 func TestSealByRowsAndRestart(t *testing.T) { testutil.VirtualTime(t, testSealByRowsAndRestart) }
@@ -157,7 +158,7 @@ func testLostDiskIsRefilled(t *testing.T) {
 	c.add(0, 0, 350)
 	c.durable(3)
 	c.srv.Close()
-	if err := os.RemoveAll(c.srv.cfg.DataDir); err != nil {
+	if err := os.RemoveAll(c.srv.env.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	c.stream.Trim(0, 300)
@@ -172,7 +173,7 @@ func testCorruptFileIsReplaced(t *testing.T) {
 	c.add(0, 0, 250)
 	c.durable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.path(seg.TableId, seg.Name)
 	c.srv.Close()
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -302,7 +303,7 @@ func TestMemoryLimitSealsEarly(t *testing.T) { testutil.VirtualTime(t, testMemor
 
 func testMemoryLimitSealsEarly(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
-	c.srv.memory.limit.Store(1)
+	c.srv.set.memory.limit.Store(1)
 	c.add(0, 0, 500)
 	c.holds(500)
 	c.durable(1)
@@ -313,7 +314,7 @@ func TestMissingSegmentIsNamed(t *testing.T) { testutil.VirtualTime(t, testMissi
 
 func testMissingSegmentIsNamed(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
-	_, err := c.srv.acquire(context.Background(), []string{"events__9__9__x"}, nil)
+	_, err := c.srv.Execute(t.Context(), "q", &plan.Fragment{Segments: []string{"events__9__9__x"}}, nil)
 	var miss *MissingError
 	if !errors.As(err, &miss) || miss.MissingSegments()[0] != "events__9__9__x" {
 		t.Errorf("error %v", err)

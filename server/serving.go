@@ -27,8 +27,7 @@ const (
 // those. Each reconcile pass compares the cluster state with the local segments, so a lost report
 // is simply sent again.
 type claims struct {
-	busy     atomic.Bool // a request is in flight
-	starting atomic.Bool
+	busy atomic.Bool // a request is in flight
 	// leaving is true once shutdown has begun.
 	leaving atomic.Bool
 
@@ -43,7 +42,7 @@ type claims struct {
 // caught up (good).
 func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 	h := s.set.get(seg.Name)
-	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.keys.has(seg)
+	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.indexed(seg)
 	return can, can && !h.cold.Load()
 }
 
@@ -69,11 +68,11 @@ func (h *holder) reportedState(state string) string {
 }
 
 // serves reports whether the cluster state lists this server as serving seg.
-func (s *Server) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, s.cfg.Instance.Id) }
+func (e *serverEnv) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
 
 // othersServe reports whether the cluster state lists another server as serving seg.
-func (s *Server) others(seg *pb.Segment) bool {
-	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != s.cfg.Instance.Id })
+func (e *serverEnv) others(seg *pb.Segment) bool {
+	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
 }
 
 // servingCommandVersion is the first command version in which controllers record Segment.Serving.
@@ -93,7 +92,7 @@ func recordsServing(st *clusterview.State) bool {
 // it.
 func (s *Server) tellServing(st *clusterview.State) {
 	c := &s.claims
-	if c.busy.Load() || s.draining.Load() {
+	if c.busy.Load() || s.env.draining.Load() {
 		return
 	}
 	on, off := s.newClaims(st)
@@ -102,13 +101,13 @@ func (s *Server) tellServing(st *clusterview.State) {
 	}
 	on, off = on[:min(len(on), maxClaims)], off[:min(len(off), maxClaims)]
 	c.busy.Store(true)
-	safego.Daemon(&s.wg, func() {
-		defer s.poke()
+	safego.Daemon(&s.env.wg, func() {
+		defer s.env.poke()
 		defer c.busy.Store(false)
-		if err := s.claim(s.ctx, on, off); err != nil {
+		if err := s.claim(s.env.ctx, on, off); err != nil {
 			c.retryAt = time.Now().Add(c.wait.next())
-			if s.ctx.Err() == nil {
-				s.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
+			if s.env.ctx.Err() == nil {
+				s.env.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
 			}
 			return
 		}
@@ -122,14 +121,14 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 	silent := map[string]time.Time{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.placedHere(seg) {
+			if !s.env.placedHere(seg) {
 				continue
 			}
-			told := s.serves(seg)
+			told := s.env.serves(seg)
 			switch can, good := s.answers(seg); {
 			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
-			case !can && told && (!c.starting.Load() || s.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
+			case !can && told && (!s.env.starting.Load() || s.env.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.silent[seg.Name]
 				if !known {
 					since = now
@@ -149,13 +148,13 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 func (s *Server) claim(ctx context.Context, on, off []string) error {
 	ctx, cancel := context.WithTimeout(ctx, viewLag)
 	defer cancel()
-	res, err := s.cfg.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, On: on, Off: off,
+	res, err := s.env.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, On: on, Off: off,
 	})
 	if err != nil {
 		return err
 	}
-	_, err = s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
+	_, err = s.env.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
 	return err
 }
 
@@ -163,7 +162,7 @@ func (s *Server) claim(ctx context.Context, on, off []string) error {
 // serves what it served before. Only the reconcile loop calls it.
 func (s *Server) settleIn(st *clusterview.State) {
 	c := &s.claims
-	if !c.starting.Load() {
+	if !s.env.starting.Load() {
 		return
 	}
 	sealed, consuming := s.awaited(st)
@@ -177,9 +176,9 @@ func (s *Server) settleIn(st *clusterview.State) {
 	if consuming > 0 && time.Since(c.began) < startGrace {
 		return
 	}
-	c.starting.Store(false)
-	s.reportSoon()
-	s.log.Info("server ready", "behind", consuming)
+	s.env.starting.Store(false)
+	s.env.reportSoon()
+	s.env.log.Info("server ready", "behind", consuming)
 }
 
 // pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
@@ -191,7 +190,7 @@ func (s *Server) awaited(st *clusterview.State) (sealed, consuming int) {
 		}
 		for _, seg := range t.Segments {
 			_, good := s.answers(seg)
-			if good || !slices.Contains(api.Serving(seg), s.cfg.Instance.Id) || s.tasks.failed(seg.Name) {
+			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.tasks.failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -71,7 +71,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	starting := func() bool { return c.ctl.State().Instance(c.id).Starting }
 	eventually(t, "the first start is over", func() bool { return !starting() })
 	c.srv.Close()
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.segmentDir())
 	release := c.deep.slow.hold(t)
 	c.start()
 	eventually(t, "the server is starting", starting)
@@ -94,7 +94,7 @@ func testLoadedCopiesAreWarmed(t *testing.T) {
 	c.holds(150) // reads column n
 	c.srv.Close()
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.path(seg.TableId, seg.Name)
 	def := c.srv.View().State().TableByName("events").Def
 	damageColumn(t, path, def.Schema.Fields[def.Schema.Index("n")].ID)
 	c.start()
@@ -181,6 +181,6 @@ func testNewServerLearnsColumns(t *testing.T) {
 	b.start()
 	table := a.srv.View().State().TableByName("events").Def.ID
 	eventually(t, "the columns are known", func() bool {
-		return slices.Equal(b.srv.hot.of(table), a.srv.hot.of(table))
+		return slices.Equal(b.srv.sealed.hot.of(table), a.srv.sealed.hot.of(table))
 	})
 }

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"errors"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 // A server must report that the output of a task is missing from the deep store. If it rebuilt the
@@ -18,8 +20,8 @@ func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	output.Name, output.Staged, output.Serving = "merged", true, nil
 	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
 
-	err := c.srv.load(t.Context(), c.srv.View().State().Tables[output.TableId], output)
-	if !isLost(err) || stepOf(err) != stepLoad {
+	err := c.srv.sealed.nextStep(c.srv.View().State().Tables[output.TableId], output, nil)(t.Context())
+	if !errors.Is(err, objstore.ErrNotFound) || stepOf(err) != stepLoad {
 		t.Errorf("load returned %v, want the deep store's error", err)
 	}
 	if h := c.srv.set.get(output.Name); h != nil {

@@ -15,14 +15,25 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
+// supersededFilter leaves one row per primary key in upsert and dedup tables.
+type supersededFilter struct {
+	env  *serverEnv
+	keys *keySets
+}
+
+func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = s.standing(ctx, in.Fragment, in.Segments)
+	return in, err
+}
+
 // maskSuperseded hides the upsert rows that a later version has replaced. Each partition is
 // evaluated at a fixed sequence number (see readPoints), so the query sees at most one row per key
 // regardless of concurrent ingestion.
 //
 // If the primary-key index lags slightly, the query catches it up. Otherwise the result is a
 // *segstore.MissingError, and the broker retries on another replica.
-func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
-	t := s.view.State().Tables[f.Leaf.Table.ID]
+func (s *supersededFilter) standing(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+	t := s.env.view.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil || !t.Def.Config.Replaces() {
 		return segs, nil
 	}
@@ -33,26 +44,26 @@ func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.
 	out := slices.Clone(segs)
 	for i, seg := range segs {
 		m := seg.Metadata()
-		k, end := s.keysOf(t.Def, m.Partition), ends[m.Partition]
-		if lacks := end - min(k.index().Next(), end); lacks > 0 && lacks <= s.maxLacking {
+		k, end := s.keys.keysOf(t.Def, m.Partition), ends[m.Partition]
+		if lacks := end - min(k.index().Next(), end); lacks > 0 && lacks <= s.keys.maxLacking {
 			if err := k.reach(ctx, end); err != nil {
 				return nil, err
 			}
 		}
 		if k.index().Next() < end {
-			return nil, k.behind(f)
+			return nil, k.behind(f.Segments)
 		}
 		seen, err := k.index().Visible(seg, end)
 		if errors.Is(err, upsert.ErrClosed) && k.index().Next() >= end { // the index was just replaced
 			seen, err = k.index().Visible(seg, end)
 		}
 		switch {
-		case !m.Consuming && beforePurge(s.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
+		case !m.Consuming && beforePurge(s.env.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
 			return nil, &MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrForgotten):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
-			return nil, k.behind(f)
+			return nil, k.behind(f.Segments)
 		case err != nil:
 			return nil, err
 		}
@@ -106,6 +117,6 @@ func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 const maxLacking = 1 << 20
 
 // notReadyError returns the error for a fragment that needs rows that are not indexed yet.
-func (k *keySet) behind(f *plan.Fragment) error {
-	return &MissingError{Segments: f.Segments, behind: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
+func (k *keySet) behind(segments []string) error {
+	return &MissingError{Segments: segments, behind: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
 }

@@ -211,7 +211,7 @@ func testRowsOfBeforeAreTakenUp(t *testing.T) {
 	}
 	c.stream.Add(0, records...)
 	c.shows(30, (170+199)*30/2)
-	c.tune = func(s *Server) { s.maxLacking = 10 }
+	c.tune = func(s *Server) { s.keys.maxLacking = 10 }
 	c.restart()
 	c.shows(30, (170+199)*30/2)
 }
@@ -316,7 +316,7 @@ func testLostSegmentBetween(t *testing.T) {
 	if len(segs) < 4 {
 		t.Fatalf("%d segments", len(segs))
 	}
-	if c.srv.countKeys(); c.srv.memory.keys.Load() == 0 {
+	if c.srv.keys.countKeys(); c.srv.set.memory.keys.Load() == 0 {
 		t.Error("the memory for keys is not counted")
 	}
 	lost := &pb.Command{Key: "lost", Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: segs[1].TableId, Segments: []string{segs[1].Name}, Lost: true}}}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -9,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -95,7 +96,7 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	seg := c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0]
 	c.srv.Close()
 	// Lose the file and change a record in the stream.
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.segmentDir())
 	c.stream.Replace(0, 5, `{"user":"other","n":5000}`)
 	c.start()
 	var calls atomic.Int32
@@ -136,7 +137,7 @@ func testDropDuringSeal(t *testing.T, viewLags bool) {
 	c := newController(t, 1)
 	var logged strings.Builder
 	c.tune = func(s *Server) {
-		s.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+		s.env.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
 	}
 	c.start()
 	c.makeTable(1, 100, "")
@@ -184,18 +185,17 @@ func testUnopenableSegmentIsVisible(t *testing.T) {
 	tab := c.srv.View().State().TableByName("events")
 	seg := &pb.Segment{Name: "events__7__0__x", TableId: tab.Def.ID, Partition: 7, SchemaVersion: 99, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
 	for range 100 {
-		c.srv.startConsumer(tab, seg)
+		c.srv.tables.startConsumer(tab, seg)
 	}
-	failures := c.srv.tasks.failures(func(string) bool { return true })
-	var step *stepError
-	if err := failures[seg.Name]; !errors.As(err, &step) || step.step != stepOpen || !strings.Contains(err.Error(), "99") {
+	failures := c.srv.env.tasks.failures(func(string) bool { return true })
+	if err := failures[seg.Name]; stepOf(err) != stepOpen || !strings.Contains(err.Error(), "99") {
 		t.Errorf("failure %v", err)
 	}
-	c.srv.tasks.mu.Lock()
-	if n := c.srv.tasks.m[seg.Name]; n == nil || n.fails != 1 {
-		t.Errorf("task %+v", n)
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(c.srv.env.metrics.stepErrors.WithLabelValues(stepOpen))
+	if got, err := registry.Gather(); err != nil || got[0].Metric[0].Counter.GetValue() != 1 {
+		t.Errorf("got %v, %v; want one failed attempt", got, err)
 	}
-	c.srv.tasks.mu.Unlock()
 	if c.srv.set.get(seg.Name) != nil || c.srv.tables.consumer(seg.Name) != nil {
 		t.Error("something is left of the segment")
 	}

@@ -54,7 +54,7 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
 func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
-	c.srv.log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
 	c.standsNoMore()
 	return c.overTo(ctx, l, "gap")
@@ -80,7 +80,7 @@ func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 // resumeRequest returns the operator's pending resume request for this segment. It returns nil if
 // there is none or the request has already failed.
 func (c *consumer) order() *pb.PartitionResume {
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	if t == nil {
 		return nil
 	}
@@ -130,14 +130,14 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 		return
 	}
 	if !c.stopped {
-		c.srv.log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
+		c.env.log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
 	}
 	c.stopped = true
 	c.release() // the loss is reported, so serve the remaining rows
 	c.endRefill()
 	c.level()
 	c.setState(consumerStoppedGap, why)
-	c.srv.health.set(c.gapKey(), "stopped: "+why.Error())
+	c.env.health.set(c.gapKey(), "stopped: "+why.Error())
 	if c.tell(ctx, why.Error()) {
 		c.healthy, c.toldAt = false, time.Time{} // report the recovery immediately
 	}
@@ -154,7 +154,7 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 func (c *consumer) standsNoMore() {
 	if c.stopped {
 		c.stopped = false
-		c.srv.health.drop(c.gapKey())
+		c.env.health.drop(c.gapKey())
 	}
 }
 
@@ -169,29 +169,29 @@ func (c *consumer) reads(ctx context.Context) {
 // stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
 // that stop while the other one exists.
 func (c *consumer) othersStop() bool {
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	by := ""
 	if t != nil {
 		by = t.Partitions[c.seg.Partition].GetStop().GetInstance()
 	}
-	return by != "" && by != c.srv.cfg.Instance.Id
+	return by != "" && by != c.env.Instance.Id
 }
 
 // reportStop records in the cluster state why the partition has stopped, or clears the stop if why
 // is "". It skips redundant reports and returns true on success.
 func (c *consumer) tell(ctx context.Context, why string) bool {
-	t := c.srv.view.State().Tables[c.table.ID]
+	t := c.env.view.State().Tables[c.table.ID]
 	if t == nil || !c.toldStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {
 		return t != nil
 	}
 	c.toldAt = time.Now()
 	tctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
-	_, err := c.srv.cfg.Controller.StopPartition(tctx, &pb.StopPartitionRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.srv.cfg.Instance.Id, Segment: c.seg.Name, Reason: why,
+	_, err := c.env.Controller.StopPartition(tctx, &pb.StopPartitionRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name, Reason: why,
 	})
 	if err != nil {
-		c.srv.log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+		c.env.log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 		return false
 	}
 	c.toldStop = why != ""

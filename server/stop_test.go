@@ -21,7 +21,7 @@ func TestCanceledConsumerReportsNoGap(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		consumer.stop(ctx, consumer.table, errors.New("rows are missing"))
-		if status, ok := c.srv.health.copy()[consumer.gapKey()]; ok {
+		if status, ok := c.srv.env.health.copy()[consumer.gapKey()]; ok {
 			t.Errorf("health reports %q", status)
 		}
 	})

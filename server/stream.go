@@ -44,29 +44,29 @@ func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
 
 func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (ingest.Source, error) {
 	if !def.Config.Consumes() {
-		return &writeSource{rt.srv, def.ID}, nil
+		return rt.srv.writes.source(def.ID), nil
 	}
 	src, warnings, err := rt.openStream(ctx, def, streamEvents{rt})
 	if err != nil {
 		return nil, err
 	}
 	for _, w := range warnings {
-		rt.srv.log.Info("stream configuration warning", "table", def.Name, "warning", w)
+		rt.env.log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}
 	return src, nil
 }
 
 // openStream opens a new connection to the external stream in def. For an S3 source, a table shares
 // its file ledger with its branches, because they start at its offsets.
-func (rt *tableRuntime) openStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
+func (t *streamTable) openStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
 	if def.Config.Stream.Kind == "s3" {
-		t := rt.srv.view.State().Tables[def.ID]
-		if t == nil {
+		table := t.env.view.State().Tables[def.ID]
+		if table == nil {
 			return nil, nil, errNoTable
 		}
-		ctx = bucket.WithLedger(ctx, rt.srv.cfg.DeepStore, api.LedgerPrefix+t.Lineage()+"/")
+		ctx = bucket.WithLedger(ctx, t.env.DeepStore, api.LedgerPrefix+table.Lineage()+"/")
 	}
-	return rt.srv.cfg.OpenSource(ctx, def.Config.Stream, ev)
+	return t.connect(ctx, def.Config.Stream, ev)
 }
 
 // release ends one use of a stream.
@@ -97,7 +97,7 @@ func (rt *tableRuntime) retire() (closeUnused func()) {
 
 func (rt *tableRuntime) closeStream(s *tableStream) {
 	if err := s.Close(); err != nil {
-		rt.srv.log.Warn("could not close stream", "table", rt.table().Name, "err", err)
+		rt.env.log.Warn("could not close stream", "table", rt.table().Name, "err", err)
 	}
 }
 
@@ -119,7 +119,7 @@ func (rt *tableRuntime) stop() {
 	rt.healthMu.Lock()
 	defer rt.healthMu.Unlock()
 	rt.silent = true
-	rt.srv.health.drop("stream " + rt.table().Name)
+	rt.env.health.drop("stream " + rt.table().Name)
 }
 
 // setHealth reports the stream's health, unless the runtime has stopped. A source may call it while
@@ -131,13 +131,13 @@ func (rt *tableRuntime) show(state string) {
 	case state == "ok":
 		rt.fault, rt.faultSince = "", 0
 	case rt.fault == "":
-		rt.faultSince = rt.srv.cfg.Now().UnixMicro()
+		rt.faultSince = rt.env.Now().UnixMicro()
 		fallthrough
 	default:
 		rt.fault = state
 	}
 	if !rt.silent {
-		rt.srv.health.set("stream "+rt.table().Name, state)
+		rt.env.health.set("stream "+rt.table().Name, state)
 	}
 }
 
@@ -157,28 +157,28 @@ const leaveAttempts = 5
 // deregisterStream removes a billable consumer registration in the background after a table is
 // dropped or changes streams. Every server does this, because one with a stale view may have
 // registered again.
-func (s *Server) leaveStream(def *schema.Table) {
+func (s *tableSet) leaveStream(def *schema.Table) {
 	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
 		return
 	}
-	safego.BestEffort(&s.wg, func() {
+	safego.BestEffort(&s.env.wg, func() {
 		var wait backoff
 		for attempt := 1; ; attempt++ {
 			err := s.tryLeave(def.Config.Stream)
-			if err == nil || s.ctx.Err() != nil {
+			if err == nil || s.env.ctx.Err() != nil {
 				return
 			}
 			if attempt == leaveAttempts {
-				s.log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
+				s.env.log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
 				return
 			}
-			sleep(s.ctx, wait.next())
+			sleep(s.env.ctx, wait.next())
 		}
 	})
 }
 
-func (s *Server) tryLeave(left *schema.StreamConfig) error {
-	st := s.view.State()
+func (s *tableSet) tryLeave(left *schema.StreamConfig) error {
+	st := s.env.view.State()
 	var others []*schema.StreamConfig
 	for _, t := range st.Tables {
 		if t.Def == nil {
@@ -188,5 +188,5 @@ func (s *Server) tryLeave(left *schema.StreamConfig) error {
 			others = append(others, t.Def.Config.Stream)
 		}
 	}
-	return s.cfg.LeaveStream(ingest.WithCluster(s.ctx, st.ClusterID), left, others)
+	return s.cfg.LeaveStream(ingest.WithCluster(s.env.ctx, st.ClusterID), left, others)
 }

@@ -104,7 +104,7 @@ func testStreamsAreClosed(t *testing.T) {
 		c.holds(210 + 10*i)
 		eventually(t, "the replaced stream is closed", get(i).isClosed)
 		// The state still has the first definition, which is older and ignored.
-		c.srv.poke()
+		c.srv.env.poke()
 	}
 	c.restart()
 	c.holds(230)
@@ -152,7 +152,7 @@ func testDeletedTableLeavesNoHealth(t *testing.T) {
 }
 
 func TestUnreadableTableIsInHealth(t *testing.T) {
-	s := &Server{view: clusterview.New("i", quiet()), tasks: newTaskSet()}
+	s := &Server{env: newEnv(t.Context(), envConfig{view: clusterview.New("i", quiet())}, nil)}
 	st := &clusterview.State{Tables: map[uint32]*clusterview.Table{1: {Name: "t", Err: errors.New("schema of version 9")}}}
 	if h := s.components(st, 0); h["table t"] != "schema of version 9" {
 		t.Errorf("health %v", h)

@@ -25,7 +25,7 @@ type usageMetrics struct {
 	calls, throttled, dollars, bytes, shards *prometheus.Desc
 }
 
-func newUsageMetrics(read func() []ingest.Usage) *usageMetrics {
+func newUsageMetrics(read func() []ingest.Usage) prometheus.Collector {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_stream_"+name, help, append([]string{"stream"}, labels...), nil)
 	}

@@ -20,10 +20,10 @@ type progress struct {
 
 // detectStuck checks the table's consumers for stalls. Only run calls it.
 func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
-	now, after := rt.srv.cfg.Now(), rt.srv.cfg.StuckAfter
+	now, after := rt.env.Now(), rt.srv.cfg.StuckAfter
 	seen := map[string]progress{}
 	restart := false
-	for _, c := range rt.srv.tables.allConsumers() {
+	for _, c := range rt.srv.allConsumers() {
 		if c.rt != rt {
 			continue
 		}
@@ -37,7 +37,7 @@ func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
 		case !p.restarted:
 			restart = true
 			p.restarted, p.since = true, now
-			rt.srv.log.Warn("partition stalled although the stream has records; reopening stream",
+			rt.env.log.Warn("partition stalled although the stream has records; reopening stream",
 				"table", c.table.Name, "partition", c.seg.Partition, "offset", offset, "heard", heard)
 		default:
 			c.stuck.Store(true)
@@ -46,7 +46,7 @@ func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
 	}
 	rt.progress = seen
 	if restart {
-		rt.srv.metrics.restarts.Inc()
+		rt.env.metrics.restarts.Inc()
 		rt.reopen()
 	}
 }
@@ -57,7 +57,7 @@ func (rt *tableRuntime) reopen() {
 	closeUnused := rt.retire()
 	rt.mu.Unlock()
 	closeUnused()
-	rt.srv.tables.interrupt(rt.table().ID)
+	rt.srv.interrupt(rt.table().ID)
 }
 
 // progress returns the consumer's offset, when the stream last responded, and whether the consumer

@@ -60,7 +60,7 @@ func testStuckConsumer(t *testing.T) {
 	if n := deaf.Load(); n != 0 {
 		t.Errorf("the stream was not opened anew: %d", n)
 	}
-	c.srv.tables.runtimes()[0].reopen() // as another server would
+	c.srv.tables.reopenStream(c.ctl.State().TableByName("events").Id) // as another server would
 	c.holds(20)
 	eventually(t, "the consumer is well", func() bool { return c.srv.tables.allConsumers()[0].describe().State == consumerConsuming })
 }

@@ -4,7 +4,7 @@ package server
 // the rows that queries no longer see. Heartbeats report the counts. The heartbeat goroutine must
 // not compute them, because a key index can stay locked while it reads from the deep store.
 func (s *Server) countSupersededRows() {
-	for sleep(s.ctx, s.cfg.HeartbeatInterval*2) {
+	for sleep(s.env.ctx, s.cfg.HeartbeatInterval*2) {
 		for _, h := range s.set.all() {
 			if h.keys != nil {
 				h.countSuperseded()

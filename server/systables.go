@@ -14,15 +14,15 @@ import (
 func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, error) {
 	switch name {
 	case api.SystemIngestionErrors:
-		return s.ingestionErrors(), nil
+		return s.tables.ingestionErrors(), nil
 	case api.SystemIngestionFields:
-		return s.ingestionFields(), nil
+		return s.tables.ingestionFields(), nil
 	case api.SystemConsumers:
-		return s.consumerRows(), nil
+		return s.tables.consumerRows(), nil
 	case api.SystemStreamReads:
 		return s.streamReads(), nil
 	case api.SystemRemoteReads:
-		return s.remoteRows(), nil
+		return s.sealed.remoteRows(), nil
 	}
 	return nil, fmt.Errorf("system table %q does not exist on servers", name)
 }
@@ -52,9 +52,9 @@ func appendRow(b *column.Batch, values ...any) {
 
 // ingestionErrors lists the rejected records of this server's segments. It skips staged and retired
 // segments, which cover the same records as a visible one.
-func (s *Server) ingestionErrors() *column.Batch {
+func (s *tableSet) ingestionErrors() *column.Batch {
 	b := newRows(schema.Text, schema.Int64, schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text)
-	st := s.view.State()
+	st := s.env.view.State()
 	for _, h := range s.set.all() {
 		info := h.snapshot()
 		if info.Meta == nil || !api.Visible(st.Segment(h.tableID, h.name)) {
@@ -64,23 +64,23 @@ func (s *Server) ingestionErrors() *column.Batch {
 			appendRow(b, info.Table, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, info.Name)
 		}
 	}
-	for _, rt := range s.tables.runtimes() {
-		for _, e := range rt.fed.unshown(refusals{}).List {
+	for _, rt := range s.runtimes() {
+		for _, e := range rt.feed.pendingErrors() {
 			appendRow(b, rt.table().Name, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, "")
 		}
 	}
 	return b
 }
 
-func (s *Server) consumerRows() *column.Batch {
+func (s *tableSet) consumerRows() *column.Batch {
 	b := newRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
-	for _, rt := range s.tables.runtimes() {
-		if why, since := rt.unread(s.view.State()); why != "" {
+	for _, rt := range s.runtimes() {
+		if why, since := rt.unread(s.env.view.State()); why != "" {
 			appendRow(b, rt.table().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
 	}
-	tables := s.view.State().Tables
-	for _, c := range s.tables.allConsumers() {
+	tables := s.env.view.State().Tables
+	for _, c := range s.allConsumers() {
 		// A consumer keeps the definition that it started with. The table may have been renamed since,
 		// as is every table that a transaction creates and writes to.
 		r, name := c.describe(), c.table.Name
@@ -90,12 +90,12 @@ func (s *Server) consumerRows() *column.Batch {
 		appendRow(b, name, int64(r.Partition), r.Segment, r.State, r.OffsetText, r.HighWatermarkText,
 			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
 	}
-	for _, rt := range s.tables.runtimes() {
-		if why, since := rt.fed.never(); why != "" {
+	for _, rt := range s.runtimes() {
+		if why, since := rt.feed.startError(); why != "" {
 			appendRow(b, rt.table().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
-		seg := s.view.State().Tables[rt.table().ID].WriteSegment()
-		for _, r := range rt.describeFed() {
+		seg := s.env.view.State().Tables[rt.table().ID].WriteSegment()
+		for _, r := range rt.feed.describeFed() {
 			appendRow(b, rt.table().Name, int64(r.Partition), seg.GetName(), r.State, r.OffsetText, r.HighWatermarkText,
 				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
 		}

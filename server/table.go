@@ -25,9 +25,9 @@ import (
 // tableRuntime owns a table's stream connection and partition discovery. It lives as long as the
 // table. Definition changes apply in place, so consuming segments survive them.
 type tableRuntime struct {
-	srv     *Server
-	def     atomic.Pointer[schema.Table] // the newest definition
-	ctx     context.Context
+	*streamTable
+	env     *serverEnv
+	srv     *tableSet
 	cancel  context.CancelFunc
 	changed chan struct{} // triggers partition discovery
 	// retention is the stream's retention in ms, or -1 if unknown. It is cached so that reports
@@ -35,12 +35,9 @@ type tableRuntime struct {
 	retention atomic.Int64
 	lastFault atomic.Int64 // time of the last failed fetch, in Unix ms
 	floors    floors
-	fields    fieldUsage
-	lag       lagProbe
-	fed       fedState // of a temporal table with a stream
-	effort    resource.Effort
-	asked     time.Time // when the retention was fetched; owned by run
-	looked    time.Time // when the partitions were listed; owned by run
+	feed      *feedTable // idle unless the table has a feeder
+	asked     time.Time  // when the retention was fetched; owned by run
+	looked    time.Time  // when the partitions were listed; owned by run
 	// progress is keyed by segment name and owned by run.
 	progress map[string]progress
 
@@ -54,44 +51,68 @@ type tableRuntime struct {
 	faultSince int64      // µs since 1970
 }
 
-func (rt *tableRuntime) table() *schema.Table { return rt.def.Load() }
+// consumeConfig configures consumption. The fields are described in server.Config.
+type consumeConfig struct {
+	OpenSource        OpenSource
+	LeaveStream       func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
+	DiscoveryInterval time.Duration
+	StuckAfter        time.Duration
+	// Scheduler shares the CPUs between backlogs and long queries.
+	Scheduler *resource.Turns
+}
 
-// tableSet holds the runtimes and consumers of this server.
+// tableSet runs the consumers of a server and the stream connections of their tables. It is safe
+// for concurrent use.
 type tableSet struct {
-	srv *Server
+	// catchUpTime is how long a lagging replica tries to reach an end offset. Tests change it
+	// before the start.
+	catchUpTime time.Duration
+
+	cfg    consumeConfig
+	env    *serverEnv
+	set    *segmentSet
+	peers  *peers
+	keys   *keySets
+	writes *writeStore
+	feeds  *feedService
+	copied sync.Map // time of the last attempt to copy a journal, by segment name
 
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
 	consumers map[string]*consumer
 }
 
-func newTableSet(s *Server) *tableSet {
-	return &tableSet{srv: s, tables: map[uint32]*tableRuntime{}, consumers: map[string]*consumer{}}
+// newTableSet returns a service without tables.
+func newTableSet(env *serverEnv, set *segmentSet, pool *peers, keys *keySets, writes *writeStore, feeds *feedService, cfg consumeConfig) *tableSet {
+	return &tableSet{
+		catchUpTime: catchUpTime, cfg: cfg, env: env, set: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
+		tables: map[uint32]*tableRuntime{}, consumers: map[string]*consumer{},
+	}
 }
 
 // ensureTable creates a table's runtime or updates its definition. Only the reconcile loop calls
 // it.
-func (ts *tableSet) ensure(t *clusterview.Table) {
+func (s *tableSet) ensure(t *clusterview.Table) {
 	if !consumed(t) {
 		return
 	}
-	if old := ts.runtime(t.Def.ID); old != nil {
+	if old := s.runtime(t.Def.ID); old != nil {
 		if old.update(t.Def) {
-			ts.interrupt(t.Def.ID)
+			s.interrupt(t.Def.ID)
 		}
 		return
 	}
-	ctx, cancel := context.WithCancel(ts.srv.ctx)
-	rt := &tableRuntime{srv: ts.srv, ctx: ctx, cancel: cancel, changed: make(chan struct{}, 1)}
-	rt.effort.Turns, rt.effort.Done, rt.effort.Backlog = ts.srv.turns, ctx.Done(), true
-	rt.def.Store(t.Def)
+	ctx, cancel := context.WithCancel(s.env.ctx)
+	shared := newStreamTable(ctx, s.env, t.Def, s.cfg.OpenSource, s.cfg.Scheduler)
+	rt := &tableRuntime{streamTable: shared, env: s.env, srv: s, cancel: cancel, changed: make(chan struct{}, 1)}
+	rt.feed = s.feeds.newTable(shared, streamEvents{rt}, s.appendedWrites)
 	rt.retention.Store(-1)
-	ts.mu.Lock()
-	ts.tables[t.Def.ID] = rt
-	ts.mu.Unlock()
-	safego.Daemon(&ts.srv.wg, rt.run)
+	s.mu.Lock()
+	s.tables[t.Def.ID] = rt
+	s.mu.Unlock()
+	safego.Daemon(&s.env.wg, rt.run)
 	if t.Def.Config.Stream != nil && !t.Def.Config.Consumes() {
-		safego.Daemon(&ts.srv.wg, rt.keepFed)
+		safego.Daemon(&s.env.wg, rt.feed.keepFed)
 	}
 }
 
@@ -103,7 +124,7 @@ func (rt *tableRuntime) update(def *schema.Table) (changed bool) {
 		return false
 	}
 	rt.mu.Lock()
-	rt.def.Store(def)
+	rt.setDef(def)
 	closeUnused := func() {}
 	if !sameStream(streamOf(old), streamOf(def)) {
 		closeUnused = rt.retire()
@@ -126,8 +147,8 @@ func (rt *tableRuntime) lookNow() {
 }
 
 // interrupt wakes a table's consumers, so that they notice a change immediately.
-func (ts *tableSet) interrupt(tableID uint32) {
-	for _, c := range ts.allConsumers() {
+func (s *tableSet) interrupt(tableID uint32) {
+	for _, c := range s.allConsumers() {
 		if c.table.ID == tableID {
 			c.wake()
 		}
@@ -140,64 +161,64 @@ func sameStream(a, b *schema.StreamConfig) bool {
 		slices.EqualFunc(a.Others, b.Others, sameStream)
 }
 
-func (ts *tableSet) runtimes() []*tableRuntime {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	return slices.Collect(maps.Values(ts.tables))
+func (s *tableSet) runtimes() []*tableRuntime {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.tables))
 }
 
-func (ts *tableSet) runtime(id uint32) *tableRuntime {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	return ts.tables[id]
+func (s *tableSet) runtime(id uint32) *tableRuntime {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tables[id]
 }
 
 // stopDroppedTables stops the runtimes of tables that no longer exist.
-func (ts *tableSet) retain(st *clusterview.State) {
-	for _, rt := range ts.take(func(id uint32) bool { return st.Tables[id] == nil }) {
+func (s *tableSet) retain(st *clusterview.State) {
+	for _, rt := range s.take(func(id uint32) bool { return st.Tables[id] == nil }) {
 		rt.stop()
-		ts.srv.leaveStream(rt.table())
-		ts.srv.metrics.forgetTable(rt.table().Name)
+		s.leaveStream(rt.table())
+		s.env.metrics.forgetTable(rt.table().Name)
 	}
 }
 
 // close closes all streams. Their readers must have exited.
-func (ts *tableSet) close() {
-	for _, rt := range ts.take(func(uint32) bool { return true }) {
+func (s *tableSet) close() {
+	for _, rt := range s.take(func(uint32) bool { return true }) {
 		rt.stop()
 	}
 }
 
 // removeRuntimes unregisters and returns the matching runtimes. Stop them without holding mu:
 // closing a source may wait for event callbacks that list the consumers.
-func (ts *tableSet) take(which func(id uint32) bool) (out []*tableRuntime) {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	for id, rt := range ts.tables {
+func (s *tableSet) take(which func(id uint32) bool) (out []*tableRuntime) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, rt := range s.tables {
 		if which(id) {
 			out = append(out, rt)
-			delete(ts.tables, id)
+			delete(s.tables, id)
 		}
 	}
 	return out
 }
 
 // addConsumer registers c. It returns false if the segment already has a consumer.
-func (ts *tableSet) addConsumer(c *consumer) bool {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if ts.consumers[c.name()] != nil {
+func (s *tableSet) addConsumer(c *consumer) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[c.name()] != nil {
 		return false
 	}
-	ts.consumers[c.name()] = c
+	s.consumers[c.name()] = c
 	return true
 }
 
 // consumes reports whether a partition has a consumer on this server.
-func (ts *tableSet) consumes(tableID, partition uint32) bool {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	for _, c := range ts.consumers {
+func (s *tableSet) consumes(tableID, partition uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.consumers {
 		if c.table.ID == tableID && c.seg.Partition == partition {
 			return true
 		}
@@ -205,33 +226,33 @@ func (ts *tableSet) consumes(tableID, partition uint32) bool {
 	return false
 }
 
-func (ts *tableSet) removeConsumer(c *consumer) {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if ts.consumers[c.name()] == c {
-		delete(ts.consumers, c.name())
+func (s *tableSet) removeConsumer(c *consumer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[c.name()] == c {
+		delete(s.consumers, c.name())
 	}
 }
 
-func (ts *tableSet) consumer(name string) *consumer {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	return ts.consumers[name]
+func (s *tableSet) consumer(name string) *consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.consumers[name]
 }
 
-func (ts *tableSet) allConsumers() []*consumer {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	out := make([]*consumer, 0, len(ts.consumers))
-	for _, c := range ts.consumers {
+func (s *tableSet) allConsumers() []*consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := make([]*consumer, 0, len(s.consumers))
+	for _, c := range s.consumers {
 		out = append(out, c)
 	}
 	return out
 }
 
 // stopConsumer ends the consumer of a segment, if any, and waits for it.
-func (ts *tableSet) stopConsumer(name string) {
-	if c := ts.consumer(name); c != nil {
+func (s *tableSet) stopConsumer(name string) {
+	if c := s.consumer(name); c != nil {
 		c.cancel()
 		<-c.done
 	}
@@ -243,7 +264,7 @@ func (rt *tableRuntime) run() {
 	for rt.ctx.Err() == nil {
 		pause := rt.srv.cfg.DiscoveryInterval
 		if err := safego.Call(rt.look); err != nil {
-			rt.srv.log.Warn("could not list stream partitions", "table", rt.table().Name, "err", err)
+			rt.env.log.Warn("could not list stream partitions", "table", rt.table().Name, "err", err)
 			rt.show(err.Error())
 			pause = min(pause, wait.next())
 		} else {
@@ -299,13 +320,13 @@ func (rt *tableRuntime) askRetention(ctx context.Context, src ingest.Source) {
 // the configured position. Later ones start at their first record, so nothing written between two
 // polls is lost.
 func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
-	now := rt.srv.cfg.Now()
+	now := rt.env.Now()
 	parts, err := src.Partitions(ctx)
 	if err != nil {
 		return err
 	}
 	def := rt.table()
-	table := rt.srv.view.State().Tables[def.ID]
+	table := rt.env.view.State().Tables[def.ID]
 	if table == nil {
 		return nil
 	}
@@ -316,7 +337,7 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	if len(table.Partitions) > 0 {
 		start = ingest.Start{Kind: ingest.StartEarliest}
 	}
-	rt.srv.tables.lookAgain(def.ID, parts)
+	rt.srv.lookAgain(def.ID, parts)
 	var fresh []*pb.Partition
 	for _, p := range append(parts, missed(table, parts)...) {
 		if known(table.Partitions[p.ID], p) {
@@ -337,9 +358,9 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	_, err = rt.srv.cfg.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: rt.srv.cfg.Instance.Id, TableId: def.ID,
-		Partitions: fresh, TimeMicros: rt.srv.cfg.Now().UnixMicro(),
+	_, err = rt.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: rt.env.Instance.Id, TableId: def.ID,
+		Partitions: fresh, TimeMicros: rt.env.Now().UnixMicro(),
 	})
 	return err
 }
@@ -405,10 +426,10 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 		state = consumerNoPartition
 	} else {
 		e.rt.lastFault.Store(time.Now().UnixMilli())
-		s.metrics.retries.WithLabelValues(def.Name).Inc()
+		s.env.metrics.retries.WithLabelValues(def.Name).Inc()
 		e.rt.show(err.Error())
 	}
-	for _, c := range s.tables.allConsumers() {
+	for _, c := range s.allConsumers() {
 		if c.table.ID == def.ID && c.seg.Partition == partition {
 			c.setState(state, err)
 		}
@@ -417,17 +438,56 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 		return
 	}
 	if attempt == 1 || attempt%10 == 0 {
-		s.log.Warn("fetch failed; retrying", "table", def.Name, "partition", partition, "attempt", attempt, "err", err)
+		s.env.log.Warn("fetch failed; retrying", "table", def.Name, "partition", partition, "attempt", attempt, "err", err)
 	}
 }
 
 // PartitionsChanged implements ingest.Events.
 func (e streamEvents) PartitionsChanged(count int) {
-	e.rt.srv.log.Info("stream partitions changed", "table", e.rt.table().Name, "partitions", count)
+	e.rt.env.log.Info("stream partitions changed", "table", e.rt.table().Name, "partitions", count)
 	e.rt.lookNow()
 }
 
 // Throttled implements ingest.Events.
 func (e streamEvents) Throttled(partition uint32) {
-	e.rt.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+	e.rt.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+}
+
+// appendedWrites returns the end sequence number of a table's consuming write segment, or 0 if it
+// has none here.
+func (s *tableSet) appendedWrites(table uint32) (end uint64) {
+	for _, c := range s.allConsumers() {
+		if c.table.ID == table && c.seg.Partition == api.WritePartition {
+			end = max(end, c.seg.FirstSeq+uint64(c.live.Rows()))
+		}
+	}
+	return end
+}
+
+// cancelConsumers tells all consumers to stop, without waiting for them.
+func (s *tableSet) cancelConsumers() {
+	for _, c := range s.allConsumers() {
+		c.cancel()
+	}
+}
+
+// reopenStream makes a table's consumers reconnect.
+func (s *tableSet) reopenStream(table uint32) {
+	if rt := s.runtime(table); rt != nil {
+		rt.reopen()
+	}
+}
+
+// feedUnreachable reports whether this server has lost contact with the stream that feeds a table.
+func (s *tableSet) feedUnreachable(table uint32) bool {
+	rt := s.runtime(table)
+	return rt != nil && rt.feed.unreachable()
+}
+
+// feedReports returns a report for each stream partition that this server feeds to a table.
+func (s *tableSet) feedReports() (out []*pb.ConsumerReport) {
+	for _, rt := range s.runtimes() {
+		out = append(out, rt.feed.describeFed()...)
+	}
+	return out
 }

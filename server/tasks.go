@@ -152,47 +152,47 @@ func failed(step string, err error) error {
 
 // startTask runs f in the background, unless a task with that name is running or backing off.
 // Success triggers a reconcile pass.
-func (s *Server) task(name string, f func(context.Context) error) {
-	if !s.tasks.begin(name) {
+func (e *serverEnv) task(name string, f func(context.Context) error) {
+	if !e.tasks.begin(name) {
 		return
 	}
-	work := func() error { return segment.Guard(func() error { return f(s.ctx) }) }
-	safego.Go(&s.wg, work, func(err error) {
-		s.tasks.end(name, err)
-		if s.ctx.Err() != nil {
+	work := func() error { return segment.Guard(func() error { return f(e.ctx) }) }
+	safego.Go(&e.wg, work, func(err error) {
+		e.tasks.end(name, err)
+		if e.ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			s.taskFailed(name, err)
+			e.taskFailed(name, err)
 			return
 		}
-		s.poke()
+		e.poke()
 	})
 }
 
 // startSegmentTask is startTask for work that is only needed while the segment exists. DROP TABLE,
 // TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
 // not a failure.
-func (s *Server) segmentTask(seg *pb.Segment, f func(context.Context) error) {
-	s.task(seg.Name, func(ctx context.Context) error {
+func (e *serverEnv) segmentTask(seg *pb.Segment, f func(context.Context) error) {
+	e.task(seg.Name, func(ctx context.Context) error {
 		err := f(ctx)
 		if err == nil || stepOf(err) == stepDelete {
 			return err
 		}
 		deleted := func(now *pb.Segment) bool { return now == nil }
 		// The controller can know of the deletion before this server's view does.
-		st, _ := s.latestState(ctx)
-		if deleted(st.Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && s.awaitSegment(ctx, seg, deleted) {
+		st, _ := e.latestState(ctx)
+		if deleted(st.Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && e.awaitSegment(ctx, seg, deleted) {
 			return nil
 		}
 		return err
 	})
 }
 
-func (s *Server) taskFailed(name string, err error) {
+func (e *serverEnv) taskFailed(name string, err error) {
 	step := stepOf(err)
-	s.metrics.stepErrors.WithLabelValues(step).Inc()
-	s.log.Error("segment operation failed; retrying", "segment", name, "step", step, "err", err)
+	e.metrics.stepErrors.WithLabelValues(step).Inc()
+	e.log.Error("segment operation failed; retrying", "segment", name, "step", step, "err", err)
 }
 
 // acquireSlot acquires a slot of a semaphore. It fails only if ctx is done.
@@ -210,8 +210,8 @@ const viewLag = 5 * time.Second
 
 // awaitStatus waits until the view shows that a segment has reached status or was deleted, so that
 // the finished step is not scheduled again.
-func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
-	if !s.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
+func (e *serverEnv) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
+	if !e.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
 		return fmt.Errorf("timed out waiting for segment %s to reach status %s in the cluster state", seg.Name, status)
 	}
 	return nil
@@ -219,12 +219,12 @@ func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.Seg
 
 // awaitSegment reports whether the view's version of a segment, which is nil once the segment is
 // deleted, satisfies done within viewLag.
-func (s *Server) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.Segment) bool) bool {
+func (e *serverEnv) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.Segment) bool) bool {
 	wctx, cancel := context.WithTimeout(ctx, viewLag)
 	defer cancel()
-	changed, stop := s.view.Subscribe()
+	changed, stop := e.view.Subscribe()
 	defer stop()
-	for !done(s.view.State().Segment(seg.TableId, seg.Name)) {
+	for !done(e.view.State().Segment(seg.TableId, seg.Name)) {
 		select {
 		case <-changed:
 		case <-wctx.Done():

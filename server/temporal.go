@@ -26,6 +26,7 @@ import (
 // temporalFilter resolves the events of temporal tables. It caches a key index per table, which may
 // be evicted at any time and is then rebuilt.
 type temporals struct {
+	env  *serverEnv
 	room *cache.Cache
 	// warned is the Unix time of the last warning that a table does not fit in the cache.
 	warned atomic.Int64
@@ -41,38 +42,38 @@ type temporalTable struct {
 }
 
 // find returns a table's index, creating it if necessary.
-func (t *temporals) find(def *schema.Table) *temporalTable {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	x := t.m[def.ID]
+func (s *temporals) find(def *schema.Table) *temporalTable {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.m[def.ID]
 	if x == nil {
 		cols := temporal.ColumnsOf(def)
 		x = &temporalTable{Table: temporal.NewTable(cols), cols: cols}
-		x.item = cache.NewItem(cache.Events, func() { t.drop(def.ID, x) })
-		if t.m == nil {
-			t.m = map[uint32]*temporalTable{}
+		x.item = cache.NewItem(cache.Events, func() { s.drop(def.ID, x) })
+		if s.m == nil {
+			s.m = map[uint32]*temporalTable{}
 		}
-		t.m[def.ID] = x
+		s.m[def.ID] = x
 	}
 	return x
 }
 
-func (t *temporals) drop(id uint32, x *temporalTable) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.m[id] == x {
-		delete(t.m, id)
+func (s *temporals) drop(id uint32, x *temporalTable) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.m[id] == x {
+		delete(s.m, id)
 	}
 }
 
 // updateCache records a use of a table's index and its current size.
-func (s *Server) keepTemporal(t *temporalTable, name string) {
-	room, bytes := s.temporals.room, t.Bytes()
+func (s *temporals) keepTemporal(t *temporalTable, name string) {
+	room, bytes := s.room, t.Bytes()
 	room.Put(t.item, bytes)
 	room.Hit(t.item)
 	if limit := room.Room(); limit > 0 && bytes > limit {
-		if now, last := s.cfg.Now().Unix(), s.temporals.warned.Load(); now-last >= 600 && s.temporals.warned.CompareAndSwap(last, now) {
-			s.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
+		if now, last := s.env.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
+			s.env.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
 				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
 		}
 	}
@@ -84,10 +85,15 @@ var extraColumns = map[string]temporal.ExtraKind{
 	"_asserted_at": temporal.AssertedAt, "_commit": temporal.Commit,
 }
 
+func (s *temporals) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Leaf, in.Segments, err = s.resolveTimes(in.Eval, in.Leaf, in.Segments)
+	return in, err
+}
+
 // resolveTimes turns a temporal table's event segments into segments with the row versions at the
 // requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
 // them.
-func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+func (s *temporals) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	table, err := s.knowCommits(fctx, leaf)
 	if err != nil {
 		return nil, nil, err
@@ -95,7 +101,7 @@ func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.
 	if leaf.Temporal.System.Forgotten {
 		return s.forgotten(fctx, leaf, table, segs)
 	}
-	t := s.temporals.find(leaf.Table)
+	t := s.find(leaf.Table)
 	defer s.keepTemporal(t, leaf.Table.Name)
 	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: privateSeq, Reserve: fctx.Memory.Take}
 	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
@@ -111,7 +117,7 @@ func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.
 	out := *leaf
 	out.Temporal, out.Cols = nil, t.ask(q, leaf.Cols)
 	if len(q.Extra) > 0 || q.System != nil {
-		q.Commits = newCommitTimes(s.view.State(), table, fctx.NowMicros)
+		q.Commits = newCommitTimes(s.env.view.State(), table, fctx.NowMicros)
 	}
 	if leaf.Filter != nil {
 		if err := t.Index(segs, q); err != nil {
@@ -137,7 +143,7 @@ func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.
 		q.Keys, q.Parts = among(changed, parts, q.Keys)
 	}
 	if q.Keys == nil && len(leaf.Joins) > 0 {
-		if own, seen, err := t.lookEach(fctx, s.view.State(), q, leaf, segs); err != nil || own != nil {
+		if own, seen, err := t.lookEach(fctx, s.env.view.State(), q, leaf, segs); err != nil || own != nil {
 			return own, seen, err
 		}
 		if err := t.Index(segs, q); err != nil {
@@ -214,8 +220,8 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 
 // expirableRows returns the stored rows that would be removed if the table's history horizon moved
 // to the leaf's times, for EXPIRE ... DRY RUN.
-func (s *Server) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
-	st, asked := s.view.State(), leaf.Temporal
+func (s *temporals) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	st, asked := s.env.view.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
 	next := api.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
 	if next == nil {
@@ -241,7 +247,7 @@ func (s *Server) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Tabl
 
 // setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
 // retained commit.
-func (s *Server) askSystem(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
+func (s *temporals) askSystem(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
 		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
 		return
@@ -270,18 +276,18 @@ func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // awaitCommits waits until the view includes the commits that a leaf reads.
-func (s *Server) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
+func (s *temporals) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
 	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
-	st := s.view.State()
+	st := s.env.view.State()
 	if st.Head() < want {
-		wait, cancel := context.WithTimeout(ctx, s.waitForSegments)
+		wait, cancel := context.WithTimeout(ctx, s.env.waitForSegments)
 		defer cancel()
 		var err error
-		if st, err = s.view.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
+		if st, err = s.env.view.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
 			if ctx.Err() != nil {
 				return nil, interruption(ctx)
 			}
-			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.cfg.Instance.Id, st.Head(), leaf.Table.Name, want)
+			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.env.Instance.Id, st.Head(), leaf.Table.Name, want)
 		}
 	}
 	t := st.Tables[leaf.Table.ID]

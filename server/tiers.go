@@ -21,8 +21,8 @@ import (
 // atomically.
 
 // tierStep returns the task that moves a segment to its tier, or nil. h is nil, local or remote.
-func (s *Server) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
-	now := s.cfg.Now().UnixMicro()
+func (s *sealedService) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
+	now := s.env.Now().UnixMicro()
 	remote := api.IsRemote(t.Def, seg, now)
 	switch {
 	case h == nil && remote:
@@ -36,7 +36,7 @@ func (s *Server) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 	}
 	tier := api.TierOf(t.Def, seg, now)
 	if tier == nil || tier.StorageClass == "" || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || h.storageClass() == tier.StorageClass ||
-		deleter(s.view.State(), seg) != s.cfg.Instance.Id {
+		deleter(s.env.view.State(), seg) != s.env.Instance.Id {
 		return nil
 	}
 	return s.tierMove(t, seg, func(ctx context.Context) error { return s.setClass(ctx, seg, h, tier.StorageClass) })
@@ -44,15 +44,15 @@ func (s *Server) tierStep(t *clusterview.Table, seg *pb.Segment, h *holder) func
 
 // tierMove wraps move in a task that waits for a slot. The wait can take hours, so the task does
 // nothing if the table has changed or the segment was reassigned meanwhile.
-func (s *Server) tierMove(t *clusterview.Table, seg *pb.Segment, move func(context.Context) error) func(context.Context) error {
+func (s *sealedService) tierMove(t *clusterview.Table, seg *pb.Segment, move func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		release, err := slot(ctx, s.tierSlots)
 		if err != nil {
 			return failed(stepTier, err)
 		}
 		defer release()
-		st := s.view.State()
-		if now := st.Segment(seg.TableId, seg.Name); now == nil || !s.placedHere(now) || st.Tables[seg.TableId].Def != t.Def {
+		st := s.env.view.State()
+		if now := st.Segment(seg.TableId, seg.Name); now == nil || !s.env.placedHere(now) || st.Tables[seg.TableId].Def != t.Def {
 			return nil
 		}
 		return failed(stepTier, move(ctx))
@@ -61,8 +61,8 @@ func (s *Server) tierMove(t *clusterview.Table, seg *pb.Segment, move func(conte
 
 // loadRemote opens a segment of a remote tier. If a local file remains, it is loaded instead and
 // later moved like any other.
-func (s *Server) loadRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	if _, err := s.cfg.FS.Stat(s.path(seg.TableId, seg.Name)); !errors.Is(err, fs.ErrNotExist) {
+func (s *sealedService) loadRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	if _, err := s.env.FS.Stat(s.env.path(seg.TableId, seg.Name)); !errors.Is(err, fs.ErrNotExist) {
 		return s.load(ctx, t, seg)
 	}
 	if err := s.serveRemote(ctx, t, seg); !isLost(err) {
@@ -77,7 +77,7 @@ func isLost(err error) bool {
 }
 
 // serveRemote opens a segment directly from the deep store.
-func (s *Server) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := slot(ctx, s.footerSlots)
 	if err != nil {
 		return err
@@ -91,21 +91,21 @@ func (s *Server) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb.
 	h.swapRemote(r)
 	s.set.add(h)
 	if seg.Staged {
-		s.reportSoon() // the batch load cannot commit until this is reported
+		s.env.reportSoon() // the batch load cannot commit until this is reported
 	}
 	return nil
 }
 
 // toRemote deletes a segment's local file. The object becomes the only copy, so it is first
 // verified in full and repaired if necessary.
-func (s *Server) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	start, object := time.Now(), &scrubbed{t: t, seg: seg, place: placeObject}
 	err := s.readCopy(ctx, object, math.MaxInt64)
 	if isLost(err) {
-		s.log.Warn("uploading segment again before removing its local file", "segment", seg.Name, "err", err)
-		err = s.repairObject(ctx, object, err)
+		s.env.log.Warn("uploading segment again before removing its local file", "segment", seg.Name, "err", err)
+		err = s.repairObject(ctx, seg)
 	}
-	s.deepStoreAnswered(ctx, err)
+	s.env.deepStoreAnswered(ctx, err)
 	if err != nil {
 		return fmt.Errorf("keeping the local file because the deep store has no intact copy: %w", err)
 	}
@@ -113,13 +113,13 @@ func (s *Server) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if err != nil || !h.swapRemote(r) {
 		return err
 	}
-	s.metrics.steps.WithLabelValues(stepTier).Observe(time.Since(start).Seconds())
-	s.log.Info("serving segment from the deep store", "table", t.Name, "segment", seg.Name, "took", time.Since(start))
+	s.env.metrics.steps.WithLabelValues(stepTier).Observe(time.Since(start).Seconds())
+	s.env.log.Info("serving segment from the deep store", "table", t.Name, "segment", seg.Name, "took", time.Since(start))
 	return s.removeFile(seg.TableId, seg.Name)
 }
 
 // toLocal fetches the file of a segment that was read from the deep store.
-func (s *Server) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
 	if err := s.roomFor(seg); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (s *Server) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return nil
 	}
 	s.cache.Forget(r.Object())
-	s.log.Info("serving segment from local file", "table", t.Name, "segment", seg.Name)
+	s.env.log.Info("serving segment from local file", "table", t.Name, "segment", seg.Name)
 	return nil
 }
 
@@ -142,8 +142,8 @@ func (s *Server) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 const diskReserve = 4 << 30
 
 // checkDiskSpace returns an error if a segment's file would use the reserved space.
-func (s *Server) roomFor(seg *pb.Segment) error {
-	used, total := s.cfg.DiskBytes(s.cfg.DataDir)
+func (s *sealedService) roomFor(seg *pb.Segment) error {
+	used, total := s.cfg.DiskBytes(s.env.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
 		return fmt.Errorf("not enough disk space to store the segment and keep %d MiB free, so the segment is read from the deep store: add servers or disk space, or give the table an S3 tier", reserve>>20)
 	}
@@ -152,43 +152,41 @@ func (s *Server) roomFor(seg *pb.Segment) error {
 
 // overflowsDisk reports whether a segment should be served remotely because its file does not fit.
 // Upsert, dedup and temporal tables always need local files.
-func (s *Server) crowdedOut(t *clusterview.Table, seg *pb.Segment) bool {
+func (s *sealedService) crowdedOut(t *clusterview.Table, seg *pb.Segment) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Config.Together() || t.Def.Temporal() != nil || s.roomFor(seg) == nil {
 		return false
 	}
-	_, err := s.cfg.FS.Stat(s.path(seg.TableId, seg.Name))
+	_, err := s.env.FS.Stat(s.env.path(seg.TableId, seg.Name))
 	return errors.Is(err, fs.ErrNotExist)
 }
 
 // setClass changes the storage class of a segment's object.
-func (s *Server) setClass(ctx context.Context, seg *pb.Segment, h *holder, class string) error {
-	key, err := s.cfg.DeepStore.Key(seg.Uri)
+func (s *sealedService) setClass(ctx context.Context, seg *pb.Segment, h *holder, class string) error {
+	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {
 		return err
 	}
-	if err := s.cfg.DeepStore.Rewrite(ctx, key, objstore.InClass(class)); err != nil {
+	if err := s.env.DeepStore.Rewrite(ctx, key, objstore.InClass(class)); err != nil {
 		return fmt.Errorf("storage class %s: %w", class, err)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.class = class
+	h.setStorageClass(class)
 	return nil
 }
 
 // skipsChecksum reports whether the scrubber should not read an object: either its storage class
 // charges for reads, or there is no local file to repair it from.
-func (s *Server) readsCost(t *clusterview.Table, seg *pb.Segment) bool {
+func (s *sealedService) readsCost(t *clusterview.Table, seg *pb.Segment) bool {
 	if t.Def == nil {
 		return false
 	}
-	tier := api.TierOf(t.Def, seg, s.cfg.Now().UnixMicro())
+	tier := api.TierOf(t.Def, seg, s.env.Now().UnixMicro())
 	return tier != nil && (tier.Remote || tier.StorageClass != "" && tier.StorageClass != objstore.Standard)
 }
 
 // reportedLayout returns a remote segment's layout for heartbeats. Remote segments are not
 // reindexed, so an outdated layout is reported as api.LayoutKept, and reloads do not wait for it.
-func (s *Server) reportedLayout(info holderInfo) string {
-	t := s.view.State().Tables[info.TableID]
+func (s *sealedService) reportedLayout(info holderInfo) string {
+	t := s.env.view.State().Tables[info.TableID]
 	if t == nil || t.Def == nil {
 		return info.Meta.Layout
 	}

@@ -82,7 +82,7 @@ func (c *tiered) forms(remote bool) {
 		segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
 			h := c.srv.set.get(seg.Name)
-			if _, err := os.Stat(c.srv.path(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
+			if _, err := os.Stat(c.srv.env.path(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -92,7 +92,7 @@ func (c *tiered) forms(remote bool) {
 
 func (c *tiered) age(days int64) {
 	c.ahead.Store(days)
-	c.srv.poke()
+	c.srv.env.poke()
 }
 
 func (c *tiered) object() string {
@@ -141,21 +141,21 @@ func TestTierTakenBackMovesNothing(t *testing.T) {
 func testTierTakenBackMovesNothing(t *testing.T) {
 	c := newTiered(t)
 	segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
-	tiers := func() int { return len(c.srv.view.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
+	tiers := func() int { return len(c.srv.env.view.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
 	busy := func(want bool) func() bool {
 		return func() bool {
-			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.tasks.busy(seg.Name) != want })
+			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.env.tasks.busy(seg.Name) != want })
 		}
 	}
-	for range cap(c.srv.tierSlots) {
-		c.srv.tierSlots <- struct{}{}
+	for range cap(c.srv.sealed.tierSlots) {
+		c.srv.sealed.tierSlots <- struct{}{}
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
 	c.age(8)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
-	<-c.srv.tierSlots
+	<-c.srv.sealed.tierSlots
 	eventually(t, "the end of the moves", busy(false))
 	if n := c.store.ranges.Load(); n != 0 {
 		t.Errorf("%d footers were read", n)
@@ -168,7 +168,7 @@ func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 
 func testRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 	c := newTiered(t)
-	r, err := c.srv.openRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
+	r, err := c.srv.sealed.openRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	c.start()
 	c.forms(true)
 	c.holds(1000)
-	rows := c.srv.remoteRows()
+	rows := c.srv.sealed.remoteRows()
 	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
 		t.Errorf("%d requests for what the disk has; %d tables", n, rows.N)
 	}

@@ -205,8 +205,8 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	c.add(0, 0, 10)
 	c.holds(10)
 	disk.down.Store(true)
-	limit := c.srv.memory.held.Load() + 1
-	c.srv.memory.limit.Store(limit)
+	limit := c.srv.set.memory.held.Load() + 1
+	c.srv.set.memory.limit.Store(limit)
 	c.add(0, 10, 4000)
 	c.add(1, 4010, 4000)
 	eventually(t, "consumers wait", func() bool {
@@ -223,21 +223,21 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	}
 	var held int64
 	eventually(t, "memory stops growing", func() bool {
-		held = c.srv.memory.held.Load()
+		held = c.srv.set.memory.held.Load()
 		time.Sleep(200 * time.Millisecond)
-		return c.srv.memory.held.Load() == held
+		return c.srv.set.memory.held.Load() == held
 	})
 	// An ended segment and one that holds at most a batch, per partition.
 	if most := 8 * limit; held > most {
 		t.Errorf("%d bytes are held, the limit is %d", held, limit)
 	}
-	c.srv.memory.limit.Store(1 << 30)
+	c.srv.set.memory.limit.Store(1 << 30)
 	disk.down.Store(false)
 	c.holds(8010)
 }
 
 func TestDeepStoreHealth(t *testing.T) {
-	s := &Server{}
+	s := &serverEnv{}
 	f := func(err error, want string) {
 		t.Helper()
 		s.deepStoreAnswered(context.Background(), err)

@@ -95,14 +95,14 @@ func (c *hotColumns) ask(tableID uint32) bool {
 }
 
 // fetchHotColumns gets the hot columns from another replica if the table is new to this server.
-func (s *Server) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
-	if !s.others(seg) || !s.hot.ask(seg.TableId) {
+func (s *sealedService) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
+	if !s.env.others(seg) || !s.hot.ask(seg.TableId) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, warmTime)
 	defer cancel()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
-	err := s.fromPeers(ctx, r, s.peersOf(s.view.State(), seg), func(r *copyReader) error {
+	err := s.peers.fromPeers(ctx, r, s.peers.peersOf(s.env.view.State(), seg), func(r *copyReader) error {
 		if _, err := r.next(); err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func (s *Server) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
 		return nil
 	})
 	if err != nil {
-		s.log.Info("could not get column usage from other servers", "table", seg.TableId, "err", err)
+		s.env.log.Info("could not get column usage from other servers", "table", seg.TableId, "err", err)
 	}
 }
 
@@ -157,24 +157,24 @@ func (c *hotColumns) save(fsys vfs.FS, dir string, force bool) error {
 
 // saveHotColumns persists the hot columns if they changed, at most once a minute unless forced.
 // Errors are only logged.
-func (s *Server) saveHot(force bool) {
-	if err := s.hot.save(s.cfg.FS, s.cfg.DataDir, force); err != nil {
-		s.log.Warn("could not save column usage", "err", err)
+func (s *sealedService) saveHot(force bool) {
+	if err := s.hot.save(s.env.FS, s.env.DataDir, force); err != nil {
+		s.env.log.Warn("could not save column usage", "err", err)
 	}
 }
 
 // warm opens a segment's hot columns and then clears its cold flag. Opening a column reads all of
 // it to verify the checksums.
-func (s *Server) warm(ctx context.Context, seg *pb.Segment, h *holder) {
-	defer s.poke()
+func (s *sealedService) warm(ctx context.Context, seg *pb.Segment, h *holder) {
+	defer s.env.poke()
 	defer h.cold.Store(false)
-	s.learnHot(ctx, seg, s.cfg.Now())
+	s.learnHot(ctx, seg, s.env.Now())
 	release, err := slot(ctx, s.warmSlots)
 	if err != nil {
 		return
 	}
 	defer release()
-	if s.claims.starting.Load() && time.Since(s.started) > warmStart {
+	if s.env.starting.Load() && time.Since(s.started) > warmStart {
 		return
 	}
 	held, ok := h.acquire()

@@ -16,25 +16,16 @@ func (s *Server) wipe(st *clusterview.State) {
 	if job == nil || job.Number <= s.wiped.Load() {
 		return
 	}
-	for _, k := range s.keys.all() {
-		if k.purged.Load() < purgedIndex(st.Tables[k.id.table], k.id.partition) {
-			return // a later pass continues after the index is rebuilt
-		}
+	if !s.keys.purgesApplied(st) {
+		return // a later pass continues after the indexes are rebuilt
 	}
-	if since := time.UnixMicro(job.CreatedMicros); since.After(s.wipedBefore) {
-		s.wipedBefore = since
-		s.sweepFolder(st, false)
-		s.sweepRows(st)
-		s.sweepCache(st)
-	}
-	s.task("wipe", func(context.Context) error {
-		s.sweepBlocks()
-		s.blocks.DropWhere(neverCommitted(st))
-		if err := s.blocks.Compact(); err != nil {
+	s.sealed.sweepBefore(st, time.UnixMicro(job.CreatedMicros))
+	s.env.task("wipe", func(context.Context) error {
+		if err := s.writes.wipe(st); err != nil {
 			return failed(stepDelete, err)
 		}
 		s.wiped.Store(job.Number)
-		s.reportSoon()
+		s.env.reportSoon()
 		return nil
 	})
 }

@@ -22,7 +22,7 @@ import (
 // writeSource presents a table's write partition as a stream. Its records are the committed blocks
 // in the cluster state, and its offsets are row sequence numbers.
 type writeSource struct {
-	srv   *Server
+	srv   *writeStore
 	table uint32
 }
 
@@ -40,7 +40,7 @@ func (w *writeSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Off
 
 // Bounds implements ingest.Source.
 func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
-	t := w.srv.view.State().Tables[w.table]
+	t := w.srv.env.view.State().Tables[w.table]
 	if t == nil {
 		return "", "", errNoTable
 	}
@@ -55,7 +55,7 @@ func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offs
 // Open implements ingest.Source.
 func (w *writeSource) Open(_ context.Context, _ uint32, at ingest.Position) (ingest.Reader, error) {
 	r := &writeReader{w: w, next: api.ParseWriteOffset(string(at.Offset))}
-	r.changed, r.cancel = w.srv.view.Subscribe()
+	r.changed, r.cancel = w.srv.env.view.Subscribe()
 	return r, nil
 }
 
@@ -94,7 +94,7 @@ type writeReader struct {
 // Fetch implements ingest.Reader.
 func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for {
-		t := r.w.srv.view.State().Tables[r.w.table]
+		t := r.w.srv.env.view.State().Tables[r.w.table]
 		if t == nil {
 			return nil, errNoTable
 		}
@@ -171,7 +171,7 @@ func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *p
 		return nil, err
 	}
 	err = s.blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
-	if seg := t.WriteSegment(); err != nil && seg != nil && s.others(seg) {
+	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.others(seg) {
 		return nil, err
 	}
 	return data, nil

@@ -33,7 +33,7 @@ func testSchemaChangeRejectsNoBlock(t *testing.T) {
 		}
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(c.srv.metrics.rejected)
+	registry.MustRegister(c.srv.env.metrics.rejected)
 	if rejected, err := registry.Gather(); err != nil || len(rejected) > 0 {
 		t.Errorf("rejected records: got %v, %v; want none", rejected, err)
 	}

@@ -58,7 +58,7 @@ type archiveLookup struct {
 // committedBlock returns the data of a committed block from a server or from the deep store. It
 // returns errBlockLost only if all of them have confirmed that they do not have the block.
 func (r *writeReader) committedBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
-	s, a := r.w.srv, &r.archive
+	s, a := r.w.store, &r.archive
 	if a.preferred {
 		if data, err := a.read(ctx, s, b); err == nil || ctx.Err() != nil {
 			return data, err
@@ -142,7 +142,7 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
 	// on an unreachable stream, must not use up the time for the upload.
 	deadline := time.Now().Add(feederStopTimeout)
-	for s.feeds.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
+	for s.feeds.sessions.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
 	}
 	return s.writes.archive(ctx, s.cfg.Standalone)
 }

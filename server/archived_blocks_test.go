@@ -28,7 +28,7 @@ func newArchivedCluster(t *testing.T) *archivedCluster {
 	c := &archivedCluster{cluster: newController(t, 1, func(c *cluster, cfg *controller.Config) { cfg.DeepStore = c.deep })}
 	c.fs = vfs.NewMem()
 	c.start()
-	c.makeWritten("w")
+	c.createSQLTable("w")
 	c.steps = &writeSteps{Controller: c.ctl, c: c.cluster}
 	c.conn = connectBroker(t, c.steps)
 	c.awaitRestorable(0)
@@ -116,7 +116,7 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 		c := newArchivedCluster(t)
 		rows := c.write()
 		// A feeder that never stops must not prevent the upload.
-		c.srv.feeds.feeders.Add(1)
+		c.srv.feeds.sessions.Add(1)
 		c.disconnect() // a process closes its listeners first
 		c.srv.Drain(t.Context())
 		c.srv.Close()

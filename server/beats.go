@@ -8,14 +8,14 @@ import (
 
 // heartbeatDeltas delta-encodes heartbeats, because few of thousands of segment reports change from
 // one heartbeat to the next. It is not safe for concurrent use.
-type beats struct {
+type heartbeatDeltas struct {
 	number uint64
 	// sent holds the reports of the last heartbeat; known holds those the leader has acknowledged.
 	sent, known map[string]*pb.SegmentReport
 }
 
 // encode removes from r the segment reports that the leader already has.
-func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
+func (b *heartbeatDeltas) encode(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	b.number++
 	r.Number = b.number
 	b.sent = make(map[string]*pb.SegmentReport, len(r.Segments))
@@ -46,7 +46,7 @@ func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 }
 
 // acknowledge makes the last heartbeat the base of the next delta if the leader applied it.
-func (b *beats) answered(heard uint64) {
+func (b *heartbeatDeltas) acknowledge(heard uint64) {
 	if heard == b.number {
 		b.known = b.sent
 	}

@@ -9,11 +9,11 @@ import (
 // The leader may have applied a heartbeat whose response was lost. If a segment then returns to its
 // earlier state, a delta against the last acknowledged heartbeat would omit the segment.
 func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
-	var b beats
+	var b heartbeatDeltas
 	send := func(state string) *pb.HeartbeatRequest {
-		return b.shorten(&pb.HeartbeatRequest{Segments: []*pb.SegmentReport{{Name: "s", State: state}}})
+		return b.encode(&pb.HeartbeatRequest{Segments: []*pb.SegmentReport{{Name: "s", State: state}}})
 	}
-	b.answered(send("ONLINE").Number)
+	b.acknowledge(send("ONLINE").Number)
 	if r := send("ERROR"); !r.Continued {
 		t.Fatalf("heartbeat after an acknowledged one is not a delta: %v", r)
 	}
@@ -21,7 +21,7 @@ func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
 	if r.Continued || len(r.Segments) != 1 {
 		t.Fatalf("heartbeat after a lost response is not complete: %v", r)
 	}
-	b.answered(r.Number)
+	b.acknowledge(r.Number)
 	if r := send("ONLINE"); !r.Continued || len(r.Segments) != 0 {
 		t.Errorf("deltas do not resume: %v", r)
 	}

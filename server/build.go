@@ -24,7 +24,7 @@ import (
 )
 
 // segmentPath returns the path of a segment's local file.
-func (e *serverEnv) path(tableID uint32, name string) string {
+func (e *serverEnv) segmentPath(tableID uint32, name string) string {
 	return filepath.Join(e.segmentDir(), strconv.Itoa(int(tableID)), name+".seg")
 }
 
@@ -35,8 +35,8 @@ func objectKey(table, name string, crc uint32) string {
 
 // buildAndPublish builds the file of an ended segment, swaps it in for the in-memory rows, and
 // commits it.
-func (s *sealedService) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
-	release, err := slot(ctx, s.buildSlots)
+func (s *sealedService) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
+	release, err := acquireSlot(ctx, s.buildSlots)
 	if err != nil {
 		return err
 	}
@@ -46,19 +46,19 @@ func (s *sealedService) buildAndPublish(ctx context.Context, t *clusterview.Tabl
 		if ctx.Err() == nil {
 			h.setState(stateError, err)
 		}
-		return failed(stepBuild, err)
+		return stepFailed(stepBuild, err)
 	}
 	return s.publish(ctx, t, seg, h)
 }
 
-func (s *sealedService) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
 	start := time.Now()
 	src, ok := h.acquire()
 	if !ok {
 		return errors.New("the segment has no rows on this server")
 	}
 	defer src.Release()
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *sealedService) build(ctx context.Context, t *clusterview.Table, seg *pb
 	meta := *src.Metadata()
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
-	polite := s.newDeference()
+	polite := s.newBuildThrottle()
 	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.segmentFormat(), Yield: polite.yield}
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (s *sealedService) build(ctx context.Context, t *clusterview.Table, seg *pb
 	if err != nil {
 		return err
 	}
-	if !h.swap(file) {
+	if !h.setFile(file) {
 		file.Release()
 		return nil
 	}
@@ -104,17 +104,17 @@ func (e *serverEnv) segmentFormat() uint32 {
 // publish commits the checksum and statistics of a built file for all replicas. It does nothing if
 // identical bytes are already committed. If different bytes are, the controller records a conflict
 // and this replica fetches the committed file.
-func (s *sealedService) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
 	start := time.Now()
-	crc, size, err := s.checksum(s.env.path(seg.TableId, seg.Name))
+	crc, size, err := s.checksum(s.env.segmentPath(seg.TableId, seg.Name))
 	if err != nil {
-		return failed(stepCommit, err)
+		return stepFailed(stepCommit, err)
 	}
 	if now := s.env.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
 		h.verified.Store(true)
 		return nil
 	}
-	info := h.snapshot()
+	info := h.info()
 	if info.Meta == nil {
 		return nil
 	}
@@ -127,19 +127,19 @@ func (s *sealedService) publish(ctx context.Context, t *clusterview.Table, seg *
 		req.Rows, req.Records, req.Rejected = uint64(info.Meta.NumDocs), info.Meta.Records, info.Meta.Rejected
 	}
 	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
-		return failed(stepCommit, s.refused(seg, err))
+		return stepFailed(stepCommit, s.handlePublishError(seg, err))
 	}
 	h.verified.Store(true)
 	s.env.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(start).Seconds())
 	s.env.log.Info("segment committed", "table", t.Name, "segment", seg.Name, "crc", fmt.Sprintf("%08x", crc), "bytes", size)
-	return failed(stepCommit, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
+	return stepFailed(stepCommit, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
 }
 
 // handlePublishError quarantines a file that differs from the committed one, provided that the deep
 // store or another replica can supply the committed file. It returns err.
-func (s *sealedService) refused(seg *pb.Segment, err error) error {
+func (s *sealedService) handlePublishError(seg *pb.Segment, err error) error {
 	now := s.env.view.State().Segment(seg.TableId, seg.Name)
-	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.others(now)) {
+	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.othersServe(now)) {
 		s.Quarantine(seg.Name, err)
 	}
 	return err
@@ -165,7 +165,7 @@ const uploadTurn = 15 * time.Second
 
 // shouldUpload reports whether it is this server's turn to upload a committed segment. Turns follow
 // Segment.Replicas: Segment.Serving changes during a commit, so two servers could both come first.
-func (s *sealedService) uploads(seg *pb.Segment) bool {
+func (s *sealedService) shouldUpload(seg *pb.Segment) bool {
 	ids := seg.Replicas
 	at, n := slices.Index(ids, s.env.Instance.Id), max(len(ids), 1)
 	if at < 0 {
@@ -178,60 +178,60 @@ func (s *sealedService) uploads(seg *pb.Segment) bool {
 
 // upload copies a committed file to the deep store and records where.
 func (s *sealedService) upload(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	release, err := slot(ctx, s.uploadSlots)
+	release, err := acquireSlot(ctx, s.uploadSlots)
 	if err != nil {
 		return err
 	}
 	defer release()
 	if now := s.env.view.State().Segment(seg.TableId, seg.Name); now != nil && now.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 		if s.env.tasks.failed(seg.Name) { // another replica was faster
-			s.env.deepStoreAnswered(ctx, nil)
+			s.env.recordDeepStoreResult(ctx, nil)
 		}
 		return nil // the task was scheduled from an older state
 	}
 	start := time.Now()
 	if err := s.verify(seg); err != nil {
-		return failed(stepUpload, err)
+		return stepFailed(stepUpload, err)
 	}
 	key := objectKey(t.Name, seg.Name, seg.Crc)
 	kept, err := s.put(ctx, key, seg, t.Def.Config.Encryption)
-	s.env.deepStoreAnswered(ctx, err)
+	s.env.recordDeepStoreResult(ctx, err)
 	if err != nil {
-		return failed(stepUpload, err)
+		return stepFailed(stepUpload, err)
 	}
 	s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: seg.Bytes})
-	if gone, err := s.tellDurable(ctx, key, seg, kept); gone || err != nil {
+	if gone, err := s.markDurable(ctx, key, seg, kept); gone || err != nil {
 		return err
 	}
 	s.env.metrics.steps.WithLabelValues(stepUpload).Observe(time.Since(start).Seconds())
 	s.env.log.Info("segment durable", "table", t.Name, "segment", seg.Name, "key", key, "took", time.Since(start))
-	return failed(stepUpload, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
+	return stepFailed(stepUpload, s.env.awaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
 }
 
 // markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
 // or backup references its file, markDurable deletes the orphaned object instead.
-func (s *sealedService) tellDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
+func (s *sealedService) markDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
 	res, err := s.env.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key),
 		Encryption: kept.SSE, KmsKey: kept.KMSKey, EncryptedBy: kept.EncryptedBy,
 	})
 	if errors.Is(err, api.ErrNotFound) {
-		return true, failed(stepDelete, s.env.DeepStore.Delete(ctx, key))
+		return true, stepFailed(stepDelete, s.env.DeepStore.Delete(ctx, key))
 	}
-	return err == nil && res.GetSegment() == nil, failed(stepUpload, err)
+	return err == nil && res.GetSegment() == nil, stepFailed(stepUpload, err)
 }
 
 // verify checks the local file against the committed checksum. It caches success, because uploads
 // are retried often during a deep-store outage.
 func (s *sealedService) verify(seg *pb.Segment) error {
-	h := s.set.get(seg.Name)
+	h := s.segments.get(seg.Name)
 	if h == nil {
 		return errors.New("the segment is no longer hosted on this server")
 	}
 	if h.verified.Load() {
 		return nil
 	}
-	crc, _, err := s.checksum(s.env.path(seg.TableId, seg.Name))
+	crc, _, err := s.checksum(s.env.segmentPath(seg.TableId, seg.Name))
 	switch {
 	case err != nil:
 		return err
@@ -245,7 +245,7 @@ func (s *sealedService) verify(seg *pb.Segment) error {
 }
 
 // recordDeepStoreResult updates the deep store's health from the result of a request.
-func (e *serverEnv) deepStoreAnswered(ctx context.Context, err error) {
+func (e *serverEnv) recordDeepStoreResult(ctx context.Context, err error) {
 	switch {
 	case err == nil || errors.Is(err, objstore.ErrNotFound):
 		e.health.set("deep store", "ok")
@@ -256,7 +256,7 @@ func (e *serverEnv) deepStoreAnswered(ctx context.Context, err error) {
 
 // put copies the local file of a segment to the deep store, and returns how it is encrypted there.
 func (s *sealedService) put(ctx context.Context, key string, seg *pb.Segment, e schema.Encryption) (objstore.Storage, error) {
-	f, err := s.env.FS.Open(s.env.path(seg.TableId, seg.Name))
+	f, err := s.env.FS.Open(s.env.segmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		return objstore.Storage{}, err
 	}

@@ -52,7 +52,7 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 	change(&cfg)
 	t := *st
 	t.Def = &def
-	c.srv.tables.ensure(&t)
+	c.srv.consumers.ensureTable(&t)
 }
 
 // A config change applies to the consuming segment without losing its rows.
@@ -63,13 +63,13 @@ func TestConfigChangeWhileConsuming(t *testing.T) {
 func testConfigChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushRows = 100 })
-	c.durable(1)
-	c.holds(150)
+	c.awaitDurable(1)
+	c.awaitEvents(150)
 	c.add(0, 150, 100)
-	c.holds(250)
-	c.durable(2)
+	c.awaitEvents(250)
+	c.awaitDurable(2)
 }
 
 // A table that switches streams reads the new one from its start and keeps its rows.
@@ -80,15 +80,15 @@ func TestStreamChangeWhileConsuming(t *testing.T) {
 func testStreamChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	old := c.stream
 	c.stream = servertest.NewStream(1)
 	c.add(0, 50, 70)
 	c.define(func(cfg *schema.TableConfig) { cfg.Stream.Topic = "other" })
-	c.holds(120)
+	c.awaitEvents(120)
 	old.Add(0, `{"user":"x","n":1}`)
 	time.Sleep(50 * time.Millisecond)
-	c.holds(120)
+	c.awaitEvents(120)
 }
 
 // A partition that stopped at a gap resumes when the gap policy changes.
@@ -97,7 +97,7 @@ func TestGapPolicyChange(t *testing.T) { testutil.VirtualTime(t, testGapPolicyCh
 func testGapPolicyChange(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	key := "table events partition 0"
 	eventually(t, "the partition stops", func() bool { h, _ := c.srv.Health(); return strings.HasPrefix(h[key], "stopped: ") })
@@ -107,7 +107,7 @@ func testGapPolicyChange(t *testing.T) {
 		t.Errorf("health still says %q", h[key])
 	}
 	// The empty segment before the gap is built and uploaded like any other.
-	c.durable(1)
+	c.awaitDurable(1)
 }
 
 const widerSchema = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user","dataType":"STRING"},{"name":"city","dataType":"STRING"}],
@@ -122,15 +122,15 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":"a","city":"before","n":50}`)
-	c.holds(51)
+	c.awaitEvents(51)
 	c.call("PUT", "/schemas/events", []byte(widerSchema))
 	eventually(t, "the next segment", func() bool {
 		open := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)
 		return len(open) == 1 && open[0].Sequence == 1 && open[0].SchemaVersion == 2
 	})
 	c.stream.Add(0, `{"user":"a","city":"after","n":51}`)
-	c.holds(52)
-	c.durable(1)
+	c.awaitEvents(52)
+	c.awaitDurable(1)
 	check := func() {
 		t.Helper()
 		if got := c.cities(); got != "after:1" {
@@ -141,9 +141,9 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	// A replay of the first segment still uses the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	mustRemove(t, c.srv.env.path(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
+	mustRemove(t, c.srv.env.segmentPath(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
 	c.start()
-	c.holds(52)
+	c.awaitEvents(52)
 	check()
 	eventually(t, "no fault", func() bool { h, ready := c.srv.Health(); return ready && h["segments"] == "ok" })
 }
@@ -152,14 +152,14 @@ func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 50)
-		c.holds(50)
+		c.awaitEvents(50)
 		c.link.down.Store(true)
 		c.call("PUT", "/schemas/events", []byte(widerSchema))
 		eventually(t, "a proposal to end the segment", func() bool { return c.link.proposed.Load() != nil })
 		c.stream.Add(0, `{"user":"a","city":"after","n":50}`)
-		time.Sleep(endTimeout) // In virtual time: the consumer has the chance to take the record.
+		time.Sleep(proposeTimeout) // In virtual time: the consumer has the chance to take the record.
 		c.link.down.Store(false)
-		c.holds(51)
+		c.awaitEvents(51)
 		if got := c.cities(); got != "after:1" {
 			t.Errorf("got cities %q, want after:1", got)
 		}
@@ -213,7 +213,7 @@ func TestConcurrentQueriesShareALeaf(t *testing.T) {
 func testConcurrentQueriesShareALeaf(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	tab := c.srv.View().State().TableByName("events")
 	leaf := &plan.Leaf{Table: &schema.Table{ID: tab.Def.ID, Name: "events"}, Limit: -1}
 	var names []string
@@ -249,9 +249,9 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 	c.srv.Close()
 	mustRemove(t, c.srv.env.segmentDir())
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	c.deep.down.Store(false)
-	c.durable(2)
+	c.awaitDurable(2)
 	for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
 		if len(seg.Conflicts) > 0 {
 			t.Errorf("segment %s: %v", seg.Name, seg.Conflicts)
@@ -277,8 +277,8 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) {
 				c := newCluster(t, 1, 100, "")
 				c.add(0, 0, 250)
-				c.holds(250)
-				c.durable(2)
+				c.awaitEvents(250)
+				c.awaitDurable(2)
 				if whileDown {
 					c.srv.Close()
 				}
@@ -291,8 +291,8 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 					files, _ := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*"))
 					return len(files) == 0
 				})
-				eventually(t, "no consumer", func() bool { return len(c.srv.tables.allConsumers()) == 0 && len(c.srv.set.all()) == 0 })
-				if held := c.srv.set.memory.held.Load(); held != 0 {
+				eventually(t, "no consumer", func() bool { return len(c.srv.consumers.allConsumers()) == 0 && len(c.srv.segments.all()) == 0 })
+				if held := c.srv.segments.memory.held.Load(); held != 0 {
 					t.Errorf("%d bytes are still counted", held)
 				}
 			})
@@ -303,7 +303,7 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 }
 
 // ageFiles backdates all files under dir.
-func aged(t *testing.T, dir string) {
+func ageFiles(t *testing.T, dir string) {
 	t.Helper()
 	then := time.Now().Add(-2 * time.Hour)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -322,10 +322,10 @@ func TestSweepAtStart(t *testing.T) { testutil.VirtualTime(t, testSweepAtStart) 
 func testSweepAtStart(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	c.durable(1)
+	c.awaitEvents(150)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	dir := filepath.Dir(path)
 	write := func(name string) string {
@@ -337,7 +337,7 @@ func testSweepAtStart(t *testing.T) {
 		return p
 	}
 	gone := []string{write("a.seg"), write("b.seg.corrupt")}
-	aged(t, dir)
+	ageFiles(t, dir)
 	gone = append(gone, write("c.seg.tmp"), write("d.seg.fetch"))
 	kept := []string{path, write("young.seg"), write("notes.txt")}
 	c.start()
@@ -349,17 +349,17 @@ func testSweepAtStart(t *testing.T) {
 			t.Errorf("%s: %v", filepath.Base(p), err)
 		}
 	}
-	c.holds(150)
+	c.awaitEvents(150)
 }
 
 // Connecting to the wrong cluster must not delete the local segments.
-func TestOtherClusterIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRefused) }
+func TestOtherClusterIsRejected(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRejected) }
 
-func testOtherClusterIsRefused(t *testing.T) {
+func testOtherClusterIsRejected(t *testing.T) {
 	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 250)
-	a.holds(250)
-	a.durable(2)
+	a.awaitEvents(250)
+	a.awaitDurable(2)
 	a.srv.Close()
 	b := newCluster(t, 1, 100, "")
 	b.srv.Close()
@@ -373,7 +373,7 @@ func testOtherClusterIsRefused(t *testing.T) {
 	b.srv.Close()
 	b.data = data
 	a.start()
-	a.holds(250)
+	a.awaitEvents(250)
 	if n := len(a.objects()); n != 2 {
 		t.Errorf("%d objects are left in the deep store", n)
 	}
@@ -385,14 +385,14 @@ func TestDamagedClusterName(t *testing.T) { testutil.VirtualTime(t, testDamagedC
 func testDamagedClusterName(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	for _, name := range []string{clusterFile, clusterSumFile} {
 		c.srv.Close()
 		if err := os.WriteFile(filepath.Join(c.data, name), make([]byte, 20), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c.start()
-		c.holds(150)
+		c.awaitEvents(150)
 	}
 }
 
@@ -401,7 +401,7 @@ func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 func testDrain(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	c.srv.env.waitForSegments = time.Hour
@@ -413,7 +413,7 @@ func testDrain(t *testing.T) {
 	synctest.Wait()
 	ended := make(chan struct{})
 	go func() { defer close(ended); c.srv.Drain(ctx) }()
-	eventually(t, "the consumer stops", func() bool { return len(c.srv.tables.allConsumers()) == 0 })
+	eventually(t, "the consumer stops", func() bool { return len(c.srv.consumers.allConsumers()) == 0 })
 	c.add(0, 50, 50)
 	time.Sleep(50 * time.Millisecond)
 	if n, _, err := c.total(); n != 50 || err != nil {
@@ -432,7 +432,7 @@ func testDrain(t *testing.T) {
 	}
 	<-ended
 	c.restart()
-	c.holds(100)
+	c.awaitEvents(100)
 }
 
 func TestSegmentDownload(t *testing.T) { testutil.VirtualTime(t, testSegmentDownload) }
@@ -440,7 +440,7 @@ func TestSegmentDownload(t *testing.T) { testutil.VirtualTime(t, testSegmentDown
 func testSegmentDownload(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	open := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
 	get := func(path, from, token string) *httptest.ResponseRecorder {
@@ -460,7 +460,7 @@ func testSegmentDownload(t *testing.T) {
 			t.Errorf("%s from %s: %d, want %d", path, from, w.Code, want)
 		}
 	}
-	want, err := os.ReadFile(c.srv.env.path(seg.TableId, seg.Name))
+	want, err := os.ReadFile(c.srv.env.segmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

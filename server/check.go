@@ -12,7 +12,7 @@ import (
 )
 
 // checkTimeout limits one-off requests to a stream, such as the check when a table is created.
-const streamCheckTime = 6 * time.Second
+const checkTimeout = 6 * time.Second
 
 // maxSample and maxSampleBytes bound the records that a stream's check returns.
 const (
@@ -29,7 +29,7 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	if err != nil || cfg.Stream == nil {
 		return res // the controller has already validated the config
 	}
-	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	src, warnings, err := s.cfg.OpenSource(ctx, cfg.Stream, nil)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	}
 	defer src.Close()
 	res.Warnings = warnings
-	switch err := tryStream(ctx, src, cfg.Stream); {
+	switch err := checkSource(ctx, src, cfg.Stream); {
 	case errors.Is(err, ingest.ErrNoStream):
 		res.Warnings = append(res.Warnings, fmt.Sprintf("%v; ingestion starts as soon as the stream exists, and system.consumers shows the error until then", err))
 	case err != nil:
@@ -53,8 +53,8 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 
 // checkSource makes the first requests that a consumer would: it lists the partitions and resolves
 // the start offset of one.
-func tryStream(ctx context.Context, src ingest.Source, cfg *schema.StreamConfig) error {
-	start, err := startOf(cfg)
+func checkSource(ctx context.Context, src ingest.Source, cfg *schema.StreamConfig) error {
+	start, err := parseStart(cfg)
 	if err != nil {
 		return err
 	}
@@ -62,6 +62,6 @@ func tryStream(ctx context.Context, src ingest.Source, cfg *schema.StreamConfig)
 	if err != nil || len(parts) == 0 {
 		return err
 	}
-	_, err = src.Resolve(ctx, parts[0].ID, startIn(parts[0], start))
+	_, err = src.Resolve(ctx, parts[0].ID, partitionStart(parts[0], start))
 	return err
 }

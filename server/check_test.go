@@ -53,7 +53,7 @@ func testUnreadStreamIsVisible(t *testing.T) {
 	})
 	c.stream.Remake(1)
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	eventually(t, "the table is read", func() bool {
 		_, state, _, _ := rows()
 		return state == consumerConsuming

@@ -21,18 +21,18 @@ import (
 // removeFile deletes the local file of a dropped segment.
 func (s *sealedService) removeFile(tableID uint32, name string) error {
 	s.removeDerived(tableID, name)
-	if err := s.env.forgetRows(tableID, name); err != nil {
-		return failed(stepDelete, err)
+	if err := s.env.removeJournal(tableID, name); err != nil {
+		return stepFailed(stepDelete, err)
 	}
-	if err := s.env.FS.Remove(s.env.path(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return failed(stepDelete, err)
+	if err := s.env.FS.Remove(s.env.segmentPath(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return stepFailed(stepDelete, err)
 	}
 	return nil
 }
 
 // deletionQueue holds deleted segments whose deep-store object may still have to be deleted. The
 // cluster view adds entries, and the reconcile loop removes them.
-type deletions struct {
+type deletionQueue struct {
 	mu   sync.Mutex
 	m    map[string]*pb.Segment
 	done uint64 // state index up to which all deletions are complete
@@ -41,7 +41,7 @@ type deletions struct {
 // applied returns the state index to report as applied, given the index of the current view. It
 // does not advance while a deletion is pending. Controllers retain deletions until all servers are
 // past them, so a restart loses none.
-func (d *deletions) applied(seen uint64) uint64 {
+func (d *deletionQueue) applied(seen uint64) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.m) == 0 {
@@ -50,7 +50,7 @@ func (d *deletions) applied(seen uint64) uint64 {
 	return d.done
 }
 
-func (d *deletions) add(seg *pb.Segment) {
+func (d *deletionQueue) add(seg *pb.Segment) {
 	if seg.Uri == "" {
 		return
 	}
@@ -62,13 +62,13 @@ func (d *deletions) add(seg *pb.Segment) {
 	d.m[seg.Name] = seg
 }
 
-func (d *deletions) drop(name string) {
+func (d *deletionQueue) drop(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.m, name)
 }
 
-func (d *deletions) all() []*pb.Segment {
+func (d *deletionQueue) all() []*pb.Segment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := make([]*pb.Segment, 0, len(d.m))
@@ -101,24 +101,24 @@ func (s *sealedService) deleteObjects(st *clusterview.State) {
 		if st.Segment(seg.TableId, seg.Name) != nil {
 			continue // st is older than the deletion
 		}
-		s.removeForgotten(seg)
+		s.removeUnopenedFiles(seg)
 		if deleter(st, seg) != s.env.Instance.Id {
 			s.deletions.drop(seg.Name)
 			continue
 		}
-		s.env.task("delete "+seg.Name, func(ctx context.Context) error {
+		s.env.startTask("delete "+seg.Name, func(ctx context.Context) error {
 			err := s.deleteObject(ctx, seg)
 			if err == nil {
 				s.deletions.drop(seg.Name)
 			}
-			return failed(stepDelete, err)
+			return stepFailed(stepDelete, err)
 		})
 	}
 }
 
 // removeUnopenedFiles removes the files of a deleted segment that has no handle, as after a crash.
-func (s *sealedService) removeForgotten(seg *pb.Segment) {
-	if s.set.get(seg.Name) != nil || s.env.tasks.busy(seg.Name) {
+func (s *sealedService) removeUnopenedFiles(seg *pb.Segment) {
+	if s.segments.get(seg.Name) != nil || s.env.tasks.busy(seg.Name) {
 		return // dropping the handle removes the files
 	}
 	if err := s.removeFile(seg.TableId, seg.Name); err != nil {
@@ -134,7 +134,7 @@ func (s *sealedService) deleteObject(ctx context.Context, seg *pb.Segment) error
 		return nil
 	}
 	err = s.env.DeepStore.Delete(ctx, key)
-	s.env.deepStoreAnswered(ctx, err)
+	s.env.recordDeepStoreResult(ctx, err)
 	return err
 }
 
@@ -152,13 +152,13 @@ func (s *sealedService) sweep(st *clusterview.State) {
 	if now := time.Now(); now.Sub(s.swept) > sweepInterval {
 		first := s.swept.IsZero()
 		s.swept = now
-		s.sweepFolder(st, first)
-		s.sweepRows(st)
+		s.sweepSegmentFiles(st, first)
+		s.sweepJournals(st)
 		s.sweepCache(st)
 	}
 }
 
-func (s *sealedService) sweepFolder(st *clusterview.State, first bool) {
+func (s *sealedService) sweepSegmentFiles(st *clusterview.State, first bool) {
 	tables, err := s.env.FS.List(s.env.segmentDir())
 	if err != nil {
 		s.env.log.Warn("could not list data directory", "err", err)
@@ -176,7 +176,7 @@ func (s *sealedService) sweepFolder(st *clusterview.State, first bool) {
 		}
 		for _, name := range names {
 			path := filepath.Join(folder, name)
-			if s.leftOver(st, uint32(id), path, name, first) {
+			if s.isOrphan(st, uint32(id), path, name, first) {
 				s.env.log.Info("removing orphaned file", "file", path)
 				s.env.FS.Remove(path) // the next sweep retries on failure
 			}
@@ -186,16 +186,16 @@ func (s *sealedService) sweepFolder(st *clusterview.State, first bool) {
 
 // isOrphan reports whether a file in a table's directory may be removed. Temporary files qualify
 // only in the first sweep, when no task is writing yet.
-func (s *sealedService) leftOver(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
+func (s *sealedService) isOrphan(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
 	if strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".fetch") {
 		return first
 	}
 	base, ok := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(name, ".corrupt"), derivedSuffix), ".seg")
-	if !ok || s.set.get(base) != nil || s.env.tasks.busy(base) {
+	if !ok || s.segments.get(base) != nil || s.env.tasks.busy(base) {
 		return false
 	}
 	if seg := st.Segment(tableID, base); seg != nil {
-		return !s.env.placedHere(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.old(path)
+		return !s.env.assigned(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.old(path)
 	}
 	return s.old(path)
 }
@@ -252,7 +252,7 @@ func (s *Server) writeCluster(id string) error {
 
 // persistClusterID stores the cluster ID on first contact, and again when a recovered cluster
 // replaces the old one.
-func (s *Server) rememberCluster(st *clusterview.State) error {
+func (s *Server) persistClusterID(st *clusterview.State) error {
 	if s.clusterID == st.ClusterID || st.ClusterID == "" {
 		return nil
 	}
@@ -285,8 +285,8 @@ func (s *Server) failures() map[string]error {
 func (s *sealedService) sweepBefore(st *clusterview.State, created time.Time) {
 	if created.After(s.wipedBefore) {
 		s.wipedBefore = created
-		s.sweepFolder(st, false)
-		s.sweepRows(st)
+		s.sweepSegmentFiles(st, false)
+		s.sweepJournals(st)
 		s.sweepCache(st)
 	}
 }

@@ -15,14 +15,14 @@ import (
 type snapshotFilter struct{}
 
 func (snapshotFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = committed(in.Fragment, in.Segments)
+	in.Segments, err = maskAfterSnapshot(in.Fragment, in.Segments)
 	return in, err
 }
 
 // maskAfterSnapshot hides rows past the fragment's snapshot or, without a snapshot, SQL writes
 // committed after the fragment was planned. A query therefore sees a transaction's writes in all
 // tables or in none.
-func committed(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func maskAfterSnapshot(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	ends := f.Snapshot
 	for _, m := range f.Seen {
 		if len(ends) == 0 && m.Partition == api.WritePartition {
@@ -36,7 +36,7 @@ func committed(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, err
 	for i, seg := range segs {
 		m := seg.Metadata()
 		at := slices.IndexFunc(ends, func(e plan.SnapshotMark) bool { return e.Partition == m.Partition })
-		if at < 0 || isPrivate(seg) || m.FirstSeq+uint64(seg.NumDocs()) <= ends[at].Seq {
+		if at < 0 || isUncommitted(seg) || m.FirstSeq+uint64(seg.NumDocs()) <= ends[at].Seq {
 			continue
 		}
 		end := ends[at].Seq

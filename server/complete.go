@@ -21,23 +21,23 @@ const catchUpTime = 5 * time.Second
 
 // notifyEnded passes the consumer the latest state of its segment, which has an end offset. It is
 // safe to call from any goroutine.
-func (c *consumer) fix(seg *pb.Segment) {
-	if old := c.fixed.Swap(seg); old == nil || old.Status != seg.Status {
+func (c *consumer) notifyEnded(seg *pb.Segment) {
+	if old := c.endedSeg.Swap(seg); old == nil || old.Status != seg.Status {
 		c.wake()
 	}
 }
 
 // completeIfEnded completes the segment if its end offset is known. It returns false if there is no
 // end yet or the consumer still has to reach it.
-func (c *consumer) observedEnd() bool {
-	f := c.fixed.Load()
+func (c *consumer) completeIfEnded() bool {
+	f := c.endedSeg.Load()
 	if f == nil {
 		f = c.goal
 	}
-	return f != nil && c.ended(&pb.EndSegmentResponse{Ended: f}, "observed")
+	return f != nil && c.applyEnd(&pb.EndSegmentResponse{Ended: f}, "observed")
 }
 
-// observedDurable is observedEnd for a segment that the view already shows in the deep store, which
+// observedDurable is completeIfEnded for a segment that the view already shows in the deep store, which
 // reconcile may not have passed on yet. The state drops the write blocks of such a segment, so a
 // view that catches up after a controller restart can skip them. Their rows are not lost.
 func (c *consumer) observedDurable() bool {
@@ -45,78 +45,78 @@ func (c *consumer) observedDurable() bool {
 	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
 		return false
 	}
-	c.fixed.Store(seg)
-	return c.observedEnd()
+	c.endedSeg.Store(seg)
+	return c.completeIfEnded()
 }
 
 // applyEnd completes the segment at its agreed end and starts the next one. If the consumer is
 // behind, applyEnd sets the end as its goal and returns false, until it is time to download the
 // file instead.
-func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {
+func (c *consumer) applyEnd(res *pb.EndSegmentResponse, reason string) bool {
 	end := res.Ended
 	if c.next < ingest.Offset(end.EndOffset) {
 		if c.goal == nil {
 			c.goalSet = time.Now()
 		}
 		c.goal = end
-		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.srv.catchUpTime {
+		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.svc.catchUpTime {
 			return false
 		}
 		c.abandon(end, fmt.Errorf("other replicas are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
 		return true
 	}
-	c.over(end, res.Next, reason)
+	c.sealAt(end, res.Next, reason)
 	return true
 }
 
 // sealAt seals the rows up to the agreed end, which the consumer has reached or passed.
-func (c *consumer) over(end, next *pb.Segment, reason string) {
+func (c *consumer) sealAt(end, next *pb.Segment, reason string) {
 	c.live.Seal()
-	c.standsNoMore()
-	c.leaveFloor(end)
-	view, err := c.cut(end)
+	c.clearStopped()
+	c.passWatermark(end)
+	view, err := c.truncate(end)
 	c.setState(consumerEnded, nil)
 	c.env.log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
 		"rows", end.Rows, "start", end.StartOffsetText, "end", end.EndOffsetText)
 	if next == nil {
-		next = c.srv.successor(end)
+		next = c.svc.successor(end)
 	}
-	var left *leftover
+	var left *carryOver
 	if err == nil {
-		left = c.leftover(view.Position(), next)
-		c.h.seal(view, c.srv.nameHere(next))
+		left = c.carryOver(view.Position(), next)
+		c.h.seal(view, c.svc.nameIfAssigned(next))
 	} else {
 		c.env.log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
-		c.srv.set.remove(end.Name)
+		c.svc.segments.remove(end.Name)
 	}
-	c.goOver(next, left)
+	c.rollOver(next, left)
 }
 
 // abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
 // stays, in case no other server has the segment.
 func (c *consumer) abandon(end *pb.Segment, why error) {
 	c.env.log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
-	if err := c.keep(); err != nil {
-		c.srv.keptFailed(c.name(), err)
+	if err := c.flushJournal(); err != nil {
+		c.svc.journalFailed(c.name(), err)
 	}
 	c.live.Seal()
-	c.standsNoMore()
-	c.leaveFloor(end)
+	c.clearStopped()
+	c.passWatermark(end)
 	c.setState(consumerEnded, nil)
-	c.srv.set.remove(end.Name)
-	c.goOver(c.srv.successor(end), nil)
+	c.svc.segments.remove(end.Name)
+	c.rollOver(c.svc.successor(end), nil)
 }
 
 // rollOver starts the next segment and wakes the queries that wait for it.
-func (c *consumer) goOver(next *pb.Segment, left *leftover) {
-	c.beginNext(next, left)
+func (c *consumer) rollOver(next *pb.Segment, left *carryOver) {
+	c.startNext(next, left)
 	c.h.behind.Store(false) // the next segment has inherited any watermark
-	c.srv.set.announce()
-	c.env.poke()
+	c.svc.segments.notify()
+	c.env.requestReconcile()
 }
 
 // truncate returns the rows up to the agreed end.
-func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
+func (c *consumer) truncate(end *pb.Segment) (*mutable.View, error) {
 	all := c.live.Snapshot()
 	at := all.Position()
 	if at.NextOffset == string(end.EndOffset) {
@@ -137,15 +137,15 @@ func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
 }
 
 // advanceToGoal moves the offset to the goal when a closed partition has no more records.
-func (c *consumer) readAll() error {
+func (c *consumer) advanceToGoal() error {
 	c.next = ingest.Offset(c.goal.EndOffset)
 	return c.live.Commit(mutable.Commit{NextOffset: string(c.next)})
 }
 
 // markCaughtUp records that the consumer is near the end of the stream, so a new replica may start
 // serving.
-func (c *consumer) level() {
+func (c *consumer) markCaughtUp() {
 	if c.h.cold.Swap(false) {
-		c.env.poke()
+		c.env.requestReconcile()
 	}
 }

@@ -35,22 +35,22 @@ func newMerger(t *schema.Table) *upsert.Merger {
 
 // waitForKeyIndex pauses a merging consumer briefly if the primary-key index lacks rows of earlier
 // segments, and reports whether it did.
-func (c *consumer) awaitsKeys(ctx context.Context) bool {
+func (c *consumer) waitForKeyIndex(ctx context.Context) bool {
 	if c.merger == nil || c.keys.index().Next() >= c.seg.FirstSeq {
 		return false
 	}
 	c.setState(consumerCatchingUp, errKeys)
-	c.env.poke()
+	c.env.requestReconcile()
 	c.pause(ctx, 50*time.Millisecond)
 	return true
 }
 
 // mergeRows merges the decoded rows with the previous versions of their keys.
-func (c *consumer) complete() error {
+func (c *consumer) mergeRows() error {
 	if c.merger == nil || c.out.Rows.N == 0 {
 		return nil
 	}
-	x := c.past
+	x := c.replayIndex
 	if x == nil {
 		c.keys.work.Lock()
 		defer c.keys.work.Unlock()
@@ -60,7 +60,7 @@ func (c *consumer) complete() error {
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := c.keys.take(x, view, c.env.Now()); err != nil {
+		if err := c.keys.apply(x, view, c.env.Now()); err != nil {
 			return err
 		}
 	}
@@ -123,10 +123,10 @@ func streamPartitions(t *clusterview.Table) (n int) {
 }
 
 // indexBefore builds a separate index of exactly the rows before row. The caller must close it.
-func (k *keySet) before(ctx context.Context, row uint64) (*upsert.Index, error) {
+func (k *keySet) indexBefore(ctx context.Context, row uint64) (*upsert.Index, error) {
 	k.work.Lock()
 	defer k.work.Unlock()
-	x := k.upTo(row)
+	x := k.baseIndex(row)
 	err := k.advance(ctx, x, row)
 	if err == nil && x.Next() != row {
 		err = fmt.Errorf("%w: indexed up to row %d of %d", errKeys, x.Next(), row)

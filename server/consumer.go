@@ -43,59 +43,59 @@ const (
 // atomically, and the next segment starts at the end offset in the Raft log. If the response to
 // EndSegment is lost, the consumer continues and later truncates at whichever proposal won.
 type consumer struct {
-	pace   pace
-	env    *serverEnv
-	srv    *tableSet
-	rt     *tableRuntime
-	table  *schema.Table
-	seg    *pb.Segment
-	h      *holder
-	live   *mutable.Segment
-	dec    ingest.Decoder
-	keys   *keySet        // nil unless the table is an upsert or dedup table
-	merger *upsert.Merger // nil if rows are appended unchanged
-	past   *upsert.Index  // index as of the segment's start; set only for a replay
-	cancel context.CancelFunc
-	done   chan struct{}
-	kept   keptRows
+	limiter     rateLimiter
+	env         *serverEnv
+	svc         *tableSet
+	rt          *tableRuntime
+	table       *schema.Table
+	seg         *pb.Segment
+	h           *handle
+	live        *mutable.Segment
+	dec         ingest.Decoder
+	keys        *keySet        // nil unless the table is an upsert or dedup table
+	merger      *upsert.Merger // nil if rows are appended unchanged
+	replayIndex *upsert.Index  // index as of the segment's start; set only for a replay
+	cancel      context.CancelFunc
+	done        chan struct{}
+	journal     journalState
 	// endedSeg is the segment in the cluster state, once it has an end offset there. interrupt
 	// cancels the current fetch or pause.
-	fixed     atomic.Pointer[pb.Segment]
+	endedSeg  atomic.Pointer[pb.Segment]
 	interrupt atomic.Pointer[context.CancelFunc]
 
 	// The fields below are owned by the consumer's goroutine.
-	src      *tableStream // nil until the first connection
-	reader   ingest.Reader
-	parts    []*ingest.RawBatch // stack of unprocessed parts of a split batch
-	out      ingest.Decoded
-	rowErrs  []segment.RowError
-	lateRows lateRows
-	next     ingest.Offset
-	records  uint64
-	rejected uint64
-	full     bool
-	refillTo uint64      // see beginRefill
-	floor    *floor      // nil if the segment is queryable
-	goal     *pb.Segment // the ended segment, while the consumer catches up to its end
-	goalSet  time.Time
-	dueSince time.Time // when the consumer began deferring to other replicas
+	src       *tableStream // nil until the first connection
+	reader    ingest.Reader
+	parts     []*ingest.RawBatch // stack of unprocessed parts of a split batch
+	out       ingest.Decoded
+	rowErrs   []segment.RowError
+	lateRows  boundaryCheck
+	next      ingest.Offset
+	records   uint64
+	rejected  uint64
+	full      bool
+	refillTo  uint64      // see beginRefill
+	watermark *watermark  // nil if the segment is queryable
+	goal      *pb.Segment // the ended segment, while the consumer catches up to its end
+	goalSet   time.Time
+	dueSince  time.Time // when the consumer began deferring to other replicas
 	// proposals are the proposed end offsets, any of which may have won.
-	proposals []proposal
-	asked     *asked // the latest proposal, until its response is handled
-	lastTry   time.Time
-	mark      string // fingerprint of the last record, for streams without an identity
-	leap      *leap  // offsets to skip before the next segment, or nil
-	stopped   bool   // stopped at an offset gap
-	late      bool   // the latest batch was far from the end of the stream
+	proposals   []proposal
+	pendingEnd  *endCall // the latest proposal, until its response is handled
+	lastTry     time.Time
+	mark        string      // fingerprint of the last record, for streams without an identity
+	pendingSkip *offsetSkip // offsets to skip before the next segment, or nil
+	stopped     bool        // stopped at an offset gap
+	backlogged  bool        // the latest batch was far from the end of the stream
 	// healthy is true once the cluster state shows no stop for the partition. reportedStop is true
 	// if the last report, sent at reportedAt, was a stop. failedResume is the timestamp of a resume
 	// request that could not be applied.
-	healthy, toldStop bool
-	toldAt            time.Time
-	refused           int64
-	first             int64 // stream timestamp of the first record, µs, 0 until there is one
+	healthy, reportedStop bool
+	reportedAt            time.Time
+	failedResume          int64
+	first                 int64 // stream timestamp of the first record, µs, 0 until there is one
 
-	endAsked endAsked // see hasRowsBeforeRequest
+	commitRequest commitRequest // see hasRowsBeforeRequest
 
 	unmatched int // fields of the decoder that rt.fields has seen
 
@@ -103,20 +103,20 @@ type consumer struct {
 	other      string
 	otherSince time.Time
 
-	forced atomic.Bool // seal early to free memory
-	doubt  atomic.Bool // the stream may have been replaced, so reconnect
-	stuck  atomic.Bool // reopening the stream did not help
+	forced    atomic.Bool // seal early to free memory
+	reconnect atomic.Bool // the stream may have been replaced, so reconnect
+	stuck     atomic.Bool // reopening the stream did not help
 
-	mu     sync.Mutex // guards the fields below
-	shown  string     // the state in the last report
-	report pb.ConsumerReport
-	rate   rateMeter
-	newest int64     // stream timestamp of the newest visible record, µs
-	begun  time.Time // when the consumer was started
-	asOf   time.Time // when the stream last reported the lag; zero if never
+	mu        sync.Mutex // guards the fields below
+	lastState string     // the state in the last report
+	report    pb.ConsumerReport
+	rate      rateMeter
+	newest    int64     // stream timestamp of the newest visible record, µs
+	startedAt time.Time // when the consumer was started
+	asOf      time.Time // when the stream last reported the lag; zero if never
 	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
 	// buffered since.
-	told time.Time
+	fetchedAt time.Time
 }
 
 // proposal is an end offset that this replica has proposed.
@@ -140,16 +140,16 @@ func (s *tableSet) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 	if rt == nil || s.consumes(seg.TableId, seg.Partition) || !s.env.tasks.begin(seg.Name) {
 		return
 	}
-	launch := func() error { return s.launch(rt, t, seg, &heritage{cold: true}) }
+	launch := func() error { return s.launch(rt, t, seg, &handoff{cold: true}) }
 	launched := func(err error) {
-		err = failed(stepOpen, err)
+		err = stepFailed(stepOpen, err)
 		s.env.tasks.end(seg.Name, err)
 		if err != nil {
 			s.env.taskFailed(seg.Name, err)
 		}
 	}
-	if s.hasRows(seg) {
-		safego.Go(&s.env.wg, launch, launched) // restoring a journal is slow
+	if s.hasJournal(seg) {
+		safego.Go(&s.env.WG, launch, launched) // restoring a journal is slow
 	} else {
 		launched(safego.Call(launch))
 	}
@@ -157,43 +157,43 @@ func (s *tableSet) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 
 // launch starts a consumer for seg unless one exists. Rows carried over from the previous segment
 // become its first rows.
-func (s *tableSet) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *heritage) error {
+func (s *tableSet) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *handoff) error {
 	if s.env.draining.Load() {
 		return nil
 	}
-	table, cfg, dec, err := newConsuming(t, seg)
+	table, cfg, dec, err := segmentConfig(t, seg)
 	if err != nil {
 		return err
 	}
 	cfg.Format = s.env.segmentFormat()
-	j, live, rows, err := s.openRows(seg, cfg)
+	j, live, rows, err := s.openJournal(seg, cfg)
 	if err != nil {
 		return err
 	}
-	if from.left != nil && live.Rows() == 0 {
-		if err := from.left.moveTo(live); err != nil {
+	if from.carried != nil && live.Rows() == 0 {
+		if err := from.carried.moveTo(live); err != nil {
 			j.Close()
 			return err
 		}
-		rows.Note = from.left.note
+		rows.Note = from.carried.note
 	}
 	ctx, cancel := context.WithCancel(rt.ctx)
 	c := &consumer{
-		env: s.env, srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
-		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, begun: s.env.Now(),
-		h: s.set.newHolder(t, seg, stateConsuming, s.env.Now()), merger: newMerger(table),
+		env: s.env, svc: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
+		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, startedAt: s.env.Now(),
+		h: s.segments.newHandle(t, seg, stateConsuming, s.env.Now()), merger: newMerger(table),
 	}
 	c.keys = s.keys.attach(c.h, t.Def)
-	c.keys.beginAt(seg.FirstSeq + uint64(live.Rows()))
+	c.keys.rewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.setConsuming(live, j)
-	c.kept.journal = j
+	c.journal.file = j
 	c.h.cold.Store(from.cold)
 	c.h.saved.Store(from.saved)
 	c.report = pb.ConsumerReport{TableId: table.ID, Partition: seg.Partition, Segment: seg.Name, State: consumerCatchingUp,
 		OffsetText: seg.StartOffsetText, LagRecords: -1, LagMillis: -1, FreshnessMillis: -1, LossHorizonMillis: -1}
 	c.resume(rows)
 	c.h.account(live.Bytes())
-	c.findFloor(rows)
+	c.initWatermark(rows)
 	if from.cold || from.refilling {
 		c.beginRefill(t, rows)
 	}
@@ -203,9 +203,9 @@ func (s *tableSet) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segmen
 		j.Close()
 		return nil
 	}
-	s.set.add(c.h)
-	safego.Go(&s.env.wg, func() error { c.run(ctx); return nil }, func(err error) {
-		defer s.env.poke()
+	s.segments.add(c.h)
+	safego.Go(&s.env.WG, func() error { c.run(ctx); return nil }, func(err error) {
+		defer s.env.requestReconcile()
 		defer close(c.done)
 		if err != nil {
 			c.halt(ctx, err)
@@ -224,7 +224,7 @@ func (c *consumer) halt(ctx context.Context, err error) {
 	c.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
 	c.env.log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 	for ctx.Err() == nil {
-		if end := c.fixed.Load(); end != nil {
+		if end := c.endedSeg.Load(); end != nil {
 			c.abandon(end, err)
 			return
 		}
@@ -236,19 +236,19 @@ func (c *consumer) halt(ctx context.Context, err error) {
 func (c *consumer) finish() {
 	c.closeReader()
 	c.releaseStream()
-	c.settle()
-	c.standsNoMore()
-	ts := c.srv
+	c.closeJournal()
+	c.clearStopped()
+	ts := c.svc
 	ts.removeConsumer(c)
 	if !ts.consumes(c.table.ID, c.seg.Partition) {
-		c.env.metrics.forgetPartition(c.table.Name, c.seg.Partition)
+		c.env.metrics.deletePartition(c.table.Name, c.seg.Partition)
 	}
 }
 
 // segmentConfig returns the table definition, mutable segment config and decoder for a consuming
 // segment. It uses the schema version that the segment was opened with, so every replica and every
 // replay produces the same rows.
-func newConsuming(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutable.Config, ingest.Decoder, error) {
+func segmentConfig(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutable.Config, ingest.Decoder, error) {
 	var none mutable.Config
 	table, err := t.At(seg.SchemaVersion)
 	if err != nil {
@@ -299,7 +299,7 @@ func (c *consumer) run(ctx context.Context) {
 			continue
 		}
 		if errors.Is(err, ingest.ErrUnknownPartition) {
-			c.releaseUnknownFloor()
+			c.clearUnknownWatermark()
 			c.setState(consumerNoPartition, err)
 			c.pause(ctx, wait.next())
 			continue
@@ -316,7 +316,7 @@ func (c *consumer) pause(ctx context.Context, d time.Duration) {
 	pctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	c.interrupt.Store(&cancel)
-	if c.fixed.Load() == nil || c.goal != nil {
+	if c.endedSeg.Load() == nil || c.goal != nil {
 		<-pctx.Done()
 	}
 }
@@ -338,41 +338,41 @@ func (c *consumer) releaseStream() {
 // consume reads from the current offset until the segment ends (done), an error occurs, or the
 // stream must be reopened (false, nil).
 func (c *consumer) consume(ctx context.Context) (done bool, err error) {
-	c.keys.follow(c.live) // index the restored rows even if no record arrives
-	if c.observedEnd() {
+	c.keys.tryAdvance(c.live) // index the restored rows even if no record arrives
+	if c.completeIfEnded() {
 		return true, nil
 	}
-	if c.goal == nil && c.idles() {
-		c.rest(ctx)
+	if c.goal == nil && c.pausedAndEmpty() {
+		c.waitPaused(ctx)
 		return false, nil
 	}
 	if err := c.connect(ctx); err != nil {
 		return c.fetchFailed(ctx, err)
 	}
 	for ctx.Err() == nil {
-		if c.observedEnd() {
+		if c.completeIfEnded() {
 			return true, nil
 		}
-		c.adopt()
-		if c.doubt.Swap(false) || !c.rt.serves(c.src) {
+		c.adoptBlocks()
+		if c.reconnect.Swap(false) || !c.rt.isCurrent(c.src) {
 			c.closeReader()
 			return false, nil
 		}
 		if c.goal == nil {
-			if c.answered() && c.answer(ctx, endTimeout) {
+			if c.hasEndResponse() && c.awaitEndResponse(ctx, proposeTimeout) {
 				return true, nil
 			}
-			if reason := c.due(); reason != "" && c.endAtThreshold(ctx, reason) {
+			if reason := c.flushReason(); reason != "" && c.endAtThreshold(ctx, reason) {
 				return true, nil
 			}
 			if to := c.skipTo(); to != "" {
 				return c.skip(ctx, to)
 			}
 			if c.paused() {
-				c.rest(ctx)
+				c.waitPaused(ctx)
 				return false, nil
 			}
-			if c.waitIfOutdated(ctx) || c.mustWait(ctx) || c.early(ctx) || c.awaitsKeys(ctx) {
+			if c.waitIfOutdated(ctx) || c.waitForMemory(ctx) || c.waitForRateLimit(ctx) || c.waitForKeyIndex(ctx) {
 				continue
 			}
 		}
@@ -381,13 +381,13 @@ func (c *consumer) consume(ctx context.Context) (done bool, err error) {
 		case err != nil:
 			return c.fetchFailed(ctx, err)
 		case batch == nil:
-			c.keys.follow(c.live) // the index may have been busy earlier
+			c.keys.tryAdvance(c.live) // the index may have been busy earlier
 			continue
 		}
-		if err := c.take(batch); err != nil {
+		if err := c.processBatch(batch); err != nil {
 			return false, err
 		}
-		c.reads(ctx)
+		c.markHealthy(ctx)
 	}
 	return false, ctx.Err()
 }
@@ -402,7 +402,7 @@ func (c *consumer) connect(ctx context.Context) error {
 	}
 	c.releaseStream()
 	c.src = src
-	if err := c.findEnd(ctx); err != nil {
+	if err := c.boundWatermark(ctx); err != nil {
 		return err
 	}
 	if c.reader == nil {
@@ -424,10 +424,10 @@ func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 		c.abandon(c.goal, err)
 		return true, nil
 	case errors.As(err, &out):
-		return c.fellBehind(ctx, out)
+		return c.handleOutOfRange(ctx, out)
 	case errors.As(err, &other):
-		return c.renewed(ctx, other)
-	case c.h.refilling.Load() && c.rowsFromPeers(ctx): // a replica may have the rows but not the block
+		return c.switchStream(ctx, other)
+	case c.h.refilling.Load() && c.copyJournalFromPeer(ctx): // a replica may have the rows but not the block
 		return true, nil
 	}
 	return false, err
@@ -438,18 +438,18 @@ func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	wait := time.Second
 	if c.seg.Partition == api.WritePartition { // a commit ends the wait
-		wait *= leisure(c.env.view.State())
+		wait *= pollMultiplier(c.env.view.State())
 	}
 	if c.records > 0 && c.goal == nil {
-		wait = min(wait, max(c.deadline().Sub(c.env.Now()), 10*time.Millisecond))
+		wait = min(wait, max(c.flushDeadline().Sub(c.env.Now()), 10*time.Millisecond))
 	}
 	fctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	c.interrupt.Store(&cancel)
-	if c.goal == nil && (c.fixed.Load() != nil || c.answered() || c.outdated()) {
+	if c.goal == nil && (c.endedSeg.Load() != nil || c.hasEndResponse() || c.outdated()) {
 		return nil, nil
 	}
-	start, heard := time.Now(), c.heard()
+	start, heard := time.Now(), c.lastResponse()
 	b, err := c.nextBatch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil && errors.Is(err, fctx.Err()) {
 		c.idle(heard)
@@ -458,15 +458,15 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.told = heard; heard.IsZero() {
-		c.told = start
+	if c.fetchedAt = heard; heard.IsZero() {
+		c.fetchedAt = start
 	}
 	c.env.metrics.steps.WithLabelValues(stepFetch).Observe(time.Since(start).Seconds())
 	if c.goal != nil {
-		return cutBatch(b, ingest.Offset(c.goal.EndOffset)), nil
+		return truncateBatch(b, ingest.Offset(c.goal.EndOffset)), nil
 	}
 	if seg := c.endReachedInState(); seg != nil {
-		c.fix(seg)
+		c.notifyEnded(seg)
 		return nil, nil
 	}
 	if c.outdated() {
@@ -480,7 +480,7 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 // segment takes no more records, because its decoder would discard the values of new columns. The
 // controller ends the segments of the write partition itself.
 func (c *consumer) outdated() bool {
-	return c.seg.Partition != api.WritePartition && c.rt.table().Schema.Version > c.seg.SchemaVersion
+	return c.seg.Partition != api.WritePartition && c.rt.Def().Schema.Version > c.seg.SchemaVersion
 }
 
 // waitIfOutdated pauses the consumer briefly if its segment is outdated, and reports whether it did.
@@ -508,12 +508,12 @@ func (c *consumer) endReachedInState() *pb.Segment {
 
 // streamConfig returns the current stream config. Thresholds can change while a segment is
 // consuming.
-func (c *consumer) stream() *schema.StreamConfig { return streamOf(c.rt.table()) }
+func (c *consumer) streamConfig() *schema.StreamConfig { return streamOf(c.rt.Def()) }
 
 // flushDeadline returns when the segment reaches its time threshold, measured from its creation or
 // its first record, whichever is later.
-func (c *consumer) deadline() time.Time {
-	d := c.stream().FlushTime
+func (c *consumer) flushDeadline() time.Time {
+	d := c.streamConfig().FlushTime
 	if d == 0 {
 		d = schema.DefaultFlushTime
 	}
@@ -522,20 +522,20 @@ func (c *consumer) deadline() time.Time {
 
 // flushReason returns why the segment should end now, or "". Below hardBound, it returns "" while a
 // proposal is pending or was sent very recently.
-func (c *consumer) due() string {
-	if c.asked != nil && !c.beyond(hardBound) {
+func (c *consumer) flushReason() string {
+	if c.pendingEnd != nil && !c.exceeds(hardBound) {
 		return ""
 	}
-	if !c.lastTry.IsZero() && time.Since(c.lastTry) < 500*time.Millisecond && !c.beyond(hardBound) {
+	if !c.lastTry.IsZero() && time.Since(c.lastTry) < 500*time.Millisecond && !c.exceeds(hardBound) {
 		return ""
 	}
-	cfg := c.stream()
+	cfg := c.streamConfig()
 	switch {
 	case c.full:
 		return "full"
-	case c.rt.table().Schema.Version > c.seg.SchemaVersion && !c.yields():
+	case c.rt.Def().Schema.Version > c.seg.SchemaVersion && !c.defersToReplicas():
 		return "schema"
-	case c.askedToEnd() && c.hasRowsBeforeRequest():
+	case c.commitRequested() && c.hasRowsBeforeRequest():
 		return "force"
 	case c.records == 0:
 		return ""
@@ -549,7 +549,7 @@ func (c *consumer) due() string {
 		return "bytes"
 	case c.seg.Partition == api.WritePartition && c.records >= maxWriteBlocks:
 		return "blocks"
-	case !c.env.Now().Before(c.deadline()) && !c.yields():
+	case !c.env.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
 		return "time"
 	}
 	return ""
@@ -576,29 +576,29 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 }
 
 // exceeds reports whether the segment has reached the given multiple of its row or size threshold.
-func (c *consumer) beyond(times int) bool {
-	cfg := c.stream()
+func (c *consumer) exceeds(times int) bool {
+	cfg := c.streamConfig()
 	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
 }
 
 // processBatch decodes a batch, publishes its rows together with its offset, and updates the
 // report.
-func (c *consumer) take(b *ingest.RawBatch) error {
-	if err := c.inTurn(b, func() (err error) { b, err = c.appendFirst(b); return err }); err != nil {
+func (c *consumer) processBatch(b *ingest.RawBatch) error {
+	if err := c.withCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
 		return err
 	}
 	if c.first == 0 && len(b.Records) > 0 {
 		c.first = min(b.Records[0].Timestamp, c.env.Now().UnixMicro())
-		c.kept.first.Store(c.first)
+		c.journal.first.Store(c.first)
 	}
-	c.pace.took(c.env.Now(), len(b.Records), c.allowed())
-	c.keys.follow(c.live)
+	c.limiter.add(c.env.Now(), len(b.Records), c.rateLimit())
+	c.keys.tryAdvance(c.live)
 	c.h.account(c.live.Bytes())
-	c.checkFloor(b)
+	c.checkWatermark(b)
 	if c.refilled() {
 		c.endRefill()
 	}
-	c.srv.set.grew()
+	c.svc.segments.notifyRows()
 	c.observeBatch(b, newestArrival(b))
 	c.unmatched = c.rt.fields.observe(c.table.Schema, &c.out, c.unmatched, c.env.Now())
 	return nil
@@ -615,7 +615,7 @@ func (c *consumer) nextBatch(ctx context.Context) (b *ingest.RawBatch, err error
 
 // appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
 // rest is queued as separate batches, so the segment can end between them.
-func (c *consumer) appendFirst(b *ingest.RawBatch) (*ingest.RawBatch, error) {
+func (c *consumer) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
 	for c.dec.Decode(b.Records, &c.out); c.out.TooLarge; c.dec.Decode(b.Records, &c.out) {
 		var rest *ingest.RawBatch
@@ -628,14 +628,14 @@ func (c *consumer) appendFirst(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 // append appends the rows of a batch whose decoding began at start.
 func (c *consumer) append(b *ingest.RawBatch, start time.Time) error {
 	m := c.env.metrics
-	if err := c.complete(); err != nil {
+	if err := c.mergeRows(); err != nil {
 		c.closeReader()
 		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
 	}
 	decoded := time.Now()
 	m.steps.WithLabelValues(stepDecode).Observe(decoded.Sub(start).Seconds())
 	marks := c.marks(b)
-	c.show(c.live.Rows() + uint32(c.out.Rows.N))
+	c.persistWatermark(c.live.Rows() + uint32(c.out.Rows.N))
 	if err := c.appendRows(); err != nil {
 		// No row was appended. If the segment is full, the next segment rereads the batch.
 		c.full = errors.Is(err, mutable.ErrFull)
@@ -644,14 +644,14 @@ func (c *consumer) append(b *ingest.RawBatch, start time.Time) error {
 	}
 	c.markProposals(b)
 	commit := mutable.Commit{
-		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(len(c.out.Rejected) + c.toldBy().Count),
-		Mark: b.Mark, Errors: c.errors(b), Marks: marks, MaxArrivalMicros: newestArrival(b),
+		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(len(c.out.Rejected) + c.blockRejections().Count),
+		Mark: b.Mark, Errors: c.rowErrors(b), Marks: marks, MaxArrivalMicros: newestArrival(b),
 	}
 	if err := c.live.Commit(commit); err != nil {
 		return err
 	}
 	m.steps.WithLabelValues(stepAppend).Observe(time.Since(decoded).Seconds())
-	c.charge(b, time.Since(start))
+	c.meterBatch(b, time.Since(start))
 	c.next = b.Next
 	if b.Mark != "" {
 		c.mark = b.Mark

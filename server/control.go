@@ -13,7 +13,7 @@ import (
 // checks for them before every fetch, so a replica that was offline applies them too.
 
 // pausedPollInterval is how often a paused consumer checks for operator requests.
-const wishPause = time.Second
+const pausedPollInterval = time.Second
 
 // paused reports whether consumption is paused. A pause does not apply to rows that queries have
 // already seen, or to committed rows that a new replica lacks. An unknown watermark does not
@@ -21,7 +21,7 @@ const wishPause = time.Second
 func (c *consumer) paused() bool {
 	t := c.env.view.State().Tables[c.table.ID]
 	switch {
-	case t == nil || c.floor != nil && c.floor.seq != unknownFloor || c.h.refilling.Load():
+	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.refilling.Load():
 		return false
 	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
 		return t.Disabled() != nil
@@ -30,51 +30,51 @@ func (c *consumer) paused() bool {
 }
 
 // commitRequested reports whether a job has requested that the segment end now.
-func (c *consumer) askedToEnd() bool {
+func (c *consumer) commitRequested() bool {
 	return len(c.env.view.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
 }
 
-// endAsked records when a consumer of the write partition first saw a request to end its segment.
-type endAsked struct {
+// commitRequest records when a consumer of the write partition first saw a request to end its segment.
+type commitRequest struct {
 	at      time.Time
 	written ingest.Offset // the end of the committed rows at that time
 }
 
 // hasRowsBeforeRequest reports whether the segment has all SQL writes that were committed before
 // the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
-// wait is limited to endTimeout, because a block can be unavailable.
+// wait is limited to proposeTimeout, because a block can be unavailable.
 func (c *consumer) hasRowsBeforeRequest() bool {
 	if c.seg.Partition != api.WritePartition {
 		return true
 	}
-	if c.endAsked.at.IsZero() {
+	if c.commitRequest.at.IsZero() {
 		written := c.env.view.State().Tables[c.table.ID].Written()
-		c.endAsked = endAsked{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
+		c.commitRequest = commitRequest{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
 	}
-	return c.next >= c.endAsked.written || time.Since(c.endAsked.at) >= endTimeout
+	return c.next >= c.commitRequest.written || time.Since(c.commitRequest.at) >= proposeTimeout
 }
 
 // skipTo returns the offset that an operator has requested to skip to, or "".
 func (c *consumer) skipTo() ingest.Offset {
-	if to := ingest.Offset(c.order().GetSkipTo()); to > c.next {
+	if to := ingest.Offset(c.resumeRequest().GetSkipTo()); to > c.next {
 		return to
 	}
 	return ""
 }
 
 // pausedAndEmpty reports whether the table is paused and the segment has no pending work.
-func (c *consumer) idles() bool {
-	return c.paused() && c.records == 0 && !c.askedToEnd() && c.skipTo() == ""
+func (c *consumer) pausedAndEmpty() bool {
+	return c.paused() && c.records == 0 && !c.commitRequested() && c.skipTo() == ""
 }
 
 // waitPaused closes the reader, reports the PAUSED state, and sleeps for one poll interval.
-func (c *consumer) rest(ctx context.Context) {
+func (c *consumer) waitPaused(ctx context.Context) {
 	c.closeReader()
-	c.standsNoMore()
-	c.releaseUnknownFloor()
-	c.level()
+	c.clearStopped()
+	c.clearUnknownWatermark()
+	c.markCaughtUp()
 	c.setState(consumerPaused, c.pauseError())
-	c.pause(ctx, wishPause)
+	c.pause(ctx, pausedPollInterval)
 }
 
 // pauseError returns the reason for a pause that requires a decision by an operator, or nil.
@@ -88,8 +88,8 @@ func (c *consumer) pauseError() error {
 // skip ends the segment so that the next one starts at offset to.
 func (c *consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
 	c.closeReader()
-	l := &leap{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
+	l := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.env.log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)
-	return c.overTo(ctx, l, "skip")
+	return c.endWithSkip(ctx, l, "skip")
 }

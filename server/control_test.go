@@ -12,7 +12,7 @@ import (
 )
 
 // callJSON calls the controller's HTTP API, requires status 200, and decodes the response.
-func (c *cluster) ask(method, path, body string, out any) {
+func (c *cluster) callJSON(method, path, body string, out any) {
 	c.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.SetBasicAuth("admin", "x")
@@ -26,27 +26,27 @@ func (c *cluster) ask(method, path, body string, out any) {
 	}
 }
 
-type pauseAnswer struct {
+type pauseStatus struct {
 	PauseFlag         bool
 	ConsumingSegments []string
 	Comment           string
 }
 
 // awaitPaused waits until the paused table has no consuming segments.
-func (c *cluster) rests() {
+func (c *cluster) awaitPaused() {
 	c.t.Helper()
 	eventually(c.t, "the table rests", func() bool {
-		var p pauseAnswer
-		c.ask("GET", "/tables/events/pauseStatus", "", &p)
+		var p pauseStatus
+		c.callJSON("GET", "/tables/events/pauseStatus", "", &p)
 		return p.PauseFlag && len(p.ConsumingSegments) == 0
 	})
 }
 
 // checkAudit requires the table's offset audit to be clean, and returns its row count.
-func (c *cluster) audited() (rows uint64) {
+func (c *cluster) checkAudit() (rows uint64) {
 	c.t.Helper()
 	var doc struct{ Partitions []ledger.Partition }
-	c.ask("GET", "/v1/tables/events/audit", "", &doc)
+	c.callJSON("GET", "/v1/tables/events/audit", "", &doc)
 	for _, p := range doc.Partitions {
 		rows += p.Rows
 		if len(p.Faults) > 0 {
@@ -63,24 +63,24 @@ func TestPauseAndResume(t *testing.T) { testutil.VirtualTime(t, testPauseAndResu
 func testPauseAndResume(t *testing.T) {
 	c := newCluster(t, 2, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
-	var p pauseAnswer
-	c.ask("POST", "/tables/events/pauseConsumption?comment=repairs", "", &p)
+	c.awaitEvents(100)
+	var p pauseStatus
+	c.callJSON("POST", "/tables/events/pauseConsumption?comment=repairs", "", &p)
 	if !p.PauseFlag || p.Comment != "repairs" {
 		t.Errorf("pause %+v", p)
 	}
-	c.rests()
+	c.awaitPaused()
 	c.add(0, 100, 50)
-	c.durableRows(100)
+	c.awaitDurableRows(100)
 	c.restart()
-	c.rests()
-	c.holds(100)
-	c.ask("POST", "/tables/events/resumeConsumption", "", &p)
+	c.awaitPaused()
+	c.awaitEvents(100)
+	c.callJSON("POST", "/tables/events/resumeConsumption", "", &p)
 	if p.PauseFlag {
 		t.Errorf("after the pause: %+v", p)
 	}
-	c.holds(150)
-	c.audited()
+	c.awaitEvents(150)
+	c.checkAudit()
 }
 
 // Resuming at the latest offset records the skipped records as a gap.
@@ -89,17 +89,17 @@ func TestResumeAtTheEnd(t *testing.T) { testutil.VirtualTime(t, testResumeAtTheE
 func testResumeAtTheEnd(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
-	c.ask("POST", "/tables/events/pauseConsumption", "", &pauseAnswer{})
-	c.rests()
+	c.awaitEvents(100)
+	c.callJSON("POST", "/tables/events/pauseConsumption", "", &pauseStatus{})
+	c.awaitPaused()
 	c.add(0, 1000, 30)
-	c.ask("POST", "/tables/events/resumeConsumption?consumeFrom=largest", "", &pauseAnswer{})
+	c.callJSON("POST", "/tables/events/resumeConsumption?consumeFrom=largest", "", &pauseStatus{})
 	if g := c.gaps(1)[0]; g.Missing != 30 || g.FromText != "100" || g.ToText != "130" {
 		t.Errorf("gap %v", g)
 	}
 	c.add(0, 100, 20)
-	c.holds(120)
-	c.audited()
+	c.awaitEvents(120)
+	c.checkAudit()
 }
 
 func TestForceCommit(t *testing.T) { testutil.VirtualTime(t, testForceCommit) }
@@ -107,25 +107,25 @@ func TestForceCommit(t *testing.T) { testutil.VirtualTime(t, testForceCommit) }
 func testForceCommit(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	var job struct{ ForceCommitJobID string }
-	c.ask("POST", "/tables/events/forceCommit", "", &job)
+	c.callJSON("POST", "/tables/events/forceCommit", "", &job)
 	eventually(t, "the segment is committed", func() bool {
 		var s struct {
 			TotalSegmentsToBeCommitted       int
 			NumberOfSegmentsYetToBeCommitted int
 		}
-		c.ask("GET", "/tables/forceCommitStatus/"+job.ForceCommitJobID, "", &s)
+		c.callJSON("GET", "/tables/forceCommitStatus/"+job.ForceCommitJobID, "", &s)
 		return s.TotalSegmentsToBeCommitted == 1 && s.NumberOfSegmentsYetToBeCommitted == 0
 	})
 	c.add(0, 100, 10)
-	c.holds(110)
+	c.awaitEvents(110)
 }
 
 // Re-ingested records replace their rows atomically: no query misses or duplicates a row.
-func TestReadAgain(t *testing.T) { testutil.VirtualTime(t, testReadAgain) }
+func TestReingest(t *testing.T) { testutil.VirtualTime(t, testReingest) }
 
-func testReadAgain(t *testing.T) {
+func testReingest(t *testing.T) {
 	c := newCluster(t, 1, 40, "")
 	c.stream.Add(0, `{"user":"u0","n":"none"}`) // is rejected
 	c.add(0, 1, 99)
@@ -148,7 +148,7 @@ func testReadAgain(t *testing.T) {
 	}
 	eventually(t, "the preview knows all rows", func() bool { // consuming rows are known only from heartbeats
 		plan.Moves = nil
-		c.ask("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
+		c.callJSON("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
 		return plan.Rows == 99
 	})
 	if plan.Load != 0 || len(plan.Moves) != 1 || plan.Moves[0].Action != "reread" || len(plan.Moves[0].Segments) < 2 {
@@ -157,7 +157,7 @@ func testReadAgain(t *testing.T) {
 	if n := len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)); n != 1 || c.ctl.State().NumSegments() != len(plan.Moves[0].Segments) {
 		t.Error("the preview changed something")
 	}
-	c.ask("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
+	c.callJSON("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
 	eventually(t, "the refused record has its row", func() bool {
 		n := rows()
 		if n != -1 && n != 99 && n != 100 {
@@ -166,44 +166,44 @@ func testReadAgain(t *testing.T) {
 		return n == 100
 	})
 	c.add(0, 100, 100)
-	c.holds(200)
-	if n := c.audited(); n < 100 {
+	c.awaitEvents(200)
+	if n := c.checkAudit(); n < 100 {
 		t.Errorf("%d rows are accounted for", n)
 	}
 }
 
 // Both replicas apply force commit, re-ingestion, pause and skip, and end with identical files.
-func TestWishesReachAllReplicas(t *testing.T) {
+func TestOperatorRequestsReachAllReplicas(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testWishesReachAllReplicas)
+	testutil.VirtualTime(t, testOperatorRequestsReachAllReplicas)
 }
 
-func testWishesReachAllReplicas(t *testing.T) {
+func testOperatorRequestsReachAllReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 100)
-	a.holds(100)
-	b.holds(100)
-	a.ask("POST", "/tables/events/forceCommit", "", &struct{}{})
-	a.durable(1)
+	a.awaitEvents(100)
+	b.awaitEvents(100)
+	a.callJSON("POST", "/tables/events/forceCommit", "", &struct{}{})
+	a.awaitDurable(1)
 	a.add(0, 100, 50)
-	b.holds(150)
+	b.awaitEvents(150)
 	var plan struct{ Load uint64 }
-	a.ask("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
+	a.callJSON("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
 	eventually(t, "what was read again is there", func() bool {
 		l := a.ctl.State().Load(plan.Load)
 		return l.GetStatus() == pb.LoadStatus_LOAD_COMMITTED && l.Rows == 150
 	})
-	a.holds(150)
-	b.holds(150)
-	a.ask("POST", "/tables/events/pauseConsumption", "", &pauseAnswer{})
-	a.rests()
+	a.awaitEvents(150)
+	b.awaitEvents(150)
+	a.callJSON("POST", "/tables/events/pauseConsumption", "", &pauseStatus{})
+	a.awaitPaused()
 	a.add(0, 1000, 30)
-	a.ask("POST", "/tables/events/resumeConsumption?consumeFrom=largest", "", &pauseAnswer{})
+	a.callJSON("POST", "/tables/events/resumeConsumption?consumeFrom=largest", "", &pauseStatus{})
 	a.gaps(1)
 	a.add(0, 150, 50)
-	a.holds(200)
-	b.holds(200)
-	alike(t, r)
-	a.audited()
+	a.awaitEvents(200)
+	b.awaitEvents(200)
+	awaitSameFiles(t, r)
+	a.checkAudit()
 }

@@ -34,9 +34,9 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 	}
 	c.fs = disk
 	c.start()
-	c.holds(rows)
-	c.durableRows(rows - 99)
-	c.holds(rows)
+	c.awaitEvents(rows)
+	c.awaitDurableRows(rows - 99)
+	c.awaitEvents(rows)
 	eventually(t, "no fault", func() bool { h, ready := c.srv.Health(); return ready && h["segments"] == "ok" })
 }
 
@@ -50,10 +50,10 @@ func testDiskFaultPasses(t *testing.T) {
 	c.fs = broken
 	c.start()
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	broken.down.Store(true)
 	c.add(0, 50, 300)
-	c.holds(350)
+	c.awaitEvents(350)
 	eventually(t, "the fault is visible", func() bool {
 		for _, r := range c.srv.heartbeat().Segments {
 			if r.State == stateError && r.Error != "" {
@@ -63,9 +63,9 @@ func testDiskFaultPasses(t *testing.T) {
 		return false
 	})
 	broken.down.Store(false)
-	c.durable(3)
-	c.holds(350)
-	if p := c.srv.set.memory.pending.Load(); p != 0 {
+	c.awaitDurable(3)
+	c.awaitEvents(350)
+	if p := c.srv.segments.memory.pending.Load(); p != 0 {
 		t.Errorf("%d bytes wait for builds that are done", p)
 	}
 }

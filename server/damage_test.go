@@ -25,16 +25,16 @@ func TestTruncatedFileHeals(t *testing.T) { testutil.VirtualTime(t, testTruncate
 func testTruncatedFileHeals(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := c.total(); sqlerr.Code(err) != sqlerr.DataCorrupted {
 		t.Errorf("reading a file that was cut short: %v", err)
 	}
-	c.holds(2500)
+	c.awaitEvents(2500)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
 		t.Errorf("the file was not set aside: %v", err)
 	}
@@ -63,9 +63,9 @@ func TestUnopenedFileIsKept(t *testing.T) { testutil.VirtualTime(t, testUnopened
 func testUnopenedFileIsKept(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	before, err := os.Stat(path)
 	if err != nil {
@@ -75,7 +75,7 @@ func testUnopenedFileIsKept(t *testing.T) {
 	fs.denied.Store(4)
 	c.fs = fs
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	after, err := os.Stat(path)
 	if err != nil || !os.SameFile(before, after) {
 		t.Errorf("the file was replaced: %v", err)
@@ -94,9 +94,9 @@ func testScrubRestores(t *testing.T) {
 	c.scrub = 20 * time.Millisecond
 	c.restart()
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	file := c.srv.env.path(seg.TableId, seg.Name)
+	file := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	object := strings.TrimPrefix(seg.Uri, "file://")
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -117,7 +117,7 @@ func testScrubRestores(t *testing.T) {
 				b, err := os.ReadFile(place.path)
 				return err == nil && bytes.Equal(b, whole)
 			})
-			c.holds(1500)
+			c.awaitEvents(1500)
 		}
 	}
 }
@@ -130,10 +130,10 @@ func TestRepairKeepsObjectOfOwner(t *testing.T) {
 func testRepairKeepsObjectOfOwner(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	dropped := &pb.Segment{Name: "of_a_clone", FileOf: seg.Name, TableId: seg.TableId, Uri: seg.Uri, Crc: seg.Crc, Bytes: seg.Bytes}
-	if err := os.Link(c.srv.env.path(seg.TableId, seg.Name), c.srv.env.path(seg.TableId, dropped.Name)); err != nil {
+	if err := os.Link(c.srv.env.segmentPath(seg.TableId, seg.Name), c.srv.env.segmentPath(seg.TableId, dropped.Name)); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.srv.sealed.repairObject(t.Context(), dropped); err != nil {
@@ -152,7 +152,7 @@ func testScrubReports(t *testing.T) {
 	c.scrub = 20 * time.Millisecond
 	c.restart()
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.deep.down.Store(true)
 	if err := os.Remove(strings.TrimPrefix(seg.Uri, "file://")); err != nil {
@@ -165,7 +165,7 @@ func testScrubReports(t *testing.T) {
 				return r.Name == seg.Name && strings.Contains(r.Error, "it is missing")
 			})
 	})
-	whole, err := os.ReadFile(c.srv.env.path(seg.TableId, seg.Name))
+	whole, err := os.ReadFile(c.srv.env.segmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,18 +25,18 @@ type mask struct {
 
 // deletedFilter applies delete bitmaps.
 type deletedFilter struct {
-	env *serverEnv
-	set *segmentSet
+	env      *serverEnv
+	segments *segmentSet
 }
 
 func (s *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = s.visible(in.Fragment, in.Segments)
+	in.Segments, err = s.maskDeleted(in.Fragment, in.Segments)
 	return in, err
 }
 
 // maskDeleted hides the rows that were deleted as of the fragment's planning state or by its own
 // transaction. A query therefore sees an UPDATE in all segments or in none.
-func (s *deletedFilter) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
 		return segs, nil
 	}
@@ -62,9 +62,9 @@ func (s *deletedFilter) visible(f *plan.Fragment, segs []segment.Segment) ([]seg
 		}
 		switch {
 		case len(extra) > 0:
-			out[i], err = maskedOwn(seg, sets, extra)
+			out[i], err = maskUncached(seg, sets, extra)
 		case len(sets) > 0:
-			out[i], err = s.masked(seg, name, sets)
+			out[i], err = s.maskCached(seg, name, sets)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
@@ -94,7 +94,7 @@ func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 // hold them before the state has arrived.
 func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
-		return !isPrivate(seg)
+		return !isUncommitted(seg)
 	}
 	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
 		uint64(seg.NumDocs()) > api.Numbers(recorded)
@@ -136,7 +136,7 @@ func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([
 }
 
 // maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
-func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
+func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
 	dead, err := api.UnionOfDead(sets)
 	if err != nil {
 		return nil, err
@@ -156,9 +156,9 @@ func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (se
 }
 
 // maskCached hides the rows in sets. Masks of sealed segments are cached in the segment's handle.
-func (s *deletedFilter) masked(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
+func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
 	index := sets[len(sets)-1].Index
-	h, file := s.set.get(name), seg
+	h, file := s.segments.get(name), seg
 	if v, ok := seg.(*immutable.View); ok { // views are per query, so cache by the underlying segment
 		file = v.Remote
 	}
@@ -169,7 +169,7 @@ func (s *deletedFilter) masked(seg segment.Segment, name string, sets []*pb.Dead
 		return segment.Mask(seg, segment.VisibleDocs(m), m.Identity())
 	}
 	if h != nil {
-		if m := h.maskOf(file, index); m != nil {
+		if m := h.cachedMask(file, index); m != nil {
 			return over(m), nil
 		}
 	}
@@ -183,12 +183,12 @@ func (s *deletedFilter) masked(seg segment.Segment, name string, sets []*pb.Dead
 	}
 	m := segment.MaskDead(file, docs, new(segment.Identity))
 	if h != nil {
-		h.keepMask(file, index, m)
+		h.cacheMask(file, index, m)
 	}
 	return over(m), nil
 }
 
-func (h *holder) maskOf(file segment.Segment, index uint64) *segment.Masked {
+func (h *handle) cachedMask(file segment.Segment, index uint64) *segment.Masked {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	i := slices.IndexFunc(h.masks, func(m *mask) bool { return m.file == file && m.index == index })
@@ -201,7 +201,7 @@ func (h *holder) maskOf(file segment.Segment, index uint64) *segment.Masked {
 // maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
-func (h *holder) keepMask(file segment.Segment, index uint64, masked *segment.Masked) {
+func (h *handle) cacheMask(file segment.Segment, index uint64, masked *segment.Masked) {
 	m := &mask{file, index, masked}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -87,7 +87,7 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 			}
 			s := &deletedFilter{env: &serverEnv{envConfig: envConfig{view: viewOf(t, &pb.WatchEvent{Index: 2, Snapshot: true, SnapshotEnd: true, Changes: changes})}}}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, Dead: 1}}
-			segs, err := s.visible(f, []segment.Segment{tc.seg})
+			segs, err := s.maskDeleted(f, []segment.Segment{tc.seg})
 			var missing *MissingError
 			switch {
 			case tc.want == nil && errors.As(err, &missing):

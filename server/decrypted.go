@@ -28,7 +28,7 @@ import (
 const decryptedIdle = time.Minute
 
 // decryptedMemory accounts for the memory of decrypted columns.
-type decrypted struct {
+type decryptedMemory struct {
 	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
 	tight atomic.Bool
 	// held is the last measured usage plus what fragments have decrypted since. promised is
@@ -37,7 +37,7 @@ type decrypted struct {
 	passed         atomic.Int64 // segments that were read through the block cache
 }
 
-func (d *decrypted) register(r prometheus.Registerer) {
+func (d *decryptedMemory) register(r prometheus.Registerer) {
 	r.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory holding decrypted parts of encrypted segment files, in bytes."},
 			func() float64 { return float64(d.held.Load()) }),
@@ -59,14 +59,14 @@ type encryptedFile struct {
 
 // reserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
 // elements of segs that do not fit with block-cache views. Call done after releasing the segments.
-func (s *sealedService) fitDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
+func (s *sealedService) reserveDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
 	var promised int64
 	var viewed []segment.Segment
 	var session *blockcache.Session
 	d, now, t := &s.decrypted, s.env.Now().Unix(), s.env.view.State().Tables[f.Leaf.Table.ID]
 	for i, seg := range segs {
 		file, ok := seg.(*immutable.Segment)
-		h := s.set.get(seg.Metadata().Name)
+		h := s.segments.get(seg.Metadata().Name)
 		if !ok || !file.Sparse() || h == nil || t == nil || t.Def == nil {
 			continue
 		}
@@ -84,7 +84,7 @@ func (s *sealedService) fitDecrypted(ctx context.Context, f *plan.Fragment, segs
 		if session == nil {
 			session = s.cache.Session(ctx)
 		}
-		if pieces := h.encrypted.inPieces(session, file); pieces != nil { // otherwise reading the file reports the error
+		if pieces := h.encrypted.viaBlockCache(session, file); pieces != nil { // otherwise reading the file reports the error
 			segs[i], viewed = pieces.View(session), append(viewed, file)
 			d.passed.Add(1)
 		}
@@ -98,7 +98,7 @@ func (s *sealedService) fitDecrypted(ctx context.Context, f *plan.Fragment, segs
 
 // viaBlockCache returns a reader of file that goes through the block cache, or nil if the file is
 // unreadable.
-func (e *encryptedFile) inPieces(session *blockcache.Session, file *immutable.Segment) *immutable.Remote {
+func (e *encryptedFile) viaBlockCache(session *blockcache.Session, file *immutable.Segment) *immutable.Remote {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.of == file {
@@ -127,17 +127,17 @@ func (e *encryptedFile) is(seg segment.Segment) bool {
 
 // evictDecrypted measures the decrypted memory and, near the limit, reopens the least recently used
 // segments. Only the reconcile loop calls it.
-func (s *sealedService) boundDecrypted(st *clusterview.State) {
+func (s *sealedService) evictDecrypted(st *clusterview.State) {
 	if s.cfg.Keys == nil {
 		return
 	}
 	type use struct {
-		h          *holder
+		h          *handle
 		held, used int64
 	}
 	var uses []use
 	var held, size int64
-	for _, h := range s.set.all() {
+	for _, h := range s.segments.all() {
 		if n, total, ok := h.decryptedSize(); ok {
 			uses = append(uses, use{h, n, h.encrypted.used.Load()})
 			held, size = held+n, size+total
@@ -159,7 +159,7 @@ func (s *sealedService) boundDecrypted(st *clusterview.State) {
 			continue
 		}
 		held -= u.held
-		s.env.task(seg.Name, func(context.Context) error { return failed(stepLoad, s.reopen(t, seg, u.h)) })
+		s.env.startTask(seg.Name, func(context.Context) error { return stepFailed(stepLoad, s.reopen(t, seg, u.h)) })
 	}
 }
 

@@ -7,19 +7,19 @@ import (
 
 const (
 	// throttleFactor is the maximum ratio of a build's waiting time to its working time.
-	deferFactor = 3
+	throttleFactor = 3
 	// maxThrottleWait limits one wait; throttlePoll is the polling interval within it.
-	deferMost, deferStep = 100 * time.Millisecond, time.Millisecond
+	maxThrottleWait, throttlePoll = 100 * time.Millisecond, time.Millisecond
 )
 
 // buildThrottle slows a segment build while queries run. Go has no goroutine priorities, so a build
 // on a small server would multiply query latency. The delay is harmless, because the rows are
 // served from memory meanwhile.
-type deference struct {
+type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
-	wanted func() bool
-	now    func() time.Time
-	sleep  func(time.Duration)
+	shouldYield func() bool
+	now         func() time.Time
+	sleep       func(time.Duration)
 
 	since  time.Time // start of the current unit of work
 	credit time.Duration
@@ -28,20 +28,20 @@ type deference struct {
 
 // newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is
 // over budget or the server is draining.
-func (s *sealedService) newDeference() *deference {
+func (s *sealedService) newBuildThrottle() *buildThrottle {
 	wanted := func() bool {
-		return s.env.leaves.Load() > 0 && s.set.memory.held.Load() <= s.set.memory.room() && !s.env.draining.Load()
+		return s.env.runningLeaves.Load() > 0 && s.segments.memory.held.Load() <= s.segments.memory.budget() && !s.env.draining.Load()
 	}
-	return &deference{wanted: wanted, now: time.Now, sleep: time.Sleep, since: time.Now()}
+	return &buildThrottle{shouldYield: wanted, now: time.Now, sleep: time.Sleep, since: time.Now()}
 }
 
 // yield is called between units of work.
-func (d *deference) yield() {
+func (d *buildThrottle) yield() {
 	from := d.now()
-	d.credit = min(d.credit+deferFactor*from.Sub(d.since), deferMost)
+	d.credit = min(d.credit+throttleFactor*from.Sub(d.since), maxThrottleWait)
 	runtime.Gosched() // let consumers and new queries run
-	for d.wanted() && d.now().Sub(from) < d.credit {
-		d.sleep(deferStep)
+	for d.shouldYield() && d.now().Sub(from) < d.credit {
+		d.sleep(throttlePoll)
 	}
 	d.since = d.now()
 	d.waited += d.since.Sub(from)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestBuildsGiveWay(t *testing.T) {
+func TestBuildThrottle(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		name          string
@@ -18,10 +18,10 @@ func TestBuildsGiveWay(t *testing.T) {
 		{"long pieces", time.Second, time.Hour, 110 * time.Second},
 	} {
 		var clock time.Duration
-		d := deference{
-			wanted: func() bool { return clock < c.queries },
-			now:    func() time.Time { return time.Time{}.Add(clock) },
-			sleep:  func(d time.Duration) { clock += d },
+		d := buildThrottle{
+			shouldYield: func() bool { return clock < c.queries },
+			now:         func() time.Time { return time.Time{}.Add(clock) },
+			sleep:       func(d time.Duration) { clock += d },
 		}
 		for range 100 {
 			clock += c.piece

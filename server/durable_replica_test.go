@@ -21,16 +21,16 @@ func TestReplicaWithFullDiskDoesNotCount(t *testing.T) {
 			slices.Reverse(servers)
 		}
 		old, full := servers[0], servers[1]
-		old.holds(100)
+		old.awaitEvents(100)
 		full.disk.dead.Store(true)
 		old.srv.Close()
 		testutil.EventuallyWithin(t, 10*time.Minute, func() error {
-			if c := full.srv.tables.consumer(consuming().Name); c == nil || c.describe().Rows != 100 {
+			if c := full.srv.consumers.consumer(consuming().Name); c == nil || c.describe().Rows != 100 {
 				return errors.New("the second server has not read the stream")
 			}
 			return nil
 		})
-		time.Sleep(5 * keepInterval)
+		time.Sleep(5 * journalInterval)
 		if slices.Contains(consuming().Serving, full.id) {
 			t.Error("the replica counts as serving")
 		}

@@ -24,7 +24,7 @@ import (
 
 // tableDirs maps the subdirectories whose entries start with a table ID to their encrypted file
 // format.
-var tableFolders = map[string]crypt.Form{"segments": crypt.Whole, "block-cache": crypt.Whole, "keys": crypt.Whole, "consuming": crypt.Growing}
+var tableDirs = map[string]crypt.Form{"segments": crypt.Whole, "block-cache": crypt.Whole, "keys": crypt.Whole, "consuming": crypt.Growing}
 
 // encryptionRule assigns table keys to table files and the cluster key to all others. The identity
 // files stay in plaintext: they are never rewritten, so they would pin an old key.
@@ -33,10 +33,10 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 		rel, _ := filepath.Rel(dataDir, name) // on error, the file belongs to no table
 		folder, rest, _ := strings.Cut(filepath.ToSlash(rel), "/")
 		switch strings.TrimSuffix(folder, ".tmp") {
-		case clusterFile, clusterSumFile, folderFile:
+		case clusterFile, clusterSumFile, dirIDFile:
 			return crypt.Clear, ""
 		}
-		form, ofTable := tableFolders[folder]
+		form, ofTable := tableDirs[folder]
 		if !ofTable {
 			return crypt.Growing, ""
 		}
@@ -58,7 +58,7 @@ func (s *Server) checkEncryption(st *clusterview.State) error {
 }
 
 // tableLocked reports whether a table is disabled because its encryption key is unavailable.
-func locked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
+func tableLocked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
 
 func (s *sealedService) keyOf(t *clusterview.Table) string {
 	return cmp.Or(t.Def.Config.Encryption.Key, s.cfg.Keys.ClusterKey())
@@ -66,8 +66,8 @@ func (s *sealedService) keyOf(t *clusterview.Table) string {
 
 // needsKeyCheck reports whether a segment's files have yet to be checked against the table's
 // current key.
-func (s *sealedService) keyUnchecked(t *clusterview.Table, h *holder) bool {
-	if s.cfg.Keys == nil || locked(t) {
+func (s *sealedService) needsKeyCheck(t *clusterview.Table, h *handle) bool {
+	if s.cfg.Keys == nil || tableLocked(t) {
 		return false
 	}
 	checked := h.encrypted.key.Load()
@@ -75,23 +75,23 @@ func (s *sealedService) keyUnchecked(t *clusterview.Table, h *holder) bool {
 }
 
 // reencrypt rewrites a segment's files with the table's key, unless they already use it.
-func (s *sealedService) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
-	release, err := slot(ctx, s.warmSlots)
+func (s *sealedService) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
+	release, err := acquireSlot(ctx, s.warmSlots)
 	if err != nil {
 		return err
 	}
 	defer release()
-	path, key := s.env.path(seg.TableId, seg.Name), s.keyOf(t)
+	path, key := s.env.segmentPath(seg.TableId, seg.Name), s.keyOf(t)
 	derived, _ := crypt.Outdated(s.env.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // usually there is no derived file
 	if derived {
 		s.removeDerived(seg.TableId, seg.Name)
 	}
 	old, err := crypt.Outdated(s.env.FS, s.cfg.Keys, path)
 	if old {
-		err = s.writeAgain(path, seg)
+		err = s.rewriteFile(path, seg)
 	}
 	if errors.Is(err, vfs.ErrLocked) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE { // the object may have a later key
-		err = s.obtain(ctx, t, seg)
+		err = s.download(ctx, t, seg)
 	}
 	if err == nil && (old || derived) {
 		err = s.reopen(t, seg, h)
@@ -100,14 +100,14 @@ func (s *sealedService) reencrypt(ctx context.Context, t *clusterview.Table, seg
 	case errors.Is(err, segment.ErrCorrupt):
 		s.Quarantine(seg.Name, err)
 	case err != nil && !errors.Is(err, fs.ErrNotExist): // the scrubber restores a missing file
-		return failed(stepLoad, err)
+		return stepFailed(stepLoad, err)
 	}
 	h.encrypted.key.Store(&key)
 	return nil
 }
 
 // rewriteFile replaces a segment file with a fresh copy of the same plaintext.
-func (s *sealedService) writeAgain(path string, seg *pb.Segment) error {
+func (s *sealedService) rewriteFile(path string, seg *pb.Segment) error {
 	f, err := s.env.FS.Open(path)
 	if err != nil {
 		return err
@@ -122,14 +122,14 @@ func (s *sealedService) writeAgain(path string, seg *pb.Segment) error {
 
 // reopen serves a segment from a new mapping of its file. The last query that uses the old mapping
 // releases it.
-func (s *sealedService) reopen(t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) reopen(t *clusterview.Table, seg *pb.Segment, h *handle) error {
 	file, err := s.openLocal(seg)
 	if err != nil {
 		return err
 	}
 	file = s.preferDerived(t, seg, file)
 	h.encrypted.opened.Store(file.Held())
-	if !h.replace(file) {
+	if !h.replaceFile(file) {
 		file.Release()
 	}
 	h.invalidateLayout()

@@ -13,14 +13,14 @@ import (
 )
 
 // proposeTimeout limits one proposal to the controller.
-const endTimeout = 3 * time.Second
+const proposeTimeout = 3 * time.Second
 
 // endResponseWait is how long a consumer blocks on an end proposal before it continues reading, so
 // that a stalled controller does not delay new rows.
-const endPatience = 100 * time.Millisecond
+const endResponseWait = 100 * time.Millisecond
 
 // endCall is an EndSegment request whose response has not been handled.
-type asked struct {
+type endCall struct {
 	reason string
 	start  time.Time
 	done   chan struct{} // closed when the fields below are set
@@ -32,37 +32,37 @@ type asked struct {
 // if the segment is complete. It returns false if the request failed or a later end offset won, and
 // the consumer then continues.
 func (c *consumer) end(ctx context.Context, reason string, partitionDone bool) bool {
-	if c.asked != nil && c.answer(ctx, endTimeout) {
+	if c.pendingEnd != nil && c.awaitEndResponse(ctx, proposeTimeout) {
 		return true
 	}
-	c.ask(ctx, reason, partitionDone)
-	return c.answer(ctx, endTimeout)
+	c.sendEnd(ctx, reason, partitionDone)
+	return c.awaitEndResponse(ctx, proposeTimeout)
 }
 
 // endAtThreshold is like end, but continues reading if the response is slow. Rows past the agreed
 // end are carried over to the next segment.
 func (c *consumer) endAtThreshold(ctx context.Context, reason string) bool {
-	if !readsOn(reason) || c.beyond(hardBound) {
+	if !canCarryOver(reason) || c.exceeds(hardBound) {
 		return c.end(ctx, reason, false)
 	}
-	c.ask(ctx, reason, false)
-	return c.answer(ctx, endPatience)
+	c.sendEnd(ctx, reason, false)
+	return c.awaitEndResponse(ctx, endResponseWait)
 }
 
 // canCarryOver reports whether a segment that ends for this reason may keep reading and pass the
 // surplus to the next segment.
-func readsOn(reason string) bool {
+func canCarryOver(reason string) bool {
 	return reason == "rows" || reason == "bytes" || reason == "time" || reason == "memory"
 }
 
 // sendEnd sends an end proposal asynchronously.
-func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
-	a := &asked{reason: reason, start: time.Now(), done: make(chan struct{})}
-	c.asked, c.lastTry = a, a.start
-	c.propose()
+func (c *consumer) sendEnd(ctx context.Context, reason string, partitionDone bool) {
+	a := &endCall{reason: reason, start: time.Now(), done: make(chan struct{})}
+	c.pendingEnd, c.lastTry = a, a.start
+	c.recordProposal()
 	request := c.endRequest(reason, partitionDone)
-	safego.Go(&c.env.wg, func() (err error) {
-		ctx, cancel := context.WithTimeout(ctx, endTimeout)
+	safego.Go(&c.env.WG, func() (err error) {
+		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
 		a.res, err = c.env.Controller.EndSegment(ctx, request)
 		return err
@@ -75,8 +75,8 @@ func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
 
 // awaitEndResponse handles the response to the pending proposal if it arrives in time. Its result
 // has the same meaning as that of end.
-func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
-	a, limit := c.asked, time.NewTimer(patience)
+func (c *consumer) awaitEndResponse(ctx context.Context, patience time.Duration) bool {
+	a, limit := c.pendingEnd, time.NewTimer(patience)
 	defer limit.Stop()
 	select {
 	case <-a.done:
@@ -85,7 +85,7 @@ func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
-	c.asked = nil
+	c.pendingEnd = nil
 	if a.err != nil {
 		c.endFailed(ctx, a.err)
 		return false
@@ -93,16 +93,16 @@ func (c *consumer) answer(ctx context.Context, patience time.Duration) bool {
 	c.env.health.set("controller", "ok")
 	c.env.metrics.steps.WithLabelValues(stepSeal).Observe(time.Since(a.start).Seconds())
 	c.env.metrics.sealed.WithLabelValues(a.reason).Inc()
-	return c.ended(a.res, a.reason)
+	return c.applyEnd(a.res, a.reason)
 }
 
 // hasEndResponse reports whether the pending proposal has finished.
-func (c *consumer) answered() bool {
-	if c.asked == nil {
+func (c *consumer) hasEndResponse() bool {
+	if c.pendingEnd == nil {
 		return false
 	}
 	select {
-	case <-c.asked.done:
+	case <-c.pendingEnd.done:
 		return true
 	default:
 		return false
@@ -111,7 +111,7 @@ func (c *consumer) answered() bool {
 
 // recordProposal remembers the current offset as a possible end, since a proposal can win even if
 // its response is lost.
-func (c *consumer) propose() {
+func (c *consumer) recordProposal() {
 	if n := len(c.proposals); n == 0 || c.proposals[n-1].end != c.next {
 		c.proposals = append(c.proposals, proposal{end: c.next, first: c.seg.FirstSeq + uint64(c.live.Rows())})
 	}
@@ -124,8 +124,8 @@ func (c *consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentR
 		Records: c.records, Rejected: c.rejected, PartitionDone: partitionDone,
 		TimeMicros: c.env.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
 	}
-	if l := c.leap; l != nil {
-		r.Gap, r.NewGeneration, r.Stream, r.EndMark = l.gap(c, r.TimeMicros), l.anew, l.stream, ""
+	if l := c.pendingSkip; l != nil {
+		r.Gap, r.NewGeneration, r.Stream, r.EndMark = l.gap(c, r.TimeMicros), l.newGeneration, l.stream, ""
 	}
 	return r
 }
@@ -142,7 +142,7 @@ func (c *consumer) endFailed(ctx context.Context, err error) {
 	if !refused {
 		c.env.health.set("controller", err.Error())
 	}
-	if refused || c.beyond(hardBound) {
+	if refused || c.exceeds(hardBound) {
 		c.setState(consumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
 		c.pause(ctx, time.Second)
 	}
@@ -154,8 +154,8 @@ const yieldTime = 10 * time.Second
 
 // defersToReplicas reports whether this replica lags and should leave a time or schema threshold to
 // the others for now.
-func (c *consumer) yields() bool {
-	if len(c.seg.Replicas) < 2 || !c.late && !c.h.cold.Load() {
+func (c *consumer) defersToReplicas() bool {
+	if len(c.seg.Replicas) < 2 || !c.backlogged && !c.h.cold.Load() {
 		c.dueSince = time.Time{}
 		return false
 	}
@@ -168,34 +168,34 @@ func (c *consumer) yields() bool {
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the
 // view to show the segment. If it cannot, the reconcile loop starts the segment later and the rows
 // are reread.
-func (c *consumer) beginNext(next *pb.Segment, left *leftover) {
-	s := c.srv
-	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.placedHere(next) || s.set.get(next.Name) != nil {
+func (c *consumer) startNext(next *pb.Segment, left *carryOver) {
+	s := c.svc
+	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.assigned(next) || s.segments.get(next.Name) != nil {
 		return
 	}
 	t := s.env.view.State().Tables[next.TableId]
 	if t == nil || t.Def == nil || t.Def.Schema.Version < next.SchemaVersion {
 		return
 	}
-	if err := s.launch(c.rt, t, next, &heritage{left: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load(), saved: c.h.saved.Load()}); err != nil {
+	if err := s.launch(c.rt, t, next, &handoff{carried: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load(), saved: c.h.saved.Load()}); err != nil {
 		s.env.log.Warn("cannot consume next segment yet", "table", t.Name, "segment", next.Name, "err", err)
 	}
 }
 
-func (e *serverEnv) placedHere(seg *pb.Segment) bool {
+func (e *serverEnv) assigned(seg *pb.Segment) bool {
 	return slices.Contains(seg.Replicas, e.Instance.Id)
 }
 
 // endPartition ends the last segment of a closed partition, retrying until it succeeds.
 func (c *consumer) endPartition(ctx context.Context) (done bool, err error) {
-	c.rt.lookNow() // discover the child partitions
+	c.rt.requestDiscovery() // discover the child partitions
 	for ctx.Err() == nil {
-		if c.observedEnd() || c.goal == nil && c.end(ctx, "shard_end", true) {
+		if c.completeIfEnded() || c.goal == nil && c.end(ctx, "shard_end", true) {
 			return true, nil
 		}
 		if c.goal == nil {
 			c.pause(ctx, time.Second)
-		} else if err := c.readAll(); err != nil {
+		} else if err := c.advanceToGoal(); err != nil {
 			return false, err
 		}
 	}

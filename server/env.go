@@ -38,16 +38,16 @@ type serverEnv struct {
 
 	// ctx is canceled when the server closes, which then waits for the goroutines in WG.
 	ctx context.Context
-	wg  sync.WaitGroup
-	// wake and beatNow carry requests to the reconcile loop and the heartbeat loop.
-	wake, beatNow chan struct{}
+	WG  sync.WaitGroup
+	// reconcileRequests and heartbeatRequests carry requests to the reconcile loop and the heartbeat loop.
+	reconcileRequests, heartbeatRequests chan struct{}
 
 	// starting is true until the server again serves the segments that it served before it started.
 	starting atomic.Bool
 	// draining is true once the server has stopped consuming in order to shut down.
 	draining atomic.Bool
-	// leaves is the number of running leaf fragments, to which segment builds yield.
-	leaves atomic.Int64
+	// runningLeaves is the number of running leaf fragments, to which segment builds yield.
+	runningLeaves atomic.Int64
 	// emptyAtStart is true if the data directory was new when this process started.
 	emptyAtStart bool
 	// waitForSegments is how long a fragment waits for segments or cluster state that its broker
@@ -59,7 +59,7 @@ type serverEnv struct {
 func newEnv(ctx context.Context, cfg envConfig, m *metrics) *serverEnv {
 	e := &serverEnv{
 		envConfig: cfg, metrics: m, tasks: newTaskSet(), ctx: ctx, waitForSegments: defaultWait,
-		wake: make(chan struct{}, 1), beatNow: make(chan struct{}, 1),
+		reconcileRequests: make(chan struct{}, 1), heartbeatRequests: make(chan struct{}, 1),
 	}
 	e.starting.Store(true)
 	return e

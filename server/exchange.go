@@ -19,12 +19,12 @@ import (
 )
 
 // senderFactory returns a function that connects to a receiver of the fragment's rows.
-func (s *execService) ways(ctx *fn.Context) exchange.Ways {
+func (s *execService) senderFactory(ctx *fn.Context) exchange.Ways {
 	return func(to plan.Receiver, port int) (exchange.Outlet, error) {
 		if me := s.env.Instance.Id; to.Instance == me {
 			return s.stages.Way(ctx, to.Stage, port, "server "+me)
 		}
-		return s.outlet(ctx, to, port)
+		return s.openSender(ctx, to, port)
 	}
 }
 
@@ -34,11 +34,11 @@ func (s *execService) runStage(ctx context.Context, end context.CancelCauseFunc,
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
 	defer fctx.Memory.Close()
-	return s.stages.Run(fctx, f, s.cfg.Spill, s.ways(fctx), emit)
+	return s.stages.Run(fctx, f, s.cfg.Spill, s.senderFactory(fctx), emit)
 }
 
 // openSender connects to a stage on another server.
-func (s *execService) outlet(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
+func (s *execService) openSender(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	me := s.env.Instance.Id
 	inst := s.env.view.State().Instances[to.Instance]
 	if inst == nil || inst.GrpcAddr == "" {
@@ -50,25 +50,25 @@ func (s *execService) outlet(ctx context.Context, to plan.Receiver, port int) (e
 	}
 	own, stop := context.WithCancel(ctx)
 	stream, err := client.Exchange(own)
-	o := &outlet{from: me, to: to.Instance, stream: stream, stop: stop}
+	o := &exchangeSender{from: me, to: to.Instance, stream: stream, stop: stop}
 	if err == nil {
 		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
 	}
 	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, the first batch gets the real status
 		stop()
-		return nil, o.lost(err)
+		return nil, o.connectionError(err)
 	}
 	return o, nil
 }
 
 // exchangeSender sends batches to a stage on another server.
-type outlet struct {
+type exchangeSender struct {
 	from, to string
 	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply]
 	stop     context.CancelFunc
 }
 
-func (o *outlet) Put(b *column.Batch) error {
+func (o *exchangeSender) Put(b *column.Batch) error {
 	raw, err := batchcodec.Encode(b)
 	if err != nil {
 		return err
@@ -76,28 +76,28 @@ func (o *outlet) Put(b *column.Batch) error {
 	return o.send(&pb.ExchangeChunk{Batch: raw})
 }
 
-func (o *outlet) send(c *pb.ExchangeChunk) error {
+func (o *exchangeSender) send(c *pb.ExchangeChunk) error {
 	err := o.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded
-		if err = o.answer(); err == nil {
+		if err = o.awaitResponse(); err == nil {
 			return exchange.ErrEnough
 		}
 		return err
 	}
 	if err != nil {
-		return o.lost(err)
+		return o.connectionError(err)
 	}
 	return nil
 }
 
-func (o *outlet) answer() error {
+func (o *exchangeSender) awaitResponse() error {
 	if _, err := o.stream.CloseAndRecv(); err != nil {
-		return o.lost(err)
+		return o.connectionError(err)
 	}
 	return nil
 }
 
-func (o *outlet) End(err error) error {
+func (o *exchangeSender) End(err error) error {
 	defer o.stop()
 	if err != nil {
 		return nil // the receiver sees the stream canceled
@@ -105,11 +105,11 @@ func (o *outlet) End(err error) error {
 	if err := o.send(&pb.ExchangeChunk{Last: true}); err != nil {
 		return err
 	}
-	return o.answer()
+	return o.awaitResponse()
 }
 
 // connectionError wraps a transport error with the names of both servers.
-func (o *outlet) lost(err error) error {
+func (o *exchangeSender) connectionError(err error) error {
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", o.from, o.to, api.Plain(err))
 }
 
@@ -122,7 +122,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 	if err := checkVersion(c.ProtocolVersion); err != nil {
 		return err
 	}
-	in, err := g.s.executor.stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
+	in, err := g.s.fragments.stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
 	for err == nil {
 		if c, err = from.Recv(); err != nil || c.Last {
 			in.End(err)

@@ -80,15 +80,15 @@ func TestQueriesDuringFaults(t *testing.T) {
 	c.link.down.Store(false)
 	c.link.lose.Store(0)
 	c.deep.down.Store(false)
-	c.holds(80 * 40)
+	c.awaitEvents(80 * 40)
 	close(stop)
 	wg.Wait()
 	if answered < 20 {
 		t.Errorf("only %d queries were answered", answered)
 	}
-	c.durableRows(80*40 - 2*99)
-	c.holds(80 * 40)
-	c.contiguous()
+	c.awaitDurableRows(80*40 - 2*99)
+	c.awaitEvents(80 * 40)
+	c.checkContiguous()
 }
 
 // New rows stay visible while EndSegment hangs, and move to the next segment when it returns.
@@ -101,16 +101,16 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 	c.add(0, 0, 100)
 	eventually(t, "the end of the segment is proposed", func() bool { return c.link.proposed.Load() != nil })
 	c.add(0, 100, 60)
-	c.holds(160)
+	c.awaitEvents(160)
 	if n := len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)); n != 1 {
 		t.Fatalf("%d consuming segments before the answer", n)
 	}
 	c.link.frozen.Store(nil)
 	close(frozen)
 	c.add(0, 160, 240)
-	c.durableRows(300)
-	c.holds(400)
-	c.contiguous()
+	c.awaitDurableRows(300)
+	c.awaitEvents(400)
+	c.checkContiguous()
 }
 
 // Closing a server releases every segment reference.
@@ -135,7 +135,7 @@ func TestNothingStaysRetained(t *testing.T) {
 	}
 	seen := map[segment.Segment]bool{}
 	note := func() {
-		for _, h := range c.srv.set.all() {
+		for _, h := range c.srv.segments.all() {
 			if !h.isSealed() {
 				continue
 			}
@@ -150,7 +150,7 @@ func TestNothingStaysRetained(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		note()
 	}
-	c.holds(1500)
+	c.awaitEvents(1500)
 	eventually(t, "all is built", func() bool { note(); return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 15 })
 	note()
 	close(stop)
@@ -164,7 +164,7 @@ func TestNothingStaysRetained(t *testing.T) {
 			t.Errorf("segment %s is still open", seg.Metadata().Name)
 		}
 	}
-	if n := c.srv.set.memory.held.Load(); n != 0 {
+	if n := c.srv.segments.memory.held.Load(); n != 0 {
 		t.Errorf("%d bytes are still counted", n)
 	}
 }

@@ -11,11 +11,11 @@ import (
 // feedService holds what the feeders of all tables on a server share.
 type feedService struct {
 	// These default to the constants of the same names. Tests lower them before the start.
-	feedHeld                          int64
-	feedLook, feedPatience, feedAgain time.Duration
+	maxBufferedBytes                                 int64
+	electionInterval, failoverAfter, recheckInterval time.Duration
 
-	// feeders is the number of running sessions, which a draining server waits for.
-	feeders atomic.Int32
+	// sessions is the number of running sessions, which a draining server waits for.
+	sessions atomic.Int32
 
 	env               *serverEnv
 	peers             *peers
@@ -26,7 +26,7 @@ type feedService struct {
 // newFeedService returns a service whose feeders list partitions every discoveryInterval.
 func newFeedService(env *serverEnv, pool *peers, writes *writeStore, discoveryInterval time.Duration) *feedService {
 	return &feedService{
-		feedHeld: feedHeld, feedLook: feedLook, feedPatience: feedPatience, feedAgain: feedAgain,
+		maxBufferedBytes: maxBufferedBytes, electionInterval: electionInterval, failoverAfter: failoverAfter, recheckInterval: recheckInterval,
 		env: env, peers: pool, writes: writes, discoveryInterval: discoveryInterval,
 	}
 }
@@ -35,24 +35,26 @@ func newFeedService(env *serverEnv, pool *peers, writes *writeStore, discoveryIn
 type feedTable struct {
 	*streamTable
 	env      *serverEnv
-	srv      *feedService
+	svc      *feedService
 	events   ingest.Events
 	appended func(table uint32) uint64
-	fed      fedState
+	status   feedStatus
 }
 
 // newTable returns a feed that is idle until Run. events receives the notifications of its source.
 // appended provides backpressure: it returns how far the local consumer of the write partition has
 // read, or 0 if there is none.
 func (s *feedService) newTable(t *streamTable, events ingest.Events, appended func(table uint32) uint64) *feedTable {
-	return &feedTable{streamTable: t, env: s.env, srv: s, events: events, appended: appended}
+	return &feedTable{streamTable: t, env: s.env, svc: s, events: events, appended: appended}
 }
 
 // unreachable reports whether the stream has been unresponsive for long enough to fail over.
-func (rt *feedTable) unreachable() bool { return rt.fed.cutOff(rt.srv.feedPatience) }
+func (rt *feedTable) unreachable() bool { return rt.status.unreachable(rt.svc.failoverAfter) }
 
 // pendingErrors returns the rejected records that are not stored in any segment yet.
-func (rt *feedTable) pendingErrors() []segment.RowError { return rt.fed.unshown(refusals{}).List }
+func (rt *feedTable) pendingErrors() []segment.RowError {
+	return rt.status.pendingRejected(rejectedRecords{}).List
+}
 
 // startError returns why no partition has been read and since when (Unix µs), or "" if one has.
-func (rt *feedTable) startError() (why string, since int64) { return rt.fed.never() }
+func (rt *feedTable) startError() (why string, since int64) { return rt.status.startError() }

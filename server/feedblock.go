@@ -19,13 +19,13 @@ import (
 
 const (
 	// minBlockRows is the row count at which a partition reader encodes a batch as its own block.
-	feedBlockRows = 8 << 10
+	minBlockRows = 8 << 10
 	// maxBlockBytes is the size above which a block is split, so that it fits in an RPC message.
-	feedBlockBytes = 16 << 20
+	maxBlockBytes = 16 << 20
 )
 
 // encodedBlock is a block of rows that has not been staged yet.
-type feedBlock struct {
+type encodedBlock struct {
 	data   []byte
 	digest []byte
 	rows   int
@@ -33,12 +33,12 @@ type feedBlock struct {
 
 // rejectedRecords describes stream records that produced no rows. It is appended to a block as
 // JSON, so that the segment that receives the block reports them.
-type refusals struct {
+type rejectedRecords struct {
 	Count int
 	List  []segment.RowError // at most mutable.MaxErrors
 }
 
-func (r *refusals) add(o refusals) {
+func (r *rejectedRecords) add(o rejectedRecords) {
 	r.Count += o.Count
 	r.List = append(r.List, o.List[:min(len(o.List), max(mutable.MaxErrors-len(r.List), 0))]...)
 }
@@ -50,13 +50,13 @@ func newFeedID() string {
 }
 
 // encodeRows encodes rows as one or more blocks.
-func encodeRows(rows *column.Batch) ([]*feedBlock, error) {
+func encodeRows(rows *column.Batch) ([]*encodedBlock, error) {
 	data, err := rowblock.Append(nil, rows)
 	if err != nil {
 		return nil, err
 	}
-	if len(data) <= feedBlockBytes || rows.N == 1 {
-		return []*feedBlock{{data: data, digest: rowblock.Digest(rows), rows: rows.N}}, nil
+	if len(data) <= maxBlockBytes || rows.N == 1 {
+		return []*encodedBlock{{data: data, digest: rowblock.Digest(rows), rows: rows.N}}, nil
 	}
 	first, err := encodeRows(rows.Slice(0, rows.N/2))
 	if err != nil {
@@ -67,25 +67,25 @@ func encodeRows(rows *column.Batch) ([]*feedBlock, error) {
 }
 
 // setRows copies n rows out of a decoder's buffers.
-func (p *feedPart) keep(rows []column.Encoded, n int) (err error) {
+func (p *feedPart) setRows(rows []column.Encoded, n int) (err error) {
 	p.n = n
-	if n >= feedBlockRows {
+	if n >= minBlockRows {
 		data, err := rowblock.AppendRuns(nil, n, rows)
-		if err == nil && len(data) > feedBlockBytes {
-			p.blocks, err = encodeRows(flat(rows, n))
+		if err == nil && len(data) > maxBlockBytes {
+			p.blocks, err = encodeRows(flatten(rows, n))
 		} else {
-			p.blocks = []*feedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n}}
+			p.blocks = []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n}}
 		}
 		return err
 	}
 	if n > 0 {
-		p.rows = flat(rows, n)
+		p.rows = flatten(rows, n)
 	}
 	return nil
 }
 
 // flatten copies n rows into a new batch.
-func flat(rows []column.Encoded, n int) *column.Batch {
+func flatten(rows []column.Encoded, n int) *column.Batch {
 	out := &column.Batch{N: n, Cols: make([]*column.Vector, len(rows))}
 	for i := range rows {
 		if rows[i].IDs != nil {
@@ -100,8 +100,8 @@ func flat(rows []column.Encoded, n int) *column.Batch {
 
 // stage encodes parts as blocks, in row order, and stores them durably. If carry is true, small
 // blocks may be inlined in the commit instead.
-func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.WriteBlock, error) {
-	list, err := joined(parts)
+func (f *feeder) stage(parts []*feedPart, refused rejectedRecords, carry bool) ([]*pb.WriteBlock, error) {
+	list, err := coalesce(parts)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
@@ -116,23 +116,23 @@ func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.W
 	now, size := time.Now(), 0
 	out, files := make([]*pb.WriteBlock, len(list)), make([]blocks.Block, len(list))
 	for i, x := range list {
-		f.made++
-		b := &pb.WriteBlock{Id: api.BlockID(f.id, uint64(f.made), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
+		f.blockCount++
+		b := &pb.WriteBlock{Id: api.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
 			Crc: blocks.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
 		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
 		size += len(x.data)
 	}
 	out[len(out)-1].RefusedBytes = uint32(len(tail))
-	if carry && size <= api.SmallBlock && f.srv.holdsMore(f.table.ID) {
+	if carry && size <= api.SmallBlock && f.svc.canInline(f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
 		}
 		return out, nil
 	}
-	if err := f.srv.writes.blocks.Put(files...); err != nil {
+	if err := f.svc.writes.blocks.Put(files...); err != nil {
 		return nil, err
 	}
-	others := f.copies(out, files)
+	others := f.replicate(out, files)
 	for _, b := range out {
 		b.Servers = append([]string{f.env.Instance.Id}, others...)
 	}
@@ -140,7 +140,7 @@ func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.W
 }
 
 // coalesce returns the blocks of parts, merging consecutive small parts.
-func joined(parts []*feedPart) (out []*feedBlock, err error) {
+func coalesce(parts []*feedPart) (out []*encodedBlock, err error) {
 	var few *column.Batch
 	flush := func() error {
 		if few == nil {
@@ -170,7 +170,7 @@ func joined(parts []*feedPart) (out []*feedBlock, err error) {
 }
 
 // canInline reports whether the cluster state has capacity for more inline blocks of a table.
-func (s *feedService) holdsMore(table uint32) bool {
+func (s *feedService) canInline(table uint32) bool {
 	held := uint64(0)
 	tables := s.env.view.State().Tables
 	for _, t := range tables {
@@ -181,7 +181,7 @@ func (s *feedService) holdsMore(table uint32) bool {
 
 // replicate copies blocks to other replicas and returns the servers that stored them. It skips
 // unavailable replicas, so that ingestion continues.
-func (f *feeder) copies(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
+func (f *feeder) replicate(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
 	st := f.env.view.State()
 	seg := st.Tables[f.table.ID].WriteSegment()
 	for _, id := range seg.GetReplicas() {
@@ -202,11 +202,11 @@ func (f *feeder) copies(list []*pb.WriteBlock, files []blocks.Block) (out []stri
 }
 
 func (f *feeder) copyTo(in *pb.Instance, list []*pb.WriteBlock, files []blocks.Block) error {
-	client, err := f.srv.peers.client(in.GrpcAddr)
+	client, err := f.svc.peers.client(in.GrpcAddr)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(f.ctx, feedAnswer+time.Second)
+	ctx, cancel := context.WithTimeout(f.ctx, probeTimeout+time.Second)
 	defer cancel()
 	for i, b := range list {
 		if _, err := client.StageBlock(ctx, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: files[i].Data}); err != nil {
@@ -217,4 +217,4 @@ func (f *feeder) copyTo(in *pb.Instance, list []*pb.WriteBlock, files []blocks.B
 }
 
 // commitAuthor returns the author that is recorded for a stream's commits.
-func fedBy(t *schema.Table) string { return t.Config.Stream.Kind + ":" + t.Config.Stream.Topic }
+func commitAuthor(t *schema.Table) string { return t.Config.Stream.Kind + ":" + t.Config.Stream.Topic }

@@ -15,37 +15,37 @@ import (
 const (
 	// emptyBatchDelay is how long records without rows wait for rows to be committed with. Rejected
 	// records are persisted only with a block.
-	emptyCut = 10 * time.Second
+	emptyBatchDelay = 10 * time.Second
 	// maxUnappendedRows is how far commits may run ahead of the consuming segment, since queries
 	// wait for those rows.
-	feedAhead = 1 << 20
+	maxUnappendedRows = 1 << 20
 	// maxBufferedBytes limits the memory of all open micro-batches of a table.
-	feedHeld = 128 << 20
+	maxBufferedBytes = 128 << 20
 )
 
 // microBatch accumulates the records of one commit.
-type feedCut struct {
-	all     []*feedPart
-	parts   []*feedPart      // parts that are not staged yet
-	staged  []*pb.WriteBlock // blocks of the spilled parts
-	ranges  []*pb.FedRange
-	begun   time.Time
-	rows    int   // staged and unstaged
-	held    int64 // bytes of parts
-	message string
-	refused refusals
-	hurry   bool // a partition has ended, and its children wait for this commit
+type microBatch struct {
+	all      []*feedPart
+	parts    []*feedPart      // parts that are not staged yet
+	staged   []*pb.WriteBlock // blocks of the spilled parts
+	ranges   []*pb.FedRange
+	begun    time.Time
+	rows     int   // staged and unstaged
+	bytes    int64 // bytes of parts
+	message  string
+	rejected rejectedRecords
+	urgent   bool // a partition has ended, and its children wait for this commit
 }
 
-func (c *feedCut) add(p *feedPart) {
+func (c *microBatch) add(p *feedPart) {
 	if c.begun.IsZero() {
 		c.begun = time.Now()
 	}
 	c.all, c.parts = append(c.all, p), append(c.parts, p)
 	c.rows += p.n
-	c.held += p.size()
-	c.refused.add(p.refused)
-	c.hurry = c.hurry || p.to.Done
+	c.bytes += p.size()
+	c.rejected.add(p.rejected)
+	c.urgent = c.urgent || p.to.Done
 	for _, r := range c.ranges {
 		if r.To.Partition == p.to.Partition {
 			r.To, r.Gaps = p.to, append(r.Gaps, p.gaps...)
@@ -58,14 +58,14 @@ func (c *feedCut) add(p *feedPart) {
 // gather groups the readers' parts into micro-batches, which close after a time or a row count. If
 // the stream has commit markers, each partition has its own micro-batches, which close at a marker.
 func (f *feeder) gather() error {
-	open := map[uint32]*feedCut{}
-	var ready []*feedCut
+	open := map[uint32]*microBatch{}
+	var ready []*microBatch
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		wait := time.Hour
 		for k, c := range open {
-			if left := f.left(c); left <= 0 {
+			if left := f.timeLeft(c); left <= 0 {
 				ready = append(ready, c)
 				delete(open, k)
 			} else {
@@ -73,7 +73,7 @@ func (f *feeder) gather() error {
 			}
 		}
 		timer.Reset(wait)
-		in, out, next := f.parts, f.cuts, (*feedCut)(nil)
+		in, out, next := f.parts, f.batches, (*microBatch)(nil)
 		if len(ready) == 0 {
 			out = nil
 		} else {
@@ -90,7 +90,7 @@ func (f *feeder) gather() error {
 			}
 			c := open[key]
 			if c == nil {
-				c = &feedCut{}
+				c = &microBatch{}
 				open[key] = c
 			}
 			c.add(p)
@@ -98,9 +98,9 @@ func (f *feeder) gather() error {
 				c.message = p.message
 				ready = append(ready, c)
 				delete(open, key)
-			} else if c.held < f.srv.feedHeld/int64(len(open)) {
+			} else if c.bytes < f.svc.maxBufferedBytes/int64(len(open)) {
 				continue
-			} else if err := f.lighten(c); err != nil {
+			} else if err := f.spill(c); err != nil {
 				return err
 			}
 		case out <- next:
@@ -113,7 +113,7 @@ func (f *feeder) gather() error {
 }
 
 // timeLeft returns the time until a micro-batch closes.
-func (f *feeder) left(c *feedCut) time.Duration {
+func (f *feeder) timeLeft(c *microBatch) time.Duration {
 	how := f.table.Config.Stream.Commits
 	if how.Marker == "" {
 		if how.Rows == 0 {
@@ -124,33 +124,33 @@ func (f *feeder) left(c *feedCut) time.Duration {
 		}
 	}
 	switch {
-	case how.Rows > 0 && c.rows >= how.Rows, c.hurry:
+	case how.Rows > 0 && c.rows >= how.Rows, c.urgent:
 		return 0
 	case how.Time == 0:
 		return time.Hour
 	case c.rows == 0:
-		how.Time = max(how.Time, emptyCut)
+		how.Time = max(how.Time, emptyBatchDelay)
 	}
 	return time.Until(c.begun.Add(how.Time))
 }
 
 // spill stages the buffered rows of an open micro-batch to free their memory.
-func (f *feeder) lighten(c *feedCut) error {
+func (f *feeder) spill(c *microBatch) error {
 	f.staging.Lock()
 	defer f.staging.Unlock()
-	list, err := f.stage(c.parts, refusals{}, false)
+	list, err := f.stage(c.parts, rejectedRecords{}, false)
 	for _, p := range c.parts {
 		p.rows, p.blocks = nil, nil
 	}
-	c.staged, c.parts, c.held = append(c.staged, list...), nil, 0
+	c.staged, c.parts, c.bytes = append(c.staged, list...), nil, 0
 	return err
 }
 
 // runCommits commits micro-batches in order.
-func (f *feeder) commits() error {
+func (f *feeder) runCommits() error {
 	for {
 		select {
-		case c := <-f.cuts:
+		case c := <-f.batches:
 			if err := f.commit(c); err != nil {
 				return err
 			}
@@ -160,9 +160,9 @@ func (f *feeder) commits() error {
 	}
 }
 
-func (f *feeder) commit(c *feedCut) error {
+func (f *feeder) commit(c *microBatch) error {
 	begun := time.Now()
-	refused := f.rt.fed.unshown(c.refused)
+	refused := f.rt.status.pendingRejected(c.rejected)
 	f.staging.Lock()
 	list, err := f.stage(c.parts, refused, len(c.staged) == 0)
 	f.staging.Unlock()
@@ -171,25 +171,25 @@ func (f *feeder) commit(c *feedCut) error {
 	}
 	all := append(c.staged, list...)
 	cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: f.table.ID, Blocks: all, Fed: c.ranges}},
-		Info: &pb.CommitInfo{Author: fedBy(f.table), Message: c.message, Token: offsetsOf(c.ranges)}}
+		Info: &pb.CommitInfo{Author: commitAuthor(f.table), Message: c.message, Token: formatRanges(c.ranges)}}
 	if _, err := f.propose(cmd); err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
-			sleep(f.ctx, f.srv.feedLook/4)
+			sleep(f.ctx, f.svc.electionInterval/4)
 		}
 		return err
 	}
 	if len(list) > 0 {
-		refused = refusals{}
+		refused = rejectedRecords{}
 	}
-	f.rt.fed.keep(refused)
+	f.rt.status.setRejected(refused)
 	f.env.metrics.steps.WithLabelValues(stepCommit).Observe(time.Since(begun).Seconds())
-	f.rt.fed.committed(f, c)
+	f.rt.status.committed(f, c)
 	return f.awaitConsumer()
 }
 
 // formatRanges formats the offset ranges of a commit, for example "0:100-250" for offsets [100,
 // 250) of partition 0.
-func offsetsOf(list []*pb.FedRange) string {
+func formatRanges(list []*pb.FedRange) string {
 	out := make([]string, len(list))
 	for i, r := range list {
 		out[i] = fmt.Sprintf("%d:%s-%s", r.To.Partition, r.From.OffsetText, r.To.OffsetText)
@@ -203,7 +203,7 @@ func (f *feeder) awaitConsumer() error {
 	for f.ctx.Err() == nil {
 		t := f.env.view.State().Tables[f.table.ID]
 		taken := f.rt.appended(f.table.ID)
-		if taken == 0 || t.Written() <= taken+feedAhead {
+		if taken == 0 || t.Written() <= taken+maxUnappendedRows {
 			return nil
 		}
 		sleep(f.ctx, 5*time.Millisecond)

@@ -22,44 +22,44 @@ import (
 
 const (
 	// electionInterval is how often a server checks whether it should feed a table.
-	feedLook = time.Second
+	electionInterval = time.Second
 	// probeTimeout limits a liveness probe of another server.
-	feedAnswer = 2 * time.Second
+	probeTimeout = 2 * time.Second
 	// backoffResetAfter is how long a session must run for the retry backoff to be reset.
-	feedRetry = 5 * time.Second
+	backoffResetAfter = 5 * time.Second
 	// failoverAfter is how long a stream may be unresponsive before another server takes over.
 	// recheckInterval is how often the first server then retries the stream.
-	feedPatience = 15 * time.Second
-	feedAgain    = time.Minute
+	failoverAfter   = 15 * time.Second
+	recheckInterval = time.Minute
 )
 
 // errSessionObsolete ends a session that must restart with new settings or move to another server.
-var errFeedsNoMore = errors.New("the table's ingestion settings changed")
+var errSessionObsolete = errors.New("the table's ingestion settings changed")
 
 // runFeed feeds the table whenever this server is its feeder. It returns when the table's context
 // is canceled.
-func (rt *feedTable) keepFed() {
+func (rt *feedTable) runFeed() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
-		def := rt.table()
-		feeds, paused := rt.feeds()
+		def := rt.Def()
+		feeds, paused := rt.isFeeder()
 		if !feeds || paused {
-			rt.fed.rest(rt, paused && feeds)
-			rt.listen(def)
-			sleep(rt.ctx, rt.srv.feedLook)
+			rt.status.setInactive(rt, paused && feeds)
+			rt.recheckStream(def)
+			sleep(rt.ctx, rt.svc.electionInterval)
 			continue
 		}
 		begun := time.Now()
-		rt.srv.feeders.Add(1)
-		err := safego.Call(func() error { return rt.feed(def) })
-		rt.srv.feeders.Add(-1)
-		if rt.ctx.Err() != nil || errors.Is(err, errFeedsNoMore) {
+		rt.svc.sessions.Add(1)
+		err := safego.Call(func() error { return rt.runSession(def) })
+		rt.svc.sessions.Add(-1)
+		if rt.ctx.Err() != nil || errors.Is(err, errSessionObsolete) {
 			continue
 		}
-		if time.Since(begun) > feedRetry {
+		if time.Since(begun) > backoffResetAfter {
 			wait.reset()
 		}
-		rt.fed.fault(err)
+		rt.status.recordError(err)
 		rt.env.log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
 		sleep(rt.ctx, wait.next())
 	}
@@ -67,17 +67,17 @@ func (rt *feedTable) keepFed() {
 
 // isFeeder reports whether this server should feed the table, and whether the table is paused. A
 // server that cannot reach the stream defers to one that can.
-func (rt *feedTable) feeds() (feeds, paused bool) {
-	s := rt.srv
+func (rt *feedTable) isFeeder() (feeds, paused bool) {
+	s := rt.svc
 	st := s.env.view.State()
-	t := st.Tables[rt.table().ID]
+	t := st.Tables[rt.Def().ID]
 	seg := t.WriteSegment()
 	if seg == nil || s.env.draining.Load() || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
 		return false, false
 	}
 	order := feedOrder(seg)
 	before := slices.Index(order, s.env.Instance.Id)
-	takes := func(id string) bool { return rt.ctx.Err() != nil || s.isThere(st.Instances[id], seg) }
+	takes := func(id string) bool { return rt.ctx.Err() != nil || s.peerCanFeed(st.Instances[id], seg) }
 	if slices.ContainsFunc(order[:before], takes) || rt.unreachable() && slices.ContainsFunc(order[before+1:], takes) {
 		return false, false
 	}
@@ -92,27 +92,27 @@ func feedOrder(seg *pb.Segment) []string {
 }
 
 // recheckStream periodically tests whether an unreachable stream has recovered.
-func (rt *feedTable) listen(def *schema.Table) {
-	if !rt.fed.tries(rt.srv.feedAgain) {
+func (rt *feedTable) recheckStream(def *schema.Table) {
+	if !rt.status.recheckDue(rt.svc.recheckInterval) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(rt.ctx, streamCheckTime)
+	ctx, cancel := context.WithTimeout(rt.ctx, checkTimeout)
 	defer cancel()
 	src, _, err := rt.openStream(ctx, def, nil)
 	if err == nil {
 		defer src.Close()
-		err = tryStream(ctx, src, def.Config.Stream)
+		err = checkSource(ctx, src, def.Config.Stream)
 	}
-	rt.fed.heard(err)
+	rt.status.recordContact(err)
 }
 
 // peerCanFeed reports whether another server is reachable and has not lost contact with the table's
 // stream.
-func (s *feedService) isThere(in *pb.Instance, seg *pb.Segment) bool {
+func (s *feedService) peerCanFeed(in *pb.Instance, seg *pb.Segment) bool {
 	if in == nil || in.GrpcAddr == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(s.env.ctx, feedAnswer)
+	ctx, cancel := context.WithTimeout(s.env.ctx, probeTimeout)
 	defer cancel()
 	r := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true, Feeds: true}
 	err := s.peers.fromPeer(ctx, in, r, func(r *copyReader) error {
@@ -130,33 +130,33 @@ func (s *feedService) isThere(in *pb.Instance, seg *pb.Segment) bool {
 // of settings. One reader per partition sends parts to gather, which forms micro-batches, and
 // runCommits commits one while the next is gathered.
 type feeder struct {
-	env    *serverEnv
-	srv    *feedService
-	rt     *feedTable
-	table  *schema.Table
-	rules  *eventRules
-	src    ingest.Source
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	parts  chan *feedPart
-	cuts   chan *feedCut
-	id     string // prefix of the session's block IDs
+	env     *serverEnv
+	svc     *feedService
+	rt      *feedTable
+	table   *schema.Table
+	rules   *eventRules
+	src     ingest.Source
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	parts   chan *feedPart
+	batches chan *microBatch
+	id      string // prefix of the session's block IDs
 
-	moves   uint32     // offsetResets at the start of the session
-	staging sync.Mutex // serializes stage
-	made    int        // number of blocks created; guarded by staging
+	resets     uint32     // offsetResets at the start of the session
+	staging    sync.Mutex // serializes stage
+	blockCount int        // number of blocks created; guarded by staging
 }
 
 // runSession runs one feeder session with the given table definition.
-func (rt *feedTable) feed(def *schema.Table) error {
-	s := rt.srv
+func (rt *feedTable) runSession(def *schema.Table) error {
+	s := rt.svc
 	rules, err := newEventRules(def)
 	if err != nil {
 		return err
 	}
 	src, warnings, err := rt.openStream(rt.ctx, def, rt.events)
 	if err != nil {
-		rt.fed.heard(err)
+		rt.status.recordContact(err)
 		return err
 	}
 	defer src.Close()
@@ -164,10 +164,10 @@ func (rt *feedTable) feed(def *schema.Table) error {
 		s.env.log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}
 	ctx, cancel := context.WithCancelCause(rt.ctx)
-	f := &feeder{env: s.env, srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
+	f := &feeder{env: s.env, svc: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), batches: make(chan *microBatch), id: newFeedID(), resets: rt.offsetResets()}
 	s.env.log.Info("transactional stream ingestion started", "table", def.Name)
 	var tasks sync.WaitGroup
-	for _, run := range []func() error{f.watch, f.discover, f.gather, f.commits} {
+	for _, run := range []func() error{f.watch, f.discover, f.gather, f.runCommits} {
 		safego.Go(&tasks, run, f.abortOn)
 	}
 	tasks.Wait()
@@ -185,17 +185,17 @@ func (f *feeder) abortOn(err error) {
 // watch ends the session when the definition or the offsets change, the table is paused, or another
 // server takes over.
 func (f *feeder) watch() error {
-	for sleep(f.ctx, f.srv.feedLook) {
-		if feeds, paused := f.rt.feeds(); !feeds || paused || f.rt.table() != f.table || f.rt.moves() != f.moves {
-			return errFeedsNoMore
+	for sleep(f.ctx, f.svc.electionInterval) {
+		if feeds, paused := f.rt.isFeeder(); !feeds || paused || f.rt.Def() != f.table || f.rt.offsetResets() != f.resets {
+			return errSessionObsolete
 		}
 	}
 	return nil
 }
 
 // offsetResets returns how many times operators have moved the table's offsets.
-func (rt *feedTable) moves() (n uint32) {
-	t := rt.env.view.State().Tables[rt.table().ID]
+func (rt *feedTable) offsetResets() (n uint32) {
+	t := rt.env.view.State().Tables[rt.Def().ID]
 	if t == nil {
 		return 0
 	}
@@ -208,11 +208,11 @@ func (rt *feedTable) moves() (n uint32) {
 // discover periodically starts readers for new partitions. Running readers continue if the listing
 // fails.
 func (f *feeder) discover() error {
-	readers := map[uint32]*partFeeder{}
+	readers := map[uint32]*partitionReader{}
 	var running sync.WaitGroup
 	defer running.Wait()
 	for {
-		err := f.look(readers, &running)
+		err := f.startReaders(readers, &running)
 		switch {
 		case f.ctx.Err() != nil:
 			return nil
@@ -222,18 +222,18 @@ func (f *feeder) discover() error {
 			f.env.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
 			f.env.log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
 		}
-		f.rt.fed.keeps(f.src.RetentionMillis(f.ctx))
-		if !sleep(f.ctx, f.srv.discoveryInterval) {
+		f.rt.status.setRetention(f.src.RetentionMillis(f.ctx))
+		if !sleep(f.ctx, f.svc.discoveryInterval) {
 			return nil
 		}
 	}
 }
 
 // startReaders starts a reader for each unread partition whose parents are fully committed.
-func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) error {
+func (f *feeder) startReaders(readers map[uint32]*partitionReader, running *sync.WaitGroup) error {
 	parts, err := f.src.Partitions(f.ctx)
 	if f.ctx.Err() == nil {
-		f.rt.fed.heard(err)
+		f.rt.status.recordContact(err)
 	}
 	if err != nil {
 		return fmt.Errorf("could not list stream partitions: %w", err)
@@ -241,12 +241,12 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 	if err := f.register(parts); err != nil {
 		return err
 	}
-	for _, p := range append(parts, f.forgotten(parts)...) {
+	for _, p := range append(parts, f.expiredPartitions(parts)...) {
 		at, old := f.committed(p.ID), readers[p.ID]
-		if at == nil || readToEnd(p, at) || old != nil && !(old.ended.Load() && at.Done) || !f.parentsDone(p, parts) {
+		if at == nil || fullyCommitted(p, at) || old != nil && !(old.ended.Load() && at.Done) || !f.parentsDone(p, parts) {
 			continue
 		}
-		r, err := f.newPartFeeder(p, at)
+		r, err := f.newPartitionReader(p, at)
 		if err != nil {
 			return err
 		}
@@ -258,7 +258,7 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 
 // expiredPartitions returns the partitions that left the stream before they were fully read. Their
 // readers detect and record the gap.
-func (f *feeder) forgotten(parts []ingest.Partition) (out []ingest.Partition) {
+func (f *feeder) expiredPartitions(parts []ingest.Partition) (out []ingest.Partition) {
 	t := f.env.view.State().Tables[f.table.ID]
 	if t == nil || len(parts) == 0 {
 		return nil
@@ -273,16 +273,16 @@ func (f *feeder) forgotten(parts []ingest.Partition) (out []ingest.Partition) {
 
 // fullyCommitted reports whether a partition was committed to its end. A partition with the same ID
 // in a recreated stream is a different partition.
-func readToEnd(p ingest.Partition, at *pb.FedPartition) bool {
+func fullyCommitted(p ingest.Partition, at *pb.FedPartition) bool {
 	return at.Done && (p.Stream == "" || at.Stream == "" || p.Stream == at.Stream)
 }
 
 // committed returns a partition's committed position in this server's view, or nil.
 func (f *feeder) committed(partition uint32) *pb.FedPartition {
-	return fedUpTo(f.env.view.State().Tables[f.table.ID], partition)
+	return committedPosition(f.env.view.State().Tables[f.table.ID], partition)
 }
 
-func fedUpTo(t *clusterview.Table, partition uint32) *pb.FedPartition {
+func committedPosition(t *clusterview.Table, partition uint32) *pb.FedPartition {
 	if t == nil {
 		return nil
 	}
@@ -299,14 +299,14 @@ func (f *feeder) parentsDone(p ingest.Partition, parts []ingest.Partition) bool 
 	return !slices.ContainsFunc(p.Parents, func(id uint32) bool {
 		at := f.committed(id)
 		i := slices.IndexFunc(parts, func(p ingest.Partition) bool { return p.ID == id })
-		return at != nil && !at.Done || at != nil && i >= 0 && !readToEnd(parts[i], at)
+		return at != nil && !at.Done || at != nil && i >= 0 && !fullyCommitted(parts[i], at)
 	})
 }
 
 // register commits the start offsets of new partitions, so that all feeders agree on them. The
 // initial partitions start at the configured position, and later ones at their first record.
 func (f *feeder) register(parts []ingest.Partition) error {
-	start, err := startOf(f.table.Config.Stream)
+	start, err := parseStart(f.table.Config.Stream)
 	if err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 		if f.committed(p.ID) != nil {
 			continue
 		}
-		off, err := f.src.Resolve(f.ctx, p.ID, startIn(p, start))
+		off, err := f.src.Resolve(f.ctx, p.ID, partitionStart(p, start))
 		if err != nil {
 			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 		}
@@ -340,7 +340,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 	var wait backoff
 	for {
-		ctx, cancel := context.WithTimeout(f.ctx, endTimeout)
+		ctx, cancel := context.WithTimeout(f.ctx, proposeTimeout)
 		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
 		cancel()
 		var refused *api.Error

@@ -41,7 +41,7 @@ func BenchmarkFeed(b *testing.B) {
 				return false
 			}
 			taken := uint64(0)
-			for _, x := range c.srv.tables.allConsumers() {
+			for _, x := range c.srv.consumers.allConsumers() {
 				if seg := t.Segment(x.name()); seg != nil {
 					taken = seg.FirstSeq + x.describe().Rows
 				}

@@ -163,7 +163,7 @@ func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEn
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feeds.feedHeld = 4 << 10 } // force open commits to spill
+	c.tune = func(s *Server) { s.feeds.maxBufferedBytes = 4 << 10 } // force open commits to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -192,12 +192,12 @@ func testMarkersEndCommits(t *testing.T) {
 }
 
 // unlistableStream fails a number of partition listings.
-type shyStream struct {
+type unlistableStream struct {
 	*servertest.Stream
 	silent atomic.Int32 // remaining failures
 }
 
-func (s *shyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+func (s *unlistableStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if s.silent.Add(-1) >= 0 {
 		return nil, errors.New("too many requests")
 	}
@@ -211,7 +211,7 @@ func TestFedPartitionsFollowEachOther(t *testing.T) {
 
 func testFedPartitionsFollowEachOther(t *testing.T) {
 	c := newController(t, 1)
-	s := &shyStream{Stream: c.stream}
+	s := &unlistableStream{Stream: c.stream}
 	c.open = func() ingest.Source { return s }
 	c.start()
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.on.gap":"resume"`))
@@ -243,7 +243,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 		c.srv.peerSlots <- struct{}{}
 	}
 	st := c.srv.View().State()
-	if !c.srv.feeds.isThere(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
+	if !c.srv.feeds.peerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
 		t.Error("a busy server seems to be away")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {
@@ -256,7 +256,7 @@ func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOf
 
 func testOffsetsOfFedTable(t *testing.T) {
 	c := newController(t, 1)
-	c.tune = func(s *Server) { s.feeds.feedLook = 10 * time.Millisecond }
+	c.tune = func(s *Server) { s.feeds.electionInterval = 10 * time.Millisecond }
 	c.start()
 	c.serveController()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
@@ -273,17 +273,17 @@ func testOffsetsOfFedTable(t *testing.T) {
 	var status struct {
 		PauseFlag bool `json:"pauseFlag"`
 	}
-	c.ask("POST", "/tables/fed/pauseConsumption", "", &status)
+	c.callJSON("POST", "/tables/fed/pauseConsumption", "", &status)
 	if !status.PauseFlag {
 		t.Error("the table is not paused")
 	}
 	eventually(t, "the feeder rests", func() bool {
-		reports := c.srv.tables.feedReports()
+		reports := c.srv.consumers.feedReports()
 		return len(reports) == 1 && reports[0].State == consumerPaused
 	})
 	eventually(t, "the pause status omits the segment of SQL writes", func() bool {
-		var p pauseAnswer
-		c.ask("GET", "/tables/fed/pauseStatus", "", &p)
+		var p pauseStatus
+		c.callJSON("GET", "/tables/fed/pauseStatus", "", &p)
 		return len(p.ConsumingSegments) == 0
 	})
 	add(3)
@@ -293,7 +293,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	sees("1:7")
-	c.ask("POST", "/tables/fed/resumeConsumption?consumeFrom=offset:3", "", &status)
+	c.callJSON("POST", "/tables/fed/resumeConsumption?consumeFrom=offset:3", "", &status)
 	sees("0:2 1:7")
 	if gaps := c.gaps(1); gaps[0].Missing != 2 {
 		t.Errorf("gaps: %v", gaps)
@@ -301,37 +301,37 @@ func testOffsetsOfFedTable(t *testing.T) {
 	var plan struct {
 		Moves []struct{ Action, From, To string }
 	}
-	c.ask("POST", "/v1/tables/fed/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
+	c.callJSON("POST", "/v1/tables/fed/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
 	if len(plan.Moves) != 1 || plan.Moves[0].Action != "again" || plan.Moves[0].From != "4" || plan.Moves[0].To != "0" {
 		t.Errorf("plan: %+v", plan)
 	}
-	c.ask("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)
+	c.callJSON("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)
 	sees("0:2 1:5")
 }
 
 // unreachableStream fails all requests while away is set.
-type farStream struct {
+type unreachableStream struct {
 	*servertest.Stream
 	away atomic.Bool
 }
 
 var errAway = errors.New("no route to the stream")
 
-func (s *farStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+func (s *unreachableStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if s.away.Load() {
 		return nil, errAway
 	}
 	return s.Stream.Partitions(ctx)
 }
 
-func (s *farStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
+func (s *unreachableStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
 	r, err := s.Stream.Open(ctx, part, at)
 	return farReader{r, s}, err
 }
 
 type farReader struct {
 	ingest.Reader
-	s *farStream
+	s *unreachableStream
 }
 
 func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
@@ -342,14 +342,14 @@ func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // Another server takes over the feed while the first cannot reach the stream.
-func TestStreamOutOfReach(t *testing.T) { testutil.VirtualTime(t, testStreamOutOfReach) }
+func TestFeederFailover(t *testing.T) { testutil.VirtualTime(t, testFeederFailover) }
 
-func testStreamOutOfReach(t *testing.T) {
+func testFeederFailover(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) {
-		s.feeds.feedLook, s.feeds.feedPatience, s.feeds.feedAgain = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+		s.feeds.electionInterval, s.feeds.failoverAfter, s.feeds.recheckInterval = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
 	}
-	both := [2]*farStream{{Stream: c.stream}, {Stream: c.stream}}
+	both := [2]*unreachableStream{{Stream: c.stream}, {Stream: c.stream}}
 	c.open = func() ingest.Source { return both[0] }
 	c.start()
 	b := c.second()
@@ -362,7 +362,7 @@ func testStreamOutOfReach(t *testing.T) {
 	feeds := func() int {
 		for i, s := range servers {
 			if t := s.View().State().TableByName("fed"); t != nil && t.Def != nil {
-				if len(s.tables.feedReports()) > 0 {
+				if len(s.consumers.feedReports()) > 0 {
 					return i
 				}
 			}
@@ -391,20 +391,20 @@ func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	at := &pb.FedPartition{OffsetText: "1"}
-	r := &partFeeder{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
-	if err := r.hand(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
+	r := &partitionReader{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
+	if err := r.send(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
 		t.Errorf("error %v, at %v", err, r.at)
 	}
 }
 
 // All rejected records are counted, but only a bounded number are retained.
-func TestRefusalsAreBounded(t *testing.T) {
-	var s fedState
-	batch := refusals{Count: 700, List: make([]segment.RowError, 700)}
+func TestRejectedRecordsAreBounded(t *testing.T) {
+	var s feedStatus
+	batch := rejectedRecords{Count: 700, List: make([]segment.RowError, 700)}
 	for range 5 {
-		s.keep(s.unshown(batch))
+		s.setRejected(s.pendingRejected(batch))
 	}
-	if s.refused.Count != 3500 || len(s.refused.List) != mutable.MaxErrors {
-		t.Errorf("%d refused, %d kept", s.refused.Count, len(s.refused.List))
+	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
+		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
 	}
 }

@@ -20,14 +20,14 @@ import (
 )
 
 // partitionReader reads one stream partition for a feeder.
-type partFeeder struct {
-	f      *feeder
-	part   ingest.Partition
-	at     *pb.FedPartition // position after the last part sent
-	dec    *eventDecoder
-	marker *markers
-	pace   pace
-	report *fedPartition
+type partitionReader struct {
+	f       *feeder
+	part    ingest.Partition
+	at      *pb.FedPartition // position after the last part sent
+	dec     *eventDecoder
+	marker  *markerDetector
+	limiter rateLimiter
+	report  *partitionStatus
 	// other is a different stream that the source has reported since otherSince.
 	other      string
 	otherSince time.Time
@@ -39,16 +39,16 @@ type partFeeder struct {
 type feedPart struct {
 	from, to *pb.FedPartition
 	// A small part holds rows, to be coalesced with others. A large part holds encoded blocks.
-	rows    *column.Batch
-	blocks  []*feedBlock
-	n       int // rows
-	records int
-	refused refusals
-	gaps    []*pb.Gap
-	ends    bool // a marker follows the records
-	message string
-	arrival int64 // timestamp of the newest record, µs
-	behind  bool
+	rows     *column.Batch
+	blocks   []*encodedBlock
+	n        int // rows
+	records  int
+	rejected rejectedRecords
+	gaps     []*pb.Gap
+	ends     bool // a marker follows the records
+	message  string
+	arrival  int64 // timestamp of the newest record, µs
+	behind   bool
 	// The lag and the high watermark when the records were fetched.
 	lag, lagMillis int64
 	high           string
@@ -67,17 +67,17 @@ func (p *feedPart) size() (n int64) {
 	return n
 }
 
-func (f *feeder) newPartFeeder(p ingest.Partition, at *pb.FedPartition) (*partFeeder, error) {
+func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.FedPartition) (*partitionReader, error) {
 	dec, err := f.rules.decoder()
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMarkers(f.table.Config.Stream.Commits.Marker)
-	return &partFeeder{f: f, part: p, at: at, dec: dec, marker: m, report: f.rt.fed.partition(f.rt, p.ID, at)}, err
+	m, err := newMarkerDetector(f.table.Config.Stream.Commits.Marker)
+	return &partitionReader{f: f, part: p, at: at, dec: dec, marker: m, report: f.rt.status.partition(f.rt, p.ID, at)}, err
 }
 
 // run reads the partition to its end, or until the session ends.
-func (r *partFeeder) run() {
+func (r *partitionReader) run() {
 	var wait backoff
 	for r.f.ctx.Err() == nil {
 		before := r.at
@@ -85,7 +85,7 @@ func (r *partFeeder) run() {
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			done := r.position(ingest.Offset(r.at.Offset), r.at.Mark)
 			done.Done = true
-			if r.hand(&feedPart{from: r.at, to: done}) == nil {
+			if r.send(&feedPart{from: r.at, to: done}) == nil {
 				r.report.set(consumerEnded, nil)
 				r.ended.Store(true)
 			}
@@ -103,19 +103,19 @@ func (r *partFeeder) run() {
 }
 
 // position returns the commit position for an offset in the current stream.
-func (r *partFeeder) position(at ingest.Offset, mark string) *pb.FedPartition {
+func (r *partitionReader) position(at ingest.Offset, mark string) *pb.FedPartition {
 	return &pb.FedPartition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
 }
 
-func (r *partFeeder) read() error {
+func (r *partitionReader) read() error {
 	f := r.f
 	reader, err := f.src.Open(f.ctx, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
 	if err != nil {
-		return r.lost(err)
+		return r.handleReadError(err)
 	}
 	defer reader.Close()
 	for {
-		ctx, cancel := context.WithTimeout(f.ctx, f.srv.feedLook)
+		ctx, cancel := context.WithTimeout(f.ctx, f.svc.electionInterval)
 		b, err := reader.Fetch(ctx)
 		ended := ctx.Err()
 		cancel()
@@ -125,14 +125,14 @@ func (r *partFeeder) read() error {
 			r.report.idle(reader)
 			continue
 		default:
-			return r.lost(err)
+			return r.handleReadError(err)
 		}
 		r.other = ""
-		if err := r.take(b); err != nil {
+		if err := r.processBatch(b); err != nil {
 			return err
 		}
-		r.pace.took(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.rt.fed.count(), 1)))
-		if rest := time.Until(r.pace.next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
+		r.limiter.add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.rt.status.count(), 1)))
+		if rest := time.Until(r.limiter.next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
 			sleep(f.ctx, rest)
 		}
 	}
@@ -143,10 +143,10 @@ func (r *partFeeder) read() error {
 const decodeBytes = 2 << 20
 
 // processBatch splits a batch at commit markers and at decodeBytes, and decodes each piece.
-func (r *partFeeder) take(b *ingest.RawBatch) error {
+func (r *partitionReader) processBatch(b *ingest.RawBatch) error {
 	from, size := 0, 0
 	for i := range b.Records {
-		message, ok := r.marker.in(&b.Records[i])
+		message, ok := r.marker.match(&b.Records[i])
 		size += len(b.Records[i].Value)
 		if !ok && size >= decodeBytes && i+1 < len(b.Records) {
 			if err := r.decode(b, from, i+1, b.Offset(i+1), false, ""); err != nil {
@@ -173,11 +173,11 @@ func (r *partFeeder) take(b *ingest.RawBatch) error {
 }
 
 // decode decodes the records [from, to) and sends them to the feeder.
-func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset, ends bool, message string) error {
+func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.Offset, ends bool, message string) error {
 	if to == from && !ends && string(next) == string(r.at.Offset) {
 		return nil
 	}
-	p := &feedPart{from: r.at, records: to - from, ends: ends, message: message, behind: behind(b)}
+	p := &feedPart{from: r.at, records: to - from, ends: ends, message: message, behind: isBacklog(b)}
 	mark := b.Mark
 	if mark == "" || next != b.Next {
 		mark = r.at.Mark
@@ -191,14 +191,14 @@ func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset
 		}
 		for i, x := range refused {
 			rec := &b.Records[from+x.Record]
-			p.refused.Count++
+			p.rejected.Count++
 			if i < mutable.MaxErrors {
-				p.refused.List = append(p.refused.List, segment.RowError{Partition: r.part.ID, Offset: r.f.src.FormatOffset(b.Offset(from + x.Record)),
+				p.rejected.List = append(p.rejected.List, segment.RowError{Partition: r.part.ID, Offset: r.f.src.FormatOffset(b.Offset(from + x.Record)),
 					Time: rec.Timestamp, Reason: b.Reason(x), Sample: sampleOf(r.f.table, rec)})
 			}
 		}
 		r.unmatched = r.f.rt.fields.observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.env.Now())
-		err := p.keep(rows, n)
+		err := p.setRows(rows, n)
 		r.f.env.metrics.steps.WithLabelValues(stepDecode).Observe(time.Since(begun).Seconds())
 		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended
 		return err
@@ -226,13 +226,13 @@ func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset
 		r.report.set(consumerRetrying, err)
 		return fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
-	r.report.took(r.f, p, b)
-	return r.hand(p)
+	r.report.recordFetch(r.f, p, b)
+	return r.send(p)
 }
 
 // send passes a part to the feeder. It fails once the session has ended, and the reader must then
 // stop: a later part would claim this part's offsets.
-func (r *partFeeder) hand(p *feedPart) error {
+func (r *partitionReader) send(p *feedPart) error {
 	select {
 	case r.f.parts <- p:
 		r.at = p.to
@@ -243,7 +243,7 @@ func (r *partFeeder) hand(p *feedPart) error {
 }
 
 // handleReadError handles a recreated stream or an out-of-range offset, and reports other errors.
-func (r *partFeeder) lost(err error) error {
+func (r *partitionReader) handleReadError(err error) error {
 	f := r.f
 	if f.ctx.Err() != nil || errors.Is(err, ingest.ErrEndOfPartition) {
 		return err
@@ -256,12 +256,12 @@ func (r *partFeeder) lost(err error) error {
 		if r.other != other.Is || r.otherSince.IsZero() {
 			r.other, r.otherSince = other.Is, time.Now()
 		}
-		if time.Since(r.otherSince) < returnPatience { // stale Kafka brokers may still report a deleted topic
+		if time.Since(r.otherSince) < switchDelay { // stale Kafka brokers may still report a deleted topic
 			break
 		}
-		return r.leap(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
+		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
 	case errors.As(err, &out) && out.Earliest > out.Wanted && resumes:
-		return r.leap(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
+		return r.skipTo(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
 	case errors.As(err, &out):
 		why := fmt.Errorf(`%w: requested offset %s, but the stream has offsets %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
 			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
@@ -277,16 +277,16 @@ func (r *partFeeder) lost(err error) error {
 }
 
 // skipTo continues at another position and records the gap.
-func (r *partFeeder) leap(to ingest.Offset, stream string, g *pb.Gap) error {
+func (r *partitionReader) skipTo(to ingest.Offset, stream string, g *pb.Gap) error {
 	next := r.position(to, "")
 	next.Stream = stream
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
 	r.f.env.log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
-	return r.hand(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
+	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 
 // markerDetector recognizes the records that end a commit.
-type markers struct {
+type markerDetector struct {
 	quoted []byte // the marker key in JSON quotes
 	dec    ingest.Decoder
 	out    ingest.Decoded
@@ -294,17 +294,17 @@ type markers struct {
 
 // newMarkerDetector returns a detector of records that have the given JSON key, or nil if key is
 // empty.
-func newMarkers(key string) (*markers, error) {
+func newMarkerDetector(key string) (*markerDetector, error) {
 	if key == "" {
 		return nil, nil
 	}
 	s := &schema.Schema{Name: "marker", Fields: []schema.Field{{Name: key, Type: schema.JSON}}}
 	dec, err := decode.NewJSON(s, decode.Options{})
-	return &markers{quoted: []byte(`"` + key + `"`), dec: dec}, err
+	return &markerDetector{quoted: []byte(`"` + key + `"`), dec: dec}, err
 }
 
 // match reports whether a record is a marker, and returns its commit message.
-func (m *markers) in(r *ingest.Record) (message string, ok bool) {
+func (m *markerDetector) match(r *ingest.Record) (message string, ok bool) {
 	if m == nil || !bytes.Contains(r.Value, m.quoted) {
 		return "", false
 	}

@@ -11,22 +11,22 @@ import (
 )
 
 // feedStatus is the reported status of a table's feed. It outlives sessions.
-type fedState struct {
+type feedStatus struct {
 	mu        sync.Mutex // guards the fields below and those of the partitions
-	parts     map[uint32]*fedPartition
+	parts     map[uint32]*partitionStatus
 	retention int64 // stream retention in ms, or -1 if unknown
 	// rejected holds the rejected records that no committed block carries yet.
-	refused refusals
+	rejected rejectedRecords
 	// lastError is why the stream cannot be read, or "". since is when the errors began.
-	unread string
-	since  int64 // µs
+	lastError string
+	since     int64 // µs
 	// lost is when the stream stopped responding, or zero. tried is the time of the last recheck.
 	lost, tried time.Time
 }
 
 // partitionStatus is the reported status of one partition.
-type fedPartition struct {
-	s      *fedState
+type partitionStatus struct {
+	s      *feedStatus
 	report pb.ConsumerReport
 	newest int64 // stream timestamp of the newest committed record, µs
 	asOf   time.Time
@@ -34,24 +34,24 @@ type fedPartition struct {
 }
 
 // partition returns the report of a partition that is about to be read.
-func (s *fedState) partition(rt *feedTable, id uint32, at *pb.FedPartition) *fedPartition {
+func (s *feedStatus) partition(rt *feedTable, id uint32, at *pb.FedPartition) *partitionStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.ensure(rt, id)
-	s.unread = ""
+	s.lastError = ""
 	p.report.OffsetText, p.asOf = at.OffsetText, time.Now()
-	p.become(consumerCatchingUp, "")
+	p.setLocked(consumerCatchingUp, "")
 	return p
 }
 
 // ensure returns the state of a partition, creating it if necessary. s.mu must be held.
-func (s *fedState) ensure(rt *feedTable, id uint32) *fedPartition {
+func (s *feedStatus) ensure(rt *feedTable, id uint32) *partitionStatus {
 	p := s.parts[id]
 	if p == nil {
-		p = &fedPartition{s: s}
-		p.report = pb.ConsumerReport{TableId: rt.table().ID, Partition: id, LagRecords: -1, LagMillis: -1}
+		p = &partitionStatus{s: s}
+		p.report = pb.ConsumerReport{TableId: rt.Def().ID, Partition: id, LagRecords: -1, LagMillis: -1}
 		if s.parts == nil {
-			s.parts = map[uint32]*fedPartition{}
+			s.parts = map[uint32]*partitionStatus{}
 		}
 		s.parts[id] = p
 	}
@@ -59,32 +59,32 @@ func (s *fedState) ensure(rt *feedTable, id uint32) *fedPartition {
 }
 
 // setLocked sets the state. The caller holds p.s.mu.
-func (p *fedPartition) become(state, why string) {
+func (p *partitionStatus) setLocked(state, why string) {
 	if p.report.State != state {
 		p.report.State, p.report.SinceMicros = state, time.Now().UnixMicro()
 	}
 	p.report.Error = why
 }
 
-func (p *fedPartition) set(state string, err error) {
+func (p *partitionStatus) set(state string, err error) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	why := ""
 	if err != nil {
 		why = err.Error()
 	}
-	p.become(state, why)
+	p.setLocked(state, why)
 }
 
 // count returns the number of partitions.
-func (s *fedState) count() int {
+func (s *feedStatus) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.parts)
 }
 
 // recordContact records whether a request to the stream succeeded.
-func (s *fedState) heard(err error) {
+func (s *feedStatus) recordContact(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -97,15 +97,15 @@ func (s *fedState) heard(err error) {
 
 // unreachable reports whether the stream, or all of its active partitions, has been unresponsive
 // for the given time.
-func (s *fedState) cutOff(patience time.Duration) bool {
+func (s *feedStatus) unreachable(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.lost.IsZero() && time.Since(s.lost) >= patience || s.silent(patience)
+	return !s.lost.IsZero() && time.Since(s.lost) >= patience || s.allSilent(patience)
 }
 
 // allSilent reports whether there are active partitions and none has responded within the given
 // time. The caller holds s.mu.
-func (s *fedState) silent(patience time.Duration) bool {
+func (s *feedStatus) allSilent(patience time.Duration) bool {
 	read := false
 	for _, p := range s.parts {
 		switch {
@@ -120,7 +120,7 @@ func (s *fedState) silent(patience time.Duration) bool {
 }
 
 // recheckDue reports whether an unreachable stream should be retried now, and records the attempt.
-func (s *fedState) tries(every time.Duration) bool {
+func (s *feedStatus) recheckDue(every time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lost.IsZero() || time.Since(latest(s.lost, s.tried)) < every {
@@ -132,22 +132,22 @@ func (s *fedState) tries(every time.Duration) bool {
 
 // setInactive records that this server does not read the stream. If paused is true, the server is
 // still the table's feeder and keeps reporting its partitions, at their committed offsets.
-func (s *fedState) rest(rt *feedTable, paused bool) {
+func (s *feedStatus) setInactive(rt *feedTable, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !paused {
-		patience := rt.srv.feedPatience
-		if s.silent(patience) && s.lost.IsZero() {
+		patience := rt.svc.failoverAfter
+		if s.allSilent(patience) && s.lost.IsZero() {
 			s.lost = time.Now().Add(-patience)
 		}
-		s.unread = ""
+		s.lastError = ""
 		for id := range s.parts { // stale gauges would keep a lag alert firing
-			rt.env.metrics.forgetPartition(rt.table().Name, id)
+			rt.env.metrics.deletePartition(rt.Def().Name, id)
 		}
 		s.parts = nil
 		return
 	}
-	if t := rt.env.view.State().Tables[rt.table().ID]; t != nil {
+	if t := rt.env.view.State().Tables[rt.Def().ID]; t != nil {
 		for _, at := range t.Partitions[api.WritePartition].GetFed() {
 			if !at.Done {
 				s.ensure(rt, at.Partition).report.OffsetText = at.OffsetText
@@ -156,31 +156,31 @@ func (s *fedState) rest(rt *feedTable, paused bool) {
 	}
 	for _, p := range s.parts {
 		if p.report.State != consumerEnded {
-			p.become(consumerPaused, "")
+			p.setLocked(consumerPaused, "")
 		}
 	}
 }
 
 // recordError records the error that ended a session.
-func (s *fedState) fault(err error) {
+func (s *feedStatus) recordError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
 		return
 	}
-	if s.unread == "" {
+	if s.lastError == "" {
 		s.since = time.Now().UnixMicro()
 	}
-	s.unread = err.Error()
+	s.lastError = err.Error()
 	for _, p := range s.parts {
 		if p.report.State != consumerEnded {
-			p.become(consumerRetrying, s.unread)
+			p.setLocked(consumerRetrying, s.lastError)
 		}
 	}
 }
 
 // idle records a fetch that returned no records.
-func (p *fedPartition) idle(r ingest.Reader) {
+func (p *partitionStatus) idle(r ingest.Reader) {
 	heard := time.Now()
 	if l, ok := r.(ingest.Listener); ok {
 		heard = l.Heard()
@@ -188,13 +188,13 @@ func (p *fedPartition) idle(r ingest.Reader) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	p.asOf = latest(p.asOf, heard)
-	if time.Since(p.asOf) < streamSilence {
-		p.become(consumerConsuming, "")
+	if time.Since(p.asOf) < silenceTimeout {
+		p.setLocked(consumerConsuming, "")
 	}
 }
 
 // recordFetch copies a batch's lag into part and counts its records.
-func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
+func (p *partitionStatus) recordFetch(f *feeder, part *feedPart, b *ingest.RawBatch) {
 	part.lag, part.lagMillis = b.Lag, b.LagMillis
 	if b.HighWatermark != "" {
 		part.high = f.src.FormatOffset(b.HighWatermark)
@@ -206,7 +206,7 @@ func (p *fedPartition) took(f *feeder, part *feedPart, b *ingest.RawBatch) {
 }
 
 // committed updates the reports and metrics after a commit.
-func (s *fedState) committed(f *feeder, c *feedCut) {
+func (s *feedStatus) committed(f *feeder, c *microBatch) {
 	now, m := f.env.Now(), f.env.metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -225,16 +225,16 @@ func (s *fedState) committed(f *feeder, c *feedCut) {
 		p.rate.add(now, int64(part.n))
 		switch {
 		case part.to.Done:
-			p.become(consumerEnded, "")
+			p.setLocked(consumerEnded, "")
 		case part.behind:
-			p.become(consumerCatchingUp, "")
+			p.setLocked(consumerCatchingUp, "")
 		default:
-			p.become(consumerConsuming, "")
+			p.setLocked(consumerConsuming, "")
 			if part.arrival > 0 {
 				m.freshness.WithLabelValues(f.table.Name).Observe(max(now.Sub(time.UnixMicro(part.arrival)).Seconds(), 0))
 			}
 		}
-		if x := part.refused; x.Count > 0 {
+		if x := part.rejected; x.Count > 0 {
 			m.rejected.WithLabelValues(f.table.Name, strconv.Itoa(int(part.to.Partition))).Add(float64(x.Count))
 			f.env.log.Warn("records rejected", "table", f.table.Name, "partition", part.to.Partition, "count", x.Count,
 				"offset", x.List[0].Offset, "reason", x.List[0].Reason)
@@ -243,33 +243,33 @@ func (s *fedState) committed(f *feeder, c *feedCut) {
 }
 
 // pendingRejected returns the rejected records that no block carries yet, followed by more.
-func (s *fedState) unshown(more refusals) refusals {
+func (s *feedStatus) pendingRejected(more rejectedRecords) rejectedRecords {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := refusals{Count: s.refused.Count, List: s.refused.List[:len(s.refused.List):len(s.refused.List)]}
+	out := rejectedRecords{Count: s.rejected.Count, List: s.rejected.List[:len(s.rejected.List):len(s.rejected.List)]}
 	out.add(more)
 	return out
 }
 
 // setRejected replaces the rejected records that no block carries yet.
-func (s *fedState) keep(r refusals) {
+func (s *feedStatus) setRejected(r rejectedRecords) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refused = r
+	s.rejected = r
 }
 
 // startError returns why no partition has been read and since when (Unix µs), or "" if one has.
-func (s *fedState) never() (why string, since int64) {
+func (s *feedStatus) startError() (why string, since int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.parts) > 0 {
 		return "", 0
 	}
-	return s.unread, s.since
+	return s.lastError, s.since
 }
 
 // setRetention records the stream's retention.
-func (s *fedState) keeps(ms int64, err error) {
+func (s *feedStatus) setRetention(ms int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.retention = ms; err != nil {
@@ -278,8 +278,8 @@ func (s *fedState) keeps(ms int64, err error) {
 }
 
 // feedReports returns the current report of each partition and updates the lag gauges.
-func (rt *feedTable) describeFed() (out []*pb.ConsumerReport) {
-	s, now := &rt.fed, rt.env.Now()
+func (rt *feedTable) feedReports() (out []*pb.ConsumerReport) {
+	s, now := &rt.status, rt.env.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.parts {
@@ -292,7 +292,7 @@ func (rt *feedTable) describeFed() (out []*pb.ConsumerReport) {
 			r.HeardMicros = p.asOf.UnixMicro()
 		}
 		assumeCaughtUp(r)
-		if silent := time.Since(p.asOf); silent > streamSilence && (r.State == consumerConsuming || r.State == consumerCatchingUp) {
+		if silent := time.Since(p.asOf); silent > silenceTimeout && (r.State == consumerConsuming || r.State == consumerCatchingUp) {
 			r.State, r.Error = consumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
 		}
@@ -302,11 +302,11 @@ func (rt *feedTable) describeFed() (out []*pb.ConsumerReport) {
 		lagAge := time.Since(p.asOf)
 		if rt.lag.apply(r, now) {
 			lagAge = 0
-		} else if r.State == consumerPaused && lagAge > streamSilence {
+		} else if r.State == consumerPaused && lagAge > silenceTimeout {
 			r.LagRecords, r.LagMillis = -1, -1
 		}
 		r.LossHorizonMillis = lossHorizon(s.retention, r, lagAge)
-		rt.env.metrics.publishLag(rt.table().Name, r)
+		rt.env.metrics.publishLag(rt.Def().Name, r)
 		out = append(out, r)
 	}
 	return out

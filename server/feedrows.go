@@ -68,7 +68,7 @@ func (r *eventRules) decoder() (*eventDecoder, error) {
 }
 
 // validate returns why row i is invalid, or "".
-func (r *eventRules) fault(rows []column.Encoded, i int) string {
+func (r *eventRules) validate(rows []column.Encoded, i int) string {
 	name := func(col int) string { return r.schema.Fields[col].Name }
 	switch op := rows[r.op].Values.Int32s[i]; {
 	case op == schema.OpClose && r.to >= 0:
@@ -87,7 +87,7 @@ func (r *eventRules) fault(rows []column.Encoded, i int) string {
 }
 
 // allValid is the fast path of validation. If it returns false, each row must be checked.
-func (r *eventRules) sound(rows []column.Encoded, n int) bool {
+func (r *eventRules) allValid(rows []column.Encoded, n int) bool {
 	if r.op < 0 {
 		return true
 	}
@@ -134,7 +134,7 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 		return nil, 0, nil
 	}
 	rows, n = d.out.Runs, d.out.Rows.N
-	if n == 0 || d.rules.sound(rows, n) {
+	if n == 0 || d.rules.allValid(rows, n) {
 		return rows, n, d.out.Rejected
 	}
 	refused = slices.Clone(d.out.Rejected)
@@ -145,7 +145,7 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 			n = int(d.out.RecordRows[i])
 		}
 		for end := row + n; row < end; row++ {
-			if reason := d.rules.fault(rows, row); reason != "" {
+			if reason := d.rules.validate(rows, row); reason != "" {
 				refused = append(refused, ingest.Rejected{Record: i, Reason: reason})
 				row = end
 				break

@@ -18,27 +18,27 @@ func (s *execService) fence(ctx context.Context, f *plan.Fragment) error {
 		return sqlerr.New(sqlerr.IOError, "%w: server %s belongs to cluster %s, but the broker belongs to cluster %s",
 			plan.ErrFenced, s.env.Instance.Id, st.ClusterID, want)
 	}
-	if f.Leaf == nil || f.Leaf.Table == nil || defined(st, f) && st.Index >= f.Fence.Dead {
+	if f.Leaf == nil || f.Leaf.Table == nil || hasDefinition(st, f) && st.Index >= f.Fence.Dead {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, s.env.waitForSegments)
 	defer cancel()
 	// A view that has reached the broker's index without the definition has seen a later change.
 	st, err := s.env.view.WaitFor(wait, func(st *clusterview.State) bool {
-		return st.Index >= f.Fence.Index || defined(st, f) && st.Index >= f.Fence.Dead
+		return st.Index >= f.Fence.Index || hasDefinition(st, f) && st.Index >= f.Fence.Dead
 	})
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return interruption(ctx)
+		return cancellationError(ctx)
 	}
 	return sqlerr.New(sqlerr.IOError, "%w: server %s has applied the cluster state only up to log index %d, but table %q was changed at log index %d",
 		plan.ErrFenced, s.env.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
 }
 
 // hasDefinition reports whether st has the fragment's version of the table, or a later one.
-func defined(st *clusterview.State, f *plan.Fragment) bool {
+func hasDefinition(st *clusterview.State, f *plan.Fragment) bool {
 	t := st.Tables[f.Leaf.Table.ID]
 	return t != nil && t.Def != nil && t.Def.Version >= f.Leaf.Table.Version
 }

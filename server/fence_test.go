@@ -16,14 +16,14 @@ import (
 
 // A server rejects a fragment planned with a newer state until it has caught up. The error type
 // survives gRPC.
-func TestServerBehindThePlanRefuses(t *testing.T) {
-	testutil.VirtualTime(t, testServerBehindThePlanRefuses)
+func TestStaleServerRejectsFragment(t *testing.T) {
+	testutil.VirtualTime(t, testStaleServerRejectsFragment)
 }
 
-func testServerBehindThePlanRefuses(t *testing.T) {
+func testStaleServerRejectsFragment(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	leaf, names := c.leaf()
 	f := &plan.Fragment{Leaf: leaf, Segments: names, Consuming: names}
 	ask := func() (rows int, err error) {
@@ -47,7 +47,7 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	request := &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, Fragment: raw, PlanIndex: f.Fence.Index, ClusterId: f.Fence.Cluster}
-	if a, err := askOver(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
+	if a, err := executeOverGRPC(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
 		t.Errorf("over the network: %+v, %v", a, err)
 	}
 	c.srv.env.waitForSegments = testutil.Timeout
@@ -65,19 +65,19 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 }
 
 // After Leave, brokers prefer other replicas, but the server still serves queries.
-func TestLeavingIsTold(t *testing.T) { testutil.VirtualTime(t, testLeavingIsTold) }
+func TestLeaveNotifiesBrokers(t *testing.T) { testutil.VirtualTime(t, testLeaveNotifiesBrokers) }
 
-func testLeavingIsTold(t *testing.T) {
+func testLeaveNotifiesBrokers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
-	b.holds(50)
-	a.servedBy(a.id, b.id)
+	b.awaitEvents(50)
+	a.awaitServedBy(a.id, b.id)
 	eventually(t, "the start is over", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 	b.srv.Leave(t.Context())
 	eventually(t, "it is known to leave", func() bool { return a.srv.View().State().Instances[b.id].Starting })
-	a.servedBy(a.id)
-	b.holds(50)
+	a.awaitServedBy(a.id)
+	b.awaitEvents(50)
 	b.restart()
 	eventually(t, "it is back", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 }

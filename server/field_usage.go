@@ -82,7 +82,7 @@ func isOptionalByDesign(cfg *schema.TableConfig, f *schema.Field) bool {
 func (s *tableSet) ingestionFields() *column.Batch {
 	b := newRows(schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
-		rt.fields.appendRows(b, rt.table())
+		rt.fields.appendRows(b, rt.Def())
 	}
 	return b
 }

@@ -40,7 +40,7 @@ func newFilters(env *serverEnv, set *segmentSet, keys *keySets, temporalCache *c
 	return &Filters{
 		rows:     chain{superseded, deleted, snapshotFilter{}},
 		events:   chain{superseded, deleted}, // the requested commits take the place of a snapshot
-		temporal: &temporals{env: env, room: temporalCache},
+		temporal: &temporalFilter{env: env, cache: temporalCache},
 		none:     chain{},
 	}
 }

@@ -17,7 +17,7 @@ import (
 // For example, a replica serves 1000 rows, crashes, and recovers 900 from its journal. To keep
 // COUNT(*) from dropping, the partition is unavailable on this replica until the consumer reaches
 // the watermark or the end of the stream.
-type floor struct {
+type watermark struct {
 	// seq is one past the last row that may have been seen. It is persisted ahead of the rows, so
 	// it can be too high.
 	seq uint64
@@ -27,22 +27,22 @@ type floor struct {
 }
 
 // watermarks holds each partition's watermark between one consumer and the next.
-type floors struct {
+type watermarks struct {
 	mu sync.Mutex
-	m  map[uint32]*floor
+	m  map[uint32]*watermark
 }
 
-func (f *floors) put(partition uint32, x *floor) {
+func (f *watermarks) put(partition uint32, x *watermark) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.m == nil {
-		f.m = map[uint32]*floor{}
+		f.m = map[uint32]*watermark{}
 	}
 	f.m[partition] = x
 }
 
 // take removes and returns a partition's watermark, or nil.
-func (f *floors) take(partition uint32) *floor {
+func (f *watermarks) take(partition uint32) *watermark {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	x := f.m[partition]
@@ -51,42 +51,42 @@ func (f *floors) take(partition uint32) *floor {
 }
 
 // initWatermark derives a new consumer's watermark from its journal and the previous segment.
-func (c *consumer) findFloor(rows journal.Restored) {
-	c.floor = c.rt.floors.take(c.seg.Partition)
+func (c *consumer) initWatermark(rows journal.Restored) {
+	c.watermark = c.rt.watermarks.take(c.seg.Partition)
 	shown := uint64(rows.Shown)
 	if shown == 0 {
 		shown = c.seg.ShownRows // reported by a server that has since been lost
 	}
-	c.atLeast(c.seg.FirstSeq + shown)
-	if before := c.srv.predecessor(c.seg); before != nil && rows.Shown == 0 && c.srv.set.get(before.Name) == nil {
+	c.raiseWatermark(c.seg.FirstSeq + shown)
+	if before := c.svc.predecessor(c.seg); before != nil && rows.Shown == 0 && c.svc.segments.get(before.Name) == nil {
 		// Before a crash, the previous segment may have served rows past its end that never reached
 		// this journal.
-		c.atLeast(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.journalDir(before.TableId, before.Name))))
+		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.journalDir(before.TableId, before.Name))))
 	}
-	if c.floor != nil && c.floor.seq != unknownFloor && c.floor.seq > c.seg.FirstSeq+uint64(rows.Shown) {
-		c.show(uint32(c.floor.seq - c.seg.FirstSeq)) // persist it for the next restart
+	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
+		c.persistWatermark(uint32(c.watermark.seq - c.seg.FirstSeq)) // persist it for the next restart
 	}
-	if c.floor != nil && c.floor.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {
-		c.floor = nil // already reached
+	if c.watermark != nil && c.watermark.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {
+		c.watermark = nil // already reached
 	}
-	c.h.behind.Store(c.floor != nil)
+	c.h.behind.Store(c.watermark != nil)
 }
 
 // raiseWatermark raises the watermark to seq, unless the segment already has those rows.
-func (c *consumer) atLeast(seq uint64) {
-	if seq > c.seg.FirstSeq+uint64(c.live.Rows()) && (c.floor == nil || seq > c.floor.seq) {
-		c.floor = &floor{seq: seq}
+func (c *consumer) raiseWatermark(seq uint64) {
+	if seq > c.seg.FirstSeq+uint64(c.live.Rows()) && (c.watermark == nil || seq > c.watermark.seq) {
+		c.watermark = &watermark{seq: seq}
 	}
 }
 
 // boundWatermark caps the watermark at the current end of the stream. For sources that cannot count
 // records, the lag of each batch is used instead.
-func (c *consumer) findEnd(ctx context.Context) error {
-	if c.floor == nil {
+func (c *consumer) boundWatermark(ctx context.Context) error {
+	if c.watermark == nil {
 		return nil
 	}
-	if c.floor.end != "" {
-		c.checkFloor(nil)
+	if c.watermark.end != "" {
+		c.checkWatermark(nil)
 		return nil
 	}
 	_, end, err := c.src.Bounds(ctx, c.seg.Partition)
@@ -94,59 +94,59 @@ func (c *consumer) findEnd(ctx context.Context) error {
 		return err
 	}
 	if left := c.src.Distance(c.next, end); left >= 0 {
-		c.floor.end = end
+		c.watermark.end = end
 	}
-	c.checkFloor(nil)
+	c.checkWatermark(nil)
 	return nil
 }
 
 // checkWatermark clears the watermark once the consumer reaches it or the end of the stream. b is
 // the latest batch, or nil.
-func (c *consumer) checkFloor(b *ingest.RawBatch) {
-	f := c.floor
+func (c *consumer) checkWatermark(b *ingest.RawBatch) {
+	f := c.watermark
 	if f == nil {
 		return
 	}
 	atEnd := b != nil && (b.Lag == 0 || b.Lag < 0 && b.LagMillis == 0)
 	if atEnd || f.end != "" && c.next >= f.end || c.seg.FirstSeq+uint64(c.live.Rows()) >= f.seq {
-		c.release()
+		c.clearWatermark()
 	}
 }
 
 // clearWatermark makes the partition queryable.
-func (c *consumer) release() {
-	if c.floor == nil {
+func (c *consumer) clearWatermark() {
+	if c.watermark == nil {
 		return
 	}
-	c.floor = nil
+	c.watermark = nil
 	c.h.behind.Store(false)
-	c.srv.set.announce()
+	c.svc.segments.notify()
 }
 
 // passWatermark hands the watermark to the partition's next segment, raised to cover any rows that
 // were visible past the agreed end.
-func (c *consumer) leaveFloor(ended *pb.Segment) {
-	seen, f := c.seg.FirstSeq+uint64(c.live.Rows()), c.floor
+func (c *consumer) passWatermark(ended *pb.Segment) {
+	seen, f := c.seg.FirstSeq+uint64(c.live.Rows()), c.watermark
 	if seen > ended.FirstSeq+ended.Rows && (f == nil || seen > f.seq) {
-		f = &floor{seq: seen}
+		f = &watermark{seq: seen}
 	}
 	if f != nil {
-		c.rt.floors.put(c.seg.Partition, f)
+		c.rt.watermarks.put(c.seg.Partition, f)
 	}
-	c.floor = nil
+	c.watermark = nil
 }
 
 // persistWatermark records in the journal that queries are about to see the given number of rows.
-func (c *consumer) show(rows uint32) {
-	if c.kept.journal == nil {
+func (c *consumer) persistWatermark(rows uint32) {
+	if c.journal.file == nil {
 		return // a replay is not visible to queries
 	}
-	if err := c.kept.journal.Show(rows); err != nil {
-		c.srv.keptFailed(c.name(), err)
+	if err := c.journal.file.Show(rows); err != nil {
+		c.svc.journalFailed(c.name(), err)
 	}
 }
 
 // behindMessage returns the error message for a partition that is still catching up.
-func (h *holder) behindText() string {
+func (h *handle) behindMessage() string {
 	return fmt.Sprintf("partition %d of table %q is still catching up after replaying its rows", h.partition, h.table)
 }

@@ -11,17 +11,17 @@ import (
 )
 
 // Rows that were visible but not journaled before a kill are reread before the partition is served.
-func TestNoCountGoesBackAfterAKill(t *testing.T) {
-	testutil.VirtualTime(t, testNoCountGoesBackAfterAKill)
+func TestMonotonicReadsAfterKill(t *testing.T) {
+	testutil.VirtualTime(t, testMonotonicReadsAfterKill)
 }
 
-func testNoCountGoesBackAfterAKill(t *testing.T) {
+func testMonotonicReadsAfterKill(t *testing.T) {
 	c := newCluster(t, 2, 1000, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	c.keepNow()
+	c.awaitEvents(150)
+	c.flushJournals()
 	c.add(0, 150, 50)
-	c.holds(200)
+	c.awaitEvents(200)
 	c.kill()
 	c.stream.Fail(errors.New("stream is away"))
 	c.start()
@@ -38,7 +38,7 @@ func testNoCountGoesBackAfterAKill(t *testing.T) {
 	}
 	c.stream.Fail(nil)
 	eventually(t, "an answer", func() bool { return behind() == nil })
-	c.holds(200)
+	c.awaitEvents(200)
 	eventually(t, "readiness", func() bool { _, ready := c.srv.Health(); return ready })
 }
 
@@ -72,7 +72,7 @@ func TestCountsOnlyGrow(t *testing.T) {
 		}
 		switch round % 4 {
 		case 1:
-			c.keepNow()
+			c.flushJournals()
 		case 2:
 			c.kill()
 			c.start()
@@ -80,8 +80,8 @@ func TestCountsOnlyGrow(t *testing.T) {
 			c.restart()
 		}
 	}
-	c.holds(rows)
-	c.durable(len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)))
+	c.awaitEvents(rows)
+	c.awaitDurable(len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)))
 }
 
 // A broker with a stale state also gets the successors of segments that have ended since.
@@ -90,11 +90,11 @@ func TestOldStateMissesNoRows(t *testing.T) { testutil.VirtualTime(t, testOldSta
 func testOldStateMissesNoRows(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 20)
-	c.holds(20)
+	c.awaitEvents(20)
 	old := c.srv.View().State()
 	c.add(0, 20, 330)
-	c.holds(350)
-	c.durable(3)
+	c.awaitEvents(350)
+	c.awaitDurable(3)
 	check := func() {
 		t.Helper()
 		if n, _, err := c.totalOf(old); n != 350 || err != nil {
@@ -103,21 +103,21 @@ func testOldStateMissesNoRows(t *testing.T) {
 	}
 	check()
 	c.restart()
-	c.holds(350)
+	c.awaitEvents(350)
 	check()
 }
 
 // A replacement replica serves only after it has the rows that the lost server had served.
-func TestNoCountGoesBackAfterALoss(t *testing.T) {
-	testutil.VirtualTime(t, testNoCountGoesBackAfterALoss)
+func TestMonotonicReadsAfterFailover(t *testing.T) {
+	testutil.VirtualTime(t, testMonotonicReadsAfterFailover)
 }
 
-func testNoCountGoesBackAfterALoss(t *testing.T) {
+func testMonotonicReadsAfterFailover(t *testing.T) {
 	a := newCluster(t, 1, 1000, "")
 	a.add(0, 0, 150)
-	a.holds(150)
+	a.awaitEvents(150)
 	b := a.second()
-	shown := a.srv.tables.allConsumers()[0].describe().ShownRows
+	shown := a.srv.consumers.allConsumers()[0].describe().ShownRows
 	if shown < 150 {
 		t.Fatalf("%d rows reported as shown", shown)
 	}
@@ -129,5 +129,5 @@ func testNoCountGoesBackAfterALoss(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "partition 0")
 	})
 	a.stream.Fail(nil)
-	b.holds(150)
+	b.awaitEvents(150)
 }

@@ -13,7 +13,7 @@ import (
 // consuming has ended here, its successors are included, because the query would otherwise miss
 // rows that earlier queries saw. If a segment that the broker knows as ended is still consuming
 // here, the call waits for it.
-func (s *execService) acquireAll(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
+func (s *execService) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
 		open = names // version 2 does not list consuming segments
@@ -23,7 +23,7 @@ func (s *execService) acquireAll(ctx context.Context, f *plan.Fragment) ([]segme
 		if err != nil {
 			return nil, err
 		}
-		more := s.followers(f.Consuming, names)
+		more := s.missingSuccessors(f.Consuming, names)
 		if more == nil {
 			return segs, nil
 		}
@@ -33,9 +33,9 @@ func (s *execService) acquireAll(ctx context.Context, f *plan.Fragment) ([]segme
 }
 
 // missingSuccessors returns the successors of the consuming segments that are not in names.
-func (s *execService) followers(consuming, names []string) (more []string) {
+func (s *execService) missingSuccessors(consuming, names []string) (more []string) {
 	for _, name := range consuming {
-		for next := s.follower(name); next != ""; next = s.follower(next) {
+		for next := s.successorName(name); next != ""; next = s.successorName(next) {
 			if !slices.Contains(names, next) {
 				more = append(more, next)
 			}
@@ -47,24 +47,24 @@ func (s *execService) followers(consuming, names []string) (more []string) {
 // successorName returns the segment after an ended one, or "" if the segment is still consuming or
 // is the last. It also returns a successor on another server, so that the broker learns that this
 // replica is incomplete.
-func (s *execService) follower(name string) string {
-	h := s.set.get(name)
+func (s *execService) successorName(name string) string {
+	h := s.segments.get(name)
 	if h == nil {
 		return ""
 	}
-	sealed, next := h.followed()
+	sealed, next := h.successor()
 	if !sealed || next != "" {
 		return next
 	}
 	if seg := s.env.view.State().Segment(h.tableID, name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-		return s.goesOn(seg)
+		return s.nextKnownSegment(seg)
 	}
 	return ""
 }
 
 // nextKnownSegment returns the first segment after seg in this server's view, which omits some
 // segments of other servers.
-func (s *execService) goesOn(seg *pb.Segment) string {
+func (s *execService) nextKnownSegment(seg *pb.Segment) string {
 	t := s.env.view.State().Tables[seg.TableId]
 	if t == nil {
 		return ""
@@ -79,19 +79,19 @@ func (s *execService) goesOn(seg *pb.Segment) string {
 
 // successor reports whether the segment is sealed, and returns the name of its local successor if
 // known.
-func (h *holder) followed() (sealed bool, next string) {
+func (h *handle) successor() (sealed bool, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil || h.remote != nil || h.view != nil, h.next
 }
 
 // successor returns the partition's next segment, or nil if the view has none.
-func (s *tableSet) successor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence+1) }
+func (s *tableSet) successor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence+1) }
 
 // predecessor returns the partition's previous segment, or nil if the view has none.
-func (s *tableSet) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbour(seg, seg.Sequence-1) }
+func (s *tableSet) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence-1) }
 
-func (s *tableSet) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
+func (s *tableSet) neighbor(seg *pb.Segment, sequence uint64) *pb.Segment {
 	t := s.env.view.State().Tables[seg.TableId]
 	if t == nil {
 		return nil
@@ -108,8 +108,8 @@ func (s *tableSet) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
 }
 
 // nameIfAssigned returns the name of seg if it is assigned to this server, and "" otherwise.
-func (s *tableSet) nameHere(seg *pb.Segment) string {
-	if seg == nil || !s.env.placedHere(seg) {
+func (s *tableSet) nameIfAssigned(seg *pb.Segment) string {
+	if seg == nil || !s.env.assigned(seg) {
 		return ""
 	}
 	return seg.Name

@@ -32,11 +32,11 @@ func testSegmentsForAnOlderRelease(t *testing.T) {
 			recs[k] = fmt.Sprintf(`{"user":"http://example.org/users/of/vienna/%d","n":%d}`, n, n)
 		}
 		c.stream.Add(0, recs...)
-		c.durable(i + 1)
+		c.awaitDurable(i + 1)
 	}
-	c.holds(2 * rows)
+	c.awaitEvents(2 * rows)
 	for i, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		file, err := immutable.Open(vfs.OS, c.srv.env.path(seg.TableId, seg.Name), immutable.Options{})
+		file, err := immutable.Open(vfs.OS, c.srv.env.segmentPath(seg.TableId, seg.Name), immutable.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

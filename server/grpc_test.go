@@ -60,13 +60,13 @@ func (c *cluster) leaf() (*plan.Leaf, []string) {
 }
 
 // wireResult is a fragment's result as received over gRPC.
-type answer struct {
+type wireResult struct {
 	rows  int
 	stats *stats.Leaf
 	err   *pb.QueryError
 }
 
-func askOver(ctx context.Context, client pb.ServerClient, r *pb.QueryRequest) (a answer, err error) {
+func executeOverGRPC(ctx context.Context, client pb.ServerClient, r *pb.QueryRequest) (a wireResult, err error) {
 	stream, err := client.Execute(ctx, r)
 	if err != nil {
 		return a, err
@@ -102,7 +102,7 @@ func TestQueryService(t *testing.T) { testutil.VirtualTime(t, testQueryService) 
 func testQueryService(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.holds(250)
+	c.awaitEvents(250)
 	client := c.client()
 	leaf, names := c.leaf()
 	request := func(f *plan.Fragment) *pb.QueryRequest {
@@ -113,9 +113,9 @@ func testQueryService(t *testing.T) {
 		}
 		return &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, QueryId: "q", Fragment: raw}
 	}
-	ask := func(f *plan.Fragment) answer {
+	ask := func(f *plan.Fragment) wireResult {
 		t.Helper()
-		a, err := askOver(t.Context(), client, request(f))
+		a, err := executeOverGRPC(t.Context(), client, request(f))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +140,7 @@ func testQueryService(t *testing.T) {
 
 	refused := func(r *pb.QueryRequest, want codes.Code) {
 		t.Helper()
-		if _, err := askOver(t.Context(), client, r); status.Code(err) != want {
+		if _, err := executeOverGRPC(t.Context(), client, r); status.Code(err) != want {
 			t.Errorf("error %v, want %v", err, want)
 		}
 	}
@@ -167,31 +167,31 @@ func TestFragmentsEnd(t *testing.T) { testutil.VirtualTime(t, testFragmentsEnd) 
 func testFragmentsEnd(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.srv.env.waitForSegments = time.Hour
 	client := c.client()
 	leaf, _ := c.leaf()
-	ask := func(ctx context.Context, timeout time.Duration) (answer, error) {
+	ask := func(ctx context.Context, timeout time.Duration) (wireResult, error) {
 		t.Helper()
 		// The segment never comes, so the fragment waits for it.
 		raw, err := plan.EncodeFragment(&plan.Fragment{Leaf: leaf, Segments: []string{"x"}, TimeoutMicros: timeout.Microseconds()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return askOver(ctx, client, &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, QueryId: "long", Fragment: raw})
+		return executeOverGRPC(ctx, client, &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, QueryId: "long", Fragment: raw})
 	}
-	f := func(name, want string, run func() (answer, error)) {
+	f := func(name, want string, run func() (wireResult, error)) {
 		t.Helper()
 		a, err := run()
 		if err != nil || a.err.GetSqlstate() != want {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}
-		if n := c.srv.executor.running(); n != 0 {
+		if n := c.srv.fragments.running(); n != 0 {
 			t.Errorf("%s: %d fragments still run", name, n)
 		}
 	}
-	f("timeout", sqlerr.QueryCanceled, func() (answer, error) { return ask(t.Context(), 20*time.Millisecond) })
-	f("cancel", sqlerr.QueryCanceled, func() (answer, error) {
+	f("timeout", sqlerr.QueryCanceled, func() (wireResult, error) { return ask(t.Context(), 20*time.Millisecond) })
+	f("cancel", sqlerr.QueryCanceled, func() (wireResult, error) {
 		go func() {
 			for found := false; !found && t.Context().Err() == nil; time.Sleep(time.Millisecond) {
 				res, err := client.Cancel(context.Background(), &pb.CancelRequest{QueryId: "long"})
@@ -205,5 +205,5 @@ func testFragmentsEnd(t *testing.T) {
 	if _, err := ask(ctx, time.Minute); err == nil {
 		t.Error("no error for a client that is gone")
 	}
-	eventually(t, "the fragment ends with its client", func() bool { return c.srv.executor.running() == 0 })
+	eventually(t, "the fragment ends with its client", func() bool { return c.srv.fragments.running() == 0 })
 }

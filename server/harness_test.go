@@ -55,7 +55,7 @@ type cluster struct {
 	stream *servertest.Stream
 	deep   *flakyStore
 	fs     vfs.FS               // of the server; nil means the operating system's
-	disk   *mortalDisk          // over fs
+	disk   *killableDisk        // over fs
 	open   func() ingest.Source // nil means stream
 	now    func() time.Time     // nil means time.Now
 	scrub  time.Duration        // 0 means the default
@@ -65,10 +65,10 @@ type cluster struct {
 	stuckAfter time.Duration
 	tune       func(*Server) // called before Start; may be nil
 	id         string
-	hidden     bool         // other servers cannot reach this one
-	feed       *feed        // the stream as the server reads it, nil for the stream itself
-	data       string       // the server's data directory
-	grpc       net.Listener // of the controller, not served
+	hidden     bool           // other servers cannot reach this one
+	replica    *replicaStream // the stream as the server reads it, nil for the stream itself
+	data       string         // the server's data directory
+	grpc       net.Listener   // of the controller, not served
 	srv        *Server
 	disconnect func() // makes srv unreachable for other servers
 	// shown simulates a broker's read watermarks by partition; nil disables them.
@@ -260,7 +260,7 @@ func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 func newController(t testing.TB, partitions int, options ...func(*cluster, *controller.Config)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, diskUsed: new(atomic.Uint64), dir: t.TempDir(), stream: servertest.NewStream(partitions), id: "Server_test_1"}
-	c.data, c.disk = filepath.Join(c.dir, "server"), &mortalDisk{FS: vfs.OS}
+	c.data, c.disk = filepath.Join(c.dir, "server"), &killableDisk{FS: vfs.OS}
 	var ls [3]net.Listener
 	for i := range ls {
 		ls[i] = memnet.Listen()
@@ -385,14 +385,14 @@ func (c *cluster) kill() {
 }
 
 // killableDisk fails all writes while dead is set.
-type mortalDisk struct {
+type killableDisk struct {
 	vfs.FS
 	dead atomic.Bool
 	// left counts down the operations until the disk dies; 0 means never.
 	left atomic.Int64
 }
 
-func (m *mortalDisk) fault() error {
+func (m *killableDisk) fault() error {
 	if m.left.Load() > 0 && m.left.Add(-1) == 0 {
 		m.dead.Store(true)
 	}
@@ -402,59 +402,59 @@ func (m *mortalDisk) fault() error {
 	return nil
 }
 
-func (m *mortalDisk) file(f vfs.File, err error) (vfs.File, error) {
+func (m *killableDisk) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mortalFile{f, m}, nil
+	return killableFile{f, m}, nil
 }
 
-func (m *mortalDisk) Create(name string) (vfs.File, error) {
+func (m *killableDisk) Create(name string) (vfs.File, error) {
 	if err := m.fault(); err != nil {
 		return nil, err
 	}
 	return m.file(m.FS.Create(name))
 }
 
-func (m *mortalDisk) OpenReadWrite(name string) (vfs.File, error) {
+func (m *killableDisk) OpenReadWrite(name string) (vfs.File, error) {
 	if err := m.fault(); err != nil {
 		return nil, err
 	}
 	return m.file(m.FS.OpenReadWrite(name))
 }
 
-func (m *mortalDisk) Rename(from, to string) error {
+func (m *killableDisk) Rename(from, to string) error {
 	return m.unlessDead(func() error { return m.FS.Rename(from, to) })
 }
 
-func (m *mortalDisk) Remove(name string) error {
+func (m *killableDisk) Remove(name string) error {
 	return m.unlessDead(func() error { return m.FS.Remove(name) })
 }
 
-func (m *mortalDisk) RemoveAll(name string) error {
+func (m *killableDisk) RemoveAll(name string) error {
 	return m.unlessDead(func() error { return m.FS.RemoveAll(name) })
 }
 
-func (m *mortalDisk) unlessDead(f func() error) error {
+func (m *killableDisk) unlessDead(f func() error) error {
 	if err := m.fault(); err != nil {
 		return err
 	}
 	return f()
 }
 
-type mortalFile struct {
+type killableFile struct {
 	vfs.File
-	disk *mortalDisk
+	disk *killableDisk
 }
 
-func (f mortalFile) Write(p []byte) (int, error) {
+func (f killableFile) Write(p []byte) (int, error) {
 	if err := f.disk.fault(); err != nil {
 		return 0, err
 	}
 	return f.File.Write(p)
 }
 
-func (f mortalFile) Sync() error { return f.disk.unlessDead(f.File.Sync) }
+func (f killableFile) Sync() error { return f.disk.unlessDead(f.File.Sync) }
 
 // add appends n events to a partition, numbered from from.
 func (c *cluster) add(part uint32, from, n int) {
@@ -471,11 +471,11 @@ func (c *cluster) total() (count, sum int64, err error) { return c.totalOf(c.srv
 // totalOf is like total, for a broker with the given state.
 func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	if !st.Synced {
-		return 0, 0, &MissingError{behind: "the state is not known yet"}
+		return 0, 0, &MissingError{Reason: "the state is not known yet"}
 	}
 	t := st.TableByName("events")
 	if t == nil || t.Def == nil { // a broker would fail the query; it would not return 0
-		return 0, 0, &MissingError{behind: "the table is not known yet"}
+		return 0, 0, &MissingError{Reason: "the table is not known yet"}
 	}
 	var names, consuming []string
 	for name, seg := range t.Segments {
@@ -580,7 +580,7 @@ func describeServer(s *Server) string {
 
 // awaitEvents waits until the table has at least n rows, and checks that they are exactly the
 // events 0..n-1.
-func (c *cluster) holds(n int) {
+func (c *cluster) awaitEvents(n int) {
 	c.t.Helper()
 	var count, sum int64
 	testutil.Eventually(c.t, func() (err error) {
@@ -608,7 +608,7 @@ func (c *cluster) segments(status pb.SegmentStatus) []*pb.Segment {
 }
 
 // awaitDurableRows waits until durable segments have at least n rows.
-func (c *cluster) durableRows(n int) {
+func (c *cluster) awaitDurableRows(n int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d rows in durable segments", n), func() bool {
 		rows := uint64(0)
@@ -620,7 +620,7 @@ func (c *cluster) durableRows(n int) {
 }
 
 // awaitDurable waits for at least n durable segments.
-func (c *cluster) durable(n int) {
+func (c *cluster) awaitDurable(n int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d durable segments", n), func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)) >= n })
 }

@@ -15,12 +15,12 @@ import (
 )
 
 // runHeartbeatLoop registers this server and reports its state until it closes.
-func (s *Server) heartbeats() {
+func (s *Server) runHeartbeatLoop() {
 	var told registration
 	var wait backoff
 	for s.env.ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
-		err := s.beat(&told)
+		err := s.sendHeartbeat(&told)
 		if err != nil && s.env.ctx.Err() == nil {
 			s.env.health.set("controller", err.Error())
 			pause = wait.next()
@@ -28,25 +28,25 @@ func (s *Server) heartbeats() {
 			s.env.health.set("controller", "ok")
 			wait.reset()
 		}
-		s.untilBeat(pause)
+		s.waitForHeartbeat(pause)
 	}
 }
 
 // requestHeartbeat triggers a heartbeat without blocking.
-func (e *serverEnv) reportSoon() {
+func (e *serverEnv) requestHeartbeat() {
 	select {
-	case e.beatNow <- struct{}{}:
+	case e.heartbeatRequests <- struct{}{}:
 	default:
 	}
 }
 
 // waitForHeartbeat blocks until the pause elapses, a heartbeat is requested, or the server closes.
-func (s *Server) untilBeat(pause time.Duration) {
+func (s *Server) waitForHeartbeat(pause time.Duration) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-s.env.beatNow:
+	case <-s.env.heartbeatRequests:
 	case <-s.env.ctx.Done():
 	}
 }
@@ -57,10 +57,10 @@ type registration struct {
 	starting bool // also set while leaving; brokers prefer other replicas
 }
 
-func (s *Server) beat(told *registration) error {
+func (s *Server) sendHeartbeat(told *registration) error {
 	ctx, cancel := context.WithTimeout(s.env.ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.env.starting.Load() || s.claims.leaving.Load()}); *told != now {
+	if now := (registration{true, s.env.starting.Load() || s.serving.leaving.Load()}); *told != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
@@ -69,12 +69,12 @@ func (s *Server) beat(told *registration) error {
 		}
 		*told = now
 	}
-	res, err := s.env.Controller.Heartbeat(ctx, s.beats.shorten(s.named(s.heartbeat())))
+	res, err := s.env.Controller.Heartbeat(ctx, s.deltas.encode(s.withDirIdentity(s.heartbeat())))
 	if err != nil {
-		return s.unwanted(err)
+		return s.notifyIfFenced(err)
 	}
 	told.known = !res.UnknownInstance
-	s.beats.answered(res.Heard)
+	s.deltas.acknowledge(res.Heard)
 	return nil
 }
 
@@ -89,8 +89,8 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
 	failures := s.failures()
 	var disk, pending float64
-	for _, h := range s.set.all() {
-		info := h.snapshot()
+	for _, h := range s.segments.all() {
+		info := h.info()
 		sr := &pb.SegmentReport{Name: info.Name, State: h.reportedState(info.State), Bytes: info.Bytes, SupersededRows: h.superseded.Load()}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
@@ -121,10 +121,10 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
 	s.env.metrics.diskBytes.Set(disk)
 	s.env.metrics.pendingUploads.Set(pending)
-	s.env.metrics.memoryHeld.Set(float64(s.set.memory.held.Load()))
-	for _, c := range s.tables.allConsumers() {
+	s.env.metrics.memoryHeld.Set(float64(s.segments.memory.held.Load()))
+	for _, c := range s.consumers.allConsumers() {
 		r.Consumers = append(r.Consumers, c.describe())
 	}
-	r.Consumers = append(r.Consumers, s.tables.feedReports()...)
+	r.Consumers = append(r.Consumers, s.consumers.feedReports()...)
 	return r
 }

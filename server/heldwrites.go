@@ -19,15 +19,15 @@ import (
 // inlineFlushInterval is how often inline blocks are flushed. inlineReportTimeout limits the report
 // to the controller.
 const (
-	fileHeldInterval = time.Second
-	fileHeldTime     = 10 * time.Second
+	fileHeldInterval    = time.Second
+	inlineReportTimeout = 10 * time.Second
 )
 
 // runInlineFlushLoop writes inline blocks to local files until the server closes.
-func (s *writeStore) keepHeld() {
+func (s *writeStore) runInlineFlushLoop() {
 	for sleep(s.env.ctx, fileHeldInterval) {
 		if err := s.fileHeld(); err != nil && s.env.ctx.Err() == nil {
-			s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
+			s.env.metrics.stepErrors.WithLabelValues(stepPersist).Inc()
 			s.env.log.Warn("could not flush committed rows to files yet", "err", err)
 		}
 	}
@@ -40,8 +40,8 @@ func (s *writeStore) fileHeld() error {
 		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.env.Instance.Id) {
 			continue
 		}
-		list, below := heldBlocks(t)
-		if below <= s.toldKept(t) {
+		list, below := inlineBlocks(t)
+		if below <= s.flushedUpTo(t) {
 			continue // only other replicas still have to flush
 		}
 		put = append(put, list...)
@@ -53,14 +53,14 @@ func (s *writeStore) fileHeld() error {
 	if err := s.blocks.Put(put...); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(s.env.ctx, fileHeldTime)
+	ctx, cancel := context.WithTimeout(s.env.ctx, inlineReportTimeout)
 	defer cancel()
 	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: told}})
 	return err
 }
 
 // inlineBlocks returns a table's inline blocks and the sequence number after the last one.
-func heldBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
+func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 	for b := range t.Blocks(t.Partitions[api.WritePartition].GetHeldFrom()) {
 		if len(b.Data) > 0 {
 			out = append(out, blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: b.Data, Sum: b.Crc})
@@ -71,7 +71,7 @@ func heldBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 }
 
 // flushedUpTo returns the sequence number up to which the state records this server's flushes.
-func (s *writeStore) toldKept(t *clusterview.Table) uint64 {
+func (s *writeStore) flushedUpTo(t *clusterview.Table) uint64 {
 	for _, k := range t.Partitions[api.WritePartition].GetKept() {
 		if k.Server == s.env.Instance.Id {
 			return k.Below

@@ -37,7 +37,7 @@ func (s *Server) Gate() *auth.Gate { return s.gate }
 
 func (s *Server) serveConsumers(w http.ResponseWriter, _ *http.Request) {
 	reports := []any{}
-	for _, c := range s.tables.allConsumers() {
+	for _, c := range s.consumers.allConsumers() {
 		reports = append(reports, c.describe())
 	}
 	writeJSON(w, reports)
@@ -59,8 +59,8 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 		Error     string `json:"error,omitempty"`
 	}
 	rows := []row{}
-	for _, h := range s.set.all() {
-		info := h.snapshot()
+	for _, h := range s.segments.all() {
+		info := h.info()
 		r := row{Name: info.Name, Table: info.Table, Partition: info.Partition, State: info.State, Bytes: info.Bytes}
 		if info.Meta != nil {
 			r.Rows = info.Meta.NumDocs
@@ -75,12 +75,12 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 
 // serveSegment sends a sealed file. The path is built from a known segment, never from the request.
 func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
-	h := s.set.get(r.PathValue("name"))
+	h := s.segments.get(r.PathValue("name"))
 	if h == nil || !h.hasFile() || strconv.Itoa(int(h.tableID)) != r.PathValue("table") {
 		http.Error(w, "no such sealed segment on this server", http.StatusNotFound)
 		return
 	}
-	f, err := s.env.FS.Open(s.env.path(h.tableID, h.name))
+	f, err := s.env.FS.Open(s.env.segmentPath(h.tableID, h.name))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

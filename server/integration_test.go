@@ -73,7 +73,7 @@ func (r *realTopic) add(partition int32, from, n int) {
 
 // A real topic is recreated with different lengths and partitions, while the server is up and while
 // it is down.
-func TestRealTopicMadeAnew(t *testing.T) {
+func TestRealTopicRecreated(t *testing.T) {
 	topic := newRealTopic(t)
 	c := newCluster(t, 1, 70, "")
 	c.srv.Close()
@@ -87,20 +87,20 @@ func TestRealTopicMadeAnew(t *testing.T) {
 	}
 	c.start()
 	topic.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	topic.remake(1)
 	topic.add(0, 100, 300)
-	c.holds(400)
+	c.awaitEvents(400)
 	topic.remake(2)
 	topic.add(0, 400, 10)
 	topic.add(1, 410, 10)
-	c.holds(420)
+	c.awaitEvents(420)
 	c.srv.Close()
 	topic.remake(1)
 	topic.add(0, 420, 80)
 	c.start()
-	c.holds(500)
-	c.exact()
+	c.awaitEvents(500)
+	c.checkLedger()
 }
 
 // A table over a real topic shows the latest row of each key, also after a stop.

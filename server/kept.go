@@ -21,22 +21,22 @@ import (
 
 // journalInterval is how often consuming rows are journaled, and so roughly how much a server
 // rereads after a crash.
-const keepInterval = time.Second
+const journalInterval = time.Second
 
 // journalState connects a consumer to its journal. A background goroutine writes the journal, so a
 // slow disk does not delay ingestion. The consumer then adopts the written blocks, because only it
 // may modify the segment.
-type keptRows struct {
-	journal *journal.Journal
-	first   atomic.Int64 // copy of consumer.first
+type journalState struct {
+	file  *journal.Journal
+	first atomic.Int64 // copy of consumer.first
 
-	mu     sync.Mutex // guards blocks
-	blocks map[int]*mutable.Block
-	some   atomic.Bool // blocks is not empty
+	mu        sync.Mutex // guards blocks
+	blocks    map[int]*mutable.Block
+	hasBlocks atomic.Bool // blocks is not empty
 }
 
 // journalNote is the consumer state that the journal stores along with its position.
-type keptNote struct {
+type journalNote struct {
 	// First is the stream timestamp of the segment's first record, µs.
 	First int64 `json:"first"`
 	// Offset is the position as the source prints it.
@@ -52,17 +52,17 @@ func (e *serverEnv) consumingDir() string { return filepath.Join(e.DataDir, "con
 
 // openJournal restores a mutable segment from its journal, up to the segment's end offset if it has
 // one.
-func (s *tableSet) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
+func (s *tableSet) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
 	start, dir := time.Now(), s.env.journalDir(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(dir); err != nil {
-		s.keptFailed(seg.Name, err)
+		s.journalFailed(seg.Name, err)
 	}
 	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(seg.EndOffset))
 	if err != nil {
 		return nil, nil, res, err
 	}
 	if res.Fault != nil {
-		s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
+		s.env.metrics.stepErrors.WithLabelValues(stepPersist).Inc()
 		s.env.log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
 	}
 	if live.Rows() > 0 {
@@ -76,18 +76,18 @@ func (c *consumer) resume(res journal.Restored) {
 	at := c.live.Snapshot().Position()
 	c.next, c.records, c.rejected = ingest.Offset(at.NextOffset), at.Records, at.Rejected
 	c.mark = cmp.Or(at.Mark, c.mark)
-	var n keptNote
+	var n journalNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // no note, so nothing was restored
 	}
 	c.first, c.report.OffsetText = n.First, n.Offset
-	c.kept.first.Store(n.First)
+	c.journal.first.Store(n.First)
 }
 
 // note returns the encoded journalNote.
 func (c *consumer) note() string {
 	c.mu.Lock()
-	n := keptNote{First: c.kept.first.Load(), Offset: c.report.OffsetText}
+	n := journalNote{First: c.journal.first.Load(), Offset: c.report.OffsetText}
 	c.mu.Unlock()
 	raw, err := json.Marshal(n)
 	if err != nil {
@@ -97,47 +97,47 @@ func (c *consumer) note() string {
 }
 
 // adoptBlocks replaces in-memory blocks with their journaled copies, which frees heap memory.
-func (c *consumer) adopt() {
-	if !c.kept.some.Load() {
+func (c *consumer) adoptBlocks() {
+	if !c.journal.hasBlocks.Load() {
 		return
 	}
-	c.kept.mu.Lock()
-	blocks := c.kept.blocks
-	c.kept.blocks = nil
-	c.kept.some.Store(false)
-	c.kept.mu.Unlock()
+	c.journal.mu.Lock()
+	blocks := c.journal.blocks
+	c.journal.blocks = nil
+	c.journal.hasBlocks.Store(false)
+	c.journal.mu.Unlock()
 	c.live.Adopt(blocks)
 	c.h.account(c.live.Bytes())
 }
 
 // flushJournal journals the rows that were appended since the last call.
-func (c *consumer) keep() error {
-	blocks, err := c.kept.journal.Step(c.live, c.note())
+func (c *consumer) flushJournal() error {
+	blocks, err := c.journal.file.Step(c.live, c.note())
 	if len(blocks) > 0 {
-		c.kept.offer(blocks)
+		c.journal.offer(blocks)
 	}
 	c.h.saveFailed.Store(err != nil)
 	if wasSaved := c.h.saved.Swap(err == nil); err == nil && !wasSaved && !c.env.serves(c.seg) {
-		c.env.poke() // a new replica can now report that it serves
+		c.env.requestReconcile() // a new replica can now report that it serves
 	}
 	return err
 }
 
 // offer queues written blocks for adoptBlocks.
-func (k *keptRows) offer(blocks map[int]*mutable.Block) {
+func (k *journalState) offer(blocks map[int]*mutable.Block) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.blocks == nil {
 		k.blocks = map[int]*mutable.Block{}
 	}
 	maps.Copy(k.blocks, blocks)
-	k.some.Store(true)
+	k.hasBlocks.Store(true)
 }
 
 // closeJournal journals the remaining rows when the consumer exits. An ended segment needs them
 // until it is built, and a consuming segment after a restart.
-func (c *consumer) settle() {
-	j := c.kept.journal
+func (c *consumer) closeJournal() {
+	j := c.journal.file
 	defer j.Close()
 	seg, ok := c.h.acquire()
 	if !ok {
@@ -156,15 +156,15 @@ func (c *consumer) settle() {
 	c.h.saved.Store(err == nil)
 	c.h.saveFailed.Store(err != nil)
 	if err != nil {
-		c.srv.keptFailed(c.name(), err)
+		c.svc.journalFailed(c.name(), err)
 	}
 }
 
 // runJournalLoop flushes the journals and the hot-column list until the server closes.
-func (s *Server) keepRows() {
-	for sleep(s.env.ctx, keepInterval) {
-		s.tables.flushJournals()
-		s.sealed.saveHot(false)
+func (s *Server) runJournalLoop() {
+	for sleep(s.env.ctx, journalInterval) {
+		s.consumers.flushJournals()
+		s.sealed.saveHotColumns(false)
 	}
 }
 
@@ -172,38 +172,38 @@ func (s *Server) keepRows() {
 func (s *tableSet) flushJournals() {
 	failed := false
 	for _, c := range s.allConsumers() {
-		if err := c.keep(); err != nil {
-			s.keptFailed(c.name(), err)
+		if err := c.flushJournal(); err != nil {
+			s.journalFailed(c.name(), err)
 			failed = true
 		}
 	}
 	if !failed {
-		s.env.health.drop(keptHealth)
+		s.env.health.remove(journalHealth)
 	}
 }
 
-const keptHealth = "consuming rows on disk"
+const journalHealth = "consuming rows on disk"
 
 // journalFailed reports a journal write error. Consumption continues regardless.
-func (s *tableSet) keptFailed(name string, err error) {
-	s.env.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-	s.env.health.set(keptHealth, fmt.Sprintf("segment %s: %v", name, err))
+func (s *tableSet) journalFailed(name string, err error) {
+	s.env.metrics.stepErrors.WithLabelValues(stepPersist).Inc()
+	s.env.health.set(journalHealth, fmt.Sprintf("segment %s: %v", name, err))
 	s.env.log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
 // removeJournal deletes a segment's journal.
-func (e *serverEnv) forgetRows(tableID uint32, name string) error {
+func (e *serverEnv) removeJournal(tableID uint32, name string) error {
 	return journal.Remove(e.FS, e.journalDir(tableID, name))
 }
 
 // hasJournal reports whether a segment has journal files.
-func (s *tableSet) hasRows(seg *pb.Segment) bool {
+func (s *tableSet) hasJournal(seg *pb.Segment) bool {
 	names, err := s.env.FS.List(s.env.journalDir(seg.TableId, seg.Name))
 	return err == nil && len(names) > 0
 }
 
 // sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.
-func (s *sealedService) sweepRows(st *clusterview.State) {
+func (s *sealedService) sweepJournals(st *clusterview.State) {
 	tables, err := s.env.FS.List(s.env.consumingDir())
 	if err != nil {
 		return // no journal has been created yet
@@ -218,29 +218,29 @@ func (s *sealedService) sweepRows(st *clusterview.State) {
 			continue
 		}
 		for _, name := range names {
-			if s.rowsLeftOver(st, uint32(id), name) {
+			if s.isOrphanJournal(st, uint32(id), name) {
 				s.env.log.Info("removing journal of segment that is not consuming", "segment", name)
-				s.env.forgetRows(uint32(id), name) // the next sweep retries on failure
+				s.env.removeJournal(uint32(id), name) // the next sweep retries on failure
 			}
 		}
 	}
 }
 
-func (s *sealedService) rowsLeftOver(st *clusterview.State, tableID uint32, name string) bool {
-	if h := s.set.get(name); h != nil {
+func (s *sealedService) isOrphanJournal(st *clusterview.State, tableID uint32, name string) bool {
+	if h := s.segments.get(name); h != nil {
 		return h.hasFile()
 	}
 	seg := st.Segment(tableID, name)
-	return (seg == nil || !s.env.placedHere(seg)) && !s.env.tasks.busy(name) && s.old(s.env.journalDir(tableID, name))
+	return (seg == nil || !s.env.assigned(seg)) && !s.env.tasks.busy(name) && s.old(s.env.journalDir(tableID, name))
 }
 
 // restartUnbuilt drops an unbuilt segment whose journal is unreadable. The reconcile loop then
 // restores it from the intact part of the journal and from the stream.
-func (s *sealedService) takeUpAgain(name string, cause error) {
+func (s *sealedService) restartUnbuilt(name string, cause error) {
 	s.env.log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
-	s.env.task("take up "+name, func(context.Context) error {
-		s.set.remove(name)
-		s.tables.stopConsumer(name)
+	s.env.startTask("take up "+name, func(context.Context) error {
+		s.segments.remove(name)
+		s.consumers.stopConsumer(name)
 		return nil
 	})
 }

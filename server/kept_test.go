@@ -15,10 +15,10 @@ import (
 )
 
 // flushJournals flushes the journals without waiting for the next interval.
-func (c *cluster) keepNow() {
+func (c *cluster) flushJournals() {
 	c.t.Helper()
-	for _, x := range c.srv.tables.allConsumers() {
-		if err := x.keep(); err != nil {
+	for _, x := range c.srv.consumers.allConsumers() {
+		if err := x.flushJournal(); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -31,18 +31,18 @@ func testStopCostsNoRows(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.stream.Add(0, `not json`)
-	c.holds(150)
+	c.awaitEvents(150)
 	for n := 150; n <= 350; n += 100 {
 		c.srv.Close()
 		c.stream.Trim(0, n+1)
 		c.start()
-		c.holds(n)
+		c.awaitEvents(n)
 		c.add(0, n, 100)
-		c.holds(n + 100)
+		c.awaitEvents(n + 100)
 	}
 	c.add(0, 450, 700)
-	c.durable(1)
-	c.holds(1150)
+	c.awaitDurable(1)
+	c.awaitEvents(1150)
 	if s := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]; s.Records != s.Rows+1 || s.Rejected != 1 {
 		t.Errorf("%d records, %d refused, %d rows", s.Records, s.Rejected, s.Rows)
 	}
@@ -58,14 +58,14 @@ func TestKillCostsTheLastRows(t *testing.T) { testutil.VirtualTime(t, testKillCo
 func testKillCostsTheLastRows(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	c.keepNow()
+	c.awaitEvents(150)
+	c.flushJournals()
 	c.add(0, 150, 50)
-	c.holds(200)
+	c.awaitEvents(200)
 	c.kill()
 	c.stream.Trim(0, 150)
 	c.start()
-	c.holds(200)
+	c.awaitEvents(200)
 }
 
 // noSegments is a disk that fails to create segment files while it is down.
@@ -91,24 +91,24 @@ func testEndedRowsOutliveTheStream(t *testing.T) {
 	c.fs = full
 	c.start()
 	c.add(0, 0, 130)
-	c.holds(130)
+	c.awaitEvents(130)
 	eventually(t, "the segment ended", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_ENDED)) == 1 })
 	c.srv.Close()
 	c.stream.Trim(0, 130)
 	full.down.Store(false)
 	c.start()
-	c.holds(130)
-	c.durable(1)
-	c.holds(130)
+	c.awaitEvents(130)
+	c.awaitDurable(1)
+	c.awaitEvents(130)
 }
 
 // A delayed proposal wins after the consumer has journaled later rows. The journal is truncated to
 // the end, and the later rows move to the next segment.
-func TestLateEndIsBehindTheKeptRows(t *testing.T) {
-	testutil.VirtualTime(t, testLateEndIsBehindTheKeptRows)
+func TestLateEndTruncatesJournal(t *testing.T) {
+	testutil.VirtualTime(t, testLateEndTruncatesJournal)
 }
 
-func testLateEndIsBehindTheKeptRows(t *testing.T) {
+func testLateEndTruncatesJournal(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	full := &noSegments{brokenDisk{FS: vfs.OS}}
@@ -119,25 +119,25 @@ func testLateEndIsBehindTheKeptRows(t *testing.T) {
 	c.add(0, 0, 100)
 	eventually(t, "an end is proposed", func() bool { return c.link.proposed.Load() != nil })
 	c.add(0, 100, 50)
-	c.holds(150)
-	c.keepNow()
+	c.awaitEvents(150)
+	c.flushJournals()
 	if _, err := c.ctl.EndSegment(t.Context(), c.link.proposed.Load()); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the consumer has ended", func() bool {
 		ended := c.segments(pb.SegmentStatus_SEGMENT_ENDED)
-		return len(ended) == 1 && ended[0].Rows == 100 && c.srv.tables.consumer(ended[0].Name) == nil
+		return len(ended) == 1 && ended[0].Rows == 100 && c.srv.consumers.consumer(ended[0].Name) == nil
 	})
-	c.holds(150)
+	c.awaitEvents(150)
 	c.kill()
 	c.stream.Trim(0, 100)
 	full.down.Store(false)
 	c.link.down.Store(false)
 	c.start()
-	c.holds(150)
-	c.durable(1)
-	c.holds(150)
-	c.contiguous()
+	c.awaitEvents(150)
+	c.awaitDurable(1)
+	c.awaitEvents(150)
+	c.checkContiguous()
 }
 
 // A segment can start and end before the view shows it. It must not be dropped, because its records
@@ -149,11 +149,11 @@ func TestSegmentEndsBeforeItIsShown(t *testing.T) {
 func testSegmentEndsBeforeItIsShown(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	release := c.link.lag.hold(t)
 	c.add(0, 50, 300)
 	eventually(t, "all is read", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
+		for _, x := range c.srv.consumers.allConsumers() {
 			if x.describe().OffsetText == "350" {
 				return true
 			}
@@ -161,32 +161,32 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 		return false
 	})
 	for range 3 { // the second request is received only after a complete pass
-		c.srv.env.poke()
-		eventually(t, "reconcile looks", func() bool { return len(c.srv.env.wake) == 0 })
+		c.srv.env.requestReconcile()
+		eventually(t, "reconcile looks", func() bool { return len(c.srv.env.reconcileRequests) == 0 })
 	}
 	c.stream.Trim(0, 350)
 	release()
-	c.holds(350)
-	c.durable(3)
-	c.holds(350)
+	c.awaitEvents(350)
+	c.awaitDurable(3)
+	c.awaitEvents(350)
 }
 
 // A replay with different batch boundaries produces a file with the committed checksum.
-func TestReadAgainIsTheSameFile(t *testing.T) {
+func TestReplayBuildsSameFile(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testReadAgainIsTheSameFile)
+	testutil.VirtualTime(t, testReplayBuildsSameFile)
 }
 
-func testReadAgainIsTheSameFile(t *testing.T) {
+func testReplayBuildsSameFile(t *testing.T) {
 	const rows = segment.BlockRows + 300
 	c := newCluster(t, 1, rows, "")
 	c.add(0, 0, 7)
-	c.holds(7)
+	c.awaitEvents(7)
 	c.add(0, 7, rows+50)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	if err := os.Remove(c.srv.env.path(seg.TableId, seg.Name)); err != nil {
+	if err := os.Remove(c.srv.env.segmentPath(seg.TableId, seg.Name)); err != nil {
 		t.Fatal(err)
 	}
 	key, err := c.deep.Key(seg.Uri)
@@ -197,27 +197,27 @@ func testReadAgainIsTheSameFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start()
-	c.holds(rows + 57)
-	eventually(t, "the file is there", func() bool { h := c.srv.set.get(seg.Name); return h != nil && h.hasFile() })
+	c.awaitEvents(rows + 57)
+	eventually(t, "the file is there", func() bool { h := c.srv.segments.get(seg.Name); return h != nil && h.hasFile() })
 	if err := c.srv.sealed.checkFile(seg); err != nil {
 		t.Error(err)
 	}
 }
 
 // A truncated journal block fails one query and is then reread from the stream.
-func TestCutBlockIsReadAgain(t *testing.T) {
+func TestTruncatedJournalBlockIsReread(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testCutBlockIsReadAgain)
+	testutil.VirtualTime(t, testTruncatedJournalBlockIsReread)
 }
 
-func testCutBlockIsReadAgain(t *testing.T) {
+func testTruncatedJournalBlockIsReread(t *testing.T) {
 	const rows = segment.BlockRows + 100
 	c := newCluster(t, 1, 10*rows, "")
 	c.add(0, 0, rows)
-	c.holds(rows)
-	c.keepNow()
+	c.awaitEvents(rows)
+	c.flushJournals()
 	c.add(0, rows, 10) // makes the consumer adopt the written block
-	c.holds(rows + 10)
+	c.awaitEvents(rows + 10)
 	files, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*", "*.block"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("block files %v, %v", files, err)
@@ -228,5 +228,5 @@ func testCutBlockIsReadAgain(t *testing.T) {
 	if _, _, err := c.total(); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("a query over a file that was cut short: %v", err)
 	}
-	c.holds(rows + 10)
+	c.awaitEvents(rows + 10)
 }

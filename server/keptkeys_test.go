@@ -7,12 +7,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func init() { keepKeysRows = 1 } // exercise checkpoints in all tests
+func init() { checkpointRows = 1 } // exercise checkpoints in all tests
 
 // A restart loads the primary-key checkpoint, and tolerates a corrupt one.
-func TestKeysAreKept(t *testing.T) { testutil.VirtualTime(t, testKeysAreKept) }
+func TestKeyCheckpoint(t *testing.T) { testutil.VirtualTime(t, testKeyCheckpoint) }
 
-func testKeysAreKept(t *testing.T) {
+func testKeyCheckpoint(t *testing.T) {
 	c := startKeyed(t, 1, 100, keyedFull)[0]
 	l := &keyedRows{rng: rand.New(rand.NewPCG(5, 1)), rows: map[string][2]int64{}}
 	add := func() {
@@ -32,14 +32,14 @@ func testKeysAreKept(t *testing.T) {
 	for range 3 {
 		add()
 	}
-	eventually(t, "keys are kept", func() bool { k := keys(); return k != nil && k.kept().end >= 200 })
+	eventually(t, "keys are kept", func() bool { k := keys(); return k != nil && k.checkpoint().end >= 200 })
 	c.kill()
 	c.start()
 	// Check before querying, because a query would index these few rows itself.
-	eventually(t, "the index begins with what was kept", func() bool { k := keys(); return k != nil && k.kept().resumed >= 200 })
+	eventually(t, "the index begins with what was kept", func() bool { k := keys(); return k != nil && k.checkpoint().resumed >= 200 })
 	c.shows(l.total())
 	add()
-	path := keys().keptPath()
+	path := keys().checkpointPath()
 	c.srv.Close()
 	f, err := c.disk.Create(path)
 	if err != nil {

@@ -24,11 +24,11 @@ import (
 
 // keySets holds the primary-key indexes of a server. It is safe for concurrent use.
 type keySets struct {
-	// maxLacking is the most rows that a query indexes itself. Tests lower it before the start.
-	maxLacking uint64
+	// maxIndexLagRows is the most rows that a query indexes itself. Tests lower it before the start.
+	maxIndexLagRows uint64
 
 	env       *serverEnv
-	set       *segmentSet
+	segments  *segmentSet
 	onCorrupt func([]segment.Segment, error)
 	keySlots  chan struct{} // limits concurrent index tasks
 	crowded   bool          // the indexes use most of the memory limit; owned by the reconcile loop
@@ -41,13 +41,13 @@ type keySets struct {
 // newKeySets returns an empty set of indexes over the segments in set. It calls onCorrupt, possibly
 // with a partition's work lock held, when reading a segment fails with segment.ErrCorrupt.
 func newKeySets(env *serverEnv, set *segmentSet, onCorrupt func([]segment.Segment, error)) *keySets {
-	return &keySets{maxLacking: maxLacking, env: env, set: set, onCorrupt: onCorrupt, keySlots: make(chan struct{}, resource.Cores())}
+	return &keySets{maxIndexLagRows: maxIndexLagRows, env: env, segments: set, onCorrupt: onCorrupt, keySlots: make(chan struct{}, resource.Cores())}
 }
 
 // attach links a new handle to its partition's index and returns that index, or nil if table t has
 // none.
-func (s *keySets) attach(h *holder, t *schema.Table) *keySet {
-	k := s.keysOf(t, h.partition)
+func (s *keySets) attach(h *handle, t *schema.Table) *keySet {
+	k := s.forPartition(t, h.partition)
 	if k != nil {
 		h.keys = k
 	}
@@ -58,10 +58,10 @@ type partitionID struct{ table, partition uint32 }
 
 // keySet maintains the primary-key index of one partition. It is safe for concurrent use.
 type keySet struct {
-	env *serverEnv
-	srv *keySets
-	id  partitionID
-	def *schema.Table
+	env   *serverEnv
+	owner *keySets
+	id    partitionID
+	def   *schema.Table
 	// purged is the log index of the last purge that the index and its checkpoint reflect.
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
@@ -69,25 +69,25 @@ type keySet struct {
 
 	work sync.Mutex // serializes advancing and replacing the index
 	// begin is the first row of the partition, as the state shows it; guarded by work.
-	begin uint64
-	gone  bool               // the partition is no longer assigned here; guarded by work
-	seen  *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
+	begin  uint64
+	closed bool               // the partition is no longer assigned here; guarded by work
+	seen   *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
 
 	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock
 	x     *upsert.Index
 	parts []keyPart // sorted by first row
-	file  keptKeys
+	file  checkpointInfo
 }
 
 // keyPart is a local segment of the partition.
 type keyPart struct {
 	first uint64
-	h     *holder
+	h     *handle
 }
 
 // forPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
 // upsert or dedup table.
-func (s *keySets) keysOf(t *schema.Table, partition uint32) *keySet {
+func (s *keySets) forPartition(t *schema.Table, partition uint32) *keySet {
 	if t == nil {
 		return nil
 	}
@@ -100,9 +100,9 @@ func (s *keySets) keysOf(t *schema.Table, partition uint32) *keySet {
 	defer s.mu.Unlock()
 	k := s.m[id]
 	if k == nil {
-		k = &keySet{env: s.env, srv: s, id: id, def: t}
+		k = &keySet{env: s.env, owner: s, id: id, def: t}
 		k.purged.Store(purgedIndex(s.env.view.State().Tables[t.ID], partition))
-		k.x = upsert.New(*rule, 0, k.find, k.srv.set.memory.arena)
+		k.x = upsert.New(*rule, 0, k.find, k.owner.segments.memory.arena)
 		if s.m == nil {
 			s.m = map[partitionID]*keySet{}
 		}
@@ -120,20 +120,20 @@ func (k *keySet) index() *upsert.Index {
 
 // reset replaces the index with an empty one. The caller holds k.work.
 func (k *keySet) reset() {
-	if k.gone {
+	if k.closed {
 		return
 	}
-	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.set.memory.arena)
+	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.memory.arena)
 	k.mu.Lock()
 	old := k.x
-	k.x, k.file.waits = next, k.file.end > 0
+	k.x, k.file.pending = next, k.file.end > 0
 	k.mu.Unlock()
 	old.Close() // outside mu, because the index calls find under its own lock
 }
 
 // covers reports whether the index has all rows of an ended segment, or all rows before a consuming
 // one.
-func (k *keySet) has(seg *pb.Segment) bool {
+func (k *keySet) covers(seg *pb.Segment) bool {
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		end += api.Numbers(seg)
@@ -154,12 +154,12 @@ func (k *keySet) find(row uint64) segment.Segment {
 				continue
 			}
 			m := seg.Metadata()
-			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && counts(t, parts[i].h, m) {
+			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && indexable(t, parts[i].h, m) {
 				return seg
 			}
 			seg.Release()
 		}
-		k.look()
+		k.refreshParts()
 	}
 	return nil
 }
@@ -176,9 +176,9 @@ func upperPart(parts []keyPart, row uint64) int {
 }
 
 // refreshParts lists the partition's local segments. It may run under the index's lock.
-func (k *keySet) look() {
+func (k *keySet) refreshParts() {
 	var parts []keyPart
-	for _, h := range k.srv.set.all() {
+	for _, h := range k.owner.segments.all() {
 		if h.tableID != k.id.table || h.partition != k.id.partition {
 			continue
 		}
@@ -194,8 +194,8 @@ func (k *keySet) look() {
 }
 
 // evictDropped evicts the index's cached data for segments that are no longer local.
-func (k *keySet) tidy() {
-	k.look()
+func (k *keySet) evictDropped() {
+	k.refreshParts()
 	k.mu.Lock()
 	x, parts := k.x, k.parts
 	k.mu.Unlock()
@@ -206,12 +206,12 @@ func (k *keySet) tidy() {
 
 // catchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
 // other than cancellation resets the index.
-func (k *keySet) reach(ctx context.Context, end uint64) error {
+func (k *keySet) catchUp(ctx context.Context, end uint64) error {
 	k.work.Lock()
 	defer k.work.Unlock()
 	err := k.advance(ctx, k.index(), end)
 	if err != nil && ctx.Err() == nil {
-		k.dropKept()
+		k.dropCheckpoint()
 		k.reset() // the failed segment may be partly applied
 		return fmt.Errorf("primary key index of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
 	}
@@ -226,15 +226,15 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 		}
 		seg := k.find(next)
 		if seg == nil {
-			if after := k.gap(next); after > next {
+			if after := k.skipGap(next); after > next {
 				x.Skip(after)
 				continue
 			}
 			return nil // the segment is not loaded yet
 		}
-		err := segment.Guard(func() error { return k.take(x, seg, k.came(seg)) })
+		err := segment.Guard(func() error { return k.apply(x, seg, k.arrivalTime(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
-			k.srv.onCorrupt([]segment.Segment{seg}, err)
+			k.owner.onCorrupt([]segment.Segment{seg}, err)
 		}
 		behind := purgedEnd(k.env.view.State().Tables[k.id.table], seg.Metadata())
 		seg.Release()
@@ -248,7 +248,7 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 
 // skipGap returns the first row at or after row that exists or may still arrive. A partition has a
 // gap where an operator abandoned a lost segment.
-func (k *keySet) gap(row uint64) uint64 {
+func (k *keySet) skipGap(row uint64) uint64 {
 	t := k.env.view.State().Tables[k.id.table]
 	if t == nil {
 		return row
@@ -271,7 +271,7 @@ func (k *keySet) gap(row uint64) uint64 {
 
 // arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
 // window. Within the window it also expires older history.
-func (k *keySet) came(seg segment.Segment) time.Time {
+func (k *keySet) arrivalTime(seg segment.Segment) time.Time {
 	now, keep := k.env.Now(), upsert.Moments(k.def)
 	at := now
 	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
@@ -286,7 +286,7 @@ func (k *keySet) came(seg segment.Segment) time.Time {
 
 // tryAdvance indexes the rows that a consumer has just published. It does nothing if k is nil, or
 // the index is busy or lacks earlier segments.
-func (k *keySet) follow(live *mutable.Segment) {
+func (k *keySet) tryAdvance(live *mutable.Segment) {
 	if k == nil || !k.work.TryLock() {
 		return
 	}
@@ -297,16 +297,16 @@ func (k *keySet) follow(live *mutable.Segment) {
 	if x.Next() < view.Metadata().FirstSeq {
 		return
 	}
-	if err := k.take(x, view, k.came(view)); err != nil && !k.gone {
+	if err := k.apply(x, view, k.arrivalTime(view)); err != nil && !k.closed {
 		k.env.log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
-		k.dropKept()
+		k.dropCheckpoint()
 		k.reset()
 	}
 }
 
 // rewindTo resets the index if it is past row, where a consumer is about to append: the reread rows
 // may differ. k may be nil.
-func (k *keySet) beginAt(row uint64) {
+func (k *keySet) rewindTo(row uint64) {
 	if k == nil || k.index().Next() <= row {
 		return
 	}
@@ -319,53 +319,53 @@ func (k *keySet) beginAt(row uint64) {
 
 // reconcileKeys schedules the indexing of local sealed rows and closes the indexes of unassigned
 // partitions. Only the reconcile loop calls it.
-func (s *keySets) followKeys(st *clusterview.State) {
+func (s *keySets) reconcileKeys(st *clusterview.State) {
 	wanted := map[partitionID]*keySet{}
 	for _, t := range st.Tables {
 		if t.Def == nil || !t.Def.Config.Replaces() {
 			continue
 		}
 		for partition, span := range s.spans(t) {
-			k := s.keysOf(t.Def, partition)
+			k := s.forPartition(t.Def, partition)
 			if k == nil {
 				continue
 			}
 			wanted[k.id] = k
-			if k.beginWith(span.first); k.seen != t {
+			if k.setFirstRow(span.first); k.seen != t {
 				k.seen = t
-				k.tidy()
+				k.evictDropped()
 			}
-			s.takeUp(st, k, span, purgedIndex(t, partition))
+			s.scheduleWork(st, k, span, purgedIndex(t, partition))
 			k.reconcileLateRows(t)
 		}
 	}
 	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
 		s.swept = true
-		s.sweepKeys(wanted)
+		s.sweepCheckpoints(wanted)
 	}
 }
 
 // scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
-func (s *keySets) takeUp(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
+func (s *keySets) scheduleWork(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
 	var do func(ctx context.Context) error
 	switch {
-	case k.index().Next() < span.end && k.begins(st, span):
+	case k.index().Next() < span.end && k.canReplay(st, span):
 		do = func(ctx context.Context) error {
-			k.resume()
-			return k.reach(ctx, span.end)
+			k.loadCheckpoint()
+			return k.catchUp(ctx, span.end)
 		}
 	case k.purged.Load() < purged:
 		if span.end < span.exist { // segments are still loading
 			return
 		}
-		do = func(ctx context.Context) error { return k.renew(ctx, span.end, purged) }
-	case k.worthKeeping(span.end):
-		do = func(ctx context.Context) error { return failed(stepKeep, k.keep(ctx, span.end)) }
+		do = func(ctx context.Context) error { return k.rebuildAfterPurge(ctx, span.end, purged) }
+	case k.checkpointDue(span.end):
+		do = func(ctx context.Context) error { return stepFailed(stepPersist, k.writeCheckpoint(ctx, span.end)) }
 	default:
 		return
 	}
-	s.env.task(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
-		release, err := slot(ctx, s.keySlots)
+	s.env.startTask(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+		release, err := acquireSlot(ctx, s.keySlots)
 		if err != nil {
 			return err
 		}
@@ -376,7 +376,7 @@ func (s *keySets) takeUp(st *clusterview.State, k *keySet, span keySpan, purged 
 
 // setFirstRow updates the partition's first row. It advances when rows expire. It moves back when
 // older segments arrive on this server, which resets the index.
-func (k *keySet) beginWith(row uint64) {
+func (k *keySet) setFirstRow(row uint64) {
 	if !k.work.TryLock() {
 		return // the next reconcile pass retries
 	}
@@ -409,10 +409,10 @@ func (s *keySets) spans(t *clusterview.Table) map[uint32]keySpan {
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			span.exist = max(span.exist, seg.FirstSeq+api.Numbers(seg))
 		}
-		if h := s.set.get(seg.Name); h != nil && h.isSealed() && seg.FirstSeq <= span.end {
+		if h := s.segments.get(seg.Name); h != nil && h.isSealed() && seg.FirstSeq <= span.end {
 			span.end = max(span.end, seg.FirstSeq+api.Numbers(seg))
 		}
-		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.placedHere(seg)
+		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.assigned(seg)
 	}
 	maps.DeleteFunc(all, func(partition uint32, _ keySpan) bool { return !here[partition] })
 	return all
@@ -424,7 +424,7 @@ func (s *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
 	defer s.mu.Unlock()
 	for id, k := range s.m {
 		if wanted[id] == nil && k.work.TryLock() {
-			k.gone, gone = true, true
+			k.closed, gone = true, true
 			k.index().Close()
 			k.work.Unlock()
 			delete(s.m, id)

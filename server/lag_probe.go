@@ -43,7 +43,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
 	defer cancel()
 	offsets := rt.stalledOffsets()
-	if def := rt.table(); len(offsets) > 0 && !def.Config.Consumes() {
+	if def := rt.Def(); len(offsets) > 0 && !def.Config.Consumes() {
 		// The consumers of such a table read committed writes. Its feeder has closed the stream.
 		stream, _, err := rt.openStream(ctx, def, nil)
 		if err != nil {
@@ -52,14 +52,14 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 		defer stream.Close()
 		src = stream
 	}
-	rt.lag.measure(ctx, src, offsets, rt.env.Now().Add(3*rt.srv.cfg.DiscoveryInterval+lagProbeTimeout))
+	rt.lag.measure(ctx, src, offsets, rt.env.Now().Add(3*rt.svc.cfg.DiscoveryInterval+lagProbeTimeout))
 }
 
 // stalledOffsets returns the positions of the table's stream partitions that are not being read.
 func (rt *tableRuntime) stalledOffsets() map[uint32]string {
-	reports := rt.feed.describeFed()
-	if rt.table().Config.Consumes() {
-		for _, c := range rt.srv.allConsumers() {
+	reports := rt.feed.feedReports()
+	if rt.Def().Config.Consumes() {
+		for _, c := range rt.svc.allConsumers() {
 			if c.rt == rt {
 				reports = append(reports, c.describe())
 			}

@@ -30,9 +30,9 @@ func TestLagOfIdleAndPausedPartitions(t *testing.T) {
 		c.serveController()
 		c.awaitLag(consumerConsuming, 0) // the partition has never had a record
 		c.add(0, 0, 1000)
-		c.durable(1)
+		c.awaitDurable(1)
 		c.awaitLag(consumerConsuming, 0) // the new segment has not fetched a batch
-		c.ask("POST", "/tables/events/pauseConsumption", "", &struct{}{})
+		c.callJSON("POST", "/tables/events/pauseConsumption", "", &struct{}{})
 		c.awaitLag(consumerPaused, 0)
 		time.Sleep(time.Minute)
 		c.add(0, 1000, 100)
@@ -63,12 +63,12 @@ func (c *cluster) awaitUnknownLag() {
 func TestLagOfPausedTemporalTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
-		c.tune = func(s *Server) { s.feeds.feedLook = 10 * time.Millisecond }
+		c.tune = func(s *Server) { s.feeds.electionInterval = 10 * time.Millisecond }
 		c.start()
 		c.serveController()
 		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
 		c.awaitLag(consumerConsuming, 0)
-		c.ask("POST", "/tables/fed/pauseConsumption", "", &struct{}{})
+		c.callJSON("POST", "/tables/fed/pauseConsumption", "", &struct{}{})
 		c.awaitLag(consumerPaused, 0)
 		c.restart() // this process has never read the stream
 		c.stream.Add(0, `{"id":1}`, `{"id":2}`)

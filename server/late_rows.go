@@ -32,7 +32,7 @@ const (
 )
 
 // apply adds the rows of a segment to x, except recorded late rows.
-func (k *keySet) take(x *upsert.Index, seg segment.Segment, at time.Time) error {
+func (k *keySet) apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
 	sets := k.env.view.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
 	if len(sets) == 0 {
 		return x.Take(seg, at)
@@ -50,7 +50,7 @@ func (k *keySet) reconcileLateRows(t *clusterview.Table) {
 	if first == 0 || k.env.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.index().Late(first, 1)) == 0 {
 		return
 	}
-	k.env.task(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+	k.env.startTask(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
 		x := k.index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := k.recordLateRows(ctx, rows); err != nil {
@@ -115,7 +115,7 @@ func (k *keySet) recordLateRows(ctx context.Context, rows []uint64) error {
 // relative to its first row.
 func (k *keySet) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
 	if seg.Purged > 0 {
-		files, _, err := k.srv.set.acquire([]string{seg.Name}, nil)
+		files, _, err := k.owner.segments.acquire([]string{seg.Name}, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -23,9 +23,9 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	c := startKeyed(t, 1, 2, how)[0]
 	record := func(user string, n, at int) string { return fmt.Sprintf(`{"user":%q,"n":%d,"at":%d}`, user, n, at) }
 	c.stream.Add(0, record("a", 1, 10), record("b", 1, 10))
-	c.durable(1)
+	c.awaitDurable(1)
 	c.stream.Add(0, record("a", 100, 5), record("c", 10, 1))
-	c.durable(2)
+	c.awaitDurable(2)
 	c.stream.Add(0, record("b", 100, 5)) // stays in the consuming segment
 	eventually(t, "the last row is indexed", func() bool { return c.srv.keys.all()[0].index().Next() == 5 })
 	c.shows(3, 12)

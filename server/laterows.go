@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// lateRows is a consumer's state for reporting rows that arrive at or before the time boundary of a
+// boundaryCheck is a consumer's state for reporting rows that arrive at or before the time boundary of a
 // hybrid table. Queries read that range from the OFFLINE table, so they do not see such rows.
-type lateRows struct {
+type boundaryCheck struct {
 	offlineID     uint32 // 0 if the table is not hybrid
 	tablesVersion uint64 // of the cluster state in which offlineID was looked up
 	logged        bool

@@ -10,7 +10,7 @@ import (
 
 // carryOver holds the rows that a consumer read past its segment's agreed end. They become the
 // first rows of the next segment, which avoids rereading records that may have expired.
-type leftover struct {
+type carryOver struct {
 	view  *mutable.View // all rows, including those before end
 	end   mutable.Position
 	marks []segment.SeqMark
@@ -18,9 +18,9 @@ type leftover struct {
 }
 
 // handoff is the state that a consumer inherits from its predecessor.
-type heritage struct {
-	left *leftover // may be nil
-	cold bool      // the partition is not yet near the end of the stream
+type handoff struct {
+	carried *carryOver // may be nil
+	cold    bool       // the partition is not yet near the end of the stream
 	// refilling is true if the previous segment ended before the replica had refilled.
 	refilling bool
 	// saved is inherited because a short segment may end before its journal is first written.
@@ -29,7 +29,7 @@ type heritage struct {
 
 // carryOver returns the rows past end. It returns nil if there are none, or if rereading the stream
 // would give next different contents.
-func (c *consumer) leftover(end mutable.Position, next *pb.Segment) *leftover {
+func (c *consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver {
 	view := c.live.Snapshot()
 	at := view.Position()
 	switch {
@@ -44,7 +44,7 @@ func (c *consumer) leftover(end mutable.Position, next *pb.Segment) *leftover {
 	if !known && at.Rows-end.Rows >= segment.BlockRows {
 		return nil // a sequence mark would be missing
 	}
-	return &leftover{view: view, end: end, marks: marks, note: c.note()}
+	return &carryOver{view: view, end: end, marks: marks, note: c.note()}
 }
 
 // marksFrom returns the sequence marks after end, which are known only if this replica proposed
@@ -59,7 +59,7 @@ func (c *consumer) marksFrom(end mutable.Position) (marks []segment.SeqMark, kno
 }
 
 // moveTo appends the rows to an empty segment.
-func (l *leftover) moveTo(live *mutable.Segment) error {
+func (l *carryOver) moveTo(live *mutable.Segment) error {
 	at := l.view.Position()
 	var rows column.Batch
 	for from := l.end.Rows; from < at.Rows; from += uint32(rows.N) {

@@ -14,14 +14,14 @@ import (
 )
 
 // Rows read past an end whose response was lost survive the loss of the stream.
-func TestRowsBehindALostEndOutliveTheStream(t *testing.T) {
-	testutil.VirtualTime(t, testRowsBehindALostEndOutliveTheStream)
+func TestCarryOverSurvivesStreamLoss(t *testing.T) {
+	testutil.VirtualTime(t, testCarryOverSurvivesStreamLoss)
 }
 
-func testRowsBehindALostEndOutliveTheStream(t *testing.T) {
+func testCarryOverSurvivesStreamLoss(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	release := c.link.lag.hold(t)
 	c.link.lose.Store(1 << 20)
 	c.add(0, 50, 50)
@@ -34,24 +34,24 @@ func testRowsBehindALostEndOutliveTheStream(t *testing.T) {
 		return false
 	})
 	c.add(0, 100, 30)
-	c.holds(130)
+	c.awaitEvents(130)
 	c.stream.Remake(1)
 	c.add(0, 130, 20)
 	c.link.lose.Store(0)
 	release()
-	c.holds(150)
+	c.awaitEvents(150)
 	if g := c.gaps(1)[0]; g.FromText != "130" {
 		t.Errorf("gap %v", g)
 	}
-	c.exact()
+	c.checkLedger()
 	c.restart()
-	c.holds(150)
+	c.awaitEvents(150)
 }
 
 var oneColumn = &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int32}}}}
 
 // consumerAt returns a consumer of an empty segment that starts at record from.
-func reader(t *testing.T, from int) *consumer {
+func consumerAt(t *testing.T, from int) *consumer {
 	t.Helper()
 	seg := &pb.Segment{FirstSeq: uint64(from), StartOffset: fmt.Appendf(nil, "%09d", from)}
 	live, err := mutable.New(mutable.Config{Table: oneColumn, FirstSeq: seg.FirstSeq, StartOffset: string(seg.StartOffset)})
@@ -84,26 +84,26 @@ func (c *consumer) read(t *testing.T, from, to int) {
 
 // A segment that starts with carried-over rows equals one read from the stream, so their checksums
 // match.
-func TestLeftoversAreWhatReadingAgainGives(t *testing.T) {
+func TestCarryOverMatchesReplay(t *testing.T) {
 	const end, rows = 40_000, 250_000
-	c := reader(t, 0)
+	c := consumerAt(t, 0)
 	for from := 0; from < rows; from += 10_000 {
 		if from == 20_000 || from == end {
-			c.propose()
+			c.recordProposal()
 		}
 		c.read(t, from, from+10_000)
 	}
-	again := reader(t, end)
+	again := consumerAt(t, end)
 	again.read(t, end, rows)
-	won, err := c.cut(&pb.Segment{EndOffset: again.seg.StartOffset, Rows: end, Records: end})
+	won, err := c.truncate(&pb.Segment{EndOffset: again.seg.StartOffset, Rows: end, Records: end})
 	if err != nil {
 		t.Fatal(err)
 	}
-	left := c.leftover(won.Position(), again.seg)
+	left := c.carryOver(won.Position(), again.seg)
 	if left == nil {
 		t.Fatal("nothing is left")
 	}
-	next := reader(t, end)
+	next := consumerAt(t, end)
 	if err := left.moveTo(next.live); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestLeftoversAreWhatReadingAgainGives(t *testing.T) {
 		}
 	}
 	again.seg.SchemaVersion = 1
-	if c.leftover(won.Position(), again.seg) != nil {
+	if c.carryOver(won.Position(), again.seg) != nil {
 		t.Error("rows of another schema are taken")
 	}
 }

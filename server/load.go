@@ -33,11 +33,11 @@ func crcOf(r io.Reader) (uint32, error) {
 // load opens a committed segment. It tries the local file, the deep store, other servers, and
 // finally a replay of the stream.
 func (s *sealedService) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	release, err := slot(ctx, s.loadSlots)
+	release, err := acquireSlot(ctx, s.loadSlots)
 	if err != nil {
 		return err
 	}
-	if s.crowdedOut(t, seg) && s.serveRemote(ctx, t, seg) == nil {
+	if s.overflowsDisk(t, seg) && s.serveRemote(ctx, t, seg) == nil {
 		release()
 		return nil
 	}
@@ -53,14 +53,14 @@ func (s *sealedService) load(ctx context.Context, t *clusterview.Table, seg *pb.
 		return s.rebuild(ctx, t, seg)
 	}
 	if err != nil {
-		return failed(stepLoad, err)
+		return stepFailed(stepLoad, err)
 	}
-	h := s.newHolder(t, seg, stateLoading)
-	h.swap(s.preferDerived(t, seg, file))
+	h := s.newHandle(t, seg, stateLoading)
+	h.setFile(s.preferDerived(t, seg, file))
 	h.cold.Store(true)
-	s.set.add(h)
+	s.segments.add(h)
 	if seg.Staged {
-		s.env.reportSoon() // the batch load cannot commit until this is reported
+		s.env.requestHeartbeat() // the batch load cannot commit until this is reported
 	}
 	s.warm(ctx, seg, h)
 	return nil
@@ -68,7 +68,7 @@ func (s *sealedService) load(ctx context.Context, t *clusterview.Table, seg *pb.
 
 func (s *sealedService) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
 	start := time.Now()
-	file, err := s.openTrusted(seg)
+	file, err := s.openVerified(seg)
 	if err != nil {
 		switch {
 		case errors.Is(err, segment.ErrCorrupt):
@@ -78,7 +78,7 @@ func (s *sealedService) openOrFetch(ctx context.Context, t *clusterview.Table, s
 		case !errors.Is(err, fs.ErrNotExist):
 			return nil, err // the file may be good, and is tried again
 		}
-		if err := s.obtain(ctx, t, seg); err != nil {
+		if err := s.download(ctx, t, seg); err != nil {
 			return nil, err
 		}
 		if file, err = s.openLocal(seg); err != nil {
@@ -92,7 +92,7 @@ func (s *sealedService) openOrFetch(ctx context.Context, t *clusterview.Table, s
 
 // openVerified is like openLocal, but first verifies the checksum of a quarantined segment, since
 // only its derived file may have been corrupt.
-func (s *sealedService) openTrusted(seg *pb.Segment) (*immutable.Segment, error) {
+func (s *sealedService) openVerified(seg *pb.Segment) (*immutable.Segment, error) {
 	if _, suspect := s.suspects.Load(seg.Name); suspect {
 		if err := s.checkFile(seg); err != nil {
 			return nil, err
@@ -104,7 +104,7 @@ func (s *sealedService) openTrusted(seg *pb.Segment) (*immutable.Segment, error)
 // checkFile reads a committed segment's local file. It returns segment.ErrCorrupt on a size or
 // checksum mismatch, or on EIO.
 func (s *sealedService) checkFile(seg *pb.Segment) error {
-	crc, size, err := s.checksum(s.env.path(seg.TableId, seg.Name))
+	crc, size, err := s.checksum(s.env.segmentPath(seg.TableId, seg.Name))
 	switch {
 	case errors.Is(err, syscall.EIO):
 		return segment.Corruptf("%v", err)
@@ -121,7 +121,7 @@ func (s *sealedService) checkFile(seg *pb.Segment) error {
 // openLocal opens a committed segment's local file and checks its size and footer. Each column is
 // verified on first use.
 func (s *sealedService) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	info, err := s.env.FS.Stat(path)
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 func (s *sealedService) quarantineFile(seg *pb.Segment, cause error) {
 	s.env.metrics.quarantined.Inc()
 	s.removeDerived(seg.TableId, seg.Name)
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	s.env.log.Error("corrupt segment file quarantined", "segment", seg.Name, "file", path+".corrupt", "err", cause)
 	if err := s.env.FS.Rename(path, path+".corrupt"); err != nil {
 		s.env.log.Error("could not rename corrupt file", "file", path, "err", err)
@@ -164,12 +164,12 @@ func (s *sealedService) quarantineFile(seg *pb.Segment, cause error) {
 // Quarantine takes a segment that appears corrupt out of service. The reconcile loop then reloads
 // it, from another source if the committed file is damaged.
 func (s *sealedService) Quarantine(name string, cause error) {
-	h := s.set.get(name)
+	h := s.segments.get(name)
 	if h == nil || h.remoteForm() != nil {
 		return
 	}
 	if !h.hasFile() {
-		s.takeUpAgain(name, cause)
+		s.restartUnbuilt(name, cause)
 		return
 	}
 	seg := s.env.view.State().Segment(h.tableID, name)
@@ -178,15 +178,15 @@ func (s *sealedService) Quarantine(name string, cause error) {
 	}
 	s.env.log.Warn("segment taken offline: file appears to be corrupt", "segment", name, "err", cause)
 	s.suspects.Store(name, cause)
-	s.set.remove(name)
+	s.segments.remove(name)
 	s.removeDerived(seg.TableId, name)
-	s.env.poke()
+	s.env.requestReconcile()
 }
 
 // download fetches the committed file from the deep store or, failing that, from another server.
-func (s *sealedService) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	err := s.fetch(ctx, t, seg)
-	s.env.deepStoreAnswered(ctx, err)
+func (s *sealedService) download(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	err := s.fetchObject(ctx, t, seg)
+	s.env.recordDeepStoreResult(ctx, err)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (s *sealedService) obtain(ctx context.Context, t *clusterview.Table, seg *p
 }
 
 // fetchObject downloads a segment from the deep store and verifies its checksum.
-func (s *sealedService) fetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+func (s *sealedService) fetchObject(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	key := objectKey(t.Name, seg.Name, seg.Crc)
 	if seg.Uri != "" {
 		k, err := s.env.DeepStore.Key(seg.Uri)
@@ -212,7 +212,7 @@ func (s *sealedService) fetch(ctx context.Context, t *clusterview.Table, seg *pb
 		return err
 	}
 	defer r.Close()
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
@@ -259,15 +259,15 @@ func (s *sealedService) recoverEnded(ctx context.Context, t *clusterview.Table, 
 	if err != nil {
 		return s.rebuild(ctx, t, seg)
 	}
-	h := s.newHolder(t, seg, stateLoading)
-	h.swap(file)
-	s.set.add(h)
+	h := s.newHandle(t, seg, stateLoading)
+	h.setFile(file)
+	s.segments.add(h)
 	return s.publish(ctx, t, seg, h)
 }
 
 // openBuilt opens a file that was built before a crash, checking all of it.
 func (s *sealedService) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
-	file, err := immutable.Open(s.env.FS, s.env.path(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
+	file, err := immutable.Open(s.env.FS, s.env.segmentPath(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
 	if err != nil {
 		return nil, err
 	}
@@ -282,11 +282,11 @@ func (s *sealedService) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 // rebuild replays a segment's offset range and builds its file. The rows become queryable when the
 // replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
 func (s *sealedService) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	replay := s.tables.replayer(t)
+	replay := s.consumers.replayer(t)
 	if replay == nil {
-		return failed(stepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
+		return stepFailed(stepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
 	}
-	release, err := slot(ctx, s.rebuildSlots)
+	release, err := acquireSlot(ctx, s.rebuildSlots)
 	if err != nil {
 		return err
 	}
@@ -294,13 +294,13 @@ func (s *sealedService) rebuild(ctx context.Context, t *clusterview.Table, seg *
 	live, j, err := replay(ctx, seg)
 	release()
 	if err != nil {
-		return failed(stepRebuild, err)
+		return stepFailed(stepRebuild, err)
 	}
-	h := s.newHolder(t, seg, stateBuilding)
+	h := s.newHandle(t, seg, stateBuilding)
 	h.journal = j
 	h.account(live.Bytes())
 	h.seal(live.Snapshot(), "")
-	s.set.add(h)
+	s.segments.add(h)
 	s.env.metrics.steps.WithLabelValues(stepRebuild).Observe(time.Since(start).Seconds())
 	s.env.log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	return s.buildAndPublish(ctx, t, seg, h)
@@ -314,30 +314,30 @@ func (s *tableSet) replayer(t *clusterview.Table) func(context.Context, *pb.Segm
 		return nil
 	}
 	return func(ctx context.Context, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
-		return s.reread(ctx, rt, t, seg)
+		return s.replay(ctx, rt, t, seg)
 	}
 }
 
 // replay restores exactly the rows of an ended segment, first from its journal and then from the
 // stream.
-func (s *tableSet) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Table, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
-	table, cfg, dec, err := newConsuming(t, seg)
+func (s *tableSet) replay(ctx context.Context, rt *tableRuntime, t *clusterview.Table, seg *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+	table, cfg, dec, err := segmentConfig(t, seg)
 	if err != nil {
 		return nil, nil, err
 	}
-	j, live, rows, err := s.openRows(seg, cfg)
+	j, live, rows, err := s.openJournal(seg, cfg)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer j.Close()
-	c := &consumer{env: s.env, srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
+	c := &consumer{env: s.env, svc: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
 	c.resume(rows)
 	if c.merger != nil {
-		c.keys = s.keys.keysOf(t.Def, seg.Partition)
-		if c.past, err = c.keys.before(ctx, seg.FirstSeq); err != nil {
+		c.keys = s.keys.forPartition(t.Def, seg.Partition)
+		if c.replayIndex, err = c.keys.indexBefore(ctx, seg.FirstSeq); err != nil {
 			return nil, nil, err
 		}
-		defer c.past.Close()
+		defer c.replayIndex.Close()
 	}
 	if err := c.readToEnd(ctx); err != nil {
 		return nil, nil, err
@@ -356,7 +356,7 @@ func (c *consumer) readToEnd(ctx context.Context) error {
 	if c.next >= end {
 		return nil
 	}
-	if err := c.cannotReread(); err != nil {
+	if err := c.checkReplayable(); err != nil {
 		return err
 	}
 	src, err := c.rt.open(ctx)
@@ -366,18 +366,18 @@ func (c *consumer) readToEnd(ctx context.Context) error {
 	defer c.rt.release(src)
 	c.src = src
 	if c.reader, err = src.Open(ctx, c.seg.Partition, c.position()); err != nil {
-		return c.rereadFailed(err)
+		return c.replayError(err)
 	}
 	defer c.closeReader()
 	for c.next < end {
-		b, err := c.fetchAgain(ctx)
+		b, err := c.fetchForReplay(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition
 		}
 		if err != nil {
-			return c.rereadFailed(err)
+			return c.replayError(err)
 		}
-		if _, err := c.appendFirst(cutBatch(b, end)); err != nil {
+		if _, err := c.appendPrefix(truncateBatch(b, end)); err != nil {
 			return err
 		}
 	}
@@ -385,23 +385,23 @@ func (c *consumer) readToEnd(ctx context.Context) error {
 }
 
 // replayFetchTimeout limits one fetch of a replay, whose records are known to have existed.
-const rereadStall = 30 * time.Second
+const replayFetchTimeout = 30 * time.Second
 
 // fetchForReplay fetches the next batch within replayFetchTimeout.
-func (c *consumer) fetchAgain(ctx context.Context) (*ingest.RawBatch, error) {
-	fctx, cancel := context.WithTimeout(ctx, rereadStall)
+func (c *consumer) fetchForReplay(ctx context.Context) (*ingest.RawBatch, error) {
+	fctx, cancel := context.WithTimeout(ctx, replayFetchTimeout)
 	defer cancel()
 	b, err := c.nextBatch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("timed out after %v waiting for the stream record at offset %s; the segment ends at offset %s",
-			rereadStall, c.src.FormatOffset(c.next), c.seg.EndOffsetText)
+			replayFetchTimeout, c.src.FormatOffset(c.next), c.seg.EndOffsetText)
 	}
 	return b, err
 }
 
 // truncateBatch returns the records of b before end. It adds the dropped records to the lag, so
 // that the position is not mistaken for the end of the stream.
-func cutBatch(b *ingest.RawBatch, end ingest.Offset) *ingest.RawBatch {
+func truncateBatch(b *ingest.RawBatch, end ingest.Offset) *ingest.RawBatch {
 	if b.Next <= end {
 		return b
 	}

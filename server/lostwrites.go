@@ -48,9 +48,9 @@ func (s *writeStore) blockFrom(ctx context.Context, in *pb.Instance, id string, 
 }
 
 // lostRange returns an out-of-range error for the consecutive lost blocks that start at first.
-func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
+func (r *writeReader) lostRange(ctx context.Context, first *pb.WriteBlock) error {
 	to := first.FirstSeq + first.Rows
-	t := r.w.srv.env.view.State().Tables[r.w.table]
+	t := r.w.store.env.view.State().Tables[r.w.table]
 	if t == nil {
 		return errNoTable
 	}
@@ -58,7 +58,7 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 		if b.FirstSeq != to || len(b.Data) > 0 {
 			break
 		}
-		if _, err := r.w.srv.block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, errBlockLost) {
+		if _, err := r.w.store.block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, errBlockLost) {
 			break
 		}
 		// The lookup of first has just listed the packs.
@@ -67,17 +67,17 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 		}
 		to += b.Rows
 	}
-	return r.lost(to)
+	return r.outOfRange(to)
 }
 
 // handleLostWrites handles committed rows whose blocks are missing. It skips them if an operator
 // requested that, or copies them from a replica's journal. Otherwise the partition stops.
-func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
-	if c.order() != nil {
-		return c.goOn(ctx, &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing,
+func (c *consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
+	if c.resumeRequest() != nil {
+		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
 			reason: "rows written with SQL were lost on all replicas and abandoned manually"})
 	}
-	if c.rowsFromPeers(ctx) {
+	if c.copyJournalFromPeer(ctx) {
 		return true, nil
 	}
 	// Other servers delete blocks once their segment is uploaded or dropped, and this server's view may
@@ -89,10 +89,10 @@ func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError)
 	case seg == nil:
 		return false, errNoTable
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
-		c.fix(seg)
+		c.notifyEnded(seg)
 		return false, nil
 	}
-	c.stop(ctx, c.rt.table(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.giveUp()))
+	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.abandonHint()))
 	return false, errStopped
 }
 

@@ -17,12 +17,12 @@ import (
 )
 
 // createSQLTable creates a table that is written with SQL.
-func (c *cluster) makeWritten(name string) {
+func (c *cluster) createSQLTable(name string) {
 	c.t.Helper()
 	c.makeReplicated(name, 1)
 }
 
-// makeReplicated is makeWritten with a number of replicas.
+// makeReplicated is createSQLTable with a number of replicas.
 func (c *cluster) makeReplicated(name string, replicas int) {
 	c.t.Helper()
 	schema := fmt.Sprintf(`{"schemaName":%q,"metricFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"INT"}]}`, name)
@@ -40,7 +40,7 @@ func testLostWrites(t *testing.T) {
 	c := newController(t, 1)
 	c.fs = vfs.NewMem()
 	c.start()
-	c.makeWritten("one")
+	c.createSQLTable("one")
 	w := &writeSteps{Controller: c.ctl, c: c}
 	conn := connectBroker(t, w)
 	ask := func(sql string) (n int, err error) {
@@ -100,9 +100,11 @@ func testLostWrites(t *testing.T) {
 }
 
 // A block is lost if its server was removed, but not if the server is only unreachable.
-func TestAwayIsNotLost(t *testing.T) { testutil.VirtualTime(t, testAwayIsNotLost) }
+func TestUnreachableBlockIsNotLost(t *testing.T) {
+	testutil.VirtualTime(t, testUnreachableBlockIsNotLost)
+}
 
-func testAwayIsNotLost(t *testing.T) {
+func testUnreachableBlockIsNotLost(t *testing.T) {
 	c := newController(t, 1)
 	c.start()
 	away := &pb.Instance{Id: "Server_away", Role: pb.Role_ROLE_SERVER, Host: "away", Port: 1, GrpcAddr: "127.0.0.1:1"}
@@ -172,7 +174,7 @@ func TestStaleViewReportsNoLoss(t *testing.T) {
 		store := &gatedListing{Store: c.deep.Store}
 		c.fs, c.deep.Store = vfs.NewMem(), store
 		c.start()
-		c.makeWritten("one")
+		c.createSQLTable("one")
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY one FROM STDIN"); err != nil {
 			t.Fatal(err)

@@ -26,39 +26,39 @@ type memory struct {
 }
 
 // budget returns the bytes available to segments.
-func (m *memory) room() int64 { return max(m.limit.Load()-m.keys.Load(), m.limit.Load()/4) }
+func (m *memory) budget() int64 { return max(m.limit.Load()-m.keys.Load(), m.limit.Load()/4) }
 
 // hardLimit is 25% above the budget, which leaves time to seal before consumers must pause.
-func (m *memory) hardLimit() int64 { return m.room() + m.room()/4 }
+func (m *memory) hardLimit() int64 { return m.budget() + m.budget()/4 }
 
 // shouldSeal reports whether memory is over budget and pending builds will free at most half of it.
-func (m *memory) seals() bool {
+func (m *memory) shouldSeal() bool {
 	held := m.held.Load()
-	return held > m.room() && m.pending.Load() <= held/2
+	return held > m.budget() && m.pending.Load() <= held/2
 }
 
-func (m *memory) over() bool { return m.held.Load() > m.hardLimit() }
+func (m *memory) overHardLimit() bool { return m.held.Load() > m.hardLimit() }
 
 var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")
 
 // waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
 // empty segment proceeds if no build is pending, because waiting would free nothing.
-func (c *consumer) mustWait(ctx context.Context) bool {
-	m := &c.srv.set.memory
-	if !m.over() || c.records == 0 && m.pending.Load() == 0 {
+func (c *consumer) waitForMemory(ctx context.Context) bool {
+	m := &c.svc.segments.memory
+	if !m.overHardLimit() || c.records == 0 && m.pending.Load() == 0 {
 		return false
 	}
 	c.setState(consumerRetrying, errMemory)
 	c.env.metrics.memoryWaits.Inc()
-	c.env.poke()
+	c.env.requestReconcile()
 	c.pause(ctx, 50*time.Millisecond)
 	return true
 }
 
 // accountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
 // also adjusts the garbage collector's limit. Only the reconcile loop calls it.
-func (s *keySets) countKeys() {
-	m, filed := &s.set.memory, s.set.memory.arena.Filed()
+func (s *keySets) accountMemory() {
+	m, filed := &s.segments.memory, s.segments.memory.arena.Filed()
 	n := max(s.bytes()-filed, 0)
 	m.keys.Store(n)
 	s.env.metrics.keysHeld.Set(float64(n))
@@ -74,7 +74,7 @@ func (s *keySets) countKeys() {
 // sealLargest seals the largest consuming segment early when all together are
 // over the memory limit.
 func (s *tableSet) sealLargest() {
-	if !s.set.memory.seals() {
+	if !s.segments.memory.shouldSeal() {
 		return
 	}
 	var largest *consumer
@@ -84,6 +84,6 @@ func (s *tableSet) sealLargest() {
 		}
 	}
 	if largest != nil && !largest.forced.Swap(true) {
-		s.env.log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.set.memory.held.Load(), "keys", s.set.memory.keys.Load(), "limit", s.set.memory.limit.Load(), "segment", largest.name())
+		s.env.log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.segments.memory.held.Load(), "keys", s.segments.memory.keys.Load(), "limit", s.segments.memory.limit.Load(), "segment", largest.name())
 	}
 }

@@ -45,7 +45,7 @@ const (
 	stepQuery   = "query"
 	stepDelete  = "delete"
 	stepOpen    = "open"
-	stepKeep    = "keep"
+	stepPersist = "keep"
 	stepScrub   = "scrub"
 	stepLeave   = "leave"
 	stepTier    = "tier"
@@ -66,7 +66,7 @@ func (m *metrics) publishLag(table string, r *pb.ConsumerReport) {
 }
 
 // deletePartition removes the gauges of a partition that is no longer consumed here.
-func (m *metrics) forgetPartition(table string, partition uint32) {
+func (m *metrics) deletePartition(table string, partition uint32) {
 	part := strconv.Itoa(int(partition))
 	for _, g := range []*prometheus.GaugeVec{m.lag, m.lagSeconds, m.lossHorizon, m.memory} {
 		g.DeleteLabelValues(table, part)
@@ -74,7 +74,7 @@ func (m *metrics) forgetPartition(table string, partition uint32) {
 }
 
 // deleteTable removes all series of a dropped table.
-func (m *metrics) forgetTable(table string) {
+func (m *metrics) deleteTable(table string) {
 	labels := prometheus.Labels{"table": table}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
 		m.records, m.rows, m.lateRows, m.rejected, m.retries, m.freshness, m.lag, m.lagSeconds, m.lossHorizon, m.memory,

@@ -10,7 +10,7 @@ import (
 
 // missedPartitions returns the partitions that were created and expired between two discoveries:
 // unlisted IDs between the highest known and the highest listed. Their consumers report the gap.
-func missed(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
+func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
 	type topic struct {
 		stream string
 		place  uint32 // position among the table's streams, which may lack identities
@@ -43,15 +43,15 @@ func missed(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Pa
 // lastDiscovery returns the latest known time, in Unix ms, at which a stream's partitions were
 // listed. Unknown partitions are newer, so all their records are needed. It returns 0 if the stream
 // was never read.
-func (rt *tableRuntime) lastLook(table *clusterview.Table, stream string) int64 {
+func (rt *tableRuntime) lastDiscovery(table *clusterview.Table, stream string) int64 {
 	var latest int64
 	for _, s := range table.Segments {
 		if s.Stream == stream {
 			latest = max(latest, s.CreatedMicros, s.EndedMicros)
 		}
 	}
-	if latest == 0 || rt.looked.IsZero() {
+	if latest == 0 || rt.discoveredAt.IsZero() {
 		return latest / 1000
 	}
-	return max(latest/1000, rt.looked.UnixMilli())
+	return max(latest/1000, rt.discoveredAt.UnixMilli())
 }

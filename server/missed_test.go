@@ -18,7 +18,7 @@ func TestMissedPartitions(t *testing.T) {
 			table.Partitions[p.Id] = p
 		}
 		var ids []uint32
-		for _, p := range missed(table, parts) {
+		for _, p := range missedPartitions(table, parts) {
 			ids = append(ids, p.ID)
 		}
 		if got := fmt.Sprint(ids); got != want {

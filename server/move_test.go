@@ -83,13 +83,13 @@ func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment)
 func all(*pb.Segment) bool { return true }
 
 // awaitEmpty waits until the server has no segments.
-func (c *cluster) empty() {
+func (c *cluster) awaitEmpty() {
 	c.t.Helper()
 	eventually(c.t, c.id+" is empty", func() bool {
 		files, _ := filepath.Glob(filepath.Join(c.data, "segments", "*", "*"))
-		return len(c.srv.set.all()) == 0 && len(c.srv.tables.allConsumers()) == 0 && len(files) == 0
+		return len(c.srv.segments.all()) == 0 && len(c.srv.consumers.allConsumers()) == 0 && len(files) == 0
 	})
-	if n := c.srv.set.memory.held.Load(); n != 0 {
+	if n := c.srv.segments.memory.held.Load(); n != 0 {
 		c.t.Errorf("%s still counts %d bytes", c.id, n)
 	}
 }
@@ -101,19 +101,19 @@ func testSegmentsMove(t *testing.T) {
 	a := newCluster(t, 2, 100, "")
 	a.add(0, 0, 250)
 	a.add(1, 250, 50)
-	a.holds(300)
-	a.durable(2)
+	a.awaitEvents(300)
+	a.awaitDurable(2)
 	b := a.second()
 	a.move(b.id, all)
-	b.holds(300)
-	a.empty()
+	b.awaitEvents(300)
+	a.awaitEmpty()
 	b.add(0, 300, 200)
-	b.holds(500)
-	b.durable(4)
+	b.awaitEvents(500)
+	b.awaitDurable(4)
 	b.move(a.id, all)
-	a.holds(500)
-	b.empty()
-	a.contiguous()
+	a.awaitEvents(500)
+	b.awaitEmpty()
+	a.checkContiguous()
 }
 
 // A stale broker queries a partition that has moved. It must get an error instead of partial
@@ -125,18 +125,18 @@ func TestPartitionGoesOnElsewhere(t *testing.T) {
 func testPartitionGoesOnElsewhere(t *testing.T) {
 	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 50)
-	a.holds(50)
+	a.awaitEvents(50)
 	old := a.srv.View().State()
 	a.add(0, 50, 100)
-	a.holds(150)
-	a.durable(1)
+	a.awaitEvents(150)
+	a.awaitDurable(1)
 	b := a.second()
 	a.move(b.id, func(seg *pb.Segment) bool { return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING })
 	b.add(0, 150, 30)
-	eventually(t, "the partition has moved", func() bool { return len(a.srv.tables.allConsumers()) == 0 && len(a.srv.set.all()) == 1 })
+	eventually(t, "the partition has moved", func() bool { return len(a.srv.consumers.allConsumers()) == 0 && len(a.srv.segments.all()) == 1 })
 	a.srv.Close()
 	a.start()
-	eventually(t, "the sealed segment is loaded", func() bool { _, ready := a.srv.Health(); return ready && len(a.srv.set.all()) == 1 })
+	eventually(t, "the sealed segment is loaded", func() bool { _, ready := a.srv.Health(); return ready && len(a.srv.segments.all()) == 1 })
 	if n, _, err := a.totalOf(old); err == nil {
 		t.Errorf("%d rows of 180, and no error", n)
 	}
@@ -156,11 +156,11 @@ func TestConsumingSegmentMovesToAndFro(t *testing.T) {
 		a.move([]*cluster{b, a}[i%2].id, open)
 	}
 	a.move(a.id, all)
-	a.holds(rows)
-	a.durableRows(rows - 99)
-	a.holds(rows)
-	b.empty()
-	a.contiguous()
+	a.awaitEvents(rows)
+	a.awaitDurableRows(rows - 99)
+	a.awaitEvents(rows)
+	b.awaitEmpty()
+	a.checkContiguous()
 }
 
 // The only copy of a reassigned segment stays until it is uploaded, if no other server can fetch
@@ -174,7 +174,7 @@ func testLastCopyIsKept(t *testing.T) {
 	a.makeTable(1, 100, "")
 	a.deep.down.Store(true)
 	a.add(0, 0, 150)
-	a.holds(150)
+	a.awaitEvents(150)
 	eventually(t, "a committed segment", func() bool { return len(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	a.stream.Trim(0, 100)
 	b := a.second()
@@ -185,9 +185,9 @@ func testLastCopyIsKept(t *testing.T) {
 		t.Fatalf("files %v", files)
 	}
 	a.deep.down.Store(false)
-	b.holds(150)
-	b.durable(1)
-	a.empty()
+	b.awaitEvents(150)
+	b.awaitDurable(1)
+	a.awaitEmpty()
 }
 
 // A consuming segment moves away from a server before the controller has listed that server in
@@ -197,20 +197,20 @@ func TestLastConsumingCopyIsKept(t *testing.T) { testutil.VirtualTime(t, testLas
 func testLastConsumingCopyIsKept(t *testing.T) {
 	a := newCluster(t, 1, 1000, "")
 	a.add(0, 0, 50)
-	a.holds(50)
+	a.awaitEvents(50)
 	b := a.second()
 	b.link.rejectServing.Store(true)
 	a.srv.Close()
 	mustRemove(t, a.data)
 	a.move(b.id, all)
-	b.holds(50)
+	b.awaitEvents(50)
 	a.stream.Trim(0, 50)
 	b.move(a.id, all)
 	time.Sleep(2 * reconcileInterval)
 	a.start()
-	a.holds(50)
+	a.awaitEvents(50)
 	b.link.rejectServing.Store(false)
-	b.empty()
+	b.awaitEmpty()
 }
 
 // clock is a clock that a test sets.
@@ -240,17 +240,17 @@ func testSealReasons(t *testing.T) {
 		before := len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE))
 		c.add(0, rows, n)
 		rows += n
-		c.holds(rows)
+		c.awaitEvents(rows)
 		if got := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING); len(got) != 1 {
 			t.Fatalf("%s: consuming %v", want, got)
 		}
 		reach()
-		c.durable(before + 1)
+		c.awaitDurable(before + 1)
 		sealed := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		if got := sealed[len(sealed)-1]; got.EndReason != want || got.Rows != uint64(n) {
 			t.Errorf("sealed for %q with %d rows, want %q with %d", got.EndReason, got.Rows, want, n)
 		}
-		c.holds(rows)
+		c.awaitEvents(rows)
 	}
 	f("time", 30, func() { clk.advance(7 * time.Hour) })
 	f("bytes", 40, func() { c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushBytes = 10 }) })

@@ -17,9 +17,9 @@ func (s *tableSet) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest
 	if rt == nil {
 		return nil, api.Errorf(http.StatusNotFound, "table with id %d does not consume a stream on this server", r.TableId)
 	}
-	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	src, done, err := rt.openPositions(ctx)
+	src, done, err := rt.openForOffsets(ctx)
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)
 	}
@@ -37,8 +37,8 @@ func (s *tableSet) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest
 
 // openForOffsets returns the table's external stream and a function that releases it. A feeder does
 // not share its connection, so a table with a feeder gets a new one.
-func (rt *tableRuntime) openPositions(ctx context.Context) (ingest.Source, func(), error) {
-	def := rt.table()
+func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func(), error) {
+	def := rt.Def()
 	if def.Config.Stream == nil || def.Config.Consumes() {
 		src, err := rt.open(ctx)
 		return src, func() { rt.release(src) }, err
@@ -49,7 +49,7 @@ func (rt *tableRuntime) openPositions(ctx context.Context) (ingest.Source, func(
 
 // locate resolves the position requested by w and stores it in o, with the partition's bounds.
 func locate(ctx context.Context, src ingest.Source, w *pb.PartitionWish, o *pb.PartitionOffsets) error {
-	start, err := startOf(&schema.StreamConfig{Start: w.At})
+	start, err := parseStart(&schema.StreamConfig{Start: w.At})
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,12 @@ import (
 
 // rateLimiter enforces a partition's share of topic.consumption.rate.limit, so that a backlog
 // leaves CPU for other tables and for queries. It is not safe for concurrent use.
-type pace struct {
+type rateLimiter struct {
 	next time.Time // earliest time of the next fetch
 }
 
 // add accounts for n records at a limit of rate records per second. Zero means unlimited.
-func (p *pace) took(now time.Time, n int, rate float64) {
+func (p *rateLimiter) add(now time.Time, n int, rate float64) {
 	if rate <= 0 {
 		p.next = time.Time{}
 		return
@@ -27,12 +27,12 @@ func (p *pace) took(now time.Time, n int, rate float64) {
 }
 
 // rateLimit returns this partition's share of the table's limit, in records per second.
-func (c *consumer) allowed() float64 {
-	limit := c.stream().RowsPerSecond
+func (c *consumer) rateLimit() float64 {
+	limit := c.streamConfig().RowsPerSecond
 	if limit <= 0 {
 		return 0
 	}
-	t := c.env.view.State().Tables[c.rt.table().ID]
+	t := c.env.view.State().Tables[c.rt.Def().ID]
 	if t == nil {
 		return limit
 	}
@@ -41,9 +41,9 @@ func (c *consumer) allowed() float64 {
 
 // waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
 // pause is short, so that the consumer stays responsive.
-func (c *consumer) early(ctx context.Context) bool {
-	wait := c.pace.next.Sub(c.env.Now())
-	if wait <= 0 || c.stream().RowsPerSecond <= 0 {
+func (c *consumer) waitForRateLimit(ctx context.Context) bool {
+	wait := c.limiter.next.Sub(c.env.Now())
+	if wait <= 0 || c.streamConfig().RowsPerSecond <= 0 {
 		return false
 	}
 	c.pause(ctx, min(wait, 100*time.Millisecond))
@@ -52,13 +52,13 @@ func (c *consumer) early(ctx context.Context) bool {
 
 // withCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
 // scheduler, which it shares with long queries. Other partitions never wait.
-func (c *consumer) inTurn(b *ingest.RawBatch, f func() error) error {
-	if !behind(b) {
-		c.late = false
+func (c *consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
+	if !isBacklog(b) {
+		c.backlogged = false
 		return f()
 	}
-	if !c.late {
-		c.late = true
+	if !c.backlogged {
+		c.backlogged = true
 		c.rt.effort.Renew()
 	}
 	w := resource.Worker{Effort: &c.rt.effort}

@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-func TestPace(t *testing.T) {
+func TestRateLimiter(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var p pace
+	var p rateLimiter
 	f := func(n int, rate float64, want time.Duration) {
 		t.Helper()
-		p.took(now, n, rate)
+		p.add(now, n, rate)
 		if got := max(p.next.Sub(now), 0); got != want {
 			t.Errorf("%d records at %v a second: %v to wait, want %v", n, rate, got, want)
 		}
@@ -29,7 +29,7 @@ func TestPace(t *testing.T) {
 
 // Eight partitions with a backlog share two CPU slots, and a caught-up partition does not wait for
 // them.
-func TestBacklogsTakeTurns(t *testing.T) {
+func TestBacklogsShareCPUSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rt := &tableRuntime{streamTable: &streamTable{effort: resource.Effort{Turns: resource.NewTurns(2), Backlog: true}}}
 		start := time.Now()
@@ -39,7 +39,7 @@ func TestBacklogsTakeTurns(t *testing.T) {
 		}
 		read := func(lag int64, want time.Duration) {
 			c := &consumer{rt: rt}
-			if err := c.inTurn(&ingest.RawBatch{Lag: lag}, batch); err != nil || want > 0 && time.Since(start) != want {
+			if err := c.withCPUSlot(&ingest.RawBatch{Lag: lag}, batch); err != nil || want > 0 && time.Since(start) != want {
 				t.Errorf("%d records behind: done after %v, %v", lag, time.Since(start), err)
 			}
 		}

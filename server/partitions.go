@@ -7,7 +7,7 @@ import (
 
 // partitions returns the partitions that a built segment's values belong to, which brokers use for
 // pruning. A failure only makes pruning less effective.
-func (s *sealedService) partitions(t *schema.Table, h *holder) map[uint32]*segment.Partitions {
+func (s *sealedService) partitions(t *schema.Table, h *handle) map[uint32]*segment.Partitions {
 	if t == nil {
 		return nil
 	}

@@ -16,7 +16,7 @@ func TestCommittedPartitions(t *testing.T) { testutil.VirtualTime(t, testCommitt
 func testCommittedPartitions(t *testing.T) {
 	c := newCluster(t, 1, 100, `},"segmentPartitionConfig":{"columnPartitionMap":{"n":{"functionName":"Modulo","numPartitions":1000}}`)
 	c.add(0, 0, 150)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	s, err := segment.DecodeStats(seg.ColumnStats)
 	if err != nil {

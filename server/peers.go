@@ -69,7 +69,7 @@ var errNoPeer = errors.New("no other server is available to provide the segment"
 // candidates lists the servers that may have a copy of a segment: serving replicas, assigned
 // replicas, and then all others, because a former replica retains the last copy. For a durable
 // segment, other servers are listed only if no replica is.
-func (p *peers) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
+func (p *peers) candidates(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
 	add := func(id string) {
 		in := st.Instances[id]
 		if in != nil && in.Role == pb.Role_ROLE_SERVER && in.GrpcAddr != "" && id != p.env.Instance.Id && !slices.Contains(out, in) {
@@ -89,7 +89,7 @@ func (p *peers) peersOf(st *clusterview.State, seg *pb.Segment) (out []*pb.Insta
 }
 
 // copyFromAny sends r to each server in turn until fetch succeeds on the response.
-func (p *peers) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, servers []*pb.Instance, fetch func(*copyReader) error) error {
+func (p *peers) copyFromAny(ctx context.Context, r *pb.CopySegmentRequest, servers []*pb.Instance, fetch func(*copyReader) error) error {
 	errs := []error{errNoPeer}
 	r.ProtocolVersion = api.ProtocolVersion
 	for _, in := range servers {
@@ -125,12 +125,12 @@ func (p *peers) fromPeer(ctx context.Context, in *pb.Instance, r *pb.CopySegment
 
 // fetchPeer downloads a committed file from another server and verifies its checksum.
 func (s *sealedService) fetchPeer(ctx context.Context, seg *pb.Segment) error {
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name}
-	return s.peers.fromPeers(ctx, r, s.peers.peersOf(s.env.view.State(), seg), func(r *copyReader) error {
+	return s.peers.copyFromAny(ctx, r, s.peers.candidates(s.env.view.State(), seg), func(r *copyReader) error {
 		if _, err := r.next(); err != nil {
 			return err
 		}
@@ -141,12 +141,12 @@ func (s *sealedService) fetchPeer(ctx context.Context, seg *pb.Segment) error {
 // ensureOtherCopy makes sure that a segment that is neither assigned here nor durable has a copy
 // elsewhere. It probes the other replicas, because the cluster state may be stale, and falls back
 // to an upload.
-func (s *sealedService) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
+func (s *sealedService) ensureOtherCopy(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
 	var servers []*pb.Instance
 	for _, id := range seg.Serving {
 		in := s.env.view.State().Instances[id]
 		if in != nil && in.GrpcAddr == "" { // cannot be probed, so trust the state
-			h.left.Store(true)
+			h.handedOver.Store(true)
 			return nil
 		}
 		if in != nil {
@@ -156,20 +156,20 @@ func (s *sealedService) leave(ctx context.Context, t *clusterview.Table, seg *pb
 	rows, _ := h.consumingRows()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
 	ask := func() error {
-		return s.peers.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) })
+		return s.peers.copyFromAny(ctx, r, servers, func(r *copyReader) error { return r.requireRows(rows) })
 	}
 	err := ask()
 	if errors.Is(err, errFewerRows) && sleep(ctx, replicaLag) {
 		err = ask()
 	}
 	if err == nil {
-		h.left.Store(true)
+		h.handedOver.Store(true)
 		return nil
 	}
 	if seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && h.hasFile() {
 		return s.upload(ctx, t, seg)
 	}
-	return failed(stepLeave, err)
+	return stepFailed(stepLeave, err)
 }
 
 // rowsFile names the part of a probe response that holds a consuming replica's row count. Sealed
@@ -183,7 +183,7 @@ var errFewerRows = errors.New("its copy has fewer rows")
 
 // requireRows reads a probe response and returns errFewerRows if the replica is consuming and has
 // fewer than rows. Serving status does not prove this, because a server may have lost its disk.
-func (r *copyReader) reaches(rows uint32) error {
+func (r *copyReader) requireRows(rows uint32) error {
 	name, err := r.next()
 	if err != nil {
 		return err
@@ -249,29 +249,29 @@ func (r *copyReader) Read(p []byte) (int, error) {
 }
 
 // journalCopyInterval is the minimum time between attempts to copy a segment's journal.
-const copyAgain = time.Minute
+const journalCopyInterval = time.Minute
 
 // copyJournalFromPeer replaces the journal with another replica's when the next records are
 // unavailable. If it returns true, the consumer must exit, and the reconcile loop starts a new one
 // from the copied journal.
-func (c *consumer) rowsFromPeers(ctx context.Context) bool {
-	s := c.srv
+func (c *consumer) copyJournalFromPeer(ctx context.Context) bool {
+	s := c.svc
 	last, asked := s.copied.Load(c.name())
-	if asked && time.Since(last.(time.Time)) < copyAgain {
+	if asked && time.Since(last.(time.Time)) < journalCopyInterval {
 		return false
 	}
 	s.copied.Store(c.name(), time.Now())
 	dir := s.env.journalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
-	err := s.peers.fetchRows(ctx, c.seg, tmp)
+	err := s.peers.fetchJournal(ctx, c.seg, tmp)
 	if err != nil && !errors.Is(err, errNoPeer) && sleep(ctx, replicaLag) { // a journal file can be replaced during the transfer
-		err = s.peers.fetchRows(ctx, c.seg, tmp)
+		err = s.peers.fetchJournal(ctx, c.seg, tmp)
 	}
 	if err == nil {
-		err = c.further(tmp)
+		err = c.checkJournalAhead(tmp)
 	}
 	if err == nil {
-		err = c.kept.journal.Remove()
+		err = c.journal.file.Remove()
 	}
 	if err == nil {
 		err = s.env.FS.Rename(tmp, dir)
@@ -282,21 +282,21 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 		return false
 	}
 	c.live.Seal()
-	if c.floor != nil { // queries may have seen more than the copied rows
-		c.rt.floors.put(c.seg.Partition, c.floor)
-		c.floor = nil
+	if c.watermark != nil { // queries may have seen more than the copied rows
+		c.rt.watermarks.put(c.seg.Partition, c.watermark)
+		c.watermark = nil
 	}
-	s.set.remove(c.name())
+	s.segments.remove(c.name())
 	return true
 }
 
 // checkJournalAhead returns an error unless the journal in dir is ahead of this consumer.
-func (c *consumer) further(dir string) error {
+func (c *consumer) checkJournalAhead(dir string) error {
 	t := c.env.view.State().Tables[c.seg.TableId]
 	if t == nil {
 		return errNoTable
 	}
-	_, cfg, _, err := newConsuming(t, c.seg)
+	_, cfg, _, err := segmentConfig(t, c.seg)
 	if err != nil {
 		return err
 	}
@@ -313,9 +313,9 @@ func (c *consumer) further(dir string) error {
 
 // fetchJournal copies a consuming segment's journal from another server into dir, replacing its
 // contents.
-func (p *peers) fetchRows(ctx context.Context, seg *pb.Segment, dir string) error {
+func (p *peers) fetchJournal(ctx context.Context, seg *pb.Segment, dir string) error {
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Rows: true}
-	return p.fromPeers(ctx, r, p.peersOf(p.env.view.State(), seg), func(r *copyReader) error {
+	return p.copyFromAny(ctx, r, p.candidates(p.env.view.State(), seg), func(r *copyReader) error {
 		if err := errors.Join(p.env.FS.RemoveAll(dir), p.env.FS.MkdirAll(dir)); err != nil {
 			return err
 		}
@@ -331,7 +331,7 @@ func (p *peers) fetchRows(ctx context.Context, seg *pb.Segment, dir string) erro
 			case !journal.IsFile(name):
 				return fmt.Errorf("received unexpected file name %q", name)
 			}
-			if err := p.storeRows(filepath.Join(dir, name), r); err != nil {
+			if err := p.writeJournalFile(filepath.Join(dir, name), r); err != nil {
 				return err
 			}
 		}
@@ -339,7 +339,7 @@ func (p *peers) fetchRows(ctx context.Context, seg *pb.Segment, dir string) erro
 }
 
 // writeJournalFile writes and syncs one file. Corruption is detected when the journal is opened.
-func (p *peers) storeRows(path string, r io.Reader) error {
+func (p *peers) writeJournalFile(path string, r io.Reader) error {
 	f, err := p.env.FS.Create(path)
 	if err != nil {
 		return err
@@ -356,7 +356,7 @@ const chunkBytes = 256 << 10
 
 // sendCopy sends the copy of a segment to another server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
-	if r.Feeds && s.tables.feedUnreachable(r.TableId) {
+	if r.Feeds && s.consumers.feedUnreachable(r.TableId) {
 		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
 	}
 	seg := s.env.view.State().Segment(r.TableId, r.Segment)
@@ -364,18 +364,18 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 		return api.Errorf(http.StatusNotFound, "segment %s is not known to this server", r.Segment)
 	}
 	if r.Probe {
-		return s.answerProbe(seg, send)
+		return s.respondToProbe(seg, send)
 	}
-	release, err := slot(ctx, s.peerSlots)
+	release, err := acquireSlot(ctx, s.peerSlots)
 	if err != nil {
 		return err
 	}
 	defer release()
 	if !r.Rows {
-		return s.peers.sendFile(s.env.path(seg.TableId, seg.Name), "file", send)
+		return s.peers.sendFile(s.env.segmentPath(seg.TableId, seg.Name), "file", send)
 	}
-	if c := s.tables.consumer(seg.Name); c != nil {
-		if err := c.keep(); err != nil {
+	if c := s.consumers.consumer(seg.Name); c != nil {
+		if err := c.flushJournal(); err != nil {
 			return err
 		}
 	}
@@ -398,9 +398,9 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 
 // respondToProbe confirms that this server can serve a segment. It sends the table's hot columns
 // and, for a consuming segment, the row count.
-func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
-	h := s.set.get(seg.Name)
-	if can, _ := s.answers(seg); !can || h == nil {
+func (s *Server) respondToProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
+	h := s.segments.get(seg.Name)
+	if can, _ := s.canServe(seg); !can || h == nil {
 		return api.Errorf(http.StatusNotFound, "segment %s is not served by this server", seg.Name)
 	}
 	raw, err := json.Marshal(s.sealed.hot.of(seg.TableId))

@@ -20,27 +20,27 @@ import (
 )
 
 // uncommittedTTL is how long a transaction's rows stay cached after their last use.
-const privateTime = time.Minute
+const uncommittedTTL = time.Minute
 
-const privateSeq = schema.PrivateSeq
+const uncommittedSeq = schema.PrivateSeq
 
 // uncommitted caches the writes of open transactions as segments that only the writing transaction
 // reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
 // safe for concurrent use.
-type privates struct {
+type uncommitted struct {
 	env    *serverEnv
 	writes *writeStore
 
 	mu sync.Mutex
-	m  map[string]*privateRows
+	m  map[string]*uncommittedRows
 }
 
-// newPrivates returns an empty cache that reads staged blocks from writes.
-func newPrivates(env *serverEnv, writes *writeStore) *privates {
-	return &privates{env: env, writes: writes}
+// newUncommitted returns an empty cache that reads staged blocks from writes.
+func newUncommitted(env *serverEnv, writes *writeStore) *uncommitted {
+	return &uncommitted{env: env, writes: writes}
 }
 
-type privateRows struct {
+type uncommittedRows struct {
 	mu   sync.Mutex // guards the fields below
 	ids  []string
 	ends []uint32 // rows up to the end of each block
@@ -52,19 +52,19 @@ type privateRows struct {
 
 // find returns the entry that starts with a block, creating it if necessary, and evicts expired
 // entries.
-func (s *privates) find(first string, now time.Time) *privateRows {
+func (s *uncommitted) find(first string, now time.Time) *uncommittedRows {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, r := range s.m {
-		if now.Sub(r.used) > privateTime {
+		if now.Sub(r.used) > uncommittedTTL {
 			delete(s.m, id)
 		}
 	}
 	r := s.m[first]
 	if r == nil {
-		r = &privateRows{}
+		r = &uncommittedRows{}
 		if s.m == nil {
-			s.m = map[string]*privateRows{}
+			s.m = map[string]*uncommittedRows{}
 		}
 		s.m[first] = r
 	}
@@ -72,20 +72,20 @@ func (s *privates) find(first string, now time.Time) *privateRows {
 	return r
 }
 
-// isPrivate reports whether a segment holds uncommitted rows of the query's own transaction.
-func isPrivate(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= privateSeq }
+// isUncommitted reports whether a segment holds uncommitted rows of the query's own transaction.
+func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= uncommittedSeq }
 
-// private returns the rows that a fragment's transaction has written to the table, as one segment
+// segments returns the rows that a fragment's transaction has written to the table, as one segment
 // for each schema version. Sequence numbers continue from one segment to the next, because they
 // order the writes to a temporal table and make ctid unique.
-func (s *privates) private(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
-	firstSeq := uint64(privateSeq)
+func (s *uncommitted) segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+	firstSeq := uint64(uncommittedSeq)
 	for list := f.Private; len(list) > 0; {
 		n := 1
 		for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
 			n++
 		}
-		seg, err := s.privateSegment(ctx, f.Leaf.Table.ID, firstSeq, list[:n], f.Dead)
+		seg, err := s.buildSegment(ctx, f.Leaf.Table.ID, firstSeq, list[:n], f.Dead)
 		if err != nil {
 			releaseAll(out)
 			return nil, err
@@ -96,7 +96,7 @@ func (s *privates) private(ctx context.Context, f *plan.Fragment) (out []segment
 	return out, nil
 }
 
-func (s *privates) privateSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
+func (s *uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
 	r := s.find(blocks[0].ID, s.env.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *privates) privateSegment(ctx context.Context, table uint32, firstSeq ui
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "the table is not known to this server")
 		}
-		def, err := privateTable(t, &blocks[0])
+		def, err := uncommittedTable(t, &blocks[0])
 		if err != nil {
 			return nil, err
 		}
@@ -138,12 +138,12 @@ func (s *privates) privateSegment(ctx context.Context, table uint32, firstSeq ui
 		}
 		r.ids, r.ends = append(r.ids, b.ID), append(r.ends, r.live.Rows())
 	}
-	return r.withoutDead(dead)
+	return r.withoutDeleted(dead)
 }
 
 // uncommittedTable returns the definition that a block was written with, which may include the
 // transaction's own DDL.
-func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, error) {
+func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, error) {
 	if len(b.Schema) == 0 {
 		return t.At(b.SchemaVersion)
 	}
@@ -157,7 +157,7 @@ func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, er
 }
 
 // withoutDeleted returns the rows that the transaction has not deleted again.
-func (r *privateRows) withoutDead(dead []plan.DeadRows) (segment.Segment, error) {
+func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment, error) {
 	all := roaring.New()
 	for _, d := range dead {
 		i := slices.Index(r.ids, d.Segment)

@@ -38,13 +38,13 @@ func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 
 // indexable reports whether the index may read a segment, which must be neither staged nor replaced
 // by a purge.
-func counts(t *clusterview.Table, h *holder, m *segment.Metadata) bool {
-	return t == nil || !t.Segment(h.name).GetStaged() && !(h.hasFile() && beforePurge(t, m))
+func indexable(t *clusterview.Table, h *handle, m *segment.Metadata) bool {
+	return t == nil || !t.Segment(h.name).GetStaged() && !(h.hasFile() && replacedByPurge(t, m))
 }
 
 // replacedByPurge reports whether a sealed segment may contain rows that were purged from its
 // replacement.
-func beforePurge(t *clusterview.Table, m *segment.Metadata) bool {
+func replacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 	purged := purgedIndex(t, m.Partition)
 	if purged == 0 {
 		return false
@@ -62,9 +62,9 @@ func beforePurge(t *clusterview.Table, m *segment.Metadata) bool {
 
 // rebuildAfterPurge replaces the index with one that lacks the purged rows. Rows before sealed are
 // immutable, so they are indexed without blocking consumers and queries.
-func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
+func (k *keySet) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
 	k.work.Lock()
-	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.srv.set.memory.arena)
+	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.memory.arena)
 	k.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
 	if err := k.advance(ctx, x, sealed); err != nil {
@@ -72,7 +72,7 @@ func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 	}
 	k.work.Lock()
 	defer k.work.Unlock()
-	if k.gone {
+	if k.closed {
 		return nil
 	}
 	old := k.index()
@@ -83,14 +83,14 @@ func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 	if x.Next() < old.Next() || x.First() > k.begin {
 		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", k.def.Name, k.id.partition)
 	}
-	for _, path := range []string{k.keptPath(), k.keptPath() + ".tmp"} {
+	for _, path := range []string{k.checkpointPath(), k.checkpointPath() + ".tmp"} {
 		if err := k.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return failed(stepDelete, err)
+			return stepFailed(stepDelete, err)
 		}
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.x, k.file, x = x, keptKeys{known: true}, old
+	k.x, k.file, x = x, checkpointInfo{known: true}, old
 	k.purged.Store(purged)
 	return nil
 }

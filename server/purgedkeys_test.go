@@ -70,8 +70,8 @@ func testPurgedKeys(t *testing.T) {
 	eventually(t, "the task waits for a minion", func() bool { return len(c.srv.View().State().Jobs) == 2 })
 	add(5, 2038, "a 16 3", "e 32 1")
 	before, keys := c.srv.View().State(), c.srv.keys.all()[0]
-	eventually(t, "keys are kept", func() bool { return keys.kept().end > 0 })
-	old := keys.keptPath()
+	eventually(t, "keys are kept", func() bool { return keys.checkpoint().end > 0 })
+	old := keys.checkpointPath()
 
 	c.startMinion()
 	add(4, 2+4+16+32)

@@ -44,22 +44,22 @@ type execService struct {
 	// stages routes the rows that other servers send to the fragments running here.
 	stages exchange.Hub
 
-	cfg      execConfig
-	env      *serverEnv
-	set      *segmentSet
-	peers    *peers
-	writes   *writeStore
-	tables   ingestProgress
-	sealed   *sealedService
-	privates *privates
-	queries  *queryList
+	cfg         execConfig
+	env         *serverEnv
+	segments    *segmentSet
+	peers       *peers
+	writes      *writeStore
+	consumers   ingestProgress
+	sealed      *sealedService
+	uncommitted *uncommitted
+	queries     *queryList
 }
 
 // newExecService returns a service that runs fragments over the segments in set.
 func newExecService(env *serverEnv, set *segmentSet, pool *peers, writes *writeStore, consumers ingestProgress, sealed *sealedService, cfg execConfig) *execService {
 	return &execService{
-		cfg: cfg, env: env, set: set, peers: pool, writes: writes, tables: consumers, sealed: sealed,
-		privates: newPrivates(env, writes), queries: newQueryList(),
+		cfg: cfg, env: env, segments: set, peers: pool, writes: writes, consumers: consumers, sealed: sealed,
+		uncommitted: newUncommitted(env, writes), queries: newQueryList(),
 	}
 }
 
@@ -74,7 +74,7 @@ func (s *execService) Execute(ctx context.Context, queryID string, f *plan.Fragm
 	ctx, running := s.queries.begin(ctx, queryID)
 	defer s.queries.done(running)
 	start := time.Now()
-	st, err := s.execute(ctx, running.end, f, emit)
+	st, err := s.runFragment(ctx, running.end, f, emit)
 	s.env.metrics.queryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
 		s.env.metrics.queriesOK.Inc()
@@ -92,7 +92,7 @@ func endsWithin(ctx context.Context, limit time.Duration) bool {
 }
 
 // runFragment acquires the fragment's segments and runs it. end cancels ctx.
-func (s *execService) execute(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *execService) runFragment(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if err := s.fence(ctx, f); err != nil {
 		return stats.Leaf{}, err
 	}
@@ -100,12 +100,12 @@ func (s *execService) execute(ctx context.Context, end context.CancelCauseFunc, 
 		return s.runStage(ctx, end, f, emit)
 	}
 	// Acquire before resolving the table: once a segment is local, its table is known.
-	segs, shown, err := s.acquireSeen(ctx, f)
+	segs, shown, err := s.acquireMonotonic(ctx, f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
 	if len(f.Private) > 0 {
-		own, err := s.privates.private(ctx, f)
+		own, err := s.uncommitted.segments(ctx, f)
 		if err != nil {
 			releaseAll(segs)
 			return stats.Leaf{}, err
@@ -114,24 +114,24 @@ func (s *execService) execute(ctx context.Context, end context.CancelCauseFunc, 
 	}
 	far := s.sealed.viewRemote(ctx, segs)
 	if s.sealed.decryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
-		defer s.sealed.fitDecrypted(ctx, f, segs)()
+		defer s.sealed.reserveDecrypted(ctx, f, segs)()
 	}
 	defer releaseAll(segs)
-	s.env.leaves.Add(1)
-	defer s.env.leaves.Add(-1)
+	s.env.runningLeaves.Add(1)
+	defer s.env.runningLeaves.Add(-1)
 	var st stats.Leaf
 	err = segment.Guard(func() (err error) {
 		st, err = s.runLeaf(ctx, end, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.tables.freshness(segs), shown, far.stats()
+	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.freshness(segs), shown, far.stats()
 	if far.used() {
 		if failure := s.sealed.remoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure
 		}
 	}
 	if errors.Is(err, segment.ErrCorrupt) {
-		s.sealed.checkCorrupt(segs, err)
+		s.sealed.quarantineCorrupt(segs, err)
 		return st, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
 	}
 	return st, err
@@ -148,12 +148,12 @@ func (s *execService) runLeaf(ctx context.Context, end context.CancelCauseFunc, 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	s.sealed.hot.used(leaf, s.env.Now())
+	s.sealed.hot.record(leaf, s.env.Now())
 	fctx := f.Context()
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
 	defer fctx.Memory.Close()
-	if err := openSides(fctx, leaf, f.Sides); err != nil {
+	if err := buildJoinTables(fctx, leaf, f.Sides); err != nil {
 		return stats.Leaf{}, err
 	}
 	if f.Inputs != nil {
@@ -162,7 +162,7 @@ func (s *execService) runLeaf(ctx context.Context, end context.CancelCauseFunc, 
 			return stats.Leaf{}, err
 		}
 	}
-	to, err := exchange.NewSink(fctx, f.Send, s.ways(fctx), emit)
+	to, err := exchange.NewSink(fctx, f.Send, s.senderFactory(fctx), emit)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
@@ -207,26 +207,26 @@ func (s *execService) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 
 // acquire retains the segments, waiting briefly for missing ones.
 func (s *execService) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
-	segs, grown, err := s.set.acquire(names, open)
+	segs, grown, err := s.segments.acquire(names, open)
 	if err == nil || s.env.draining.Load() {
 		return segs, err // a draining server does not wait for segments
 	}
 	deadline := time.NewTimer(s.env.waitForSegments)
 	defer deadline.Stop()
-	for ; err != nil; segs, grown, err = s.set.acquire(names, open) {
+	for ; err != nil; segs, grown, err = s.segments.acquire(names, open) {
 		select {
 		case <-grown:
 		case <-deadline.C:
 			return nil, err
 		case <-ctx.Done():
-			return nil, interruption(ctx)
+			return nil, cancellationError(ctx)
 		}
 	}
 	return segs, nil
 }
 
 // cancellationError converts the cause of a fragment's canceled context to a SQL error.
-func interruption(ctx context.Context) error {
+func cancellationError(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	var se *sqlerr.Error
 	switch {
@@ -263,7 +263,7 @@ func (s *tableSet) freshness(segs []segment.Segment) int64 {
 
 // quarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from
 // reading them.
-func (s *sealedService) checkCorrupt(segs []segment.Segment, cause error) {
+func (s *sealedService) quarantineCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
 			s.Quarantine(seg.Metadata().Name, cause)
@@ -284,22 +284,22 @@ func isCorrupt(seg segment.Segment, cause error) bool {
 // queryList holds the running fragments, for cancellation.
 type queryList struct {
 	mu sync.Mutex
-	m  map[*running]struct{}
+	m  map[*runningFragment]struct{}
 }
 
 // runningFragment is an entry of a queryList.
-type running struct {
+type runningFragment struct {
 	query string
 	end   context.CancelCauseFunc
 }
 
-func newQueryList() *queryList { return &queryList{m: map[*running]struct{}{}} }
+func newQueryList() *queryList { return &queryList{m: map[*runningFragment]struct{}{}} }
 
 var errCancelled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 
 // begin registers a fragment and returns its cancelable context. The caller must call done.
-func (q *queryList) begin(ctx context.Context, id string) (context.Context, *running) {
-	f := &running{query: id}
+func (q *queryList) begin(ctx context.Context, id string) (context.Context, *runningFragment) {
+	f := &runningFragment{query: id}
 	ctx, f.end = context.WithCancelCause(ctx)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -307,7 +307,7 @@ func (q *queryList) begin(ctx context.Context, id string) (context.Context, *run
 	return ctx, f
 }
 
-func (q *queryList) done(f *running) {
+func (q *queryList) done(f *runningFragment) {
 	f.end(nil)
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -15,17 +15,17 @@ const reconcileInterval = time.Second
 // Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
 // an idle partition from being reported as unresponsive.
 const (
-	leisureTables = 2000
-	leisureMost   = 5
+	tablesPerPollStep = 2000
+	maxPollMultiplier = 5
 )
 
 // pollMultiplier returns the factor by which to stretch polling intervals.
-func leisure(st *clusterview.State) time.Duration {
-	return time.Duration(min(1+len(st.Tables)/leisureTables, leisureMost))
+func pollMultiplier(st *clusterview.State) time.Duration {
+	return time.Duration(min(1+len(st.Tables)/tablesPerPollStep, maxPollMultiplier))
 }
 
 // runReconcileLoop reconciles the server with the cluster state until it closes.
-func (s *Server) reconcileLoop() {
+func (s *Server) runReconcileLoop() {
 	changed, cancel := s.env.view.Subscribe()
 	defer cancel()
 	tick := time.NewTicker(reconcileInterval)
@@ -33,7 +33,7 @@ func (s *Server) reconcileLoop() {
 	for {
 		st := s.env.view.State()
 		if st.Synced {
-			if err := cmp.Or(s.rememberCluster(st), s.checkEncryption(st)); err != nil {
+			if err := cmp.Or(s.persistClusterID(st), s.checkEncryption(st)); err != nil {
 				s.env.health.set("data folder", err.Error())
 			} else {
 				s.env.health.set("data folder", "ok")
@@ -49,17 +49,17 @@ func (s *Server) reconcileLoop() {
 // awaitWork blocks until a reconcile pass is due, and returns false if the server is closing. It
 // ignores SQL commits, which consumers watch for themselves.
 func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick <-chan time.Time) bool {
-	for ticks := leisure(st); ; {
+	for ticks := pollMultiplier(st); ; {
 		select {
 		case <-changed:
 			if now := s.env.view.State(); now.Synced == st.Synced && now.Steady == st.Steady && st.Steady > 0 {
 				continue
 			}
 		case <-tick:
-			if ticks--; ticks > 0 && !s.set.memory.seals() {
+			if ticks--; ticks > 0 && !s.segments.memory.shouldSeal() {
 				continue
 			}
-		case <-s.env.wake:
+		case <-s.env.reconcileRequests:
 		case <-s.env.ctx.Done():
 			return false
 		}
@@ -76,59 +76,59 @@ func (s *Server) reconcile(st *clusterview.State) {
 		if t.Def == nil {
 			continue // Health reports the error; leave the segments alone
 		}
-		s.tables.ensure(t)
+		s.consumers.ensureTable(t)
 		for _, seg := range t.Segments {
-			if s.env.placedHere(seg) {
+			if s.env.assigned(seg) {
 				s.ensureSegment(t, seg)
 			}
 		}
 	}
-	s.tables.retain(st)
-	s.dropUnwanted(st)
+	s.consumers.stopDroppedTables(st)
+	s.dropUnassigned(st)
 	s.sealed.deleteObjects(st)
-	s.sealed.boundDecrypted(st)
-	s.keys.countKeys()
-	s.tables.sealLargest()
-	s.keys.followKeys(st)
-	s.tellServing(st)
-	s.settleIn(st)
+	s.sealed.evictDecrypted(st)
+	s.keys.accountMemory()
+	s.consumers.sealLargest()
+	s.keys.reconcileKeys(st)
+	s.reconcileServing(st)
+	s.finishStartup(st)
 	s.wipe(st)
 }
 
 // ensureSegment starts the next step toward a segment's desired state.
 func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
-	h := s.set.get(seg.Name)
-	if h == nil && locked(t) {
+	h := s.segments.get(seg.Name)
+	if h == nil && tableLocked(t) {
 		return
 	}
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && h != nil && !h.isSealed() {
-		if c := s.tables.consumer(seg.Name); c != nil {
-			c.fix(seg)
+		if c := s.consumers.consumer(seg.Name); c != nil {
+			c.notifyEnded(seg)
 		}
 		return
 	}
 	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		if h == nil {
-			s.tables.startConsumer(t, seg)
+			s.consumers.startConsumer(t, seg)
 		}
 		return
 	}
-	if h == nil && s.tables.consumer(seg.Name) != nil {
+	if h == nil && s.consumers.consumer(seg.Name) != nil {
 		return // the exiting consumer still owns the journal
 	}
 	if work := s.sealed.nextStep(t, seg, h); work != nil {
-		s.env.segmentTask(seg, work)
+		s.env.startSegmentTask(seg, work)
 	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.tasks.failed(seg.Name) {
-		s.env.tasks.healed(seg.Name, stepTier)        // the tier change was reverted
-		if s.env.tasks.healed(seg.Name, stepUpload) { // another replica was faster
-			s.env.deepStoreAnswered(s.env.ctx, nil)
+		s.env.tasks.clearStep(seg.Name, stepTier)        // the tier change was reverted
+		if s.env.tasks.clearStep(seg.Name, stepUpload) { // another replica was faster
+			s.env.recordDeepStoreResult(s.env.ctx, nil)
 		}
 	}
 }
 
 // nextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
 // on this server.
-func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *holder) func(context.Context) error {
+func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *handle) func(context.Context) error {
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	remote := h != nil && h.remoteForm() != nil
 	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.hasFile()) {
@@ -137,7 +137,7 @@ func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *holde
 		}
 	}
 	switch {
-	case h == nil && ended && s.env.others(seg) && s.env.since(seg.EndedMicros) < othersTime:
+	case h == nil && ended && s.env.othersServe(seg) && s.env.since(seg.EndedMicros) < peerBuildWait:
 		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
@@ -147,9 +147,9 @@ func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *holde
 		return func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:
 		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h) }
-	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.uploads(seg):
+	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
 		return func(ctx context.Context) error { return s.upload(ctx, t, seg) }
-	case s.keyUnchecked(t, h):
+	case s.needsKeyCheck(t, h):
 		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
 	case h.needsReindex(t):
 		return func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
@@ -159,35 +159,35 @@ func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *holde
 
 // peerBuildWait is how long a replica that lacks an ended segment waits for another replica to
 // build it.
-const othersTime = 10 * time.Second
+const peerBuildWait = 10 * time.Second
 
 // since returns the time elapsed since a timestamp in Unix µs.
 func (e *serverEnv) since(micros int64) time.Duration { return e.Now().Sub(time.UnixMicro(micros)) }
 
 // dropUnassigned drops the segments that are no longer assigned to this server. A possible last
 // copy stays until another server or the deep store has the segment.
-func (s *Server) dropUnwanted(st *clusterview.State) {
-	for _, h := range s.set.all() {
+func (s *Server) dropUnassigned(st *clusterview.State) {
+	for _, h := range s.segments.all() {
 		seg := st.Segment(h.tableID, h.name)
-		h.shown = h.shown || seg != nil
-		if seg != nil && s.env.placedHere(seg) {
-			h.left.Store(false)
+		h.seenInState = h.seenInState || seg != nil
+		if seg != nil && s.env.assigned(seg) {
+			h.handedOver.Store(false)
 			continue
 		}
-		if s.env.tasks.busy(h.name) || s.unseen(st, h) {
+		if s.env.tasks.busy(h.name) || s.aheadOfView(st, h) {
 			continue
 		}
-		if seg != nil && !s.mayLeave(st.Tables[h.tableID], seg, h) {
+		if seg != nil && !s.mayDrop(st.Tables[h.tableID], seg, h) {
 			continue
 		}
-		s.tables.stopConsumer(h.name)
+		s.consumers.stopConsumer(h.name)
 		if st.Tables[h.tableID] == nil {
-			s.env.metrics.forgetTable(h.table)
+			s.env.metrics.deleteTable(h.table)
 		}
 		r := h.remoteForm()
-		s.set.remove(h.name)
-		s.env.tasks.forget(h.name)
-		s.env.task(h.name, func(ctx context.Context) error {
+		s.segments.remove(h.name)
+		s.env.tasks.clear(h.name)
+		s.env.startTask(h.name, func(ctx context.Context) error {
 			if r != nil {
 				s.cache.Forget(r.Object())
 			}
@@ -198,15 +198,15 @@ func (s *Server) dropUnwanted(st *clusterview.State) {
 
 // mayDrop reports whether the local copy of an unassigned segment can be dropped safely. If not, it
 // starts a task to secure another copy where possible.
-func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool {
+func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *handle) bool {
 	committed := seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && h.hasFile()
 	switch {
-	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.left.Load():
+	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.handedOver.Load():
 		return true
 	case len(seg.Serving) > 0:
-		s.env.segmentTask(seg, func(ctx context.Context) error { return s.sealed.leave(ctx, t, seg, h) })
+		s.env.startSegmentTask(seg, func(ctx context.Context) error { return s.sealed.ensureOtherCopy(ctx, t, seg, h) })
 	case committed:
-		s.env.segmentTask(seg, func(ctx context.Context) error { return s.sealed.upload(ctx, t, seg) })
+		s.env.startSegmentTask(seg, func(ctx context.Context) error { return s.sealed.upload(ctx, t, seg) })
 	default:
 		// No replica serves the segment yet, so this may be the only copy. Under an older
 		// controller Serving stays empty forever, and the copy would never be dropped.
@@ -217,8 +217,8 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 
 // aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
 // appeared in the view yet.
-func (s *Server) unseen(st *clusterview.State, h *holder) bool {
-	return st.Tables[h.tableID] != nil && !h.shown && s.env.Now().Sub(h.opened) < 30*time.Second
+func (s *Server) aheadOfView(st *clusterview.State, h *handle) bool {
+	return st.Tables[h.tableID] != nil && !h.seenInState && s.env.Now().Sub(h.opened) < 30*time.Second
 }
 
 // missingSegments counts the assigned segments that are not ready for queries.
@@ -226,7 +226,7 @@ func (s *Server) missingSegments(st *clusterview.State) int {
 	n := 0
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !seg.Staged && s.env.placedHere(seg) && s.isMissing(t, seg) {
+			if !seg.Staged && s.env.assigned(seg) && s.isMissing(t, seg) {
 				n++
 			}
 		}
@@ -235,9 +235,9 @@ func (s *Server) missingSegments(st *clusterview.State) int {
 }
 
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
-	h := s.set.get(seg.Name)
+	h := s.segments.get(seg.Name)
 	switch {
-	case locked(t): // it cannot be queried, and must not block readiness
+	case tableLocked(t): // it cannot be queried, and must not block readiness
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.isSealed() || !h.indexed(seg)

@@ -63,10 +63,10 @@ func (s *Server) rollBack(st *clusterview.State) error {
 // rollBackWrites removes the journal of a write segment that the recovery has ended. The segment is
 // then rebuilt from the blocks that the recovered state lists, which all replicas agree on.
 func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
-	if t.Def == nil || locked(t) {
+	if t.Def == nil || tableLocked(t) {
 		return nil // unreadable now; rebuilding the segment cuts the journal at the segment's end
 	}
-	_, cfg, _, err := newConsuming(t, seg)
+	_, cfg, _, err := segmentConfig(t, seg)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	case lost > 0:
 		return s.discard(dir, lostRowsName(seg, lost))
 	}
-	return s.env.forgetRows(seg.TableId, seg.Name)
+	return s.env.removeJournal(seg.TableId, seg.Name)
 }
 
 func lostRowsName(seg *pb.Segment, rows int64) string {
@@ -171,6 +171,6 @@ func (s *Server) reportDiscarded() {
 			s.discardedDir(), len(names), strings.Join(names[:min(len(names), 10)], ", ")))
 	case err == nil || errors.Is(err, fs.ErrNotExist):
 		s.nothingDiscarded = true
-		s.env.health.drop(recoveryHealth)
+		s.env.health.remove(recoveryHealth)
 	}
 }

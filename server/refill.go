@@ -26,27 +26,27 @@ import (
 
 // unknownWatermark is the watermark.seq of a partition that stays hidden until the end of its
 // stream.
-const unknownFloor = math.MaxUint64
+const unknownWatermark = math.MaxUint64
 
 // beginRefill decides whether a consumer that is about to start has rows to refill. It is not
 // called for the successor of a segment that was complete on this server.
 func (c *consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
-	s := c.srv
+	s := c.svc
 	if c.seg.Partition == api.WritePartition {
 		c.refillTo = t.Written()
 		c.h.refilling.Store(!c.refilled())
 	} else if s.env.emptyAtStart && s.env.starting.Load() && s.env.serves(c.seg) && restored.Shown == 0 {
-		c.floor = &floor{seq: unknownFloor}
+		c.watermark = &watermark{seq: unknownWatermark}
 		c.h.behind.Store(true)
 	}
 }
 
-// releaseUnknownFloor makes the partition visible although the consumer has not reached the end of
+// clearUnknownWatermark makes the partition visible although the consumer has not reached the end of
 // the stream. It is for a consumer that cannot get there: the table is paused, or the stream no
 // longer has the partition.
-func (c *consumer) releaseUnknownFloor() {
-	if c.floor != nil && c.floor.seq == unknownFloor {
-		c.release()
+func (c *consumer) clearUnknownWatermark() {
+	if c.watermark != nil && c.watermark.seq == unknownWatermark {
+		c.clearWatermark()
 	}
 }
 
@@ -55,9 +55,9 @@ func (c *consumer) releaseUnknownFloor() {
 // at the gap, it would count as a replica without those rows. If it skipped the gap, it would make
 // the other replica discard them.
 func (c *consumer) confirmGap(ctx context.Context) error {
-	s, st := c.srv, c.env.view.State()
+	s, st := c.svc, c.env.view.State()
 	seg := st.Segment(c.table.ID, c.name())
-	lostDisk := c.floor != nil && c.floor.seq == unknownFloor
+	lostDisk := c.watermark != nil && c.watermark.seq == unknownWatermark
 	if seg == nil || s.env.serves(seg) && !lostDisk {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (c *consumer) confirmGap(ctx context.Context) error {
 		if id == s.env.Instance.Id || peer.GetGrpcAddr() == "" {
 			continue
 		}
-		err := s.peers.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.reaches(c.live.Rows() + 1) })
+		err := s.peers.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.requireRows(c.live.Rows() + 1) })
 		if !errors.Is(err, errFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
 			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
 		}
@@ -80,6 +80,6 @@ func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows())
 // endRefill lets the replica count as ready.
 func (c *consumer) endRefill() {
 	if c.h.refilling.Swap(false) {
-		c.env.poke()
+		c.env.requestReconcile()
 	}
 }

@@ -154,7 +154,7 @@ func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 			})
 		}
 		for _, c := range w.replicas() {
-			if rows := c.srv.tables.consumer(w.segment().Name).describe().Rows; rows != rowsPerCopy {
+			if rows := c.srv.consumers.consumer(w.segment().Name).describe().Rows; rows != rowsPerCopy {
 				t.Errorf("%s serves %d rows, want %d", c.id, rows, rowsPerCopy)
 			}
 		}
@@ -187,11 +187,11 @@ func TestQueriesAvoidAReplicaWithoutControllers(t *testing.T) {
 	})
 }
 
-func TestNoCountGoesBackAfterALostDisk(t *testing.T) {
+func TestMonotonicReadsAfterDiskLoss(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 150)
-		c.holds(150)
+		c.awaitEvents(150)
 		eventually(t, "the server serves", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Serving) == 1 })
 		c.srv.Close()
 		mustRemove(t, c.data)
@@ -204,7 +204,7 @@ func TestNoCountGoesBackAfterALostDisk(t *testing.T) {
 			}
 		}
 		c.stream.Fail(nil)
-		c.holds(150)
+		c.awaitEvents(150)
 	})
 }
 
@@ -227,8 +227,8 @@ func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
 				intact.srv.Close()
 				intact.start()
 				time.Sleep(time.Minute) // until the next attempt to copy the journal
-				intact.holds(50)
-				wiped.holds(50)
+				intact.awaitEvents(50)
+				wiped.awaitEvents(50)
 			})
 		})
 	}
@@ -244,7 +244,7 @@ func TestGapIsReportedIfNoPeerHasTheRows(t *testing.T) {
 		r[0].start()
 		r[1].start()
 		for _, c := range r {
-			c.stopped()
+			c.awaitStopped()
 			eventually(t, "the server is ready", c.isReady)
 		}
 	})
@@ -253,7 +253,7 @@ func TestGapIsReportedIfNoPeerHasTheRows(t *testing.T) {
 // loseDiskAndRecords ingests 50 records, stops and wipes one replica, and trims the stream.
 func loseDiskAndRecords(t *testing.T, intact, wiped *cluster) {
 	intact.add(0, 0, 50)
-	intact.holds(50)
+	intact.awaitEvents(50)
 	eventually(t, "both replicas serve", func() bool { return len(intact.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Serving) == 2 })
 	wiped.srv.Close()
 	mustRemove(t, wiped.data)
@@ -264,17 +264,17 @@ func TestLostDiskDoesNotOverrideAPause(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
-		c.holds(100)
-		c.ask("POST", "/tables/events/pauseConsumption", "", &pauseAnswer{})
-		c.rests()
-		c.durableRows(100)
+		c.awaitEvents(100)
+		c.callJSON("POST", "/tables/events/pauseConsumption", "", &pauseStatus{})
+		c.awaitPaused()
+		c.awaitDurableRows(100)
 		c.add(0, 100, 50)
 		c.srv.Close()
 		mustRemove(t, c.data)
 		c.start()
 		eventually(t, "the server is ready", c.isReady)
-		c.rests()
-		c.holds(100)
+		c.awaitPaused()
+		c.awaitEvents(100)
 	})
 }
 
@@ -288,6 +288,6 @@ func TestReadyAfterALostDiskAndALostPartition(t *testing.T) {
 		c.add(0, 0, 10)
 		c.start()
 		eventually(t, "the server is ready", c.isReady)
-		c.holds(10)
+		c.awaitEvents(10)
 	})
 }

@@ -20,7 +20,7 @@ import (
 // same rows and serves that instead.
 
 func (s *sealedService) derivedPath(tableID uint32, name string) string {
-	return s.env.path(tableID, name) + derivedSuffix
+	return s.env.segmentPath(tableID, name) + derivedSuffix
 }
 
 // derivedSuffix is appended to a segment's path to name its reindexed file.
@@ -28,29 +28,29 @@ const derivedSuffix = ".derived"
 
 // desiredLayout returns the definition that determines a file's layout: the segment's own schema
 // version with the current index config.
-func wanted(t *clusterview.Table, m *segment.Metadata) (*schema.Table, error) {
+func desiredLayout(t *clusterview.Table, m *segment.Metadata) (*schema.Table, error) {
 	return t.At(m.SchemaVersion)
 }
 
 // needsReindex reports whether the file's layout differs from the table config. A match is cached
 // per definition.
-func (h *holder) needsReindex(t *clusterview.Table) bool {
+func (h *handle) needsReindex(t *clusterview.Table) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.file == nil || h.laidOut == t.Def {
+	if h.file == nil || h.layoutChecked == t.Def {
 		return false
 	}
 	m := h.file.Metadata()
-	if def, err := wanted(t, m); err == nil && def.Layout() != m.Layout {
+	if def, err := desiredLayout(t, m); err == nil && def.Layout() != m.Layout {
 		return true
 	}
-	h.laidOut = t.Def // also if the schema version is unknown, which rules out a rebuild
+	h.layoutChecked = t.Def // also if the schema version is unknown, which rules out a rebuild
 	return false
 }
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
-func (s *sealedService) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) error {
-	release, err := slot(ctx, s.reindexSlots)
+func (s *sealedService) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) error {
+	release, err := acquireSlot(ctx, s.reindexSlots)
 	if err != nil {
 		return err
 	}
@@ -58,10 +58,10 @@ func (s *sealedService) reindex(ctx context.Context, t *clusterview.Table, seg *
 	start := time.Now()
 	file, err := s.derive(ctx, t, seg, h)
 	if err != nil {
-		return failed(stepReindex, err)
+		return stepFailed(stepReindex, err)
 	}
 	bytes, layout := file.SizeBytes(), file.Metadata().Layout
-	if !h.replace(file) {
+	if !h.replaceFile(file) {
 		file.Release()
 		return nil
 	}
@@ -73,13 +73,13 @@ func (s *sealedService) reindex(ctx context.Context, t *clusterview.Table, seg *
 
 // derive returns a file with the configured layout: the committed file, an existing derived file,
 // or a newly built one.
-func (s *sealedService) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) (*immutable.Segment, error) {
+func (s *sealedService) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *handle) (*immutable.Segment, error) {
 	src, ok := h.acquire()
 	if !ok {
 		return nil, errors.New("the segment has no rows on this server")
 	}
 	defer src.Release()
-	def, err := wanted(t, src.Metadata())
+	def, err := desiredLayout(t, src.Metadata())
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (s *sealedService) openDerived(def *schema.Table, seg *pb.Segment) (*immuta
 // preferDerived releases file and returns the derived file if only the latter has the configured
 // layout.
 func (s *sealedService) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
-	def, err := wanted(t, file.Metadata())
+	def, err := desiredLayout(t, file.Metadata())
 	if err != nil || file.Metadata().Layout == def.Layout() {
 		return file
 	}
@@ -140,10 +140,10 @@ func (s *sealedService) removeDerived(tableID uint32, name string) {
 
 // replaceFile replaces the open file with one that has the same rows. If the handle has no file any
 // more, it returns false and the caller must release file.
-func (h *holder) replace(file *immutable.Segment) bool {
+func (h *handle) replaceFile(file *immutable.Segment) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.gone || h.file == nil {
+	if h.dropped || h.file == nil {
 		return false
 	}
 	h.file.Release()

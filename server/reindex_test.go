@@ -19,8 +19,8 @@ import (
 // these indexes.
 func (c *cluster) indexed(names ...string) (sealed, with int) {
 	slices.Sort(names)
-	for _, h := range c.srv.set.all() {
-		info := h.snapshot()
+	for _, h := range c.srv.segments.all() {
+		info := h.info()
 		if !info.Sealed {
 			continue
 		}
@@ -63,7 +63,7 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)
-	c.durable(5)
+	c.awaitDurable(5)
 	c.allIndexed(5, "inverted")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -90,7 +90,7 @@ func TestIndexesOfALiveTable(t *testing.T) {
 		if err := c.srv.sealed.checkFile(seg); err != nil {
 			t.Errorf("committed file of %s: %v", seg.Name, err)
 		}
-		if sum := c.srv.set.get(seg.Name).snapshot().Meta.RowSum; sum != seg.RowSum {
+		if sum := c.srv.segments.get(seg.Name).info().Meta.RowSum; sum != seg.RowSum {
 			t.Errorf("segment %s has the row sum %x, want %x", seg.Name, sum, seg.RowSum)
 		}
 	}
@@ -100,8 +100,8 @@ func TestIndexesOfALiveTable(t *testing.T) {
 		t.Errorf("derived files stay though the committed ones serve: %v", left)
 	}
 	c.add(0, 1000, 200)
-	c.durable(6)
-	c.holds(1200)
+	c.awaitDurable(6)
+	c.awaitEvents(1200)
 }
 
 // TestIndexesAfterCrash restarts with derived files that are intact, truncated, unfinished or
@@ -111,7 +111,7 @@ func TestIndexesAfterCrash(t *testing.T) { testutil.VirtualTime(t, testIndexesAf
 func testIndexesAfterCrash(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 400)
-	c.durable(4)
+	c.awaitDurable(4)
 	c.putIndexes(100, moreIndexes)
 	c.allIndexed(4, "inverted", "bloom")
 	files, err := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*.derived"))
@@ -120,7 +120,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	}
 	c.restart()
 	c.allIndexed(4, "inverted", "bloom")
-	c.holds(400)
+	c.awaitEvents(400)
 	for i, damage := range []func(string) error{
 		func(f string) error { return os.Truncate(f, 100) },
 		func(f string) error { return os.Rename(f, f+".tmp") },
@@ -132,23 +132,25 @@ func testIndexesAfterCrash(t *testing.T) {
 	}
 	c.restart()
 	c.allIndexed(4, "inverted", "bloom")
-	c.holds(400)
+	c.awaitEvents(400)
 	c.putIndexes(100, noIndexes)
 	c.restart()
 	c.allIndexed(4)
-	c.holds(400)
+	c.awaitEvents(400)
 	mustRemove(t, c.srv.env.segmentDir())
 	c.restart()
 	c.allIndexed(4)
-	c.holds(400)
+	c.awaitEvents(400)
 }
 
 // Unsupported config changes are rejected.
-func TestOtherChangesAreRefused(t *testing.T) { testutil.VirtualTime(t, testOtherChangesAreRefused) }
+func TestUnsupportedChangesAreRejected(t *testing.T) {
+	testutil.VirtualTime(t, testUnsupportedChangesAreRejected)
+}
 
-func testOtherChangesAreRefused(t *testing.T) {
+func testUnsupportedChangesAreRejected(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
-	c.holds(0)
+	c.awaitEvents(0)
 	before := c.ctl.State().TableByName("events").Version
 	if got := c.status("PUT", "/tables/events", eventTable(1, 100, `,"alluvium.max.record.bytes":"100"`)); got != 422 {
 		t.Errorf("another bound of records: status %d", got)
@@ -168,18 +170,18 @@ func TestStarTreeOfALiveTable(t *testing.T) { testutil.VirtualTime(t, testStarTr
 func testStarTreeOfALiveTable(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 300)
-	c.durable(3)
+	c.awaitDurable(3)
 	eventually(t, "no reload needed", func() bool { return !c.needReload() })
 	c.putIndexes(100, `"invertedIndexColumns":["user"],"starTreeIndexConfigs":[{"dimensionsSplitOrder":["user"],"functionColumnPairs":["SUM__n","COUNT__*"]}]`)
 	eventually(t, "a star-tree in 3 segments", func() bool { return c.starTrees() == 3 && !c.needReload() })
-	c.holds(300)
+	c.awaitEvents(300)
 	c.restart()
 	eventually(t, "a star-tree in 3 segments", func() bool { return c.starTrees() == 3 && !c.needReload() })
 }
 
 // starTrees counts the segments that serve with a star-tree.
 func (c *cluster) starTrees() (n int) {
-	for _, h := range c.srv.set.all() {
+	for _, h := range c.srv.segments.all() {
 		if seg, ok := h.acquire(); ok {
 			if file, ok := seg.(*immutable.Segment); ok && len(file.StarTrees()) == 1 {
 				n++

@@ -86,7 +86,7 @@ func (s *sealedService) openRemote(ctx context.Context, seg *pb.Segment) (*immut
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the request's own timeout; query deadlines do not reach here
 			ctx = context.WithoutCancel(ctx)
 		}
-		s.env.deepStoreAnswered(ctx, err)
+		s.env.recordDeepStoreResult(ctx, err)
 		if t := s.env.view.State().Tables[seg.TableId]; t != nil && t.Def != nil && err == nil {
 			s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: uint64(len(p))})
 		}
@@ -152,7 +152,7 @@ func (s *sealedService) remoteFailure(ctx context.Context, tableID uint32, err e
 	case err == nil:
 		return nil
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		return interruption(ctx)
+		return cancellationError(ctx)
 	case !errors.As(err, &failed):
 		return nil
 	}
@@ -174,11 +174,11 @@ func (s *sealedService) sweepCache(st *clusterview.State) {
 	placed, now := map[string]bool{}, s.env.Now().UnixMicro()
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.env.placedHere(seg) {
+			if !s.env.assigned(seg) {
 				continue
 			}
 			// A segment that does not fit on the disk is remote too.
-			if h := s.set.get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.remoteForm() != nil {
+			if h := s.segments.get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.remoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}
 		}
@@ -209,7 +209,7 @@ func (s *sealedService) remoteTables() []*remoteTable {
 	if len(byID) == 0 {
 		return nil
 	}
-	for _, h := range s.set.all() {
+	for _, h := range s.segments.all() {
 		if r, t := h.remoteForm(), byID[h.tableID]; r != nil && t != nil {
 			memory, disk := s.cache.Kept(r.Object())
 			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(r.SizeBytes()), t.memory+memory, t.disk+disk

@@ -11,16 +11,16 @@ import (
 )
 
 // offsetSkip is a range of offsets skipped between two segments. The Raft log records it as a gap.
-type leap struct {
+type offsetSkip struct {
 	from, to ingest.Offset
 	missing  int64 // number of records, or -1 if unknown
 	reason   string
 	// newGeneration is true if offsets restart, in the stream with the identity below.
-	anew   bool
-	stream string
+	newGeneration bool
+	stream        string
 }
 
-func (l *leap) gap(c *consumer, timeMicros int64) *pb.Gap {
+func (l *offsetSkip) gap(c *consumer, timeMicros int64) *pb.Gap {
 	return &pb.Gap{
 		TableId: c.table.ID, Partition: c.seg.Partition, FromOffset: []byte(l.from), ToOffset: []byte(l.to),
 		FromText: c.src.FormatOffset(l.from), ToText: c.src.FormatOffset(l.to),
@@ -30,15 +30,15 @@ func (l *leap) gap(c *consumer, timeMicros int64) *pb.Gap {
 
 // endWithSkip ends the segment at the current offset, retrying as needed, so that the next segment
 // starts after the skipped range.
-func (c *consumer) overTo(ctx context.Context, l *leap, reason string) (done bool, err error) {
-	c.leap = l
-	c.release() // the skipped rows will never be read
+func (c *consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string) (done bool, err error) {
+	c.pendingSkip = l
+	c.clearWatermark() // the skipped rows will never be read
 	for ctx.Err() == nil {
-		if c.observedEnd() || c.end(ctx, reason, false) {
+		if c.completeIfEnded() || c.end(ctx, reason, false) {
 			return true, nil
 		}
 		if c.goal != nil {
-			c.leap = nil
+			c.pendingSkip = nil
 			return false, nil // another replica's end won, so try to reach it
 		}
 		c.pause(ctx, time.Second)
@@ -52,26 +52,26 @@ func (c *consumer) position() ingest.Position {
 
 // switchDelay is how long a source must keep reporting a suspect stream identity before ingestion
 // switches to it. Stale Kafka brokers can report a deleted topic for a while.
-const returnPatience = 30 * time.Second
+const switchDelay = 30 * time.Second
 
 // switchStream ends the segment because its stream was replaced. The next segment reads a new
 // stream from its start, and a previously consumed stream from where it left off.
-func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
+func (c *consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
 	c.closeReader()
 	start := e.Start
-	if last := c.lastOf(e.Is); last != nil {
-		if !c.insists(e.Is) {
+	if last := c.lastSegmentOf(e.Is); last != nil {
+		if !c.switchConfirmed(e.Is) {
 			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
 	c.env.log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
-	return c.overTo(ctx, &leap{from: c.next, to: start, missing: -1, reason: c.renewal(e), anew: true, stream: e.Is}, "new_stream")
+	return c.endWithSkip(ctx, &offsetSkip{from: c.next, to: start, missing: -1, reason: c.switchReason(e), newGeneration: true, stream: e.Is}, "new_stream")
 }
 
 // switchReason describes the switch, including the unread records of the old stream if known.
-func (c *consumer) renewal(e *ingest.ReplacedError) string {
+func (c *consumer) switchReason(e *ingest.ReplacedError) string {
 	c.mu.Lock()
 	behind := c.report.LagRecords
 	c.mu.Unlock()
@@ -82,7 +82,7 @@ func (c *consumer) renewal(e *ingest.ReplacedError) string {
 }
 
 // lastSegmentOf returns the partition's last ended segment from a stream, or nil.
-func (c *consumer) lastOf(stream string) (last *pb.Segment) {
+func (c *consumer) lastSegmentOf(stream string) (last *pb.Segment) {
 	t := c.env.view.State().Tables[c.table.ID]
 	if t == nil || stream == "" {
 		return nil
@@ -96,17 +96,17 @@ func (c *consumer) lastOf(stream string) (last *pb.Segment) {
 }
 
 // switchConfirmed reports whether the source has reported a stream for at least switchDelay.
-func (c *consumer) insists(stream string) bool {
+func (c *consumer) switchConfirmed(stream string) bool {
 	now := c.env.Now()
 	if c.other != stream {
 		c.other, c.otherSince = stream, now
 	}
-	return now.Sub(c.otherSince) >= returnPatience
+	return now.Sub(c.otherSince) >= switchDelay
 }
 
 // reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity
 // than theirs.
-func (s *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
+func (s *tableSet) reconnectReplaced(tableID uint32, parts []ingest.Partition) {
 	streams := make(map[uint32]string, len(parts))
 	for _, p := range parts {
 		streams[p.ID] = p.Stream
@@ -116,32 +116,32 @@ func (s *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 			continue
 		}
 		if is := streams[c.seg.Partition]; is != "" && is != c.seg.Stream {
-			c.doubt.Store(true)
+			c.reconnect.Store(true)
 			c.wake()
 		}
 	}
 }
 
 // checkReplayable returns an error if the segment's stream is known to have been recreated.
-func (c *consumer) cannotReread() error {
+func (c *consumer) checkReplayable() error {
 	seg, t := c.seg, c.env.view.State().Tables[c.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
-		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, c.giveUp())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, c.abandonHint())
 	}
 	return nil
 }
 
 // replayError adds the segment and a remedy to errors that mean that its records are gone.
-func (c *consumer) rereadFailed(err error) error {
+func (c *consumer) replayError(err error) error {
 	var other *ingest.ReplacedError
 	var out *ingest.OutOfRangeError
 	if errors.As(err, &other) || errors.As(err, &out) {
-		return fmt.Errorf("cannot re-ingest the %d records of segment %s: %w; %s", c.seg.Records, c.seg.Name, err, c.giveUp())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: %w; %s", c.seg.Records, c.seg.Name, err, c.abandonHint())
 	}
 	return err
 }
 
 // abandonHint tells operators how to continue without the segment.
-func (c *consumer) giveUp() string {
+func (c *consumer) abandonHint() string {
 	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
 }

@@ -24,7 +24,7 @@ func (c *cluster) gaps(n int) []*pb.Gap {
 }
 
 // checkLedger requires the offset ledger of every partition to be consistent.
-func (c *cluster) exact() []ledger.Partition {
+func (c *cluster) checkLedger() []ledger.Partition {
 	c.t.Helper()
 	st := c.ctl.State()
 	parts := ledger.Check(slices.Collect(st.Segments()), slices.Collect(st.Gaps()))
@@ -38,63 +38,65 @@ func (c *cluster) exact() []ledger.Partition {
 
 // Rows of the old stream stay. The recreated stream is read from its start, whether it is shorter
 // or longer.
-func TestStreamMadeAnewWhileConsuming(t *testing.T) {
+func TestStreamRecreatedWhileConsuming(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testStreamMadeAnewWhileConsuming)
+	testutil.VirtualTime(t, testStreamRecreatedWhileConsuming)
 }
 
-func testStreamMadeAnewWhileConsuming(t *testing.T) {
+func testStreamRecreatedWhileConsuming(t *testing.T) {
 	for _, n := range []int{30, 100, 400} {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
-		c.holds(100)
+		c.awaitEvents(100)
 		c.stream.Remake(1)
 		c.add(0, 100, n)
-		c.holds(100 + n)
+		c.awaitEvents(100 + n)
 		g := c.gaps(1)[0]
 		if g.FromText != "100" || g.ToText != "0" || g.Missing != -1 || !strings.Contains(g.Reason, "recreated") {
 			t.Errorf("gap %v", g)
 		}
-		p := c.exact()[0]
+		p := c.checkLedger()[0]
 		if len(p.Generations) != 2 || p.Generations[0].Rows != 100 || p.Generations[0].Stream == p.Generations[1].Stream {
 			t.Errorf("generations %+v", p.Generations)
 		}
-		c.durable(1)
+		c.awaitDurable(1)
 		c.restart()
-		c.holds(100 + n)
+		c.awaitEvents(100 + n)
 	}
 }
 
-func TestStreamMadeAnewWhileDown(t *testing.T) { testutil.VirtualTime(t, testStreamMadeAnewWhileDown) }
+func TestStreamRecreatedWhileDown(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedWhileDown)
+}
 
-func testStreamMadeAnewWhileDown(t *testing.T) {
+func testStreamRecreatedWhileDown(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
-	c.durable(1)
+	c.awaitDurable(1)
 	c.srv.Close()
 	c.stream.Remake(1)
 	c.add(0, 100, 300)
 	c.start()
-	c.holds(400)
+	c.awaitEvents(400)
 	c.gaps(1)
-	c.exact()
+	c.checkLedger()
 }
 
-func TestStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
-	testutil.VirtualTime(t, testStreamMadeAnewBeforeTheFirstSeal)
+func TestStreamRecreatedBeforeFirstSeal(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedBeforeFirstSeal)
 }
 
-func testStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
+func testStreamRecreatedBeforeFirstSeal(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 300)
-	c.holds(300)
+	c.awaitEvents(300)
 	c.srv.Close()
 	c.stream.Remake(1)
 	c.add(0, 300, 20)
 	c.start()
-	c.holds(320)
+	c.awaitEvents(320)
 	c.gaps(1)
-	c.exact()
+	c.checkLedger()
 }
 
 // A deleted stream may come back later with different partitions.
@@ -107,19 +109,19 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 	for p := range uint32(3) {
 		c.add(p, int(p)*10, 10)
 	}
-	c.holds(30)
+	c.awaitEvents(30)
 	c.stream.Delete()
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["stream events"], "does not exist")
 	})
-	c.holds(30)
+	c.awaitEvents(30)
 	c.stream.Remake(1)
 	c.add(0, 30, 10)
-	c.holds(40)
+	c.awaitEvents(40)
 	eventually(t, "no fault is told of partitions that are gone", func() bool {
 		states := map[uint32]string{}
-		for _, x := range c.srv.tables.allConsumers() {
+		for _, x := range c.srv.consumers.allConsumers() {
 			r := x.describe()
 			states[r.Partition] = r.State
 		}
@@ -133,25 +135,25 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 	for p := range uint32(4) {
 		c.add(p, 40+int(p)*10, 10)
 	}
-	c.holds(80)
+	c.awaitEvents(80)
 	c.gaps(3)
-	c.exact()
+	c.checkLedger()
 }
 
-func TestStreamMadeAnewTwiceInARow(t *testing.T) {
-	testutil.VirtualTime(t, testStreamMadeAnewTwiceInARow)
+func TestStreamRecreatedTwice(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedTwice)
 }
 
-func testStreamMadeAnewTwiceInARow(t *testing.T) {
+func testStreamRecreatedTwice(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.stream.Remake(1)
 	c.add(0, 500, 5)
 	c.stream.Remake(1)
 	c.add(0, 10, 10)
 	eventually(t, "the rows of the last stream", func() bool { n, _, err := c.total(); return err == nil && n >= 20 })
-	c.exact()
+	c.checkLedger()
 }
 
 // A replay must not read the same offsets from a recreated stream.
@@ -162,13 +164,13 @@ func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.stream.Remake(1)
 	c.add(0, 5000, 150)
-	c.durable(2)
+	c.awaitDurable(2)
 	c.srv.Close()
-	mustRemove(t, c.srv.env.path(seg.TableId, seg.Name), c.dir+"/deep")
+	mustRemove(t, c.srv.env.segmentPath(seg.TableId, seg.Name), c.dir+"/deep")
 	c.start()
 	eventually(t, "the reason", func() bool {
 		h, _ := c.srv.Health()
@@ -177,7 +179,7 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	})
 	c.call("DELETE", "/segments/events/"+seg.Name+"?lost=true", nil)
 	eventually(t, "answers without it", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
-	if p := c.exact()[0]; p.Missing != -1 || p.Gaps != 2 {
+	if p := c.checkLedger()[0]; p.Missing != -1 || p.Gaps != 2 {
 		t.Errorf("account %+v", p)
 	}
 }
@@ -200,7 +202,7 @@ func testRandomLifeOfAStream(t *testing.T) {
 				c.add(p, next, n)
 				next += n
 			}
-			c.holds(next) // consume everything before the stream is deleted
+			c.awaitEvents(next) // consume everything before the stream is deleted
 			switch rng.IntN(4) {
 			case 0:
 				c.stream.Remake(2)
@@ -212,7 +214,7 @@ func testRandomLifeOfAStream(t *testing.T) {
 				c.restart()
 			}
 		}
-		c.holds(next)
-		c.exact()
+		c.awaitEvents(next)
+		c.checkLedger()
 	}
 }

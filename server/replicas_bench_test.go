@@ -31,23 +31,23 @@ func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	r := newReplicas(b, servers, 1, rows, "")
 	r[0].stream.Ragged(5000)
 	for _, c := range r {
-		c.feed.held.Store(true)
+		c.replica.held.Store(true)
 	}
 	for i := range segments + 1 {
 		r[0].add(0, i*rows, rows)
 	}
 	before := processorTime()
 	for _, c := range r {
-		c.feed.held.Store(false)
+		c.replica.held.Store(false)
 	}
 	eventually(b, "all is read and committed everywhere", func() bool {
 		for _, c := range r {
 			files, read := 0, 0
-			for _, h := range c.srv.set.all() {
+			for _, h := range c.srv.segments.all() {
 				if seg := c.srv.env.view.State().Segment(h.tableID, h.name); h.hasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 					files++
 				}
-				if m := h.snapshot().Meta; m != nil {
+				if m := h.info().Meta; m != nil {
 					read += int(m.NumDocs)
 				}
 			}

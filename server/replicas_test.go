@@ -40,9 +40,9 @@ func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster
 	for i := range out {
 		c := *first
 		c.id, c.data = fmt.Sprintf("Server_test_%d", i+1), filepath.Join(c.dir, fmt.Sprintf("server%d", i+1))
-		c.link, c.disk = &link{Controller: c.ctl}, &mortalDisk{FS: c.disk.FS}
-		c.feed = &feed{Stream: c.stream}
-		c.open = func() ingest.Source { return c.feed }
+		c.link, c.disk = &link{Controller: c.ctl}, &killableDisk{FS: c.disk.FS}
+		c.replica = &replicaStream{Stream: c.stream}
+		c.open = func() ingest.Source { return c.replica }
 		c.tune = func(s *Server) { s.sealed.uploadTurn = time.Second }
 		c.start()
 		out[i] = &c
@@ -70,32 +70,32 @@ func (c *cluster) serve(l net.Listener, s *Server) {
 }
 
 // replicaStream is one server's view of a shared stream.
-type feed struct {
+type replicaStream struct {
 	*servertest.Stream
 	held  atomic.Bool // blocks fetches
 	alter atomic.Pointer[func(*ingest.RawBatch)]
 }
 
-func (f *feed) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
+func (f *replicaStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
 	r, err := f.Stream.Open(ctx, part, at)
-	return &feedReader{Reader: r, f: f}, err
+	return &replicaReader{Reader: r, f: f}, err
 }
 
-type feedReader struct {
+type replicaReader struct {
 	ingest.Reader
-	f     *feed
+	f     *replicaStream
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
 // Heard implements ingest.Listener. A held stream appears unresponsive.
-func (r *feedReader) Heard() time.Time {
+func (r *replicaReader) Heard() time.Time {
 	if at := r.heard.Load(); at > 0 {
 		return time.Unix(0, at)
 	}
 	return time.Time{}
 }
 
-func (r *feedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
+func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for r.f.held.Load() {
 		if !sleep(ctx, 5*time.Millisecond) {
 			return nil, ctx.Err()
@@ -110,7 +110,7 @@ func (r *feedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // awaitSameFiles waits until every server has the committed file of every ended segment.
-func alike(t *testing.T, servers []*cluster) {
+func awaitSameFiles(t *testing.T, servers []*cluster) {
 	t.Helper()
 	testutil.Eventually(t, func() error {
 		for _, c := range servers {
@@ -147,25 +147,25 @@ func TestReplicasComeToTheSameSegments(t *testing.T) {
 		case 0:
 			c.link.lose.Store(1)
 		case 1:
-			c.feed.held.Store(true)
+			c.replica.held.Store(true)
 		case 2:
 			c.restart()
 		case 3:
 			c.kill()
 			c.start()
 		default:
-			c.feed.held.Store(false)
+			c.replica.held.Store(false)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	for _, c := range r {
-		c.feed.held.Store(false)
+		c.replica.held.Store(false)
 	}
 	for _, c := range r {
-		c.holds(rows)
+		c.awaitEvents(rows)
 	}
-	alike(t, r)
-	r[0].contiguous()
+	awaitSameFiles(t, r)
+	r[0].checkContiguous()
 	for _, seg := range r[0].segments(pb.SegmentStatus_SEGMENT_DURABLE) {
 		if len(seg.Conflicts) > 0 {
 			t.Errorf("%s: %v", seg.Name, seg.Conflicts)
@@ -179,8 +179,8 @@ func TestOneReplicaUploads(t *testing.T) { testutil.VirtualTime(t, testOneReplic
 func testOneReplicaUploads(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].add(0, 0, 450)
-	r[0].durable(4)
-	alike(t, r)
+	r[0].awaitDurable(4)
+	awaitSameFiles(t, r)
 	if n := r[0].deep.puts.Load(); n != 4 {
 		t.Errorf("%d uploads of 4 segments", n)
 	}
@@ -193,15 +193,15 @@ func testHealthAfterAnOutage(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].deep.down.Store(true)
 	r[0].add(0, 0, 150)
-	r[0].await("deep store is away")
-	r[1].await("deep store is away")
+	r[0].awaitCopyHealth("deep store is away")
+	r[1].awaitCopyHealth("deep store is away")
 	eventually(t, "the table's problem", func() bool {
 		health, _ := r[0].ctl.Health()
 		return strings.Contains(health["table events"], "cannot keep a durable copy of a segment")
 	})
 	r[0].deep.down.Store(false)
-	r[0].await("")
-	r[1].await("")
+	r[0].awaitCopyHealth("")
+	r[1].awaitCopyHealth("")
 }
 
 // Once a lost object is restored, every replica clears its scrub error.
@@ -210,8 +210,8 @@ func TestObjectPutBack(t *testing.T) { testutil.VirtualTime(t, testObjectPutBack
 func testObjectPutBack(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].add(0, 0, 150)
-	r[0].durable(1)
-	alike(t, r)
+	r[0].awaitDurable(1)
+	awaitSameFiles(t, r)
 	object := strings.TrimPrefix(r[0].segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Uri, "file://")
 	r[0].deep.down.Store(true)
 	if err := os.Rename(object, filepath.Join(r[0].dir, "aside")); err != nil {
@@ -220,18 +220,18 @@ func testObjectPutBack(t *testing.T) {
 	for _, c := range r {
 		c.scrub = 20 * time.Millisecond
 		c.restart()
-		c.await("it is missing")
+		c.awaitCopyHealth("it is missing")
 	}
 	if err := os.Rename(filepath.Join(r[0].dir, "aside"), object); err != nil {
 		t.Fatal(err)
 	}
-	r[0].await("")
-	r[1].await("")
+	r[0].awaitCopyHealth("")
+	r[1].awaitCopyHealth("")
 }
 
 // awaitCopyHealth waits until the health of the table's copies contains words, or is ok if words is
 // empty.
-func (c *cluster) await(words string) {
+func (c *cluster) awaitCopyHealth(words string) {
 	c.t.Helper()
 	eventually(c.t, c.id+" tells "+words, func() bool {
 		health, _ := c.srv.Health()
@@ -252,22 +252,22 @@ func TestReplicaBehind(t *testing.T) {
 				a, b := r[0], r[1]
 				if late {
 					b.srv.Close()
-					b.tune = func(s *Server) { s.tables.catchUpTime = time.Millisecond }
+					b.tune = func(s *Server) { s.consumers.catchUpTime = time.Millisecond }
 					b.start()
 				}
 				a.add(0, 0, 40)
-				b.holds(40)
-				b.feed.held.Store(true)
+				b.awaitEvents(40)
+				b.replica.held.Store(true)
 				a.add(0, 40, 210)
-				a.holds(250)
+				a.awaitEvents(250)
 				if late {
 					eventually(t, "the file is taken", func() bool {
-						return slices.ContainsFunc(b.srv.set.all(), func(h *holder) bool { return h.hasFile() })
+						return slices.ContainsFunc(b.srv.segments.all(), func(h *handle) bool { return h.hasFile() })
 					})
 				}
-				b.feed.held.Store(false)
-				b.holds(250)
-				alike(t, r)
+				b.replica.held.Store(false)
+				b.awaitEvents(250)
+				awaitSameFiles(t, r)
 			})
 		})
 	}
@@ -280,26 +280,26 @@ func testReplicaThatDiffers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	b.srv.Close()
-	b.tune = func(s *Server) { s.tables.catchUpTime = time.Hour }
+	b.tune = func(s *Server) { s.consumers.catchUpTime = time.Hour }
 	b.start()
-	b.feed.held.Store(true)
+	b.replica.held.Store(true)
 	other := func(batch *ingest.RawBatch) {
 		batch.Records = slices.Clone(batch.Records)
 		for i := range batch.Records {
 			batch.Records[i].Value = []byte(strings.Replace(string(batch.Records[i].Value), "u3", "u4", 1))
 		}
 	}
-	b.feed.alter.Store(&other)
-	eventually(t, "the other one consumes as well", func() bool { return len(b.srv.tables.allConsumers()) > 0 })
+	b.replica.alter.Store(&other)
+	eventually(t, "the other one consumes as well", func() bool { return len(b.srv.consumers.allConsumers()) > 0 })
 	a.add(0, 0, 150)
-	a.durable(1)
-	b.feed.held.Store(false)
-	alike(t, r)
+	a.awaitDurable(1)
+	b.replica.held.Store(false)
+	awaitSameFiles(t, r)
 	eventually(t, "the difference is noted", func() bool {
 		c := a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Conflicts
 		return len(c) == 1 && strings.HasPrefix(c[0], b.id)
 	})
-	b.holds(150)
+	b.awaitEvents(150)
 }
 
 // A wiped server gets files and journals from a peer when neither the deep store nor the stream has
@@ -311,19 +311,19 @@ func testCopiesComeFromPeers(t *testing.T) {
 	a, b := r[0], r[1]
 	a.deep.down.Store(true)
 	a.add(0, 0, 250)
-	a.holds(250)
+	a.awaitEvents(250)
 	eventually(t, "committed segments", func() bool { return len(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 2 })
 	b.srv.Close()
 	mustRemove(t, b.data)
 	a.stream.Trim(0, 250)
 	a.deep.gone.Store(true)
 	b.start()
-	b.holds(250)
+	b.awaitEvents(250)
 	a.add(0, 250, 100)
-	b.holds(350)
+	b.awaitEvents(350)
 	a.deep.gone.Store(false)
 	a.deep.down.Store(false)
-	alike(t, r)
+	awaitSameFiles(t, r)
 }
 
 // A peer's journal is used only if it is ahead of the local one.
@@ -333,24 +333,24 @@ func testFewerRowsAreNotTaken(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 40)
-	a.holds(40)
-	a.feed.held.Store(true)
+	a.awaitEvents(40)
+	a.replica.held.Store(true)
 	time.Sleep(1100 * time.Millisecond) // let the current fetch time out
 	a.add(0, 40, 20)
-	b.holds(60)
+	b.awaitEvents(60)
 	b.srv.Close()
 	a.add(0, 60, 40)
 	a.stream.Trim(0, 80)
 	b.start()
 	eventually(t, "the partition stands still", func() bool {
-		for _, c := range b.srv.tables.allConsumers() {
+		for _, c := range b.srv.consumers.allConsumers() {
 			if c.describe().State == consumerStoppedGap {
 				return true
 			}
 		}
 		return false
 	})
-	b.holds(60)
+	b.awaitEvents(60)
 }
 
 // A damaged file whose object is damaged as well is healed from another server.
@@ -360,17 +360,17 @@ func testScrubHealsFromPeers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 1500)
-	alike(t, r)
-	a.durable(1)
+	awaitSameFiles(t, r)
+	a.awaitDurable(1)
 	seg := a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	mustRemove(t, strings.TrimPrefix(seg.Uri, "file://"))
 	b.srv.Close()
-	mustRemove(t, b.srv.env.path(seg.TableId, seg.Name))
+	mustRemove(t, b.srv.env.segmentPath(seg.TableId, seg.Name))
 	b.scrub = 20 * time.Millisecond
 	b.start()
-	b.holds(1500)
+	b.awaitEvents(1500)
 	eventually(t, "the object is there again", func() bool { return len(a.objects()) == 1 })
-	alike(t, r)
+	awaitSameFiles(t, r)
 }
 
 // During a deep-store outage, a segment moves directly between servers, and the source keeps it
@@ -385,17 +385,17 @@ func testMoveWithoutDeepStore(t *testing.T) {
 	a.deep.down.Store(true)
 	a.deep.gone.Store(true)
 	a.add(0, 0, 150)
-	a.holds(150)
+	a.awaitEvents(150)
 	eventually(t, "a committed segment", func() bool { return len(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	a.stream.Trim(0, 150)
 	a.serveController()
 	a.place([]string{b.id}, 0, all)
 	time.Sleep(100 * time.Millisecond)
-	if a.srv.set.get(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0].Name) == nil {
+	if a.srv.segments.get(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0].Name) == nil {
 		t.Fatal("the last copy was dropped")
 	}
 	b.start()
-	b.holds(150)
+	b.awaitEvents(150)
 }
 
 // A server that has lost its journal is still listed as serving. The departing replica must verify
@@ -406,26 +406,26 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
-	a.holds(50)
-	b.holds(50)
+	a.awaitEvents(50)
+	b.awaitEvents(50)
 	b.srv.Close()
 	mustRemove(t, b.srv.env.consumingDir())
-	b.feed.held.Store(true)
+	b.replica.held.Store(true)
 	b.start()
 	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
 	eventually(t, "the empty copy answers", func() bool {
-		can, _ := b.srv.answers(seg)
+		can, _ := b.srv.canServe(seg)
 		return can && a.srv.View().State().Instances[b.id].GrpcAddr == b.srv.env.Instance.GrpcAddr
 	})
 	seg = proto.CloneOf(seg)
 	seg.Serving = []string{b.id}
-	h := a.srv.set.get(seg.Name)
-	if err := a.srv.sealed.leave(t.Context(), nil, seg, h); err == nil || h.left.Load() {
+	h := a.srv.segments.get(seg.Name)
+	if err := a.srv.sealed.ensureOtherCopy(t.Context(), nil, seg, h); err == nil || h.handedOver.Load() {
 		t.Fatalf("the only copy with rows may go: %v", err)
 	}
-	b.feed.held.Store(false)
-	b.holds(50)
-	if err := a.srv.sealed.leave(t.Context(), nil, seg, h); err != nil {
+	b.replica.held.Store(false)
+	b.awaitEvents(50)
+	if err := a.srv.sealed.ensureOtherCopy(t.Context(), nil, seg, h); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -453,24 +453,24 @@ func testReplicaDiesAtEveryStep(t *testing.T) {
 			rows += 20
 			time.Sleep(5 * time.Millisecond)
 		}
-		a.holds(rows)
+		a.awaitEvents(rows)
 		b.kill()
 		b.link.cut.Store(nil)
 		b.start()
 	}
-	a.holds(rows)
-	b.holds(rows)
-	alike(t, r)
-	a.contiguous()
+	a.awaitEvents(rows)
+	b.awaitEvents(rows)
+	awaitSameFiles(t, r)
+	a.checkContiguous()
 }
 
 // Counts are monotonic across replicas.
-func TestNoCountGoesBackOverReplicas(t *testing.T) {
+func TestMonotonicReadsAcrossReplicas(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testNoCountGoesBackOverReplicas)
+	testutil.VirtualTime(t, testMonotonicReadsAcrossReplicas)
 }
 
-func testNoCountGoesBackOverReplicas(t *testing.T) {
+func testMonotonicReadsAcrossReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 2, 100, "")
 	r[0].stream.Ragged(50)
 	shown := map[uint32]uint64{0: 0, 1: 0}
@@ -488,11 +488,11 @@ func testNoCountGoesBackOverReplicas(t *testing.T) {
 		rows += n
 		switch c := r[rng.IntN(2)]; rng.IntN(12) {
 		case 0:
-			c.feed.held.Store(true)
+			c.replica.held.Store(true)
 		case 1:
 			c.restart()
 		default:
-			c.feed.held.Store(false)
+			c.replica.held.Store(false)
 		}
 		for _, c := range r {
 			switch n, _, err := c.total(); {
@@ -511,8 +511,8 @@ func testNoCountGoesBackOverReplicas(t *testing.T) {
 		t.Error("hardly any answers")
 	}
 	for _, c := range r {
-		c.feed.held.Store(false)
-		c.holds(rows)
+		c.replica.held.Store(false)
+		c.awaitEvents(rows)
 	}
 }
 
@@ -526,17 +526,17 @@ func testFloorOutlivesRowsOfPeers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 40)
-	b.holds(40)
-	b.feed.held.Store(true)
+	b.awaitEvents(40)
+	b.replica.held.Store(true)
 	time.Sleep(1100 * time.Millisecond) // the fetch that is under way ends
 	a.add(0, 40, 60)
-	a.holds(100)
-	c := b.srv.tables.allConsumers()[0] // its goroutine waits for records
-	c.floor = &floor{seq: 200}
-	if !c.rowsFromPeers(t.Context()) {
+	a.awaitEvents(100)
+	c := b.srv.consumers.allConsumers()[0] // its goroutine waits for records
+	c.watermark = &watermark{seq: 200}
+	if !c.copyJournalFromPeer(t.Context()) {
 		t.Fatal("the rows were not taken")
 	}
-	if f := c.rt.floors.take(0); f == nil || f.seq != 200 {
+	if f := c.rt.watermarks.take(0); f == nil || f.seq != 200 {
 		t.Errorf("the next consumer gets the floor %v", f)
 	}
 }

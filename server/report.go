@@ -19,16 +19,16 @@ import (
 const sampleBytes = 2048
 
 // blockRejections returns the rejected records that a feeder attached to the last decoded block.
-func (c *consumer) toldBy() refusals {
+func (c *consumer) blockRejections() rejectedRecords {
 	if d, ok := c.dec.(*writeDecoder); ok {
-		return d.refused
+		return d.rejected
 	}
-	return refusals{}
+	return rejectedRecords{}
 }
 
 // rowErrors describes the rejected records of a batch. The result is valid until the next call.
-func (c *consumer) errors(b *ingest.RawBatch) []segment.RowError {
-	c.rowErrs = append(c.rowErrs[:0], c.toldBy().List...)
+func (c *consumer) rowErrors(b *ingest.RawBatch) []segment.RowError {
+	c.rowErrs = append(c.rowErrs[:0], c.blockRejections().List...)
 	if len(c.out.Rejected) == 0 {
 		return c.rowErrs
 	}
@@ -67,7 +67,7 @@ func (c *consumer) count(b *ingest.RawBatch) {
 }
 
 // meterBatch records an appended batch as usage of the table.
-func (c *consumer) charge(b *ingest.RawBatch, took time.Duration) {
+func (c *consumer) meterBatch(b *ingest.RawBatch, took time.Duration) {
 	bytes := 0
 	for i := range b.Records {
 		bytes += len(b.Records[i].Value)
@@ -76,14 +76,14 @@ func (c *consumer) charge(b *ingest.RawBatch, took time.Duration) {
 }
 
 // isBacklog reports whether a batch is far from the end of its partition.
-func behind(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
+func isBacklog(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
 
 // observeBatch updates the report and the metrics of the partition.
 func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 	now := c.env.Now()
 	c.count(b)
-	if !behind(b) {
-		c.level()
+	if !isBacklog(b) {
+		c.markCaughtUp()
 	}
 	c.mu.Lock()
 	r := &c.report
@@ -94,10 +94,10 @@ func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 	}
 	r.LagRecords, r.LagMillis = b.Lag, b.LagMillis
 	r.State = consumerConsuming
-	if behind(b) {
+	if isBacklog(b) {
 		r.State = consumerCatchingUp
 	}
-	c.newest, c.asOf = max(c.newest, arrival), latest(c.asOf, c.told)
+	c.newest, c.asOf = max(c.newest, arrival), latest(c.asOf, c.fetchedAt)
 	c.rate.add(now, int64(c.out.Rows.N))
 	fresh := arrival > 0 && r.State == consumerConsuming // a backlog would distort the freshness metric
 	c.mu.Unlock()
@@ -108,10 +108,10 @@ func (c *consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 
 // errorWindow is how long an idle stream counts as unhealthy after a failed fetch. It exceeds the
 // maximum backoff.
-const faultMemory = 6 * time.Second
+const errorWindow = 6 * time.Second
 
 // lastResponse returns when the stream last responded, or now if the reader does not track that.
-func (c *consumer) heard() time.Time {
+func (c *consumer) lastResponse() time.Time {
 	if l, ok := c.reader.(ingest.Listener); ok {
 		return l.Heard()
 	}
@@ -124,7 +124,7 @@ func (c *consumer) heard() time.Time {
 func (c *consumer) idle(heard time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	faulty := time.Since(time.UnixMilli(c.rt.lastFault.Load())) < faultMemory
+	faulty := time.Since(time.UnixMilli(c.rt.lastFetchError.Load())) < errorWindow
 	if _, knows := c.reader.(ingest.Listener); knows || !faulty {
 		c.asOf = latest(c.asOf, heard)
 	}
@@ -132,9 +132,9 @@ func (c *consumer) idle(heard time.Time) {
 		return // the stream has never responded
 	}
 	if !faulty && !c.asOf.IsZero() {
-		c.level()
+		c.markCaughtUp()
 	}
-	lives := c.env.Now().Sub(c.asOf) < faultMemory
+	lives := c.env.Now().Sub(c.asOf) < errorWindow
 	if c.report.State == consumerCatchingUp || c.report.State == consumerRetrying && !faulty || c.report.State == consumerNoPartition && lives {
 		c.report.State, c.report.Error = consumerConsuming, ""
 	}
@@ -149,19 +149,19 @@ func latest(a, b time.Time) time.Time {
 
 // silenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
 // streams respond within seconds, even when idle.
-const streamSilence = 15 * time.Second
+const silenceTimeout = 15 * time.Second
 
 // adjustForSilence marks the lag in r as unknown if the stream has not responded recently. The
 // caller holds c.mu.
-func (c *consumer) silent(r *pb.ConsumerReport, now time.Time) {
-	from := c.begun
+func (c *consumer) adjustForSilence(r *pb.ConsumerReport, now time.Time) {
+	from := c.startedAt
 	if c.asOf.IsZero() {
 		r.LagRecords, r.LagMillis = -1, -1
 	} else {
 		from, r.HeardMicros = c.asOf, c.asOf.UnixMicro()
 	}
 	since := now.Sub(from)
-	if since < streamSilence {
+	if since < silenceTimeout {
 		return
 	}
 	r.LagRecords, r.LagMillis = -1, -1
@@ -198,16 +198,16 @@ func (c *consumer) describe() *pb.ConsumerReport {
 		OffsetText: c.report.OffsetText, HighWatermarkText: c.report.HighWatermarkText, LagRecords: c.report.LagRecords,
 		LagMillis: c.report.LagMillis, Error: c.report.Error, FreshnessMillis: -1, LossHorizonMillis: -1,
 		Rows: uint64(c.live.Rows()), RowsPerSecond: c.rate.perSecond(now), MemoryBytes: uint64(c.live.Bytes()),
-		ShownRows: uint64(c.kept.journal.Shown()),
+		ShownRows: uint64(c.journal.file.Shown()),
 	}
 	r.MinTime, r.HasTime = c.live.Oldest()
 	assumeCaughtUp(r)
-	c.silent(r, now)
+	c.adjustForSilence(r, now)
 	if c.stuck.Load() {
 		r.State, r.Error = consumerStuck, "the stream has new records, but this server is not receiving them, even after reconnecting"
 	}
-	if c.shown != r.State {
-		c.shown, c.report.SinceMicros = r.State, now.UnixMicro()
+	if c.lastState != r.State {
+		c.lastState, c.report.SinceMicros = r.State, now.UnixMicro()
 	}
 	r.SinceMicros = c.report.SinceMicros
 	if c.newest > 0 {

@@ -39,24 +39,24 @@ func (s *Server) reset(table uint32, names []string) []string {
 			continue
 		}
 		found = append(found, name)
-		s.env.tasks.forget(name)
+		s.env.tasks.clear(name)
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			reopen = true
-		} else if h := s.set.get(name); h != nil && h.hasFile() {
-			s.env.task(name, func(ctx context.Context) error { return s.sealed.recheck(ctx, seg) })
+		} else if h := s.segments.get(name); h != nil && h.hasFile() {
+			s.env.startTask(name, func(ctx context.Context) error { return s.sealed.recheck(ctx, seg) })
 		}
 	}
 	if reopen {
-		s.tables.reopenStream(table)
+		s.consumers.reopenStream(table)
 	}
-	s.env.poke()
+	s.env.requestReconcile()
 	s.env.log.Info("resetting segment replicas on request", "segments", len(found))
 	return found
 }
 
 // recheck verifies a segment's file and quarantines the segment if the file is corrupt or missing.
 func (s *sealedService) recheck(ctx context.Context, seg *pb.Segment) error {
-	release, err := slot(ctx, s.loadSlots)
+	release, err := acquireSlot(ctx, s.loadSlots)
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,9 @@ func TestReset(t *testing.T) { testutil.VirtualTime(t, testReset) }
 func testReset(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -39,5 +39,5 @@ func testReset(t *testing.T) {
 		return err == nil && c.srv.sealed.checkFile(seg) == nil
 	})
 	c.add(0, 2500, 100) // read through the reopened stream
-	c.holds(2600)
+	c.awaitEvents(2600)
 }

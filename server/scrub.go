@@ -36,7 +36,7 @@ const (
 // and then the least recently verified ones, at a limited rate. One goroutine owns all fields.
 type scrubber struct {
 	env      *serverEnv
-	srv      *sealedService
+	svc      *sealedService
 	interval time.Duration
 	rate     int64
 	seen     map[string]*copyState // by place and segment
@@ -46,24 +46,24 @@ type scrubber struct {
 type copyState struct {
 	version string    // version at the last verification, or ""
 	read    time.Time // time of the last verification
-	hurt    bool      // found damaged and not verified since
+	damaged bool      // found damaged and not verified since
 }
 
 // scrubTarget is one copy to check.
-type scrubbed struct {
-	t       *clusterview.Table
-	seg     *pb.Segment
-	place   string
-	size    int64
-	version string
-	gone    bool
-	unread  bool // check only the metadata
+type scrubTarget struct {
+	t            *clusterview.Table
+	seg          *pb.Segment
+	place        string
+	size         int64
+	version      string
+	missing      bool
+	metadataOnly bool // check only the metadata
 	*copyState
 }
 
 // runScrubLoop verifies and repairs segment copies until the server closes.
-func (s *sealedService) scrub() {
-	b := &scrubber{env: s.env, srv: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
+func (s *sealedService) runScrubLoop() {
+	b := &scrubber{env: s.env, svc: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
 	for b.interval > 0 && sleep(s.env.ctx, b.interval) {
 		if st := s.env.view.State(); st.Synced {
 			b.pass(s.env.ctx, st)
@@ -84,12 +84,12 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	}
 	// An object whose repair is under way, or has failed, is remembered while it is another replica's turn.
 	for key, c := range b.seen {
-		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.hurt && (b.env.tasks.busy(name) || b.env.tasks.failed(name)) {
+		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.damaged && (b.env.tasks.busy(name) || b.env.tasks.failed(name)) {
 			known[key] = c
 		}
 	}
 	b.seen = known
-	slices.SortStableFunc(copies, func(x, y *scrubbed) int {
+	slices.SortStableFunc(copies, func(x, y *scrubTarget) int {
 		return cmp.Or(-cmp.Compare(x.urgency(), y.urgency()), x.read.Compare(y.read))
 	})
 	budget := int64(b.interval.Seconds() * float64(b.rate))
@@ -97,7 +97,7 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 		if budget <= 0 && c.urgency() == 0 || ctx.Err() != nil {
 			return
 		}
-		if c.damaged() == nil && !c.unread {
+		if c.metadataError() == nil && !c.metadataOnly {
 			budget -= c.size
 		}
 		b.check(ctx, c)
@@ -105,9 +105,9 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 }
 
 // metadataError returns the damage that is evident without reading the copy.
-func (c *scrubbed) damaged() error {
+func (c *scrubTarget) metadataError() error {
 	switch {
-	case c.gone:
+	case c.missing:
 		return errors.New("it is missing")
 	case uint64(c.size) != c.seg.Bytes:
 		return fmt.Errorf("it has %d bytes, expected %d", c.size, c.seg.Bytes)
@@ -116,26 +116,26 @@ func (c *scrubbed) damaged() error {
 }
 
 // urgency is above 0 for copies that are damaged or changed since they were read.
-func (c *scrubbed) urgency() int {
-	if c.damaged() != nil || c.copyState.version != "" && c.copyState.version != c.version {
+func (c *scrubTarget) urgency() int {
+	if c.metadataError() != nil || c.copyState.version != "" && c.copyState.version != c.version {
 		return 1
 	}
 	return 0
 }
 
 // files lists the local files of the segments that are served from one.
-func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
+func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			h := b.srv.set.get(seg.Name)
+			h := b.svc.segments.get(seg.Name)
 			if seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED || h == nil || !h.hasFile() || seg.Bytes == 0 {
 				continue
 			}
-			info, err := b.env.FS.Stat(b.env.path(seg.TableId, seg.Name))
+			info, err := b.env.FS.Stat(b.env.segmentPath(seg.TableId, seg.Name))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				continue // inconclusive
 			}
-			out = append(out, &scrubbed{t: t, seg: seg, place: placeFile, size: info.Size, gone: err != nil,
+			out = append(out, &scrubTarget{t: t, seg: seg, place: placeFile, size: info.Size, missing: err != nil,
 				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})
 		}
 	}
@@ -144,16 +144,16 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubbed) {
 
 // objects lists the deep-store objects for this server to check. Replicas take turns, so that one
 // with an intact file eventually checks each object.
-func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubbed) {
+func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubTarget) {
 	turn := int(b.env.Now().UnixNano() / int64(b.interval))
-	wanted := map[string]*scrubbed{}
+	wanted := map[string]*scrubTarget{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
 			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != b.env.Instance.Id {
 				continue
 			}
 			if key, err := b.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
-				wanted[key] = &scrubbed{t: t, seg: seg, place: placeObject, gone: true, unread: b.srv.readsCost(t, seg)}
+				wanted[key] = &scrubTarget{t: t, seg: seg, place: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
 			}
 		}
 	}
@@ -162,15 +162,15 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 	}
 	note := func(o objstore.Info) error {
 		if c := wanted[o.Key]; c != nil {
-			c.gone, c.size, c.version = false, o.Bytes, o.Version
-			if b.srv.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(c.seg.Bytes)) { // listings can report the encrypted size
+			c.missing, c.size, c.version = false, o.Bytes, o.Version
+			if b.svc.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(c.seg.Bytes)) { // listings can report the encrypted size
 				c.size = int64(c.seg.Bytes)
 			}
 		}
 		return nil
 	}
 	err := errors.Join(b.env.DeepStore.List(ctx, "segments/", note), b.env.DeepStore.List(ctx, "loads/", note))
-	b.env.deepStoreAnswered(ctx, err)
+	b.env.recordDeepStoreResult(ctx, err)
 	if err != nil {
 		return nil
 	}
@@ -181,19 +181,19 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 }
 
 // check reads a copy, unless it is known to be damaged, and begins its repair.
-func (b *scrubber) check(ctx context.Context, c *scrubbed) {
-	damage := c.damaged()
+func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
+	damage := c.metadataError()
 	if damage == nil {
 		var err error
-		if !c.unread {
-			err = b.srv.readCopy(ctx, c, b.rate)
+		if !c.metadataOnly {
+			err = b.svc.readCopy(ctx, c, b.rate)
 		}
 		switch {
 		case err == nil:
 			c.copyState.version, c.copyState.read = c.version, b.env.Now()
-			if c.copyState.hurt { // stays set while the repair is running
-				b.env.tasks.healed(c.seg.Name, stepScrub)
-				c.copyState.hurt = b.env.tasks.busy(c.seg.Name) || b.env.tasks.failed(c.seg.Name)
+			if c.copyState.damaged { // stays set while the repair is running
+				b.env.tasks.clearStep(c.seg.Name, stepScrub)
+				c.copyState.damaged = b.env.tasks.busy(c.seg.Name) || b.env.tasks.failed(c.seg.Name)
 			}
 			return
 		case !errors.Is(err, segment.ErrCorrupt):
@@ -201,17 +201,17 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		}
 		damage = err
 	}
-	s := b.srv
-	if now := s.env.view.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.placedHere(now) || ctx.Err() != nil {
+	s := b.svc
+	if now := s.env.view.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.assigned(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
-	if h := s.set.get(c.seg.Name); c.place == placeFile && h != nil && h.remoteForm() != nil {
+	if h := s.segments.get(c.seg.Name); c.place == placeFile && h != nil && h.remoteForm() != nil {
 		return // moved to a remote tier meanwhile
 	}
 	s.env.metrics.scrubDamaged.WithLabelValues(c.place).Inc()
 	s.env.log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
-	c.copyState.version, c.copyState.hurt = "", true
-	s.env.task(c.seg.Name, func(ctx context.Context) error {
+	c.copyState.version, c.copyState.damaged = "", true
+	s.env.startTask(c.seg.Name, func(ctx context.Context) error {
 		var err error
 		if c.place == placeFile {
 			err = s.repairFile(ctx, c, damage)
@@ -219,7 +219,7 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 			err = s.repairObject(ctx, c.seg)
 		}
 		if err != nil {
-			return failed(stepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
+			return stepFailed(stepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
 		}
 		s.env.metrics.scrubRepaired.WithLabelValues(c.place).Inc()
 		s.env.log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
@@ -228,14 +228,14 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 }
 
 // readCopy reads a copy at a bounded rate and compares its checksum.
-func (s *sealedService) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
+func (s *sealedService) readCopy(ctx context.Context, c *scrubTarget, rate int64) error {
 	r, err := s.openCopy(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	h := crc32.New(castagnoli)
-	n, err := io.Copy(h, &paced{ctx: ctx, r: r, rate: rate})
+	n, err := io.Copy(h, &throttledReader{ctx: ctx, r: r, rate: rate})
 	s.env.metrics.scrubBytes.WithLabelValues(c.place).Add(float64(n))
 	if err != nil {
 		return err
@@ -246,7 +246,7 @@ func (s *sealedService) readCopy(ctx context.Context, c *scrubbed, rate int64) e
 	return nil
 }
 
-func (s *sealedService) openCopy(ctx context.Context, c *scrubbed) (io.ReadCloser, error) {
+func (s *sealedService) openCopy(ctx context.Context, c *scrubTarget) (io.ReadCloser, error) {
 	if c.place == placeObject {
 		key, err := s.env.DeepStore.Key(c.seg.Uri)
 		if err != nil {
@@ -254,7 +254,7 @@ func (s *sealedService) openCopy(ctx context.Context, c *scrubbed) (io.ReadClose
 		}
 		return s.getObject(ctx, c.seg, key)
 	}
-	f, err := s.env.FS.Open(s.env.path(c.seg.TableId, c.seg.Name))
+	f, err := s.env.FS.Open(s.env.segmentPath(c.seg.TableId, c.seg.Name))
 	if err != nil {
 		return nil, err
 	}
@@ -265,7 +265,7 @@ func (s *sealedService) openCopy(ctx context.Context, c *scrubbed) (io.ReadClose
 }
 
 // throttledReader reads at most rate bytes per second.
-type paced struct {
+type throttledReader struct {
 	ctx  context.Context
 	r    io.Reader
 	rate int64
@@ -273,11 +273,11 @@ type paced struct {
 }
 
 // minThrottleSleep is the shortest sleep of a throttledReader.
-const pause = 20 * time.Millisecond
+const minThrottleSleep = 20 * time.Millisecond
 
 // Read implements io.Reader.
-func (p *paced) Read(b []byte) (int, error) {
-	if p.debt >= pause {
+func (p *throttledReader) Read(b []byte) (int, error) {
+	if p.debt >= minThrottleSleep {
 		if !sleep(p.ctx, p.debt) {
 			return 0, p.ctx.Err()
 		}
@@ -304,28 +304,28 @@ func (s *sealedService) repairObject(ctx context.Context, seg *pb.Segment) error
 	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
 	// so it is left to orphan collection.
 	if err == nil && seg.FileOf == "" && s.env.view.State().Segment(seg.TableId, seg.Name) == nil {
-		_, err = s.tellDurable(ctx, key, seg, kept)
+		_, err = s.markDurable(ctx, key, seg, kept)
 	}
 	return err
 }
 
 // repairFile restores the local file. A deleted file stays in service and is rewritten from its
 // mapping or downloaded. A corrupt file is quarantined and reloaded.
-func (s *sealedService) repairFile(ctx context.Context, c *scrubbed, cause error) error {
-	if !c.gone {
+func (s *sealedService) repairFile(ctx context.Context, c *scrubTarget, cause error) error {
+	if !c.missing {
 		s.Quarantine(c.seg.Name, cause)
 		return s.load(ctx, c.t, c.seg)
 	}
 	err := s.restoreMapped(c.seg)
 	if err != nil {
-		err = s.obtain(ctx, c.t, c.seg)
+		err = s.download(ctx, c.t, c.seg)
 	}
 	return err
 }
 
 // restoreMapped rewrites a segment's file from its memory mapping, which survives an unlink.
 func (s *sealedService) restoreMapped(seg *pb.Segment) error {
-	h := s.set.get(seg.Name)
+	h := s.segments.get(seg.Name)
 	if h == nil {
 		return errors.New("the segment is no longer hosted on this server")
 	}
@@ -338,7 +338,7 @@ func (s *sealedService) restoreMapped(seg *pb.Segment) error {
 	if !ok {
 		return errors.New("the segment has no file on this server")
 	}
-	path := s.env.path(seg.TableId, seg.Name)
+	path := s.env.segmentPath(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}

@@ -41,21 +41,21 @@ type sealedService struct {
 	// hot holds the columns to warm up.
 	hot hotColumns
 
-	cfg    sealedConfig
-	env    *serverEnv
-	set    *segmentSet
-	peers  *peers
-	keys   *keySets
-	tables rowSource
-	cache  *blockcache.Cache
+	cfg       sealedConfig
+	env       *serverEnv
+	segments  *segmentSet
+	peers     *peers
+	keys      *keySets
+	consumers rowSource
+	cache     *blockcache.Cache
 
 	// These semaphores limit background work, which leaves CPU for queries and consumers.
 	buildSlots, rebuildSlots, reindexSlots, uploadSlots chan struct{}
 	loadSlots, warmSlots, footerSlots, tierSlots        chan struct{}
 
 	reads     remoteReads
-	decrypted decrypted
-	deletions deletions
+	decrypted decryptedMemory
+	deletions deletionQueue
 	started   time.Time
 	// suspects holds the names of quarantined segments, whose committed file must be verified
 	// before it is served again.
@@ -71,7 +71,7 @@ type sealedService struct {
 func newSealedService(env *serverEnv, set *segmentSet, pool *peers, keys *keySets, consumers rowSource, cache *blockcache.Cache, cfg sealedConfig) *sealedService {
 	slots := func(n int) chan struct{} { return make(chan struct{}, n) }
 	return &sealedService{
-		uploadTurn: uploadTurn, cfg: cfg, env: env, set: set, peers: pool, keys: keys, tables: consumers, cache: cache,
+		uploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
 		buildSlots: slots(1), rebuildSlots: slots(1), reindexSlots: slots(1), uploadSlots: slots(2),
 		loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), tierSlots: slots(2),
 	}
@@ -92,8 +92,8 @@ func (s *sealedService) registerMetrics(r prometheus.Registerer) {
 	}
 }
 
-func (s *sealedService) newHolder(t *clusterview.Table, seg *pb.Segment, state string) *holder {
-	h := s.set.newHolder(t, seg, state, s.env.Now())
+func (s *sealedService) newHandle(t *clusterview.Table, seg *pb.Segment, state string) *handle {
+	h := s.segments.newHandle(t, seg, state, s.env.Now())
 	s.keys.attach(h, t.Def)
 	return h
 }

@@ -13,59 +13,59 @@ import (
 const (
 	// watermarkWait is how long a query waits for rows that another replica has already served. It
 	// allows for the two one-second fetches that it takes to detect the end of the stream.
-	seenWait = 3 * time.Second
+	watermarkWait = 3 * time.Second
 	// watermarkPoll is how often a waiting query checks for the end of the stream.
-	seenCheck = 200 * time.Millisecond
+	watermarkPoll = 200 * time.Millisecond
 	// streamDelay allows for the latency of the stream's response.
 	streamDelay = 100 * time.Millisecond
 )
 
 // acquireMonotonic retains a fragment's segments once they reach the broker's read watermarks
 // (Fragment.Seen), and returns how far each partition extends.
-func (s *execService) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
+func (s *execService) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
 	var end <-chan time.Time // timeout; nil before the first wait
 	began := s.env.Now()
 	for {
-		grown := s.set.growth()
+		grown := s.segments.nextChange()
 		var ended []bool
 		if end != nil { // check before acquiring, so that the segments include the final rows
-			ended = s.ended(f, began.Add(streamDelay))
+			ended = s.partitionsAtEnd(f, began.Add(streamDelay))
 		}
-		segs, err := s.acquireAll(ctx, f)
+		segs, err := s.acquireWithSuccessors(ctx, f)
 		if err != nil || len(f.Seen) == 0 {
 			return segs, nil, err
 		}
-		shown := reached(segs, f.Seen)
-		short := short(f.Seen, shown, ended)
+		shown := partitionEnds(segs, f.Seen)
+		short := firstLagging(f.Seen, shown, ended)
 		if short < 0 {
 			return segs, shown, nil
 		}
 		releaseAll(segs)
 		if s.env.draining.Load() {
-			return nil, nil, s.shortOf(f, f.Seen[short].Partition)
+			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
 		}
 		if why := s.writes.lostWrites(f.Leaf.Table.ID); why != "" && f.Seen[short].Partition == api.WritePartition {
-			return nil, nil, &MissingError{Segments: f.Consuming, behind: why}
+			return nil, nil, &MissingError{Segments: f.Consuming, Reason: why}
 		}
 		if end == nil {
-			s.set.impatient.Add(1) // subscribe to new rows, then check again
-			defer s.set.impatient.Add(-1)
-			timer := time.NewTimer(seenWait)
+			s.segments.rowWaiters.Add(1) // subscribe to new rows, then check again
+			defer s.segments.rowWaiters.Add(-1)
+			timer := time.NewTimer(watermarkWait)
 			defer timer.Stop()
 			end = timer.C
 			continue
 		}
 		select {
 		case <-grown:
-		case <-time.After(seenCheck):
+		case <-time.After(watermarkPoll):
 		case <-end:
-			if m := f.Seen[short]; m.Partition == api.WritePartition && s.tables.expectsWrites(f.Leaf.Table.ID, m.Seq) {
-				end = time.After(seenWait) // a large commit takes a while to be read
+			if m := f.Seen[short]; m.Partition == api.WritePartition && s.consumers.expectsWrites(f.Leaf.Table.ID, m.Seq) {
+				end = time.After(watermarkWait) // a large commit takes a while to be read
 				continue
 			}
-			return nil, nil, s.shortOf(f, f.Seen[short].Partition)
+			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
 		case <-ctx.Done():
-			return nil, nil, interruption(ctx)
+			return nil, nil, cancellationError(ctx)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (s *execService) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segm
 func (s *tableSet) expectsWrites(table uint32, seq uint64) bool {
 	t := s.env.view.State().Tables[table]
 	seg := t.WriteSegment()
-	alone := seg == nil || !s.env.others(seg)
+	alone := seg == nil || !s.env.othersServe(seg)
 	if t.Written() < seq {
 		return alone && s.env.view.Stale() == 0
 	}
@@ -95,7 +95,7 @@ func (c *consumer) failing() bool {
 }
 
 // partitionEnds returns the end sequence number of segs for each partition in marks.
-func reached(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
+func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
 	out := make([]stats.Shown, len(marks))
 	at := make(map[uint32]int, len(marks))
 	for i, m := range marks {
@@ -113,7 +113,7 @@ func reached(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
 // firstLagging returns the index of the first partition that is below its watermark, or -1. A
 // partition with ended[i] set is exempt, because the stream no longer has the rows. ended may be
 // nil.
-func short(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
+func firstLagging(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 	for i, m := range seen {
 		if shown[i].Rows < m.Seq && (ended == nil || !ended[i]) {
 			return i
@@ -124,13 +124,13 @@ func short(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 
 // partitionsAtEnd reports, for each watermark of f, whether the consumer was at the end of the
 // stream after the given time.
-func (s *execService) ended(f *plan.Fragment, after time.Time) []bool {
+func (s *execService) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool {
 	out := make([]bool, len(f.Seen))
 	for i, m := range f.Seen {
 		if m.Partition == api.WritePartition {
 			continue // committed rows always arrive eventually
 		}
-		out[i] = s.tables.atEnd(f.Leaf.Table.ID, m.Partition, after)
+		out[i] = s.consumers.atEnd(f.Leaf.Table.ID, m.Partition, after)
 	}
 	return out
 }
@@ -149,7 +149,7 @@ func (s *tableSet) atEnd(table, partition uint32, after time.Time) bool {
 		c.mu.Unlock()
 		if rests {
 			seg := s.env.view.State().Segment(table, c.name())
-			end = end || seg != nil && !s.env.others(seg)
+			end = end || seg != nil && !s.env.othersServe(seg)
 		}
 		return end
 	}
@@ -157,11 +157,11 @@ func (s *tableSet) atEnd(table, partition uint32, after time.Time) bool {
 }
 
 // laggingError returns the error for a partition that is below its watermark.
-func (s *execService) shortOf(f *plan.Fragment, partition uint32) error {
+func (s *execService) laggingError(f *plan.Fragment, partition uint32) error {
 	e := &MissingError{Segments: f.Consuming}
 	for _, name := range f.Consuming {
-		if h := s.set.get(name); h != nil && h.partition == partition {
-			e.behind = h.behindText()
+		if h := s.segments.get(name); h != nil && h.partition == partition {
+			e.Reason = h.behindMessage()
 		}
 	}
 	return e

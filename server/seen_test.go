@@ -19,13 +19,13 @@ import (
 )
 
 // A replica waits for rows that another one has served, unless the stream no longer has them.
-func TestAnswersWaitForSeenRows(t *testing.T) { testutil.VirtualTime(t, testAnswersWaitForSeenRows) }
+func TestQueriesWaitForWatermark(t *testing.T) { testutil.VirtualTime(t, testQueriesWaitForWatermark) }
 
-func testAnswersWaitForSeenRows(t *testing.T) {
+func testQueriesWaitForWatermark(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	ask := func(seen uint64) (stats.Leaf, error) { return c.askSeen(t, seen) }
+	c.awaitEvents(150)
+	ask := func(seen uint64) (stats.Leaf, error) { return c.queryWithWatermark(t, seen) }
 	shows := func(seen, want uint64) {
 		t.Helper()
 		st, err := ask(seen)
@@ -53,8 +53,8 @@ func TestSeenRowsThatComeWithTheEnd(t *testing.T) {
 	t.Parallel() // on the real clock, because the test sleeps while it holds a mutex
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	tables := c.srv.tables
+	c.awaitEvents(150)
+	tables := c.srv.consumers
 	tables.mu.Lock() // holds the query where it looks for the stream's end
 	unlock := sync.OnceFunc(tables.mu.Unlock)
 	defer unlock()
@@ -63,7 +63,7 @@ func TestSeenRowsThatComeWithTheEnd(t *testing.T) {
 	}
 	answer := make(chan stats.Leaf)
 	go func() {
-		st, err := c.askSeen(t, 170)
+		st, err := c.queryWithWatermark(t, 170)
 		if err != nil {
 			t.Error(err)
 		}
@@ -102,55 +102,55 @@ type lateReader struct {
 func (r lateReader) Heard() time.Time { return r.came }
 
 // A batch proves the end of the stream only as of its arrival, not as of its processing.
-func TestSeenRowsBehindALateBatch(t *testing.T) {
-	testutil.VirtualTime(t, testSeenRowsBehindALateBatch)
+func TestWatermarkWithBufferedBatch(t *testing.T) {
+	testutil.VirtualTime(t, testWatermarkWithBufferedBatch)
 }
 
-func testSeenRowsBehindALateBatch(t *testing.T) {
+func testWatermarkWithBufferedBatch(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.srv.Close()
 	came := time.Now()
 	c.open = func() ingest.Source { return lateStream{c.stream, came} }
 	c.start()
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	go func() {
 		time.Sleep(3 * streamDelay) // by then the query is waiting for the end of the stream
 		c.add(0, 100, 20)
 	}()
-	if st, err := c.askSeen(t, 170); err == nil {
+	if st, err := c.queryWithWatermark(t, 170); err == nil {
 		t.Errorf("170 rows were seen elsewhere, and the answer has %+v", st.Shown)
 	}
 }
 
 // A paused or stopped partition serves the rows that it has if no other replica serves it.
-func TestSeenRowsOfPartitionsThatRest(t *testing.T) {
-	testutil.VirtualTime(t, testSeenRowsOfPartitionsThatRest)
+func TestWatermarkOfPausedPartition(t *testing.T) {
+	testutil.VirtualTime(t, testWatermarkOfPausedPartition)
 }
 
-func testSeenRowsOfPartitionsThatRest(t *testing.T) {
+func testWatermarkOfPausedPartition(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	shows := func(want uint64) {
 		t.Helper()
-		if st, err := c.askSeen(t, 900); err != nil || len(st.Shown) != 1 || st.Shown[0].Rows != want {
+		if st, err := c.queryWithWatermark(t, 900); err != nil || len(st.Shown) != 1 || st.Shown[0].Rows != want {
 			t.Errorf("%+v, %v; want %d rows", st.Shown, err, want)
 		}
 	}
 	c.add(0, 0, 100)
-	c.holds(100)
-	c.ask("POST", "/tables/events/pauseConsumption", "", &pauseAnswer{})
-	c.rests()
+	c.awaitEvents(100)
+	c.callJSON("POST", "/tables/events/pauseConsumption", "", &pauseStatus{})
+	c.awaitPaused()
 	shows(100)
-	c.ask("POST", "/tables/events/resumeConsumption", "", &pauseAnswer{})
+	c.callJSON("POST", "/tables/events/resumeConsumption", "", &pauseStatus{})
 	c.loseRecords()
 	eventually(t, "the partition stops", func() bool {
-		return slices.ContainsFunc(c.srv.tables.allConsumers(), func(x *consumer) bool { return x.describe().State == consumerStoppedGap })
+		return slices.ContainsFunc(c.srv.consumers.allConsumers(), func(x *consumer) bool { return x.describe().State == consumerStoppedGap })
 	})
 	shows(100)
 }
 
 // queryWithWatermark queries partition 0 with the given read watermark.
-func (c *cluster) askSeen(t *testing.T, seen uint64) (stats.Leaf, error) {
+func (c *cluster) queryWithWatermark(t *testing.T, seen uint64) (stats.Leaf, error) {
 	tab := c.srv.View().State().TableByName("events")
 	col := tab.Def.Schema.Fields[tab.Def.Schema.Index("n")]
 	f := &plan.Fragment{Seen: []plan.SnapshotMark{{Partition: 0, Seq: seen}}, Leaf: &plan.Leaf{

@@ -32,7 +32,7 @@ const (
 //
 // INVARIANT: the last three forms have the same rows, and each change of form is atomic, so a query
 // may read whichever form it acquires.
-type holder struct {
+type handle struct {
 	name      string
 	table     string
 	tableID   uint32
@@ -50,7 +50,7 @@ type holder struct {
 	// starts with neither.
 	saved, saveFailed atomic.Bool
 	// handedOver is true once another server has confirmed its copy of this unassigned segment.
-	left atomic.Bool
+	handedOver atomic.Bool
 	// keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	keys keyIndex
 	// superseded counts the rows that keys hides from queries. supersededCount is the result that it
@@ -61,53 +61,53 @@ type holder struct {
 	journal *journal.Journal
 	// opened is when the handle was created. SeenInState is true once the cluster state has listed
 	// the segment, so that its later absence means deletion. The reconcile loop owns it.
-	opened time.Time
-	shown  bool
+	opened      time.Time
+	seenInState bool
 	// verified is true once the file has matched the committed checksum.
 	verified  atomic.Bool
 	encrypted encryptedFile
 
-	mu     sync.Mutex // guards the fields below
-	live   *mutable.Segment
-	view   segment.Segment
-	file   *immutable.Segment
-	remote *immutable.Remote
-	class  string // known storage class of the object
-	bytes  int64  // charged to memory
-	state  string
-	err    error
-	gone   bool
-	next   string  // name of the local successor, or ""
-	masks  []*mask // cached delete masks
+	mu      sync.Mutex // guards the fields below
+	live    *mutable.Segment
+	view    segment.Segment
+	file    *immutable.Segment
+	remote  *immutable.Remote
+	class   string // known storage class of the object
+	bytes   int64  // charged to memory
+	state   string
+	err     error
+	dropped bool
+	next    string  // name of the local successor, or ""
+	masks   []*mask // cached delete masks
 	// layoutChecked is the definition that the layout was last compared with.
-	laidOut *schema.Table
+	layoutChecked *schema.Table
 	// otherLayout is true if the remote segment's layout differed from that definition.
 	otherLayout bool
 }
 
 // keyIndex is the primary-key index of a segment's partition. Package pkindex implements it.
 type keyIndex interface {
-	has(*pb.Segment) bool
+	covers(*pb.Segment) bool
 	index() *upsert.Index
 }
 
-// newHolder returns an empty handle for seg. Queries find it only after Add.
-func (s *segmentSet) newHolder(t *clusterview.Table, seg *pb.Segment, state string, now time.Time) *holder {
-	return &holder{
+// newHandle returns an empty handle for seg. Queries find it only after Add.
+func (s *segmentSet) newHandle(t *clusterview.Table, seg *pb.Segment, state string, now time.Time) *handle {
+	return &handle{
 		name: seg.Name, table: t.Name, tableID: seg.TableId, partition: seg.Partition, memory: &s.memory, state: state,
-		opened: now, shown: state != stateConsuming,
+		opened: now, seenInState: state != stateConsuming,
 	}
 }
 
 // setConsuming gives a new handle its consuming segment. The handle must not be shared yet.
-func (h *holder) setConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.journal = live, j }
+func (h *handle) setConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.journal = live, j }
 
 // indexed reports whether the primary-key index, if the table has one, covers seg.
-func (h *holder) indexed(seg *pb.Segment) bool { return h.keys == nil || h.keys.has(seg) }
+func (h *handle) indexed(seg *pb.Segment) bool { return h.keys == nil || h.keys.covers(seg) }
 
 // decryptedSize returns the decrypted and total bytes of the file. ok is false unless the segment
 // is served from an encrypted file.
-func (h *holder) decryptedSize() (held, total int64, ok bool) {
+func (h *handle) decryptedSize() (held, total int64, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.file == nil || !h.file.Sparse() {
@@ -117,28 +117,28 @@ func (h *holder) decryptedSize() (held, total int64, ok bool) {
 }
 
 // invalidateLayout discards the cached result of the last layout comparison.
-func (h *holder) invalidateLayout() {
+func (h *handle) invalidateLayout() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.laidOut = nil
+	h.layoutChecked = nil
 }
 
 // setStorageClass records the storage class of the segment's object.
-func (h *holder) setStorageClass(class string) {
+func (h *handle) setStorageClass(class string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.class = class
 }
 
 // account sets the number of bytes charged for the segment's in-memory rows.
-func (h *holder) account(bytes int64) {
+func (h *handle) account(bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.setBytes(bytes)
 }
 
-func (h *holder) setBytes(bytes int64) {
-	if h.gone || h.file != nil {
+func (h *handle) setBytes(bytes int64) {
+	if h.dropped || h.file != nil {
 		bytes = 0
 	}
 	h.memory.held.Add(bytes - h.bytes)
@@ -150,17 +150,17 @@ func (h *holder) setBytes(bytes int64) {
 
 // acquire returns the segment's current rows, or false if it has none. The caller must release
 // them.
-func (h *holder) acquire() (segment.Segment, bool) {
-	seg, _, ok := h.take()
+func (h *handle) acquire() (segment.Segment, bool) {
+	seg, _, ok := h.retain()
 	return seg, ok
 }
 
 // retain is like Acquire, and also reports whether the segment is consuming.
-func (h *holder) take() (seg segment.Segment, live, ok bool) {
+func (h *handle) retain() (seg segment.Segment, live, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.gone:
+	case h.dropped:
 		return nil, false, false
 	case h.file != nil:
 		return h.file, false, h.file.Retain()
@@ -175,7 +175,7 @@ func (h *holder) take() (seg segment.Segment, live, ok bool) {
 }
 
 // consumingRows returns the current row count. ok is false unless the segment is consuming.
-func (h *holder) consumingRows() (rows uint32, ok bool) {
+func (h *handle) consumingRows() (rows uint32, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.live == nil {
@@ -186,7 +186,7 @@ func (h *holder) consumingRows() (rows uint32, ok bool) {
 
 // seal replaces the consuming segment with its final rows. next names the successor, or is "" if
 // that is not on this server.
-func (h *holder) seal(view segment.Segment, next string) {
+func (h *handle) seal(view segment.Segment, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.view, h.live, h.state, h.next = view, nil, stateBuilding, next
@@ -195,10 +195,10 @@ func (h *holder) seal(view segment.Segment, next string) {
 
 // setFile atomically replaces the in-memory or remote form with file. If the segment was dropped,
 // it returns false and the caller must release file.
-func (h *holder) swap(file *immutable.Segment) bool {
+func (h *handle) setFile(file *immutable.Segment) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.gone {
+	if h.dropped {
 		return false
 	}
 	h.setBytes(0)
@@ -206,25 +206,25 @@ func (h *holder) swap(file *immutable.Segment) bool {
 		h.view.Release()
 	}
 	h.file, h.view, h.live, h.state, h.err, h.masks = file, nil, nil, stateOnline, nil, nil
-	h.remote, h.laidOut = nil, nil
+	h.remote, h.layoutChecked = nil, nil
 	return true
 }
 
-func (h *holder) setState(state string, err error) {
+func (h *handle) setState(state string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.state, h.err = state, err
 }
 
 // drop releases the handle's references. Running queries keep their own.
-func (h *holder) drop() {
+func (h *handle) drop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.gone {
+	if h.dropped {
 		return
 	}
 	h.setBytes(0)
-	h.gone = true
+	h.dropped = true
 	if h.view != nil {
 		h.view.Release()
 	}
@@ -235,10 +235,10 @@ func (h *holder) drop() {
 }
 
 // info returns a snapshot of the handle for reports.
-func (h *holder) snapshot() holderInfo {
+func (h *handle) info() handleInfo {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	info := holderInfo{Name: h.name, Table: h.table, TableID: h.tableID, Partition: h.partition, State: h.state, Err: h.err}
+	info := handleInfo{Name: h.name, Table: h.table, TableID: h.tableID, Partition: h.partition, State: h.state, Err: h.err}
 	switch {
 	case h.file != nil:
 		info.Meta, info.Bytes, info.Sealed = h.file.Metadata(), h.file.SizeBytes(), true
@@ -253,7 +253,7 @@ func (h *holder) snapshot() holderInfo {
 }
 
 // handleInfo describes a segment. Meta is nil if the handle has no rows.
-type holderInfo struct {
+type handleInfo struct {
 	Name, Table, State string
 	TableID, Partition uint32
 	Err                error
@@ -264,14 +264,14 @@ type holderInfo struct {
 }
 
 // hasFile reports whether the segment is served from a local file.
-func (h *holder) hasFile() bool {
+func (h *handle) hasFile() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil
 }
 
 // isSealed reports whether the segment has its final rows.
-func (h *holder) isSealed() bool {
+func (h *handle) isSealed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.file != nil || h.remote != nil || h.view != nil
@@ -283,24 +283,24 @@ type segmentSet struct {
 	memory memory
 
 	mu      sync.RWMutex
-	m       map[string]*holder
+	m       map[string]*handle
 	changed chan struct{} // closed and replaced when a segment becomes queryable
 	// rowWaiters counts the queries that wait for new rows. While it is positive, appends signal a
 	// change too.
-	impatient atomic.Int32
+	rowWaiters atomic.Int32
 }
 
 func newSegmentSet() *segmentSet {
-	return &segmentSet{m: map[string]*holder{}, changed: make(chan struct{})}
+	return &segmentSet{m: map[string]*handle{}, changed: make(chan struct{})}
 }
 
-func (s *segmentSet) get(name string) *holder {
+func (s *segmentSet) get(name string) *handle {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.m[name]
 }
 
-func (s *segmentSet) add(h *holder) {
+func (s *segmentSet) add(h *handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.m[h.name] = h
@@ -308,21 +308,21 @@ func (s *segmentSet) add(h *holder) {
 }
 
 // notify wakes the queries that wait for a segment.
-func (s *segmentSet) announce() {
+func (s *segmentSet) notify() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.signal()
 }
 
 // notifyRows wakes the queries that wait for new rows, if there are any.
-func (s *segmentSet) grew() {
-	if s.impatient.Load() > 0 {
-		s.announce()
+func (s *segmentSet) notifyRows() {
+	if s.rowWaiters.Load() > 0 {
+		s.notify()
 	}
 }
 
 // nextChange returns a channel that is closed at the next notification.
-func (s *segmentSet) growth() <-chan struct{} {
+func (s *segmentSet) nextChange() <-chan struct{} {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.changed
@@ -345,14 +345,14 @@ func (s *segmentSet) remove(name string) {
 }
 
 // all returns the handles, sorted by name.
-func (s *segmentSet) all() []*holder {
+func (s *segmentSet) all() []*handle {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := make([]*holder, 0, len(s.m))
+	out := make([]*handle, 0, len(s.m))
 	for _, h := range s.m {
 		out = append(out, h)
 	}
-	slices.SortFunc(out, func(a, b *holder) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(out, func(a, b *handle) int { return strings.Compare(a.name, b.name) })
 	return out
 }
 
@@ -365,18 +365,18 @@ func (s *segmentSet) close() {
 // MissingError lists the segments of a fragment that this server cannot serve.
 type MissingError struct {
 	Segments []string
-	behind   string // why a local segment is not queryable; "" if the segments are absent
+	Reason   string // why a local segment is not queryable; "" if the segments are absent
 }
 
 // MissingSegments returns the segments that the broker should reroute.
 func (e *MissingError) MissingSegments() []string { return e.Segments }
 
 // Behind explains which partition is still catching up, or returns "".
-func (e *MissingError) Behind() string { return e.behind }
+func (e *MissingError) Behind() string { return e.Reason }
 
 func (e *MissingError) Error() string {
-	if e.behind != "" {
-		return e.behind
+	if e.Reason != "" {
+		return e.Reason
 	}
 	n := len(e.Segments)
 	shown := e.Segments[:min(n, 5)]
@@ -391,7 +391,7 @@ func (e *MissingError) Error() string {
 // open may still be consuming. The channel is closed at the next change, when a retry may succeed.
 func (s *segmentSet) acquire(names, open []string) (segs []segment.Segment, grown <-chan struct{}, err error) {
 	s.mu.RLock()
-	holders := make([]*holder, len(names))
+	holders := make([]*handle, len(names))
 	for i, n := range names {
 		holders[i] = s.m[n]
 	}
@@ -406,10 +406,10 @@ func (s *segmentSet) acquire(names, open []string) (segs []segment.Segment, grow
 			continue
 		}
 		if h.behind.Load() {
-			missing, behind = append(missing, names[i]), h.behindText()
+			missing, behind = append(missing, names[i]), h.behindMessage()
 			continue
 		}
-		seg, live, ok := h.take()
+		seg, live, ok := h.retain()
 		if live && !slices.Contains(open, names[i]) {
 			seg.Release()
 			ok = false

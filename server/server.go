@@ -170,10 +170,10 @@ func (c *Config) temporalBytes() int64 {
 }
 
 // minStringCacheBytes is the minimum cache size for decompressed dictionary strings.
-const leastTexts = 32 << 20
+const minStringCacheBytes = 32 << 20
 
 // stringCacheBytes returns the cache size for decompressed dictionary strings.
-func textBytes(caches int64) int64 { return max(caches/2, leastTexts) }
+func stringCacheBytes(caches int64) int64 { return max(caches/2, minStringCacheBytes) }
 
 // Validate returns all errors in the configuration at once.
 func (c *Config) Validate() error {
@@ -201,21 +201,21 @@ type Server struct {
 	cache  *blockcache.Cache
 
 	// The components, from the lowest layer up.
-	set      *segmentSet
-	peers    *peers
-	keys     *keySets
-	writes   *writeStore
-	feeds    *feedService
-	tables   *tableSet
-	sealed   *sealedService
-	executor *execService
+	segments  *segmentSet
+	peers     *peers
+	keys      *keySets
+	writes    *writeStore
+	feeds     *feedService
+	consumers *tableSet
+	sealed    *sealedService
+	fragments *execService
 
 	usage     resource.Usage
 	peerSlots chan struct{} // limits concurrent copies to other servers
-	claims    claims
-	folder    folderName
-	beats     beats         // owned by the heartbeat loop
-	wiped     atomic.Uint64 // number of the last wipe job that is complete here
+	serving   servingReporter
+	dir       dirIdentity
+	deltas    heartbeatDeltas // owned by the heartbeat loop
+	wiped     atomic.Uint64   // number of the last wipe job that is complete here
 
 	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
@@ -232,7 +232,7 @@ func New(cfg Config) (*Server, error) {
 	view := clusterview.New(cfg.Instance.Id, cfg.Logger)
 	cfg.FS = crypt.FS(cfg.Keys, cfg.FS, encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
-	encoding.KeepTexts(textBytes(cfg.engine(nil).CacheBytes))
+	encoding.KeepTexts(stringCacheBytes(cfg.engine(nil).CacheBytes))
 	turns := resource.NewTurns(resource.Cores())
 	env := newEnv(ctx, envConfig{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
@@ -249,26 +249,26 @@ func New(cfg Config) (*Server, error) {
 	view.WantOwn()
 	s.gate = auth.NewGate(view, cfg.Secret, func() bool { return cfg.Demo && view.NoUsers() })
 
-	s.set = newSegmentSet()
-	s.set.memory.limit.Store(cfg.MaxConsumingBytes)
+	s.segments = newSegmentSet()
+	s.segments.memory.limit.Store(cfg.MaxConsumingBytes)
 	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
-		s.set.memory.arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
+		s.segments.memory.arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
 	}
 	s.peers = newPeers(env, api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))
-	s.keys = newKeySets(env, s.set, func(segs []segment.Segment, cause error) { s.sealed.checkCorrupt(segs, cause) })
+	s.keys = newKeySets(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.quarantineCorrupt(segs, cause) })
 	s.writes = newWriteStore(env, s.peers)
 	s.feeds = newFeedService(env, s.peers, s.writes, cfg.DiscoveryInterval)
-	s.tables = newTableSet(env, s.set, s.peers, s.keys, s.writes, s.feeds, consumeConfig{
+	s.consumers = newTableSet(env, s.segments, s.peers, s.keys, s.writes, s.feeds, consumeConfig{
 		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: turns,
 		DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter,
 	})
-	s.sealed = newSealedService(env, s.set, s.peers, s.keys, s.tables, s.cache, sealedConfig{
+	s.sealed = newSealedService(env, s.segments, s.peers, s.keys, s.consumers, s.cache, sealedConfig{
 		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
 	engine, temporalCache := exec.New(cfg.engine(turns)), cache.New(cfg.temporalBytes())
-	s.executor = newExecService(env, s.set, s.peers, s.writes, s.tables, s.sealed, execConfig{
-		Engine: engine, Filters: newFilters(env, s.set, s.keys, temporalCache), Memory: cfg.Memory, Spill: cfg.Spill,
+	s.fragments = newExecService(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, execConfig{
+		Engine: engine, Filters: newFilters(env, s.segments, s.keys, temporalCache), Memory: cfg.Memory, Spill: cfg.Spill,
 	})
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(newCacheMetrics(engine, temporalCache), newKeyMetrics(s.keys), newUsageMetrics(cfg.StreamUsage))
@@ -294,17 +294,17 @@ func (s *Server) Start() error {
 		return fmt.Errorf("could not open the files of unsealed SQL writes: %w", err)
 	}
 	s.sealed.init()
-	if err := s.nameFolder(); err != nil {
+	if err := s.loadDirIdentity(); err != nil {
 		return err
 	}
-	safego.Daemon(&s.env.wg, func() { s.env.view.Run(s.env.ctx, s.env.Controller) })
-	safego.Daemon(&s.env.wg, s.heartbeats)
-	safego.Daemon(&s.env.wg, s.keepRows)
-	safego.Daemon(&s.env.wg, s.reconcileLoop)
-	safego.Daemon(&s.env.wg, s.sealed.scrub)
-	safego.Daemon(&s.env.wg, s.countSupersededRows)
-	safego.Daemon(&s.env.wg, s.writes.keepBlocks)
-	safego.Daemon(&s.env.wg, s.writes.keepHeld)
+	safego.Daemon(&s.env.WG, func() { s.env.view.Run(s.env.ctx, s.env.Controller) })
+	safego.Daemon(&s.env.WG, s.runHeartbeatLoop)
+	safego.Daemon(&s.env.WG, s.runJournalLoop)
+	safego.Daemon(&s.env.WG, s.runReconcileLoop)
+	safego.Daemon(&s.env.WG, s.sealed.runScrubLoop)
+	safego.Daemon(&s.env.WG, s.countSupersededRows)
+	safego.Daemon(&s.env.WG, s.writes.runSweepLoop)
+	safego.Daemon(&s.env.WG, s.writes.runInlineFlushLoop)
 	return nil
 }
 
@@ -314,20 +314,20 @@ func (e *serverEnv) segmentDir() string { return filepath.Join(e.DataDir, "segme
 // in their journals for the next start.
 func (s *Server) Close() error {
 	s.cancel()
-	s.env.wg.Wait()
-	s.sealed.saveHot(true)
+	s.env.WG.Wait()
+	s.sealed.saveHotColumns(true)
 	s.peers.close()
-	s.tables.close()
+	s.consumers.close()
 	s.keys.close()
-	s.set.close()
+	s.segments.close()
 	s.cache.Close()
 	return s.writes.close()
 }
 
 // requestReconcile triggers a reconcile pass without blocking.
-func (e *serverEnv) poke() {
+func (e *serverEnv) requestReconcile() {
 	select {
-	case e.wake <- struct{}{}:
+	case e.reconcileRequests <- struct{}{}:
 	default:
 	}
 }
@@ -370,13 +370,13 @@ func (h *healthBoard) set(name, state string) {
 	h.m[name] = state
 }
 
-func (h *healthBoard) drop(name string) {
+func (h *healthBoard) remove(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.m, name)
 }
 
-func (h *healthBoard) copy() map[string]string {
+func (h *healthBoard) snapshot() map[string]string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out := make(map[string]string, len(h.m))
@@ -406,7 +406,7 @@ func (s *Server) diskError() error {
 
 // components describes the state of the server's components by name.
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
-	h := s.env.health.copy()
+	h := s.env.health.snapshot()
 	h["segments"] = "ok"
 	if missing > 0 {
 		h["segments"] = fmt.Sprintf("%d not yet ready for queries", missing)
@@ -414,7 +414,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	for name, err := range s.failures() {
 		h["segments"] = fmt.Sprintf("%s: %v", name, err)
 		// A problem with the durable copy is also reported for the table.
-		if step, held := stepOf(err), s.set.get(name); held != nil && (step == stepUpload || step == stepScrub) {
+		if step, held := stepOf(err), s.segments.get(name); held != nil && (step == stepUpload || step == stepScrub) {
 			if t := st.Tables[held.tableID]; t != nil {
 				h["copies "+t.Name] = h["segments"]
 			}
@@ -438,11 +438,11 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 // Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
 // any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
 func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-	return s.executor.Execute(ctx, queryID, f, emit)
+	return s.fragments.Execute(ctx, queryID, f, emit)
 }
 
 // Cancel cancels the running fragments of a query and reports whether there were any.
-func (s *Server) Cancel(queryID string) bool { return s.executor.Cancel(queryID) }
+func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
 
 // StageBlock durably stores a block of rows ahead of its commit.
 func (s *Server) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
@@ -451,5 +451,5 @@ func (s *Server) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) 
 
 // StreamOffsets resolves positions in a table's stream for the controllers.
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
-	return s.tables.StreamOffsets(ctx, r)
+	return s.consumers.StreamOffsets(ctx, r)
 }

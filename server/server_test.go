@@ -21,9 +21,9 @@ func testSealByRowsAndRestart(t *testing.T) {
 	c := newCluster(t, 2, 200, "")
 	c.add(0, 0, 450)
 	c.add(1, 450, 300)
-	c.holds(750)
-	c.durable(3)
-	c.holds(750)
+	c.awaitEvents(750)
+	c.awaitDurable(3)
+	c.awaitEvents(750)
 	for _, s := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
 		if s.Rows < 200 || s.Rows > 250 || s.Crc == 0 || s.Uri == "" {
 			t.Errorf("segment %v", s)
@@ -32,7 +32,7 @@ func testSealByRowsAndRestart(t *testing.T) {
 	// Sealed rows are not reread, so their records may expire.
 	c.stream.Trim(0, 200)
 	c.restart()
-	c.holds(750)
+	c.awaitEvents(750)
 }
 
 func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
@@ -70,36 +70,36 @@ func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
 		c.add(0, 50*i, 50)
 		time.Sleep(2 * time.Millisecond)
 	}
-	c.holds(3000)
+	c.awaitEvents(3000)
 	close(stop)
 	wg.Wait()
-	c.durableRows(3000 - 99)
-	c.holds(3000)
+	c.awaitDurableRows(3000 - 99)
+	c.awaitEvents(3000)
 }
 
-func TestLostAnswersToEndSegment(t *testing.T) { testutil.VirtualTime(t, testLostAnswersToEndSegment) }
+func TestLostEndSegmentResponses(t *testing.T) { testutil.VirtualTime(t, testLostEndSegmentResponses) }
 
-func testLostAnswersToEndSegment(t *testing.T) {
+func testLostEndSegmentResponses(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.link.lose.Store(3)
 	for i := range 10 {
 		c.add(0, 50*i, 50)
 		time.Sleep(20 * time.Millisecond)
 	}
-	c.holds(500)
-	c.durableRows(500 - 99)
-	c.holds(500)
+	c.awaitEvents(500)
+	c.awaitDurableRows(500 - 99)
+	c.awaitEvents(500)
 }
 
-func TestControllerAway(t *testing.T) { testutil.VirtualTime(t, testControllerAway) }
+func TestControllerOutage(t *testing.T) { testutil.VirtualTime(t, testControllerOutage) }
 
-func testControllerAway(t *testing.T) {
+func testControllerOutage(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	c.link.down.Store(true)
 	c.add(0, 50, 100)
-	c.holds(150) // ingestion continues past the threshold
+	c.awaitEvents(150) // ingestion continues past the threshold
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["controller"], "away")
@@ -111,9 +111,9 @@ func testControllerAway(t *testing.T) {
 		t.Errorf("%d rows without a controller (%v): the segment grows without bound", n, err)
 	}
 	c.link.down.Store(false)
-	c.holds(550)
-	c.durableRows(550 - 99)
-	c.holds(550)
+	c.awaitEvents(550)
+	c.awaitDurableRows(550 - 99)
+	c.awaitEvents(550)
 }
 
 func TestCrashBeforePublish(t *testing.T) { testutil.VirtualTime(t, testCrashBeforePublish) }
@@ -122,33 +122,33 @@ func testCrashBeforePublish(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
 	c.link.down.Store(false)
-	c.durable(1)
+	c.awaitDurable(1)
 	// The next segment ends, but its publication never reaches the controller.
 	c.deep.down.Store(true)
 	c.add(0, 100, 120)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	c.restart()
-	c.holds(220)
+	c.awaitEvents(220)
 	c.deep.down.Store(false)
-	c.durable(2)
-	c.holds(220)
+	c.awaitDurable(2)
+	c.awaitEvents(220)
 }
 
-func TestDeepStoreAway(t *testing.T) { testutil.VirtualTime(t, testDeepStoreAway) }
+func TestDeepStoreOutage(t *testing.T) { testutil.VirtualTime(t, testDeepStoreOutage) }
 
-func testDeepStoreAway(t *testing.T) {
+func testDeepStoreOutage(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 450)
-	c.holds(450)
+	c.awaitEvents(450)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 4 })
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["deep store"], "away")
 	})
 	c.deep.down.Store(false)
-	c.durable(4)
-	c.holds(450)
+	c.awaitDurable(4)
+	c.awaitEvents(450)
 }
 
 func TestLostDiskIsRefilled(t *testing.T) { testutil.VirtualTime(t, testLostDiskIsRefilled) }
@@ -156,14 +156,14 @@ func TestLostDiskIsRefilled(t *testing.T) { testutil.VirtualTime(t, testLostDisk
 func testLostDiskIsRefilled(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 350)
-	c.durable(3)
+	c.awaitDurable(3)
 	c.srv.Close()
 	if err := os.RemoveAll(c.srv.env.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	c.stream.Trim(0, 300)
 	c.start()
-	c.holds(350)
+	c.awaitEvents(350)
 }
 
 func TestCorruptFileIsReplaced(t *testing.T) { testutil.VirtualTime(t, testCorruptFileIsReplaced) }
@@ -171,9 +171,9 @@ func TestCorruptFileIsReplaced(t *testing.T) { testutil.VirtualTime(t, testCorru
 func testCorruptFileIsReplaced(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -186,7 +186,7 @@ func testCorruptFileIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
 		t.Errorf("the corrupt file was not set aside: %v", err)
 	}
@@ -197,10 +197,10 @@ func TestGapStopsByDefault(t *testing.T) { testutil.VirtualTime(t, testGapStopsB
 func testGapStopsByDefault(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	eventually(t, "the partition is stopped", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
+		for _, x := range c.srv.consumers.allConsumers() {
 			if r := x.describe(); r.State == consumerStoppedGap && strings.Contains(r.Error, "50") {
 				return true
 			}
@@ -217,7 +217,7 @@ func TestGapResumesWithARecord(t *testing.T) { testutil.VirtualTime(t, testGapRe
 func testGapResumesWithARecord(t *testing.T) {
 	c := newCluster(t, 1, 1000, `,"alluvium.on.gap":"resume"`)
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	eventually(t, "a durable gap record", func() bool { return len(c.srv.View().State().Gaps) == 1 })
 	g := c.srv.View().State().Gaps[0]
@@ -227,14 +227,14 @@ func testGapResumesWithARecord(t *testing.T) {
 	eventually(t, "the rows behind the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 }
 
-func TestRefusedRecords(t *testing.T) { testutil.VirtualTime(t, testRefusedRecords) }
+func TestRejectedRecords(t *testing.T) { testutil.VirtualTime(t, testRejectedRecords) }
 
-func testRefusedRecords(t *testing.T) {
+func testRejectedRecords(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":`, `{"user":"x","n":"abc"}`, `not json`)
 	c.add(0, 50, 60)
-	c.holds(110)
+	c.awaitEvents(110)
 	check := func() {
 		t.Helper()
 		b, err := c.srv.SystemTable(context.Background(), api.SystemIngestionErrors)
@@ -246,10 +246,10 @@ func testRefusedRecords(t *testing.T) {
 		}
 	}
 	check()
-	c.durable(1)
+	c.awaitDurable(1)
 	check()
 	c.restart()
-	c.holds(110)
+	c.awaitEvents(110)
 	check()
 }
 
@@ -258,10 +258,10 @@ func TestPartitionsAreFound(t *testing.T) { testutil.VirtualTime(t, testPartitio
 func testPartitionsAreFound(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.stream.AddPartition(1)
 	c.add(1, 10, 10)
-	c.holds(20)
+	c.awaitEvents(20)
 }
 
 func TestReshardingReadsParentsFirst(t *testing.T) {
@@ -273,21 +273,21 @@ func testReshardingReadsParentsFirst(t *testing.T) {
 	c.add(0, 0, 30)
 	c.stream.AddPartition(1, 0)
 	c.add(1, 30, 30)
-	c.holds(30)
+	c.awaitEvents(30)
 	time.Sleep(200 * time.Millisecond)
 	if n, _, _ := c.total(); n != 30 {
 		t.Fatalf("%d rows: the child was read before its parent's end", n)
 	}
 	c.stream.ClosePartition(0)
-	c.holds(60)
+	c.awaitEvents(60)
 }
 
-func TestStreamAway(t *testing.T) { testutil.VirtualTime(t, testStreamAway) }
+func TestStreamOutage(t *testing.T) { testutil.VirtualTime(t, testStreamOutage) }
 
-func testStreamAway(t *testing.T) {
+func testStreamOutage(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.stream.Fail(errors.New("stream is away"))
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
@@ -295,7 +295,7 @@ func testStreamAway(t *testing.T) {
 	})
 	c.add(0, 10, 10)
 	c.stream.Fail(nil)
-	c.holds(20)
+	c.awaitEvents(20)
 	eventually(t, "health recovers", func() bool { h, _ := c.srv.Health(); return h["stream events"] == "ok" })
 }
 
@@ -303,11 +303,11 @@ func TestMemoryLimitSealsEarly(t *testing.T) { testutil.VirtualTime(t, testMemor
 
 func testMemoryLimitSealsEarly(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
-	c.srv.set.memory.limit.Store(1)
+	c.srv.segments.memory.limit.Store(1)
 	c.add(0, 0, 500)
-	c.holds(500)
-	c.durable(1)
-	c.holds(500)
+	c.awaitEvents(500)
+	c.awaitDurable(1)
+	c.awaitEvents(500)
 }
 
 func TestMissingSegmentIsNamed(t *testing.T) { testutil.VirtualTime(t, testMissingSegmentIsNamed) }

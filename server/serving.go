@@ -15,33 +15,33 @@ import (
 const (
 	// unavailableGrace is how long a replica may be unqueryable before that is reported. Segment
 	// completion and reloads normally take less.
-	silentGrace = 3 * time.Second
+	unavailableGrace = 3 * time.Second
 	// startGrace is how long startup waits for consuming segments after all sealed segments are
 	// ready.
 	startGrace = time.Minute
 	// maxServingChanges limits each list of segments in one request.
-	maxClaims = 1000
+	maxServingChanges = 1000
 )
 
 // servingReporter tracks the reports of which replicas this server serves. Brokers route only to
 // those. Each reconcile pass compares the cluster state with the local segments, so a lost report
 // is simply sent again.
-type claims struct {
+type servingReporter struct {
 	busy atomic.Bool // a request is in flight
 	// leaving is true once shutdown has begun.
 	leaving atomic.Bool
 
 	// The fields below are owned by the request in flight, or else by the reconcile loop.
-	silent  map[string]time.Time // when each replica listed as serving became unqueryable
-	retryAt time.Time
-	wait    backoff
-	began   time.Time
+	unavailable map[string]time.Time // when each replica listed as serving became unqueryable
+	retryAt     time.Time
+	wait        backoff
+	began       time.Time
 }
 
 // canServe reports whether a segment is queryable here (can), and whether it is also warmed up or
 // caught up (good).
-func (s *Server) answers(seg *pb.Segment) (can, good bool) {
-	h := s.set.get(seg.Name)
+func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
+	h := s.segments.get(seg.Name)
 	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.indexed(seg)
 	return can, can && !h.cold.Load()
 }
@@ -49,13 +49,13 @@ func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 // isOnDisk reports whether this server's copy of a segment survives a restart. A new replica does
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
-	h := s.set.get(seg.Name)
+	h := s.segments.get(seg.Name)
 	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.diskError() == nil)
 }
 
 // reportedState returns the state of a copy for heartbeats. Controllers and system tables count a
 // CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
-func (h *holder) reportedState(state string) string {
+func (h *handle) reportedState(state string) string {
 	switch {
 	case state != stateConsuming && state != stateBuilding:
 		return state
@@ -71,7 +71,7 @@ func (h *holder) reportedState(state string) string {
 func (e *serverEnv) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
 
 // othersServe reports whether the cluster state lists another server as serving seg.
-func (e *serverEnv) others(seg *pb.Segment) bool {
+func (e *serverEnv) othersServe(seg *pb.Segment) bool {
 	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
 }
 
@@ -90,21 +90,21 @@ func recordsServing(st *clusterview.State) bool {
 
 // reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
 // it.
-func (s *Server) tellServing(st *clusterview.State) {
-	c := &s.claims
+func (s *Server) reconcileServing(st *clusterview.State) {
+	c := &s.serving
 	if c.busy.Load() || s.env.draining.Load() {
 		return
 	}
-	on, off := s.newClaims(st)
+	on, off := s.servingChanges(st)
 	if len(on)+len(off) == 0 || time.Now().Before(c.retryAt) {
 		return
 	}
-	on, off = on[:min(len(on), maxClaims)], off[:min(len(off), maxClaims)]
+	on, off = on[:min(len(on), maxServingChanges)], off[:min(len(off), maxServingChanges)]
 	c.busy.Store(true)
-	safego.Daemon(&s.env.wg, func() {
-		defer s.env.poke()
+	safego.Daemon(&s.env.WG, func() {
+		defer s.env.requestReconcile()
 		defer c.busy.Store(false)
-		if err := s.claim(s.env.ctx, on, off); err != nil {
+		if err := s.reportServing(s.env.ctx, on, off); err != nil {
 			c.retryAt = time.Now().Add(c.wait.next())
 			if s.env.ctx.Err() == nil {
 				s.env.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
@@ -116,36 +116,36 @@ func (s *Server) tellServing(st *clusterview.State) {
 }
 
 // servingChanges returns the segments to report as serving (on) and as no longer serving (off).
-func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
-	c, now := &s.claims, time.Now()
+func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
+	c, now := &s.serving, time.Now()
 	silent := map[string]time.Time{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.env.placedHere(seg) {
+			if !s.env.assigned(seg) {
 				continue
 			}
 			told := s.env.serves(seg)
-			switch can, good := s.answers(seg); {
+			switch can, good := s.canServe(seg); {
 			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
 			case !can && told && (!s.env.starting.Load() || s.env.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
-				since, known := c.silent[seg.Name]
+				since, known := c.unavailable[seg.Name]
 				if !known {
 					since = now
 				}
 				silent[seg.Name] = since
-				if now.Sub(since) > silentGrace {
+				if now.Sub(since) > unavailableGrace {
 					off = append(off, seg.Name)
 				}
 			}
 		}
 	}
-	c.silent = silent
+	c.unavailable = silent
 	return on, off
 }
 
 // reportServing sends serving changes and waits until the view reflects them.
-func (s *Server) claim(ctx context.Context, on, off []string) error {
+func (s *Server) reportServing(ctx context.Context, on, off []string) error {
 	ctx, cancel := context.WithTimeout(ctx, viewLag)
 	defer cancel()
 	res, err := s.env.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
@@ -160,12 +160,12 @@ func (s *Server) claim(ctx context.Context, on, off []string) error {
 
 // finishStartup ends the starting phase, in which brokers prefer other replicas, once this server
 // serves what it served before. Only the reconcile loop calls it.
-func (s *Server) settleIn(st *clusterview.State) {
-	c := &s.claims
+func (s *Server) finishStartup(st *clusterview.State) {
+	c := &s.serving
 	if !s.env.starting.Load() {
 		return
 	}
-	sealed, consuming := s.awaited(st)
+	sealed, consuming := s.pendingAtStartup(st)
 	switch {
 	case sealed > 0:
 		c.began = time.Time{}
@@ -177,19 +177,19 @@ func (s *Server) settleIn(st *clusterview.State) {
 		return
 	}
 	s.env.starting.Store(false)
-	s.env.reportSoon()
+	s.env.requestHeartbeat()
 	s.env.log.Info("server ready", "behind", consuming)
 }
 
 // pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
 // failed to load.
-func (s *Server) awaited(st *clusterview.State) (sealed, consuming int) {
+func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int) {
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			continue
 		}
 		for _, seg := range t.Segments {
-			_, good := s.answers(seg)
+			_, good := s.canServe(seg)
 			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.tasks.failed(seg.Name) {
 				continue
 			}

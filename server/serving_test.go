@@ -15,7 +15,7 @@ import (
 )
 
 // awaitServedBy waits until exactly these servers serve every segment.
-func (c *cluster) servedBy(ids ...string) {
+func (c *cluster) awaitServedBy(ids ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("every segment is served by ", ids), func() bool {
 		t := c.srv.View().State().TableByName("events")
@@ -32,23 +32,23 @@ func (c *cluster) servedBy(ids ...string) {
 }
 
 // A replica is listed as serving only while it has the rows.
-func TestCopiesSayWhenTheyServe(t *testing.T) {
+func TestServingStatusIsReported(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testCopiesSayWhenTheyServe)
+	testutil.VirtualTime(t, testServingStatusIsReported)
 }
 
-func testCopiesSayWhenTheyServe(t *testing.T) {
+func testServingStatusIsReported(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 250)
-	a.holds(250)
-	a.durable(2)
+	a.awaitEvents(250)
+	a.awaitDurable(2)
 	a.serveController()
 	a.place([]string{a.id}, 0, all)
-	a.servedBy(a.id, b.id) // the controller restores the second replica
-	b.holds(250)
+	a.awaitServedBy(a.id, b.id) // the controller restores the second replica
+	b.awaitEvents(250)
 
-	sealed := b.srv.set.get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
+	sealed := b.srv.segments.get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
 	serving := func() bool {
 		return slices.Contains(a.srv.View().State().Segment(sealed.tableID, sealed.name).Serving, b.id)
 	}
@@ -66,8 +66,8 @@ func TestStartingEndsWhenAllIsServed(t *testing.T) {
 func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.holds(250)
-	c.durable(2)
+	c.awaitEvents(250)
+	c.awaitDurable(2)
 	starting := func() bool { return c.ctl.State().Instance(c.id).Starting }
 	eventually(t, "the first start is over", func() bool { return !starting() })
 	c.srv.Close()
@@ -81,7 +81,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	}
 	release()
 	eventually(t, "the start is over", func() bool { return !starting() })
-	c.holds(250)
+	c.awaitEvents(250)
 }
 
 // Warm-up reads the hot columns, so it detects corruption without a query.
@@ -90,11 +90,11 @@ func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoade
 func testLoadedCopiesAreWarmed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.durable(1)
-	c.holds(150) // reads column n
+	c.awaitDurable(1)
+	c.awaitEvents(150) // reads column n
 	c.srv.Close()
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.path(seg.TableId, seg.Name)
+	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
 	def := c.srv.View().State().TableByName("events").Def
 	damageColumn(t, path, def.Schema.Fields[def.Schema.Index("n")].ID)
 	c.start()
@@ -102,8 +102,8 @@ func testLoadedCopiesAreWarmed(t *testing.T) {
 		_, err := os.Stat(path + ".corrupt")
 		return err == nil
 	})
-	c.holds(150)
-	c.servedBy(c.id)
+	c.awaitEvents(150)
+	c.awaitServedBy(c.id)
 }
 
 // damageColumn changes a byte of a column in a segment file.
@@ -137,15 +137,15 @@ func testDrainHandsPartitionsOver(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
-	b.holds(50)
-	a.servedBy(a.id, b.id)
+	b.awaitEvents(50)
+	a.awaitServedBy(a.id, b.id)
 	b.srv.Drain(t.Context())
-	a.servedBy(a.id)
+	a.awaitServedBy(a.id)
 	a.add(0, 50, 50)
-	a.holds(100)
+	a.awaitEvents(100)
 	b.restart()
-	a.servedBy(a.id, b.id)
-	b.holds(100)
+	a.awaitServedBy(a.id, b.id)
+	b.awaitEvents(100)
 }
 
 // A draining server uploads its sole copies.
@@ -155,7 +155,7 @@ func testDrainUploadsLastCopies(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	release := c.deep.slow.hold(t)
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	go func() {
 		time.Sleep(50 * time.Millisecond)
@@ -174,8 +174,8 @@ func testNewServerLearnsColumns(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 150)
-	alike(t, r)
-	a.holds(150) // reads column n
+	awaitSameFiles(t, r)
+	a.awaitEvents(150) // reads column n
 	b.srv.Close()
 	mustRemove(t, b.data)
 	b.start()

@@ -12,7 +12,7 @@ import (
 
 // buildJoinTables builds the hash tables of a leaf's joins from the broadcast build sides. The
 // caller owns leaf, but leaf.Joins may be shared and is copied.
-func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
+func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 	if len(sides) == 0 {
 		return nil // an in-process broker passes built hash tables
 	}

@@ -9,13 +9,13 @@ import (
 )
 
 // The lag of an unresponsive stream is reported as unknown.
-func TestSilentStreamIsNotWell(t *testing.T) {
+func TestSilentStreamHasUnknownLag(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	f := func(heard time.Time, state, wantState string, wantLag int64) {
 		t.Helper()
-		c := &consumer{asOf: heard, begun: now.Add(-5 * time.Second)}
+		c := &consumer{asOf: heard, startedAt: now.Add(-5 * time.Second)}
 		r := &pb.ConsumerReport{State: state}
-		c.silent(r, now)
+		c.adjustForSilence(r, now)
 		if r.State != wantState || r.LagRecords != wantLag || (wantState != state) != (r.Error != "") {
 			t.Errorf("%v, %s: %v", now.Sub(heard), state, r)
 		}
@@ -27,9 +27,9 @@ func TestSilentStreamIsNotWell(t *testing.T) {
 	f(time.Time{}, consumerConsuming, consumerConsuming, -1)
 	f(time.Time{}, consumerRetrying, consumerRetrying, -1)
 
-	c := &consumer{begun: now.Add(-20 * time.Second)}
+	c := &consumer{startedAt: now.Add(-20 * time.Second)}
 	r := &pb.ConsumerReport{State: consumerCatchingUp}
-	if c.silent(r, now); r.State != consumerRetrying || !strings.HasSuffix(r.Error, "for 20s") || r.HeardMicros != 0 {
+	if c.adjustForSilence(r, now); r.State != consumerRetrying || !strings.HasSuffix(r.Error, "for 20s") || r.HeardMicros != 0 {
 		t.Errorf("a stream that never answered: %v", r)
 	}
 }

@@ -61,7 +61,7 @@ func simulate(t *testing.T, rng *rand.Rand) {
 	stream.Ragged(1 + rng.IntN(60))
 	all := make([]*simServer, servers)
 	for i := range all {
-		all[i] = &simServer{cluster: cluster{t: t, id: simID(i), feed: &feed{Stream: stream}}, deep: deep, mem: vfs.NewMem(),
+		all[i] = &simServer{cluster: cluster{t: t, id: simID(i), replica: &replicaStream{Stream: stream}}, deep: deep, mem: vfs.NewMem(),
 			line: &simLine{simLog: log, rng: rand.New(rand.NewPCG(rng.Uint64(), 2))}}
 		all[i].start()
 	}
@@ -77,19 +77,19 @@ func simulate(t *testing.T, rng *rand.Rand) {
 	}
 	deep.down.Store(false)
 	for _, s := range all {
-		s.feed.held.Store(false)
+		s.replica.held.Store(false)
 		s.line.calm.Store(true)
 	}
 	time.Sleep(time.Minute) // cheaper than polling in virtual time
 	clusters := make([]*cluster, servers)
 	for i, s := range all {
-		s.holds(rows)
+		s.awaitEvents(rows)
 		clusters[i] = &s.cluster
 	}
-	alike(t, clusters)
-	clusters[0].contiguous()
+	awaitSameFiles(t, clusters)
+	clusters[0].checkContiguous()
 	for _, s := range all {
-		s.holds(rows)
+		s.awaitEvents(rows)
 	}
 	for _, s := range all {
 		s.srv.Close()
@@ -108,12 +108,12 @@ func simID(i int) string { return fmt.Sprintf("Server_sim_%d", i) }
 
 func (s *simServer) start() {
 	s.t.Helper()
-	s.disk = &mortalDisk{FS: s.mem}
+	s.disk = &killableDisk{FS: s.mem}
 	srv, err := New(Config{
 		Instance: &pb.Instance{Id: s.id, Role: pb.Role_ROLE_SERVER, Tags: []string{schema.DefaultTenant}},
 		DataDir:  "data", FS: s.disk, Controller: s.line, DeepStore: s.deep, ScrubInterval: -1, Logger: quiet(),
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
-			return s.feed, nil, nil
+			return s.replica, nil, nil
 		},
 	})
 	if err == nil {
@@ -141,9 +141,9 @@ func (s *simServer) disturb(rng *rand.Rand) {
 		s.mem = s.mem.CrashClone()
 		s.start()
 	case 3:
-		s.feed.held.Store(true)
+		s.replica.held.Store(true)
 	case 4, 5:
-		s.feed.held.Store(false)
+		s.replica.held.Store(false)
 	case 6:
 		s.deep.down.Store(!s.deep.down.Load())
 	}

@@ -15,7 +15,7 @@ import (
 func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(1)
+	c.awaitDurable(1)
 	output := proto.CloneOf(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	output.Name, output.Staged, output.Serving = "merged", true, nil
 	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
@@ -24,7 +24,7 @@ func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	if !errors.Is(err, objstore.ErrNotFound) || stepOf(err) != stepLoad {
 		t.Errorf("load returned %v, want the deep store's error", err)
 	}
-	if h := c.srv.set.get(output.Name); h != nil {
-		t.Errorf("the segment is %s", h.snapshot().State)
+	if h := c.srv.segments.get(output.Name); h != nil {
+		t.Errorf("the segment is %s", h.info().State)
 	}
 }

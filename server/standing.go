@@ -22,7 +22,7 @@ type supersededFilter struct {
 }
 
 func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = s.standing(ctx, in.Fragment, in.Segments)
+	in.Segments, err = s.maskSuperseded(ctx, in.Fragment, in.Segments)
 	return in, err
 }
 
@@ -32,38 +32,38 @@ func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err erro
 //
 // If the primary-key index lags slightly, the query catches it up. Otherwise the result is a
 // *segstore.MissingError, and the broker retries on another replica.
-func (s *supersededFilter) standing(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	t := s.env.view.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil || !t.Def.Config.Replaces() {
 		return segs, nil
 	}
-	ends, err := moments(t, f, segs)
+	ends, err := readPoints(t, f, segs)
 	if err != nil {
 		return nil, err
 	}
 	out := slices.Clone(segs)
 	for i, seg := range segs {
 		m := seg.Metadata()
-		k, end := s.keys.keysOf(t.Def, m.Partition), ends[m.Partition]
-		if lacks := end - min(k.index().Next(), end); lacks > 0 && lacks <= s.keys.maxLacking {
-			if err := k.reach(ctx, end); err != nil {
+		k, end := s.keys.forPartition(t.Def, m.Partition), ends[m.Partition]
+		if lacks := end - min(k.index().Next(), end); lacks > 0 && lacks <= s.keys.maxIndexLagRows {
+			if err := k.catchUp(ctx, end); err != nil {
 				return nil, err
 			}
 		}
 		if k.index().Next() < end {
-			return nil, k.behind(f.Segments)
+			return nil, k.notReadyError(f.Segments)
 		}
 		seen, err := k.index().Visible(seg, end)
 		if errors.Is(err, upsert.ErrClosed) && k.index().Next() >= end { // the index was just replaced
 			seen, err = k.index().Visible(seg, end)
 		}
 		switch {
-		case !m.Consuming && beforePurge(s.env.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
+		case !m.Consuming && replacedByPurge(s.env.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
 			return nil, &MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrForgotten):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
-			return nil, k.behind(f.Segments)
+			return nil, k.notReadyError(f.Segments)
 		case err != nil:
 			return nil, err
 		}
@@ -73,7 +73,7 @@ func (s *supersededFilter) standing(ctx context.Context, f *plan.Fragment, segs 
 }
 
 // readPoints returns, by partition, the sequence number after the last row that a fragment sees.
-func moments(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (map[uint32]uint64, error) {
+func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (map[uint32]uint64, error) {
 	ends, open := map[uint32]uint64{}, map[uint32]bool{}
 	for _, seg := range segs {
 		m := seg.Metadata()
@@ -114,9 +114,9 @@ func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 }
 
 // maxIndexLagRows is the default limit on the rows that a query indexes itself.
-const maxLacking = 1 << 20
+const maxIndexLagRows = 1 << 20
 
 // notReadyError returns the error for a fragment that needs rows that are not indexed yet.
-func (k *keySet) behind(segments []string) error {
-	return &MissingError{Segments: segments, behind: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
+func (k *keySet) notReadyError(segments []string) error {
+	return &MissingError{Segments: segments, Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
 }

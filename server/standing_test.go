@@ -130,7 +130,7 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 		want, _ := l.total()
 		testutil.Eventually(t, func() error {
 			var page struct{ Tables []struct{ Rows int64 } }
-			if servers[0].ask("GET", "/v1/tables", "", &page); page.Tables[0].Rows != want {
+			if servers[0].callJSON("GET", "/v1/tables", "", &page); page.Tables[0].Rows != want {
 				return fmt.Errorf("the table list has %d rows, want %d", page.Tables[0].Rows, want)
 			}
 			return nil
@@ -187,9 +187,9 @@ func TestEachKeyOnce(t *testing.T) {
 }
 
 // A dedup table keeps the first row of each key.
-func TestFirstRows(t *testing.T) { testutil.VirtualTime(t, testFirstRows) }
+func TestDedup(t *testing.T) { testutil.VirtualTime(t, testDedup) }
 
-func testFirstRows(t *testing.T) {
+func testDedup(t *testing.T) {
 	c := startKeyed(t, 1, 150, `"dedupConfig":{"dedupEnabled":true}`)[0]
 	for i := range 4 {
 		c.add(0, i*50, 100) // overlaps the previous batch by half
@@ -201,9 +201,9 @@ func testFirstRows(t *testing.T) {
 
 // After a restart, restored rows are indexed even if the stream is idle and they are too many for a
 // query to index.
-func TestRowsOfBeforeAreTakenUp(t *testing.T) { testutil.VirtualTime(t, testRowsOfBeforeAreTakenUp) }
+func TestRestoredRowsAreIndexed(t *testing.T) { testutil.VirtualTime(t, testRestoredRowsAreIndexed) }
 
-func testRowsOfBeforeAreTakenUp(t *testing.T) {
+func testRestoredRowsAreIndexed(t *testing.T) {
 	c := startKeyed(t, 1, 1000, `"upsertConfig":{"mode":"FULL"}`)[0]
 	var records []string
 	for i := range 200 {
@@ -211,7 +211,7 @@ func testRowsOfBeforeAreTakenUp(t *testing.T) {
 	}
 	c.stream.Add(0, records...)
 	c.shows(30, (170+199)*30/2)
-	c.tune = func(s *Server) { s.keys.maxLacking = 10 }
+	c.tune = func(s *Server) { s.keys.maxIndexLagRows = 10 }
 	c.restart()
 	c.shows(30, (170+199)*30/2)
 }
@@ -237,7 +237,7 @@ func testPartialRows(t *testing.T) {
 			c.shows(30, sum)
 		}
 	}
-	alike(t, servers)
+	awaitSameFiles(t, servers)
 	for _, seg := range servers[0].srv.View().State().TableByName("events").Sorted() {
 		if len(seg.Conflicts) > 0 {
 			t.Errorf("replicas made different rows: %v", seg.Conflicts)
@@ -257,8 +257,8 @@ func testMovedPartition(t *testing.T) {
 	from := servers[0]
 	to := *from
 	to.id, to.data = "Server_test_9", filepath.Join(from.dir, "server9")
-	to.link, to.disk, to.feed = &link{Controller: from.ctl}, &mortalDisk{FS: from.disk.FS}, &feed{Stream: from.stream}
-	to.open = func() ingest.Source { return to.feed }
+	to.link, to.disk, to.replica = &link{Controller: from.ctl}, &killableDisk{FS: from.disk.FS}, &replicaStream{Stream: from.stream}
+	to.open = func() ingest.Source { return to.replica }
 	to.start()
 	l := &keyedRows{rng: rand.New(rand.NewPCG(8, 1)), rows: map[string][2]int64{}}
 	add := func() {
@@ -316,7 +316,7 @@ func testLostSegmentBetween(t *testing.T) {
 	if len(segs) < 4 {
 		t.Fatalf("%d segments", len(segs))
 	}
-	if c.srv.keys.countKeys(); c.srv.set.memory.keys.Load() == 0 {
+	if c.srv.keys.accountMemory(); c.srv.segments.memory.keys.Load() == 0 {
 		t.Error("the memory for keys is not counted")
 	}
 	lost := &pb.Command{Key: "lost", Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: segs[1].TableId, Segments: []string{segs[1].Name}, Lost: true}}}

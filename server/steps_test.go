@@ -58,17 +58,17 @@ func TestDeathAtEveryStep(t *testing.T) {
 				}
 				c.link.cut.Store(nil)
 				c.start()
-				c.holds(rows)
-				c.durableRows(rows - 99)
-				c.holds(rows)
-				c.contiguous()
+				c.awaitEvents(rows)
+				c.awaitDurableRows(rows - 99)
+				c.awaitEvents(rows)
+				c.checkContiguous()
 			})
 		})
 	}
 }
 
 // checkContiguous checks that each partition's segments have no gaps in offsets or row numbers.
-func (c *cluster) contiguous() {
+func (c *cluster) checkContiguous() {
 	c.t.Helper()
 	for _, tab := range c.srv.View().State().Tables {
 		var last *pb.Segment
@@ -91,7 +91,7 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 130)
-	c.holds(130)
+	c.awaitEvents(130)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	seg := c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0]
 	c.srv.Close()
@@ -166,7 +166,7 @@ func testDropDuringSeal(t *testing.T, viewLags bool) {
 	close(dropped)
 	synctest.Wait()
 	resumeView()
-	eventually(t, "the server has dropped the segments", func() bool { return len(c.srv.set.all()) == 0 })
+	eventually(t, "the server has dropped the segments", func() bool { return len(c.srv.segments.all()) == 0 })
 	c.srv.Close()
 	if logged.Len() > 0 {
 		t.Errorf("the server has logged:\n%s", &logged)
@@ -181,11 +181,11 @@ func TestUnopenableSegmentIsVisible(t *testing.T) {
 func testUnopenableSegmentIsVisible(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	tab := c.srv.View().State().TableByName("events")
 	seg := &pb.Segment{Name: "events__7__0__x", TableId: tab.Def.ID, Partition: 7, SchemaVersion: 99, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
 	for range 100 {
-		c.srv.tables.startConsumer(tab, seg)
+		c.srv.consumers.startConsumer(tab, seg)
 	}
 	failures := c.srv.env.tasks.failures(func(string) bool { return true })
 	if err := failures[seg.Name]; stepOf(err) != stepOpen || !strings.Contains(err.Error(), "99") {
@@ -196,7 +196,7 @@ func testUnopenableSegmentIsVisible(t *testing.T) {
 	if got, err := registry.Gather(); err != nil || got[0].Metric[0].Counter.GetValue() != 1 {
 		t.Errorf("got %v, %v; want one failed attempt", got, err)
 	}
-	if c.srv.set.get(seg.Name) != nil || c.srv.tables.consumer(seg.Name) != nil {
+	if c.srv.segments.get(seg.Name) != nil || c.srv.consumers.consumer(seg.Name) != nil {
 		t.Error("something is left of the segment")
 	}
 }

@@ -22,23 +22,23 @@ const gapRecheck = 10 * time.Second
 // policy, the partition stops or records the gap and skips it. An offset past the end of a
 // truncated stream always stops it, because rewinding would duplicate rows. An operator can resume
 // a stopped partition.
-func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
+func (c *consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	c.closeReader()
 	if c.seg.Partition == api.WritePartition {
-		return c.lacksWrites(ctx, out)
+		return c.handleLostWrites(ctx, out)
 	}
-	def := c.rt.table() // any later config change triggers a retry
-	if order := c.order(); order != nil {
-		l, err := c.obey(ctx, order, out)
+	def := c.rt.Def() // any later config change triggers a retry
+	if order := c.resumeRequest(); order != nil {
+		l, err := c.resolveResume(ctx, order, out)
 		if err != nil {
-			c.refused = order.TimeMicros
-			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", order.From, err, c.loss(out)))
+			c.failedResume = order.TimeMicros
+			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", order.From, err, c.gapError(out)))
 			return false, errStopped
 		}
-		return c.goOn(ctx, l)
+		return c.resumeAfterGap(ctx, l)
 	}
 	if out.Earliest > out.Wanted {
-		if c.rowsFromPeers(ctx) {
+		if c.copyJournalFromPeer(ctx) {
 			return true, nil
 		}
 		if err := c.confirmGap(ctx); err != nil {
@@ -46,22 +46,22 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 		}
 	}
 	if out.Earliest <= out.Wanted || def.Config.OnGap != schema.GapResume {
-		c.stop(ctx, def, c.loss(out))
+		c.stop(ctx, def, c.gapError(out))
 		return false, errStopped
 	}
-	return c.goOn(ctx, &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
+	return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
 }
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
-func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
+func (c *consumer) resumeAfterGap(ctx context.Context, l *offsetSkip) (done bool, err error) {
 	c.env.log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
-	c.standsNoMore()
-	return c.overTo(ctx, l, "gap")
+	c.clearStopped()
+	return c.endWithSkip(ctx, l, "gap")
 }
 
 // gapError describes a gap and how to resume.
-func (c *consumer) loss(out *ingest.OutOfRangeError) error {
+func (c *consumer) gapError(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
 	if out.Earliest <= out.Wanted {
 		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
@@ -79,21 +79,21 @@ func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 
 // resumeRequest returns the operator's pending resume request for this segment. It returns nil if
 // there is none or the request has already failed.
-func (c *consumer) order() *pb.PartitionResume {
+func (c *consumer) resumeRequest() *pb.PartitionResume {
 	t := c.env.view.State().Tables[c.table.ID]
 	if t == nil {
 		return nil
 	}
 	order := t.Partitions[c.seg.Partition].GetResume()
-	if order.GetSegment() != c.seg.Name || order.GetTimeMicros() == c.refused {
+	if order.GetSegment() != c.seg.Name || order.GetTimeMicros() == c.failedResume {
 		return nil
 	}
 	return order
 }
 
 // resolveResume converts a resume request to the offsets to skip.
-func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*leap, error) {
-	l := &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
+func (c *consumer) resolveResume(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*offsetSkip, error) {
+	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
 	cut := out.Earliest <= out.Wanted
 	switch order.From {
 	case schema.ResumeLast:
@@ -102,10 +102,10 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 		}
 		return l, nil
 	case "smallest":
-		l.anew, l.stream = cut, c.seg.Stream // rereading offsets needs a new generation
+		l.newGeneration, l.stream = cut, c.seg.Stream // rereading offsets needs a new generation
 		return l, nil
 	}
-	start, err := startOf(&schema.StreamConfig{Start: order.From})
+	start, err := parseStart(&schema.StreamConfig{Start: order.From})
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 	if l.to < out.Earliest {
 		return nil, fmt.Errorf("the requested position is no longer available: the stream begins at %s", c.src.FormatOffset(out.Earliest))
 	}
-	l.anew, l.stream = cut, c.seg.Stream
+	l.newGeneration, l.stream = cut, c.seg.Stream
 	l.missing = -1
 	if !cut {
 		l.missing = c.src.Distance(l.from, l.to)
@@ -133,16 +133,16 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 		c.env.log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
 	}
 	c.stopped = true
-	c.release() // the loss is reported, so serve the remaining rows
+	c.clearWatermark() // the loss is reported, so serve the remaining rows
 	c.endRefill()
-	c.level()
+	c.markCaughtUp()
 	c.setState(consumerStoppedGap, why)
 	c.env.health.set(c.gapKey(), "stopped: "+why.Error())
-	if c.tell(ctx, why.Error()) {
-		c.healthy, c.toldAt = false, time.Time{} // report the recovery immediately
+	if c.reportStop(ctx, why.Error()) {
+		c.healthy, c.reportedAt = false, time.Time{} // report the recovery immediately
 	}
 	for end := time.Now().Add(gapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
-		if c.fixed.Load() != nil || c.rt.table() != def || c.order() != nil || c.askedToEnd() {
+		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
 			return
 		}
 		c.pause(ctx, 250*time.Millisecond)
@@ -151,24 +151,24 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 
 // clearStopped removes the stop from the server's health. It must run before the partition's next
 // consumer starts, which uses the same key.
-func (c *consumer) standsNoMore() {
+func (c *consumer) clearStopped() {
 	if c.stopped {
 		c.stopped = false
-		c.env.health.drop(c.gapKey())
+		c.env.health.remove(c.gapKey())
 	}
 }
 
 // markHealthy clears any reported stop. It is called for every batch.
-func (c *consumer) reads(ctx context.Context) {
-	c.standsNoMore()
-	if !c.healthy && time.Since(c.toldAt) > gapRecheck {
-		c.healthy = c.tell(ctx, "") && !c.othersStop()
+func (c *consumer) markHealthy(ctx context.Context) {
+	c.clearStopped()
+	if !c.healthy && time.Since(c.reportedAt) > gapRecheck {
+		c.healthy = c.reportStop(ctx, "") && !c.stoppedElsewhere()
 	}
 }
 
 // stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
 // that stop while the other one exists.
-func (c *consumer) othersStop() bool {
+func (c *consumer) stoppedElsewhere() bool {
 	t := c.env.view.State().Tables[c.table.ID]
 	by := ""
 	if t != nil {
@@ -179,13 +179,13 @@ func (c *consumer) othersStop() bool {
 
 // reportStop records in the cluster state why the partition has stopped, or clears the stop if why
 // is "". It skips redundant reports and returns true on success.
-func (c *consumer) tell(ctx context.Context, why string) bool {
+func (c *consumer) reportStop(ctx context.Context, why string) bool {
 	t := c.env.view.State().Tables[c.table.ID]
-	if t == nil || !c.toldStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {
+	if t == nil || !c.reportedStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {
 		return t != nil
 	}
-	c.toldAt = time.Now()
-	tctx, cancel := context.WithTimeout(ctx, endTimeout)
+	c.reportedAt = time.Now()
+	tctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	_, err := c.env.Controller.StopPartition(tctx, &pb.StopPartitionRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name, Reason: why,
@@ -194,7 +194,7 @@ func (c *consumer) tell(ctx context.Context, why string) bool {
 		c.env.log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 		return false
 	}
-	c.toldStop = why != ""
+	c.reportedStop = why != ""
 	return true
 }
 

@@ -15,20 +15,20 @@ func TestCanceledConsumerReportsNoGap(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 10)
-		c.holds(10)
-		consumer := c.srv.tables.allConsumers()[0]
+		c.awaitEvents(10)
+		consumer := c.srv.consumers.allConsumers()[0]
 		c.srv.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		consumer.stop(ctx, consumer.table, errors.New("rows are missing"))
-		if status, ok := c.srv.env.health.copy()[consumer.gapKey()]; ok {
+		if status, ok := c.srv.env.health.snapshot()[consumer.gapKey()]; ok {
 			t.Errorf("health reports %q", status)
 		}
 	})
 }
 
 // awaitStopped waits until the cluster state shows partition 0 as stopped, and returns the reason.
-func (c *cluster) stopped() string {
+func (c *cluster) awaitStopped() string {
 	c.t.Helper()
 	var stop *pb.PartitionStop
 	eventually(c.t, "the partition is known to be stopped", func() bool {
@@ -41,7 +41,7 @@ func (c *cluster) stopped() string {
 }
 
 // awaitResumed waits until the table has n rows and no partition is stopped.
-func (c *cluster) goesOn(n int64) {
+func (c *cluster) awaitResumed(n int64) {
 	c.t.Helper()
 	eventually(c.t, "the partition goes on", func() bool {
 		got, _, err := c.total()
@@ -53,30 +53,30 @@ func (c *cluster) goesOn(n int64) {
 }
 
 // Every remedy in the error message works.
-func TestWaysOutOfAGap(t *testing.T) {
+func TestGapRemedies(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testWaysOutOfAGap)
+	testutil.VirtualTime(t, testGapRemedies)
 }
 
-func testWaysOutOfAGap(t *testing.T) {
+func testGapRemedies(t *testing.T) {
 	f := func(rows int64, missing int64, act func(c *cluster)) {
 		t.Helper()
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
-		c.holds(100)
+		c.awaitEvents(100)
 		c.loseRecords()
-		why := c.stopped()
+		why := c.awaitStopped()
 		for _, call := range []string{"POST /tables/events/resumeConsumption?consumeFrom=smallest", `"alluvium.on.gap": "resume"`, "50 missing"} {
 			if !strings.Contains(why, call) {
 				t.Errorf("the reason %q does not say %q", why, call)
 			}
 		}
 		act(c)
-		c.goesOn(rows)
+		c.awaitResumed(rows)
 		if g := c.gaps(1)[0]; g.Missing != missing {
 			t.Errorf("gap %v, want %d missing", g, missing)
 		}
-		c.exact()
+		c.checkLedger()
 	}
 	resume := func(from string) func(*cluster) {
 		return func(c *cluster) { c.call("POST", "/tables/events/resumeConsumption"+from, nil) }
@@ -94,32 +94,32 @@ func TestImpossibleResume(t *testing.T) { testutil.VirtualTime(t, testImpossible
 func testImpossibleResume(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
-	c.stopped()
+	c.awaitStopped()
 	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=offset:20", nil)
-	eventually(t, "the refusal", func() bool { return strings.Contains(c.stopped(), "the stream begins at 150") })
+	eventually(t, "the refusal", func() bool { return strings.Contains(c.awaitStopped(), "the stream begins at 150") })
 	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=smallest", nil)
-	c.goesOn(150)
+	c.awaitResumed(150)
 }
 
 // A truncated stream stops the partition until an operator chooses where to resume.
-func TestStreamCutOff(t *testing.T) { testutil.VirtualTime(t, testStreamCutOff) }
+func TestStreamTruncated(t *testing.T) { testutil.VirtualTime(t, testStreamTruncated) }
 
-func testStreamCutOff(t *testing.T) {
+func testStreamTruncated(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.srv.Close()
 	c.stream.Cut(0, 60)
 	c.start()
-	if why := c.stopped(); !strings.Contains(why, "beyond the end of the stream (60)") || !strings.Contains(why, "consumeFrom=largest") {
+	if why := c.awaitStopped(); !strings.Contains(why, "beyond the end of the stream (60)") || !strings.Contains(why, "consumeFrom=largest") {
 		t.Errorf("reason %q", why)
 	}
 	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=largest", nil)
-	c.goesOn(100)
+	c.awaitResumed(100)
 	c.add(0, 100, 10)
-	c.goesOn(110)
+	c.awaitResumed(110)
 }
 
 // The stop is cleared when the missing offsets reappear.
@@ -128,13 +128,13 @@ func TestStopEndsByItself(t *testing.T) { testutil.VirtualTime(t, testStopEndsBy
 func testStopEndsByItself(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.srv.Close()
 	c.stream.Cut(0, 60)
 	c.start()
-	c.stopped()
+	c.awaitStopped()
 	c.srv.Close()
 	c.add(0, 60, 60)
 	c.start()
-	c.goesOn(120)
+	c.awaitResumed(120)
 }

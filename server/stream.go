@@ -16,8 +16,8 @@ import (
 // its last user, so it is never closed under a reader.
 type tableStream struct {
 	ingest.Source
-	users int  // guarded by the runtime's mu
-	old   bool // guarded by the runtime's mu
+	users   int  // guarded by the runtime's mu
+	retired bool // guarded by the runtime's mu
 }
 
 // errNoTable is returned when the table being read has been dropped.
@@ -27,11 +27,11 @@ var errNoTable = errors.New("the table no longer exists")
 func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	if rt.gone {
+	if rt.stopped {
 		return nil, errNoTable
 	}
 	if rt.stream == nil {
-		def := rt.table()
+		def := rt.Def()
 		src, err := rt.openSource(ctx, def)
 		if err != nil {
 			return nil, err
@@ -44,7 +44,7 @@ func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
 
 func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (ingest.Source, error) {
 	if !def.Config.Consumes() {
-		return rt.srv.writes.source(def.ID), nil
+		return rt.svc.writes.source(def.ID), nil
 	}
 	src, warnings, err := rt.openStream(ctx, def, streamEvents{rt})
 	if err != nil {
@@ -73,7 +73,7 @@ func (t *streamTable) openStream(ctx context.Context, def *schema.Table, ev inge
 func (rt *tableRuntime) release(s *tableStream) {
 	rt.mu.Lock()
 	s.users--
-	unused := s.old && s.users == 0
+	unused := s.retired && s.users == 0
 	rt.mu.Unlock()
 	if unused {
 		rt.closeStream(s)
@@ -88,7 +88,7 @@ func (rt *tableRuntime) retire() (closeUnused func()) {
 	if s == nil {
 		return func() {}
 	}
-	s.old = true
+	s.retired = true
 	if s.users > 0 {
 		return func() {}
 	}
@@ -97,12 +97,12 @@ func (rt *tableRuntime) retire() (closeUnused func()) {
 
 func (rt *tableRuntime) closeStream(s *tableStream) {
 	if err := s.Close(); err != nil {
-		rt.env.log.Warn("could not close stream", "table", rt.table().Name, "err", err)
+		rt.env.log.Warn("could not close stream", "table", rt.Def().Name, "err", err)
 	}
 }
 
 // isCurrent reports whether s is still the table's stream.
-func (rt *tableRuntime) serves(s *tableStream) bool {
+func (rt *tableRuntime) isCurrent(s *tableStream) bool {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	return rt.stream == s
@@ -112,63 +112,63 @@ func (rt *tableRuntime) serves(s *tableStream) bool {
 func (rt *tableRuntime) stop() {
 	rt.cancel()
 	rt.mu.Lock()
-	rt.gone = true
+	rt.stopped = true
 	closeUnused := rt.retire()
 	rt.mu.Unlock()
 	closeUnused()
 	rt.healthMu.Lock()
 	defer rt.healthMu.Unlock()
-	rt.silent = true
-	rt.env.health.drop("stream " + rt.table().Name)
+	rt.healthRemoved = true
+	rt.env.health.remove("stream " + rt.Def().Name)
 }
 
 // setHealth reports the stream's health, unless the runtime has stopped. A source may call it while
 // it is being opened, with rt.mu held.
-func (rt *tableRuntime) show(state string) {
+func (rt *tableRuntime) setHealth(state string) {
 	rt.healthMu.Lock()
 	defer rt.healthMu.Unlock()
 	switch {
 	case state == "ok":
-		rt.fault, rt.faultSince = "", 0
-	case rt.fault == "":
-		rt.faultSince = rt.env.Now().UnixMicro()
+		rt.lastError, rt.errorSince = "", 0
+	case rt.lastError == "":
+		rt.errorSince = rt.env.Now().UnixMicro()
 		fallthrough
 	default:
-		rt.fault = state
+		rt.lastError = state
 	}
-	if !rt.silent {
-		rt.env.health.set("stream "+rt.table().Name, state)
+	if !rt.healthRemoved {
+		rt.env.health.set("stream "+rt.Def().Name, state)
 	}
 }
 
 // startError returns why the table's stream has never been read and since when (Unix µs), or "".
-func (rt *tableRuntime) unread(st *clusterview.State) (why string, since int64) {
-	if t := st.Tables[rt.table().ID]; t == nil || len(t.Partitions) > 0 {
+func (rt *tableRuntime) startError(st *clusterview.State) (why string, since int64) {
+	if t := st.Tables[rt.Def().ID]; t == nil || len(t.Partitions) > 0 {
 		return "", 0
 	}
 	rt.healthMu.Lock()
 	defer rt.healthMu.Unlock()
-	return rt.fault, rt.faultSince
+	return rt.lastError, rt.errorSince
 }
 
 // deregisterAttempts limits the attempts to deregister a stream consumer.
-const leaveAttempts = 5
+const deregisterAttempts = 5
 
 // deregisterStream removes a billable consumer registration in the background after a table is
 // dropped or changes streams. Every server does this, because one with a stale view may have
 // registered again.
-func (s *tableSet) leaveStream(def *schema.Table) {
+func (s *tableSet) deregisterStream(def *schema.Table) {
 	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
 		return
 	}
-	safego.BestEffort(&s.env.wg, func() {
+	safego.BestEffort(&s.env.WG, func() {
 		var wait backoff
 		for attempt := 1; ; attempt++ {
-			err := s.tryLeave(def.Config.Stream)
+			err := s.tryDeregister(def.Config.Stream)
 			if err == nil || s.env.ctx.Err() != nil {
 				return
 			}
-			if attempt == leaveAttempts {
+			if attempt == deregisterAttempts {
 				s.env.log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
 				return
 			}
@@ -177,7 +177,7 @@ func (s *tableSet) leaveStream(def *schema.Table) {
 	})
 }
 
-func (s *tableSet) tryLeave(left *schema.StreamConfig) error {
+func (s *tableSet) tryDeregister(left *schema.StreamConfig) error {
 	st := s.env.view.State()
 	var others []*schema.StreamConfig
 	for _, t := range st.Tables {

@@ -18,21 +18,21 @@ type streamTable struct {
 	fields fieldUsage
 	lag    lagProbe
 
-	env     *serverEnv
-	connect OpenSource
-	def     atomic.Pointer[schema.Table]
+	env        *serverEnv
+	connect    OpenSource
+	definition atomic.Pointer[schema.Table]
 }
 
 // newStreamTable returns the state of a table that is ingested until ctx is canceled.
 func newStreamTable(ctx context.Context, env *serverEnv, def *schema.Table, open OpenSource, scheduler *resource.Turns) *streamTable {
 	t := &streamTable{ctx: ctx, env: env, connect: open}
 	t.effort.Turns, t.effort.Done, t.effort.Backlog = scheduler, ctx.Done(), true
-	t.def.Store(def)
+	t.definition.Store(def)
 	return t
 }
 
-// table returns the latest definition of the table.
-func (t *streamTable) table() *schema.Table { return t.def.Load() }
+// Def returns the latest definition of the table.
+func (t *streamTable) Def() *schema.Table { return t.definition.Load() }
 
 // setDef replaces the definition of the table.
-func (t *streamTable) setDef(def *schema.Table) { t.def.Store(def) }
+func (t *streamTable) setDef(def *schema.Table) { t.definition.Store(def) }

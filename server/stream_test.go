@@ -97,17 +97,17 @@ func testStreamsAreClosed(t *testing.T) {
 	c.start()
 	c.add(0, 0, 150)
 	c.add(1, 150, 50)
-	c.holds(200)
+	c.awaitEvents(200)
 	for i := range 3 {
 		c.define(func(cfg *schema.TableConfig) { cfg.Stream.Topic = strings.Repeat("x", i+1) })
 		c.add(0, 200+10*i, 10)
-		c.holds(210 + 10*i)
+		c.awaitEvents(210 + 10*i)
 		eventually(t, "the replaced stream is closed", get(i).isClosed)
 		// The state still has the first definition, which is older and ignored.
-		c.srv.env.poke()
+		c.srv.env.requestReconcile()
 	}
 	c.restart()
-	c.holds(230)
+	c.awaitEvents(230)
 	eventually(t, "all but one are closed", func() bool { return get(4) != nil && get(3).isClosed() })
 	c.call("DELETE", "/tables/events", nil)
 	eventually(t, "the stream of a deleted table is closed", get(4).isClosed)
@@ -132,11 +132,11 @@ func TestDeletedTableLeavesNoHealth(t *testing.T) {
 func testDeletedTableLeavesNoHealth(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	key := "table events partition 0"
 	eventually(t, "the partition stops", func() bool { h, _ := c.srv.Health(); return h[key] != "" })
-	if r := c.srv.tables.allConsumers()[0].describe(); r.LossHorizonMillis != 0 {
+	if r := c.srv.consumers.allConsumers()[0].describe(); r.LossHorizonMillis != 0 {
 		t.Errorf("loss horizon %d ms after a loss", r.LossHorizonMillis)
 	}
 	c.call("DELETE", "/tables/events", nil)
@@ -165,8 +165,8 @@ func TestDeletionOutlivesRestart(t *testing.T) { testutil.VirtualTime(t, testDel
 func testDeletionOutlivesRestart(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.holds(250)
-	c.durable(2)
+	c.awaitEvents(250)
+	c.awaitDurable(2)
 	eventually(t, "the index is reported", func() bool {
 		return c.srv.heartbeat().AppliedIndex == c.srv.View().State().Index
 	})
@@ -194,9 +194,9 @@ func testDeletionOutlivesRestart(t *testing.T) {
 }
 
 // blockedReader never returns records.
-type silent struct{ ingest.Reader }
+type blockedReader struct{ ingest.Reader }
 
-func (silent) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
+func (blockedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -205,16 +205,16 @@ type plainOffsets struct{ ingest.Source }
 
 func (plainOffsets) FormatOffset(o ingest.Offset) string { return string(o) }
 
-func TestReadingAgainDoesNotWaitForEver(t *testing.T) {
+func TestReplayFetchTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &consumer{reader: silent{}, src: &tableStream{Source: plainOffsets{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
-		_, err := c.fetchAgain(t.Context())
+		c := &consumer{reader: blockedReader{}, src: &tableStream{Source: plainOffsets{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
+		_, err := c.fetchForReplay(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "17") || !strings.Contains(err.Error(), "20") {
 			t.Errorf("error %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := c.fetchAgain(ctx); !errors.Is(err, context.Canceled) {
+		if _, err := c.fetchForReplay(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("error %v", err)
 		}
 	})

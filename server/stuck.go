@@ -19,21 +19,21 @@ type progress struct {
 }
 
 // detectStuck checks the table's consumers for stalls. Only run calls it.
-func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
-	now, after := rt.env.Now(), rt.srv.cfg.StuckAfter
+func (rt *tableRuntime) detectStuck(ctx context.Context, src ingest.Source) {
+	now, after := rt.env.Now(), rt.svc.cfg.StuckAfter
 	seen := map[string]progress{}
 	restart := false
-	for _, c := range rt.srv.allConsumers() {
+	for _, c := range rt.svc.allConsumers() {
 		if c.rt != rt {
 			continue
 		}
-		offset, heard, reads := c.standing()
+		offset, heard, reads := c.progress()
 		p := rt.progress[c.name()]
 		switch {
 		case !reads || p.offset != offset || now.Sub(heard) < after:
 			p = progress{offset: offset, since: now}
 			c.stuck.Store(false)
-		case now.Sub(p.since) < after || !c.lacks(ctx, src, offset):
+		case now.Sub(p.since) < after || !c.hasRecordsAfter(ctx, src, offset):
 		case !p.restarted:
 			restart = true
 			p.restarted, p.since = true, now
@@ -57,12 +57,12 @@ func (rt *tableRuntime) reopen() {
 	closeUnused := rt.retire()
 	rt.mu.Unlock()
 	closeUnused()
-	rt.srv.interrupt(rt.table().ID)
+	rt.svc.interrupt(rt.Def().ID)
 }
 
 // progress returns the consumer's offset, when the stream last responded, and whether the consumer
 // should be reading.
-func (c *consumer) standing() (offset string, heard time.Time, reads bool) {
+func (c *consumer) progress() (offset string, heard time.Time, reads bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch c.report.State {
@@ -74,7 +74,7 @@ func (c *consumer) standing() (offset string, heard time.Time, reads bool) {
 
 // hasRecordsAfter reports whether the stream has records past offset. It returns false on error,
 // because the consumer is then not to blame.
-func (c *consumer) lacks(ctx context.Context, src ingest.Source, offset string) bool {
+func (c *consumer) hasRecordsAfter(ctx context.Context, src ingest.Source, offset string) bool {
 	at, err := src.ParseOffset(offset)
 	if err != nil {
 		return false

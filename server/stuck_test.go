@@ -41,7 +41,7 @@ func TestStuckConsumer(t *testing.T) { testutil.VirtualTime(t, testStuckConsumer
 func testStuckConsumer(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.srv.Close()
 	deaf := &atomic.Int32{}
 	deaf.Store(2)
@@ -50,7 +50,7 @@ func testStuckConsumer(t *testing.T) {
 	c.add(0, 10, 10)
 	c.start()
 	eventually(t, "the consumer is reported", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
+		for _, x := range c.srv.consumers.allConsumers() {
 			if x.describe().State == consumerStuck {
 				return true
 			}
@@ -60,9 +60,9 @@ func testStuckConsumer(t *testing.T) {
 	if n := deaf.Load(); n != 0 {
 		t.Errorf("the stream was not opened anew: %d", n)
 	}
-	c.srv.tables.reopenStream(c.ctl.State().TableByName("events").Id) // as another server would
-	c.holds(20)
-	eventually(t, "the consumer is well", func() bool { return c.srv.tables.allConsumers()[0].describe().State == consumerConsuming })
+	c.srv.consumers.reopenStream(c.ctl.State().TableByName("events").Id) // as another server would
+	c.awaitEvents(20)
+	eventually(t, "the consumer is well", func() bool { return c.srv.consumers.allConsumers()[0].describe().State == consumerConsuming })
 }
 
 // panickingStream opens readers that panic.
@@ -82,11 +82,11 @@ func TestConsumerPanic(t *testing.T) { testutil.VirtualTime(t, testConsumerPanic
 func testConsumerPanic(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.open = func() ingest.Source { return panickingStream{c.stream} }
 	c.restart()
 	eventually(t, "the panic is reported", func() bool {
-		consumers := c.srv.tables.allConsumers()
+		consumers := c.srv.consumers.allConsumers()
 		if len(consumers) == 0 {
 			return false
 		}
@@ -96,5 +96,5 @@ func testConsumerPanic(t *testing.T) {
 	c.add(0, 10, 10)
 	c.open = nil
 	c.restart()
-	c.holds(20)
+	c.awaitEvents(20)
 }

@@ -5,7 +5,7 @@ package server
 // not compute them, because a key index can stay locked while it reads from the deep store.
 func (s *Server) countSupersededRows() {
 	for sleep(s.env.ctx, s.cfg.HeartbeatInterval*2) {
-		for _, h := range s.set.all() {
+		for _, h := range s.segments.all() {
 			if h.keys != nil {
 				h.countSuperseded()
 			}
@@ -13,7 +13,7 @@ func (s *Server) countSupersededRows() {
 	}
 }
 
-func (h *holder) countSuperseded() {
+func (h *handle) countSuperseded() {
 	seg, ok := h.acquire()
 	if !ok {
 		return

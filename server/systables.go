@@ -14,11 +14,11 @@ import (
 func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, error) {
 	switch name {
 	case api.SystemIngestionErrors:
-		return s.tables.ingestionErrors(), nil
+		return s.consumers.ingestionErrors(), nil
 	case api.SystemIngestionFields:
-		return s.tables.ingestionFields(), nil
+		return s.consumers.ingestionFields(), nil
 	case api.SystemConsumers:
-		return s.tables.consumerRows(), nil
+		return s.consumers.consumerRows(), nil
 	case api.SystemStreamReads:
 		return s.streamReads(), nil
 	case api.SystemRemoteReads:
@@ -55,8 +55,8 @@ func appendRow(b *column.Batch, values ...any) {
 func (s *tableSet) ingestionErrors() *column.Batch {
 	b := newRows(schema.Text, schema.Int64, schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text)
 	st := s.env.view.State()
-	for _, h := range s.set.all() {
-		info := h.snapshot()
+	for _, h := range s.segments.all() {
+		info := h.info()
 		if info.Meta == nil || !api.Visible(st.Segment(h.tableID, h.name)) {
 			continue
 		}
@@ -66,7 +66,7 @@ func (s *tableSet) ingestionErrors() *column.Batch {
 	}
 	for _, rt := range s.runtimes() {
 		for _, e := range rt.feed.pendingErrors() {
-			appendRow(b, rt.table().Name, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, "")
+			appendRow(b, rt.Def().Name, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, "")
 		}
 	}
 	return b
@@ -75,8 +75,8 @@ func (s *tableSet) ingestionErrors() *column.Batch {
 func (s *tableSet) consumerRows() *column.Batch {
 	b := newRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
-		if why, since := rt.unread(s.env.view.State()); why != "" {
-			appendRow(b, rt.table().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
+		if why, since := rt.startError(s.env.view.State()); why != "" {
+			appendRow(b, rt.Def().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
 	}
 	tables := s.env.view.State().Tables
@@ -92,11 +92,11 @@ func (s *tableSet) consumerRows() *column.Batch {
 	}
 	for _, rt := range s.runtimes() {
 		if why, since := rt.feed.startError(); why != "" {
-			appendRow(b, rt.table().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
+			appendRow(b, rt.Def().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
-		seg := s.env.view.State().Tables[rt.table().ID].WriteSegment()
-		for _, r := range rt.feed.describeFed() {
-			appendRow(b, rt.table().Name, int64(r.Partition), seg.GetName(), r.State, r.OffsetText, r.HighWatermarkText,
+		seg := s.env.view.State().Tables[rt.Def().ID].WriteSegment()
+		for _, r := range rt.feed.feedReports() {
+			appendRow(b, rt.Def().Name, int64(r.Partition), seg.GetName(), r.State, r.OffsetText, r.HighWatermarkText,
 				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
 		}
 	}

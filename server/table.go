@@ -27,28 +27,28 @@ import (
 type tableRuntime struct {
 	*streamTable
 	env     *serverEnv
-	srv     *tableSet
+	svc     *tableSet
 	cancel  context.CancelFunc
 	changed chan struct{} // triggers partition discovery
 	// retention is the stream's retention in ms, or -1 if unknown. It is cached so that reports
 	// never wait for the stream.
-	retention atomic.Int64
-	lastFault atomic.Int64 // time of the last failed fetch, in Unix ms
-	floors    floors
-	feed      *feedTable // idle unless the table has a feeder
-	asked     time.Time  // when the retention was fetched; owned by run
-	looked    time.Time  // when the partitions were listed; owned by run
+	retention      atomic.Int64
+	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
+	watermarks     watermarks
+	feed           *feedTable // idle unless the table has a feeder
+	retentionAt    time.Time  // when the retention was fetched; owned by run
+	discoveredAt   time.Time  // when the partitions were listed; owned by run
 	// progress is keyed by segment name and owned by run.
 	progress map[string]progress
 
-	mu     sync.Mutex // guards the fields below
-	stream *tableStream
-	gone   bool // the table was deleted or the server closes
+	mu      sync.Mutex // guards the fields below
+	stream  *tableStream
+	stopped bool // the table was deleted or the server closes
 
-	healthMu   sync.Mutex // guards the fields below
-	silent     bool       // stop has removed the health entry
-	fault      string     // why the stream cannot be read, "" when it can
-	faultSince int64      // µs since 1970
+	healthMu      sync.Mutex // guards the fields below
+	healthRemoved bool       // stop has removed the health entry
+	lastError     string     // why the stream cannot be read, "" when it can
+	errorSince    int64      // µs since 1970
 }
 
 // consumeConfig configures consumption. The fields are described in server.Config.
@@ -68,14 +68,14 @@ type tableSet struct {
 	// before the start.
 	catchUpTime time.Duration
 
-	cfg    consumeConfig
-	env    *serverEnv
-	set    *segmentSet
-	peers  *peers
-	keys   *keySets
-	writes *writeStore
-	feeds  *feedService
-	copied sync.Map // time of the last attempt to copy a journal, by segment name
+	cfg      consumeConfig
+	env      *serverEnv
+	segments *segmentSet
+	peers    *peers
+	keys     *keySets
+	writes   *writeStore
+	feeds    *feedService
+	copied   sync.Map // time of the last attempt to copy a journal, by segment name
 
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
@@ -85,15 +85,15 @@ type tableSet struct {
 // newTableSet returns a service without tables.
 func newTableSet(env *serverEnv, set *segmentSet, pool *peers, keys *keySets, writes *writeStore, feeds *feedService, cfg consumeConfig) *tableSet {
 	return &tableSet{
-		catchUpTime: catchUpTime, cfg: cfg, env: env, set: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
+		catchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
 		tables: map[uint32]*tableRuntime{}, consumers: map[string]*consumer{},
 	}
 }
 
 // ensureTable creates a table's runtime or updates its definition. Only the reconcile loop calls
 // it.
-func (s *tableSet) ensure(t *clusterview.Table) {
-	if !consumed(t) {
+func (s *tableSet) ensureTable(t *clusterview.Table) {
+	if !needsConsumers(t) {
 		return
 	}
 	if old := s.runtime(t.Def.ID); old != nil {
@@ -104,22 +104,22 @@ func (s *tableSet) ensure(t *clusterview.Table) {
 	}
 	ctx, cancel := context.WithCancel(s.env.ctx)
 	shared := newStreamTable(ctx, s.env, t.Def, s.cfg.OpenSource, s.cfg.Scheduler)
-	rt := &tableRuntime{streamTable: shared, env: s.env, srv: s, cancel: cancel, changed: make(chan struct{}, 1)}
+	rt := &tableRuntime{streamTable: shared, env: s.env, svc: s, cancel: cancel, changed: make(chan struct{}, 1)}
 	rt.feed = s.feeds.newTable(shared, streamEvents{rt}, s.appendedWrites)
 	rt.retention.Store(-1)
 	s.mu.Lock()
 	s.tables[t.Def.ID] = rt
 	s.mu.Unlock()
-	safego.Daemon(&s.env.wg, rt.run)
+	safego.Daemon(&s.env.WG, rt.run)
 	if t.Def.Config.Stream != nil && !t.Def.Config.Consumes() {
-		safego.Daemon(&s.env.wg, rt.feed.keepFed)
+		safego.Daemon(&s.env.WG, rt.feed.runFeed)
 	}
 }
 
 // update applies a newer definition. If the stream config changed, readers reconnect before their
 // next fetch. Only the reconcile loop calls it.
 func (rt *tableRuntime) update(def *schema.Table) (changed bool) {
-	old := rt.table()
+	old := rt.Def()
 	if def.Version <= old.Version {
 		return false
 	}
@@ -132,14 +132,14 @@ func (rt *tableRuntime) update(def *schema.Table) (changed bool) {
 	rt.mu.Unlock()
 	closeUnused()
 	if was, is := old.Config.Stream, def.Config.Stream; was != nil && (is == nil || !sameStream(was, is)) {
-		rt.srv.leaveStream(old)
+		rt.svc.deregisterStream(old)
 	}
-	rt.lookNow()
+	rt.requestDiscovery()
 	return true
 }
 
 // requestDiscovery triggers partition discovery without blocking.
-func (rt *tableRuntime) lookNow() {
+func (rt *tableRuntime) requestDiscovery() {
 	select {
 	case rt.changed <- struct{}{}:
 	default:
@@ -174,24 +174,24 @@ func (s *tableSet) runtime(id uint32) *tableRuntime {
 }
 
 // stopDroppedTables stops the runtimes of tables that no longer exist.
-func (s *tableSet) retain(st *clusterview.State) {
-	for _, rt := range s.take(func(id uint32) bool { return st.Tables[id] == nil }) {
+func (s *tableSet) stopDroppedTables(st *clusterview.State) {
+	for _, rt := range s.removeRuntimes(func(id uint32) bool { return st.Tables[id] == nil }) {
 		rt.stop()
-		s.leaveStream(rt.table())
-		s.env.metrics.forgetTable(rt.table().Name)
+		s.deregisterStream(rt.Def())
+		s.env.metrics.deleteTable(rt.Def().Name)
 	}
 }
 
 // close closes all streams. Their readers must have exited.
 func (s *tableSet) close() {
-	for _, rt := range s.take(func(uint32) bool { return true }) {
+	for _, rt := range s.removeRuntimes(func(uint32) bool { return true }) {
 		rt.stop()
 	}
 }
 
 // removeRuntimes unregisters and returns the matching runtimes. Stop them without holding mu:
 // closing a source may wait for event callbacks that list the consumers.
-func (s *tableSet) take(which func(id uint32) bool) (out []*tableRuntime) {
+func (s *tableSet) removeRuntimes(which func(id uint32) bool) (out []*tableRuntime) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, rt := range s.tables {
@@ -262,15 +262,15 @@ func (s *tableSet) stopConsumer(name string) {
 func (rt *tableRuntime) run() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
-		pause := rt.srv.cfg.DiscoveryInterval
-		if err := safego.Call(rt.look); err != nil {
-			rt.env.log.Warn("could not list stream partitions", "table", rt.table().Name, "err", err)
-			rt.show(err.Error())
+		pause := rt.svc.cfg.DiscoveryInterval
+		if err := safego.Call(rt.poll); err != nil {
+			rt.env.log.Warn("could not list stream partitions", "table", rt.Def().Name, "err", err)
+			rt.setHealth(err.Error())
 			pause = min(pause, wait.next())
 		} else {
 			// Listing partitions can succeed while fetches fail.
-			if time.Since(time.UnixMilli(rt.lastFault.Load())) >= min(pause, faultMemory) {
-				rt.show("ok")
+			if time.Since(time.UnixMilli(rt.lastFetchError.Load())) >= min(pause, errorWindow) {
+				rt.setHealth("ok")
 			}
 			wait.reset()
 		}
@@ -279,7 +279,7 @@ func (rt *tableRuntime) run() {
 }
 
 // poll discovers partitions, refreshes the retention, and checks for stalls and lag.
-func (rt *tableRuntime) look() error {
+func (rt *tableRuntime) poll() error {
 	src, err := rt.open(rt.ctx)
 	if err != nil {
 		return err
@@ -288,11 +288,11 @@ func (rt *tableRuntime) look() error {
 	if err := rt.discover(rt.ctx, src); err != nil {
 		return err
 	}
-	if time.Since(rt.asked) > time.Minute {
-		rt.asked = time.Now()
-		rt.askRetention(rt.ctx, src)
+	if time.Since(rt.retentionAt) > time.Minute {
+		rt.retentionAt = time.Now()
+		rt.refreshRetention(rt.ctx, src)
 	}
-	rt.findStuck(rt.ctx, src)
+	rt.detectStuck(rt.ctx, src)
 	rt.probeLag(rt.ctx, src)
 	return nil
 }
@@ -308,7 +308,7 @@ func (rt *tableRuntime) pause(d time.Duration) {
 	}
 }
 
-func (rt *tableRuntime) askRetention(ctx context.Context, src ingest.Source) {
+func (rt *tableRuntime) refreshRetention(ctx context.Context, src ingest.Source) {
 	ms, err := src.RetentionMillis(ctx)
 	if err != nil {
 		ms = -1
@@ -325,27 +325,27 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	if err != nil {
 		return err
 	}
-	def := rt.table()
+	def := rt.Def()
 	table := rt.env.view.State().Tables[def.ID]
 	if table == nil {
 		return nil
 	}
-	start, err := startOf(streamOf(def))
+	start, err := parseStart(streamOf(def))
 	if err != nil {
 		return err
 	}
 	if len(table.Partitions) > 0 {
 		start = ingest.Start{Kind: ingest.StartEarliest}
 	}
-	rt.srv.lookAgain(def.ID, parts)
+	rt.svc.reconnectReplaced(def.ID, parts)
 	var fresh []*pb.Partition
-	for _, p := range append(parts, missed(table, parts)...) {
-		if known(table.Partitions[p.ID], p) {
+	for _, p := range append(parts, missedPartitions(table, parts)...) {
+		if isRegistered(table.Partitions[p.ID], p) {
 			continue
 		}
-		at := startIn(p, start)
+		at := partitionStart(p, start)
 		if at.Kind == ingest.StartEarliest {
-			at.Timestamp = rt.lastLook(table, p.Stream)
+			at.Timestamp = rt.lastDiscovery(table, p.Stream)
 		}
 		off, err := src.Resolve(ctx, p.ID, at)
 		if err != nil {
@@ -354,7 +354,7 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 		fresh = append(fresh, &pb.Partition{TableId: def.ID, Id: p.ID, Name: p.Name, Parents: p.Parents,
 			StartOffset: []byte(off), StartOffsetText: src.FormatOffset(off), Stream: p.Stream})
 	}
-	rt.looked = now
+	rt.discoveredAt = now
 	if len(fresh) == 0 {
 		return nil
 	}
@@ -368,12 +368,12 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 // isRegistered reports whether a listed partition needs no proposal. It needs one if it is new, has
 // gained a stream identity, or changed identity while it has no consumer. A consumer reports such a
 // change itself.
-func known(p *pb.Partition, seen ingest.Partition) bool {
+func isRegistered(p *pb.Partition, seen ingest.Partition) bool {
 	return p != nil && (seen.Stream == "" || p.Stream == seen.Stream || p.Stream != "" && p.Opened && !p.Done)
 }
 
 // parseStart parses the start position of a stream config.
-func startOf(cfg *schema.StreamConfig) (ingest.Start, error) {
+func parseStart(cfg *schema.StreamConfig) (ingest.Start, error) {
 	switch cfg.Start {
 	case "", "smallest", "earliest", "TRIM_HORIZON":
 		return ingest.Start{Kind: ingest.StartEarliest}, nil
@@ -396,7 +396,7 @@ func startOf(cfg *schema.StreamConfig) (ingest.Start, error) {
 // partitionStart returns the start position of one partition. Explicit offsets can be given per
 // partition, as in "0=17,1=5"; unlisted partitions start at their first record. A single offset for
 // all partitions does not apply to child shards.
-func startIn(p ingest.Partition, start ingest.Start) ingest.Start {
+func partitionStart(p ingest.Partition, start ingest.Start) ingest.Start {
 	if start.Kind != ingest.StartExplicit {
 		return start
 	}
@@ -420,14 +420,14 @@ var _ ingest.Events = streamEvents{}
 
 // FetchRetry implements ingest.Events.
 func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
-	s, def := e.rt.srv, e.rt.table()
+	s, def := e.rt.svc, e.rt.Def()
 	state := consumerRetrying
 	if errors.Is(err, ingest.ErrUnknownPartition) {
 		state = consumerNoPartition
 	} else {
-		e.rt.lastFault.Store(time.Now().UnixMilli())
+		e.rt.lastFetchError.Store(time.Now().UnixMilli())
 		s.env.metrics.retries.WithLabelValues(def.Name).Inc()
-		e.rt.show(err.Error())
+		e.rt.setHealth(err.Error())
 	}
 	for _, c := range s.allConsumers() {
 		if c.table.ID == def.ID && c.seg.Partition == partition {
@@ -444,8 +444,8 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 
 // PartitionsChanged implements ingest.Events.
 func (e streamEvents) PartitionsChanged(count int) {
-	e.rt.env.log.Info("stream partitions changed", "table", e.rt.table().Name, "partitions", count)
-	e.rt.lookNow()
+	e.rt.env.log.Info("stream partitions changed", "table", e.rt.Def().Name, "partitions", count)
+	e.rt.requestDiscovery()
 }
 
 // Throttled implements ingest.Events.
@@ -487,7 +487,7 @@ func (s *tableSet) feedUnreachable(table uint32) bool {
 // feedReports returns a report for each stream partition that this server feeds to a table.
 func (s *tableSet) feedReports() (out []*pb.ConsumerReport) {
 	for _, rt := range s.runtimes() {
-		out = append(out, rt.feed.describeFed()...)
+		out = append(out, rt.feed.feedReports()...)
 	}
 	return out
 }

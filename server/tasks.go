@@ -68,7 +68,7 @@ func (t *taskSet) end(name string, err error) {
 }
 
 // clear discards the failure and backoff of a task that is not running.
-func (t *taskSet) forget(name string) {
+func (t *taskSet) clear(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if x := t.m[name]; x != nil && !x.running {
@@ -85,7 +85,7 @@ func (t *taskSet) failed(name string) bool {
 
 // clearStep discards a failure of the given step, which is no longer needed, and reports whether
 // there was one.
-func (t *taskSet) healed(name, step string) bool {
+func (t *taskSet) clearStep(name, step string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if x := t.m[name]; x == nil || x.running || stepOf(x.err) != step {
@@ -139,7 +139,7 @@ func stepOf(err error) string {
 }
 
 // stepFailed labels err with a step. It returns nil and already labeled errors unchanged.
-func failed(step string, err error) error {
+func stepFailed(step string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -152,12 +152,12 @@ func failed(step string, err error) error {
 
 // startTask runs f in the background, unless a task with that name is running or backing off.
 // Success triggers a reconcile pass.
-func (e *serverEnv) task(name string, f func(context.Context) error) {
+func (e *serverEnv) startTask(name string, f func(context.Context) error) {
 	if !e.tasks.begin(name) {
 		return
 	}
 	work := func() error { return segment.Guard(func() error { return f(e.ctx) }) }
-	safego.Go(&e.wg, work, func(err error) {
+	safego.Go(&e.WG, work, func(err error) {
 		e.tasks.end(name, err)
 		if e.ctx.Err() != nil {
 			return
@@ -166,15 +166,15 @@ func (e *serverEnv) task(name string, f func(context.Context) error) {
 			e.taskFailed(name, err)
 			return
 		}
-		e.poke()
+		e.requestReconcile()
 	})
 }
 
 // startSegmentTask is startTask for work that is only needed while the segment exists. DROP TABLE,
 // TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
 // not a failure.
-func (e *serverEnv) segmentTask(seg *pb.Segment, f func(context.Context) error) {
-	e.task(seg.Name, func(ctx context.Context) error {
+func (e *serverEnv) startSegmentTask(seg *pb.Segment, f func(context.Context) error) {
+	e.startTask(seg.Name, func(ctx context.Context) error {
 		err := f(ctx)
 		if err == nil || stepOf(err) == stepDelete {
 			return err
@@ -196,7 +196,7 @@ func (e *serverEnv) taskFailed(name string, err error) {
 }
 
 // acquireSlot acquires a slot of a semaphore. It fails only if ctx is done.
-func slot(ctx context.Context, pool chan struct{}) (release func(), err error) {
+func acquireSlot(ctx context.Context, pool chan struct{}) (release func(), err error) {
 	select {
 	case pool <- struct{}{}:
 		return func() { <-pool }, nil

@@ -25,9 +25,9 @@ import (
 
 // temporalFilter resolves the events of temporal tables. It caches a key index per table, which may
 // be evicted at any time and is then rebuilt.
-type temporals struct {
-	env  *serverEnv
-	room *cache.Cache
+type temporalFilter struct {
+	env   *serverEnv
+	cache *cache.Cache
 	// warned is the Unix time of the last warning that a table does not fit in the cache.
 	warned atomic.Int64
 
@@ -42,7 +42,7 @@ type temporalTable struct {
 }
 
 // find returns a table's index, creating it if necessary.
-func (s *temporals) find(def *schema.Table) *temporalTable {
+func (s *temporalFilter) find(def *schema.Table) *temporalTable {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.m[def.ID]
@@ -58,7 +58,7 @@ func (s *temporals) find(def *schema.Table) *temporalTable {
 	return x
 }
 
-func (s *temporals) drop(id uint32, x *temporalTable) {
+func (s *temporalFilter) drop(id uint32, x *temporalTable) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.m[id] == x {
@@ -67,8 +67,8 @@ func (s *temporals) drop(id uint32, x *temporalTable) {
 }
 
 // updateCache records a use of a table's index and its current size.
-func (s *temporals) keepTemporal(t *temporalTable, name string) {
-	room, bytes := s.room, t.Bytes()
+func (s *temporalFilter) updateCache(t *temporalTable, name string) {
+	room, bytes := s.cache, t.Bytes()
 	room.Put(t.item, bytes)
 	room.Hit(t.item)
 	if limit := room.Room(); limit > 0 && bytes > limit {
@@ -85,7 +85,7 @@ var extraColumns = map[string]temporal.ExtraKind{
 	"_asserted_at": temporal.AssertedAt, "_commit": temporal.Commit,
 }
 
-func (s *temporals) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+func (s *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 	in.Leaf, in.Segments, err = s.resolveTimes(in.Eval, in.Leaf, in.Segments)
 	return in, err
 }
@@ -93,29 +93,29 @@ func (s *temporals) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 // resolveTimes turns a temporal table's event segments into segments with the row versions at the
 // requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
 // them.
-func (s *temporals) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
-	table, err := s.knowCommits(fctx, leaf)
+func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	table, err := s.awaitCommits(fctx, leaf)
 	if err != nil {
 		return nil, nil, err
 	}
 	if leaf.Temporal.System.Forgotten {
-		return s.forgotten(fctx, leaf, table, segs)
+		return s.expirableRows(fctx, leaf, table, segs)
 	}
 	t := s.find(leaf.Table)
-	defer s.keepTemporal(t, leaf.Table.Name)
-	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: privateSeq, Reserve: fctx.Memory.Take}
+	defer s.updateCache(t, leaf.Table.Name)
+	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Take}
 	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
 		q.Known = temporal.Span{From: k.From, To: k.To}
 	}
-	s.askSystem(q, table, leaf.Temporal.System, leaf.Temporal.Base)
+	s.setSystemTime(q, table, leaf.Temporal.System, leaf.Temporal.Base)
 	for _, seg := range segs {
-		if isPrivate(seg) {
-			q.Seen = append(q.Seen, temporal.Rows{From: privateSeq, To: math.MaxInt64})
+		if isUncommitted(seg) {
+			q.Seen = append(q.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
 			break
 		}
 	}
 	out := *leaf
-	out.Temporal, out.Cols = nil, t.ask(q, leaf.Cols)
+	out.Temporal, out.Cols = nil, t.bindColumns(q, leaf.Cols)
 	if len(q.Extra) > 0 || q.System != nil {
 		q.Commits = newCommitTimes(s.env.view.State(), table, fctx.NowMicros)
 	}
@@ -123,7 +123,7 @@ func (s *temporals) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segme
 		if err := t.Index(segs, q); err != nil {
 			return nil, nil, err
 		}
-		if q.Keys, err = wantedKeys(fctx, &out, t); err != nil {
+		if q.Keys, err = matchingKeys(fctx, &out, t); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -133,23 +133,23 @@ func (s *temporals) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segme
 			first = rowsOf(table.VisibleAt(uint64(sys.From)))
 		}
 		other := rowsOf(table.VisibleAt(uint64(sys.To - 1)))
-		changed, parts, err := t.Changed(segs, privateSeq, first, other)
+		changed, parts, err := t.Changed(segs, uncommittedSeq, first, other)
 		if err != nil {
 			return nil, nil, err
 		}
 		if sys.AsOf {
 			q.Unlike = other
 		}
-		q.Keys, q.Parts = among(changed, parts, q.Keys)
+		q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
 	}
 	if q.Keys == nil && len(leaf.Joins) > 0 {
-		if own, seen, err := t.lookEach(fctx, s.env.view.State(), q, leaf, segs); err != nil || own != nil {
+		if own, seen, err := t.resolveAsOfJoin(fctx, s.env.view.State(), q, leaf, segs); err != nil || own != nil {
 			return own, seen, err
 		}
 		if err := t.Index(segs, q); err != nil {
 			return nil, nil, err
 		}
-		if err := t.lookUp(q, leaf, rowsIn(segs)); err != nil {
+		if err := t.restrictToProbes(q, leaf, rowsIn(segs)); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -169,7 +169,7 @@ func rowsIn(segs []segment.Segment) (n int) {
 
 // intersectKeys filters keys, and the corresponding parts, in place by the sorted list wanted. A
 // nil wanted keeps all.
-func among(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [][]temporal.Span) {
+func intersectKeys(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [][]temporal.Span) {
 	if wanted == nil {
 		return keys, parts
 	}
@@ -188,7 +188,7 @@ func among(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [
 
 // bindColumns adds the pseudo-columns in cols to q, and returns cols with their column IDs. Without
 // pseudo-columns it returns the same slice, which the executor recognizes.
-func (t *temporalTable) ask(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
+func (t *temporalTable) bindColumns(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
 	out := cols
 	for i, c := range cols {
 		kind, extra := extraColumns[c.Pseudo]
@@ -220,7 +220,7 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 
 // expirableRows returns the stored rows that would be removed if the table's history horizon moved
 // to the leaf's times, for EXPIRE ... DRY RUN.
-func (s *temporals) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	st, asked := s.env.view.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
 	next := api.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
@@ -247,7 +247,7 @@ func (s *temporals) forgotten(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.T
 
 // setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
 // retained commit.
-func (s *temporals) askSystem(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
+func (s *temporalFilter) setSystemTime(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
 		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
 		return
@@ -276,7 +276,7 @@ func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // awaitCommits waits until the view includes the commits that a leaf reads.
-func (s *temporals) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
+func (s *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
 	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
 	st := s.env.view.State()
 	if st.Head() < want {
@@ -285,7 +285,7 @@ func (s *temporals) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterv
 		var err error
 		if st, err = s.env.view.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
 			if ctx.Err() != nil {
-				return nil, interruption(ctx)
+				return nil, cancellationError(ctx)
 			}
 			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.env.Instance.Id, st.Head(), leaf.Table.Name, want)
 		}

@@ -17,16 +17,16 @@ import (
 
 // restrictToProbes limits q to the keys and timestamps that an as-of join probes, if there are few.
 // The join still evaluates its conditions.
-func (t *temporalTable) lookUp(q *temporal.Query, leaf *plan.Leaf, rows int) error {
+func (t *temporalTable) restrictToProbes(q *temporal.Query, leaf *plan.Leaf, rows int) error {
 	if t.cols.Forward() {
 		return nil
 	}
 	for i := range leaf.Joins {
 		j := &leaf.Joins[i]
-		if j.Table == nil || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi || j.Table.Rows().N > rows/fewLooks {
+		if j.Table == nil || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi || j.Table.Rows().N > rows/fewProbesRatio {
 			continue
 		}
-		keys, x := t.keyOf(leaf, j), t.lookerOf(leaf, i)
+		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
 		if keys == nil || x.at < 0 {
 			continue
 		}
@@ -38,11 +38,11 @@ func (t *temporalTable) lookUp(q *temporal.Query, leaf *plan.Leaf, rows int) err
 }
 
 // fewProbesRatio is the minimum number of table rows per probe row for restrictToProbes.
-const fewLooks = 8
+const fewProbesRatio = 8
 
 // joinKey returns the build-side columns that are joined to the table's key, or nil unless they
 // cover the whole key.
-func (t *temporalTable) keyOf(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
+func (t *temporalTable) joinKey(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
 	out := make([]*column.Vector, len(t.cols.Key))
 	for n, e := range j.Keys {
 		c, ok := e.(*plan.ColRef)
@@ -65,7 +65,7 @@ func (t *temporalTable) keyOf(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vecto
 }
 
 // asOfJoin describes the time conditions of a join with a temporal table.
-type looker struct {
+type asOfJoin struct {
 	// at and known are the build-side columns that must be within a row's valid time and system
 	// time, or -1.
 	at, known int
@@ -74,8 +74,8 @@ type looker struct {
 
 // analyzeJoin extracts a join's time conditions. known is -1 if the leaf reads a single system
 // time.
-func (t *temporalTable) lookerOf(leaf *plan.Leaf, join int) looker {
-	out, conds := looker{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
+func (t *temporalTable) analyzeJoin(leaf *plan.Leaf, join int) asOfJoin {
+	out, conds := asOfJoin{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
 	pairs := make([]timeCond, len(conds))
 	for i, e := range conds {
 		pairs[i] = t.timeCond(leaf, join, e)
@@ -111,7 +111,7 @@ var noTime = timeCond{temporal.Asker, -1}
 func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	or, ok := e.(*plan.Or)
 	if !ok {
-		if c := t.compared(leaf, join, e); c.of != temporal.SystemTo {
+		if c := t.comparison(leaf, join, e); c.of != temporal.SystemTo {
 			return c
 		}
 		return noTime // without IS NULL, it excludes current rows
@@ -124,14 +124,14 @@ func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 		return noTime
 	}
 	end, ok := null.Arg.(*plan.ColRef)
-	if c := t.compared(leaf, join, or.Args[1]); ok && c.of == temporal.SystemTo && leaf.Cols[end.Index].Pseudo == "_sys_to" {
+	if c := t.comparison(leaf, join, or.Args[1]); ok && c.of == temporal.SystemTo && leaf.Cols[end.Index].Pseudo == "_sys_to" {
 		return c
 	}
 	return noTime
 }
 
 // comparison is timeCond for a single comparison.
-func (t *temporalTable) compared(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
+func (t *temporalTable) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	c, ok := e.(*plan.Call)
 	if !ok || len(c.Args) != 2 {
 		return noTime
@@ -169,22 +169,22 @@ func (t *temporalTable) compared(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 
 // manyProbesRatio is the number of table rows per probe row below which one scan of all events is
 // cheaper than separate lookups.
-const manyLooks = 512
+const manyProbesRatio = 512
 
 // resolveAsOfJoin finds, for each build-side row, the version of its key at the row's valid time
 // and optional system time. It returns a leaf that joins those versions by row number, or nil if no
 // join qualifies. q is the query of the original leaf.
-func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *temporal.Query, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State, q *temporal.Query, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	sys, rows := leaf.Temporal.System, rowsIn(segs)
 	if t.cols.Forward() || sys.AsOf && sys.To > 0 || !sys.AsOf && (sys.From > 0 || sys.Shadowed || sys.Changes || leaf.Temporal.Base > 0) {
 		return nil, nil, nil
 	}
 	for i := range leaf.Joins {
 		j := &leaf.Joins[i]
-		if j.Table == nil || j.Kind != plan.JoinInner || len(j.Keys) != len(t.cols.Key) || j.Table.Rows().N > rows || j.Table.Rows().N < rows/manyLooks {
+		if j.Table == nil || j.Kind != plan.JoinInner || len(j.Keys) != len(t.cols.Key) || j.Table.Rows().N > rows || j.Table.Rows().N < rows/manyProbesRatio {
 			continue
 		}
-		keys, x := t.keyOf(leaf, j), t.lookerOf(leaf, i)
+		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
 		if keys == nil || x.at < 0 || (x.known < 0) != sys.AsOf {
 			continue
 		}
@@ -193,17 +193,17 @@ func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *tem
 			return nil, nil, err
 		}
 		looks, own := &temporal.Looks{N: with.N, Key: keys, At: with.Cols[x.at]}, *q
-		out := byNumber(leaf, i, x.rest)
+		out := joinByRowNumber(leaf, i, x.rest)
 		own.Extra, own.Clip, own.System = nil, false, nil
-		out.Cols = t.ask(&own, out.Cols)
+		out.Cols = t.bindColumns(&own, out.Cols)
 		if !sys.AsOf {
 			// Across system time, period bounds depend on all commits, which the lookup does not
 			// compute.
 			times := own.Clip || slices.ContainsFunc(own.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
-			if times || q.Seen[len(q.Seen)-1].From == privateSeq {
+			if times || q.Seen[len(q.Seen)-1].From == uncommittedSeq {
 				return nil, nil, nil
 			}
-			looks.Seen, looks.Of = knownAt(st, st.Tables[leaf.Table.ID], with.Cols[x.known], with.N, uint64(sys.To-1))
+			looks.Seen, looks.Of = visibleAtTimes(st, st.Tables[leaf.Table.ID], with.Cols[x.known], with.N, uint64(sys.To-1))
 		}
 		own.Extra = append(own.Extra, temporal.Extra{Kind: temporal.Asker, Type: schema.Int32})
 		seen, ok, err := t.LookUp(segs, &own, looks)
@@ -217,7 +217,7 @@ func (t *temporalTable) lookEach(fctx *fn.Context, st *clusterview.State, q *tem
 
 // joinByRowNumber returns a copy of leaf whose join i matches on the build-side row number, with
 // conds as the residual predicate.
-func byNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
+func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	out := *leaf
 	out.Temporal, out.Joins = nil, slices.Clone(leaf.Joins)
 	out.Cols = append(slices.Clone(leaf.Cols), plan.LeafCol{ID: temporal.Asker.ID(), Name: "asker", Type: schema.Int32})
@@ -245,7 +245,7 @@ func byNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 
 // visibleAtTimes returns the visible row ranges for each of n system times, given as commit numbers
 // or timestamps: row i sees seen[of[i]]. Commits after last are ignored.
-func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
+func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
 	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
 	var micros []int64
@@ -257,7 +257,7 @@ func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vecto
 			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, st.CommitMicros(back.Commit))
 		}
 	}
-	most := upTo(commits, last)
+	most := countAtMost(commits, last)
 	when = when.Flatten()
 	seen, of = append(seen, nil), make([]uint32, n) // entry 0 sees nothing
 	known := make([]uint32, most+1)
@@ -267,9 +267,9 @@ func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vecto
 		}
 		v, at := when.Value(i), 0
 		if v.Type.IsInteger() {
-			at = min(upTo(commits, uint64(max(v.I, 0))), most)
+			at = min(countAtMost(commits, uint64(max(v.I, 0))), most)
 		} else {
-			at = min(upTo(micros, v.I), most)
+			at = min(countAtMost(micros, v.I), most)
 		}
 		if at > 0 && known[at] == 0 {
 			known[at] = uint32(len(seen))
@@ -281,7 +281,7 @@ func knownAt(st *clusterview.State, table *clusterview.Table, when *column.Vecto
 }
 
 // countAtMost returns the number of elements of an ascending list that are at most x.
-func upTo[T cmp.Ordered](list []T, x T) int {
+func countAtMost[T cmp.Ordered](list []T, x T) int {
 	i, found := slices.BinarySearch(list, x)
 	if found {
 		i++

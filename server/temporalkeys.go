@@ -12,7 +12,7 @@ import (
 const (
 	// maxEvaluatedKeys is the largest key count for which a predicate is evaluated on all key
 	// values.
-	maxJudged = 100_000
+	maxEvaluatedKeys = 100_000
 	// fewKeys limits pushdown to selective predicates: at most this many keys, or one key in this
 	// many.
 	fewKeys = 64
@@ -20,7 +20,7 @@ const (
 
 // matchingKeys pushes the leaf's predicates on key columns down to the key index. It returns nil if
 // they are not selective. This is only an optimization: the leaf still applies the predicates.
-func wantedKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, error) {
+func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, error) {
 	conds := []plan.Expr{leaf.Filter}
 	if and, ok := leaf.Filter.(*plan.And); ok {
 		conds = and.Args
@@ -35,7 +35,7 @@ func wantedKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, e
 			if leaf.Cols[at].ID != id {
 				continue
 			}
-			set, err := judged(ctx, leaf, cond, at, t, i)
+			set, err := matchingCodes(ctx, leaf, cond, at, t, i)
 			if err != nil {
 				return nil, err
 			}
@@ -84,7 +84,7 @@ func onlyColumn(e plan.Expr) int {
 
 // matchingCodes returns the dictionary codes of a key column that satisfy cond, or nil if it does
 // not evaluate cond.
-func judged(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
+func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
 	keys, typ := t.Keys(), leaf.Cols[at].Type
 	if v, ok := equalTo(cond, typ); ok {
 		code, found := keys.Code(key, v)
@@ -95,7 +95,7 @@ func judged(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *tempora
 		set.Set(int(code))
 		return set, nil
 	}
-	if keys.Len() > maxJudged {
+	if keys.Len() > maxEvaluatedKeys {
 		return nil, nil
 	}
 	vals, err := keys.Values(key, typ)

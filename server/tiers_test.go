@@ -65,7 +65,7 @@ func newTiered(t *testing.T) *tiered {
 	c.start()
 	c.makeTable(1, 200, "")
 	c.add(0, 0, 1000)
-	c.durableRows(1000)
+	c.awaitDurableRows(1000)
 	c.putTiers(coldTiers)
 	return c
 }
@@ -76,13 +76,13 @@ func (c *tiered) putTiers(tiers string) {
 }
 
 // awaitTier waits until all durable segments are remote and have no files, or the reverse.
-func (c *tiered) forms(remote bool) {
+func (c *tiered) awaitTier(remote bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
 		segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
-			h := c.srv.set.get(seg.Name)
-			if _, err := os.Stat(c.srv.env.path(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
+			h := c.srv.segments.get(seg.Name)
+			if _, err := os.Stat(c.srv.env.segmentPath(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -92,7 +92,7 @@ func (c *tiered) forms(remote bool) {
 
 func (c *tiered) age(days int64) {
 	c.ahead.Store(days)
-	c.srv.env.poke()
+	c.srv.env.requestReconcile()
 }
 
 func (c *tiered) object() string {
@@ -116,12 +116,12 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 			}
 		}
 	})
-	c.forms(false)
+	c.awaitTier(false)
 	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
 		t.Fatal(err)
 	}
 	c.age(8)
-	c.forms(true)
+	c.awaitTier(true)
 	c.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
 	c.age(31)
 	eventually(t, "storage classes", func() bool {
@@ -130,7 +130,7 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 		return n == len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE))
 	})
 	c.putTiers("")
-	c.forms(false)
+	c.awaitTier(false)
 	eventually(t, "an empty cache", func() bool { st := c.srv.cache.Stats(); return st.DiskBytes+st.MemoryBytes == 0 })
 }
 
@@ -190,15 +190,15 @@ func TestRemoteSegmentsOverARestart(t *testing.T) {
 func testRemoteSegmentsOverARestart(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
-	c.forms(true)
-	c.holds(1000)
+	c.awaitTier(true)
+	c.awaitEvents(1000)
 	c.srv.Close() // exclude its prefetches from the count
 	away := func(context.Context) error { return errors.New("connection refused") }
 	c.store.before.Store(&away)
 	before := c.store.ranges.Load()
 	c.start()
-	c.forms(true)
-	c.holds(1000)
+	c.awaitTier(true)
+	c.awaitEvents(1000)
 	rows := c.srv.sealed.remoteRows()
 	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
 		t.Errorf("%d requests for what the disk has; %d tables", n, rows.N)
@@ -212,12 +212,12 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 
 // Segments stay remote and queryable while the disk is too full for their files, also across a
 // restart.
-func TestFilesWaitForRoom(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForRoom) }
+func TestFilesWaitForDiskSpace(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForDiskSpace) }
 
-func testFilesWaitForRoom(t *testing.T) {
+func testFilesWaitForDiskSpace(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
-	c.forms(true)
+	c.awaitTier(true)
 	c.diskUsed.Store(97)
 	c.putTiers("")
 	for range 2 {
@@ -225,13 +225,13 @@ func testFilesWaitForRoom(t *testing.T) {
 			health, ready := c.srv.Health()
 			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
 		})
-		c.forms(true)
-		c.holds(1000)
+		c.awaitTier(true)
+		c.awaitEvents(1000)
 		c.restart()
 	}
 	c.diskUsed.Store(50)
-	c.forms(false)
-	c.holds(1000)
+	c.awaitTier(false)
+	c.awaitEvents(1000)
 }
 
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
@@ -244,10 +244,10 @@ func testRemoteFailures(t *testing.T) {
 		health, ready := c.srv.Health()
 		return ready && strings.Contains(health["segments"], "keeping the local file")
 	})
-	c.holds(1000)
+	c.awaitEvents(1000)
 	c.deep.gone.Store(false)
-	c.forms(true)
-	for _, h := range c.srv.set.all() { // so that each query reads all
+	c.awaitTier(true)
+	for _, h := range c.srv.segments.all() { // so that each query reads all
 		if r := h.remoteForm(); r != nil {
 			c.srv.cache.Forget(r.Object())
 		}
@@ -280,7 +280,7 @@ func testRemoteFailures(t *testing.T) {
 	os.Remove(c.object())
 	fails(sqlerr.IOError, "object not found")
 	write(good)
-	c.holds(1000)
+	c.awaitEvents(1000)
 	if st := c.srv.cache.Stats(); st.HeldBytes != 0 {
 		t.Errorf("%+v", st)
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-func TestStartOf(t *testing.T) {
+func TestParseStart(t *testing.T) {
 	f := func(text string, want ingest.Start) {
 		t.Helper()
-		got, err := startOf(&schema.StreamConfig{Start: text})
+		got, err := parseStart(&schema.StreamConfig{Start: text})
 		if err != nil || got != want {
 			t.Errorf("%q: %+v, %v", text, got, err)
 		}
@@ -32,17 +32,17 @@ func TestStartOf(t *testing.T) {
 	f("offset:42", ingest.Start{Kind: ingest.StartExplicit, Offset: "42"})
 	f("1700000000000", ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 1700000000000})
 	f("2023-11-14T22:13:20Z", ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 1700000000000})
-	if _, err := startOf(&schema.StreamConfig{Start: "yesterday"}); err == nil || !strings.Contains(err.Error(), "yesterday") {
+	if _, err := parseStart(&schema.StreamConfig{Start: "yesterday"}); err == nil || !strings.Contains(err.Error(), "yesterday") {
 		t.Errorf("err = %v", err)
 	}
 }
 
-func TestCutBatch(t *testing.T) {
+func TestTruncateBatch(t *testing.T) {
 	offsets := []ingest.Offset{"b", "d", "f"} // sparse
 	f := func(next, end ingest.Offset, records int, wantNext ingest.Offset) {
 		t.Helper()
 		b := &ingest.RawBatch{Records: make([]ingest.Record, 3), Next: next, Offset: func(i int) ingest.Offset { return offsets[i] }}
-		got := cutBatch(b, end)
+		got := truncateBatch(b, end)
 		if len(got.Records) != records || got.Next != wantNext {
 			t.Errorf("end %s: %d records, next %s", end, len(got.Records), got.Next)
 		}
@@ -58,12 +58,12 @@ func TestCutBatch(t *testing.T) {
 }
 
 // Truncated records count as lag. Otherwise a replica would clear its watermark too early.
-func TestCutBatchIsNotTheEnd(t *testing.T) {
+func TestTruncateBatchAddsLag(t *testing.T) {
 	offsets := []ingest.Offset{"b", "d", "f"}
 	f := func(lag, millis int64, end ingest.Offset, wantLag, wantMillis int64) {
 		t.Helper()
 		b := &ingest.RawBatch{Records: make([]ingest.Record, 3), Next: "h", Lag: lag, LagMillis: millis, Offset: func(i int) ingest.Offset { return offsets[i] }}
-		if got := cutBatch(b, end); got.Lag != wantLag || got.LagMillis != wantMillis {
+		if got := truncateBatch(b, end); got.Lag != wantLag || got.LagMillis != wantMillis {
 			t.Errorf("lag %d, %d ms, end %s: lag %d, %d ms", lag, millis, end, got.Lag, got.LagMillis)
 		}
 	}
@@ -90,15 +90,15 @@ func TestDeleter(t *testing.T) {
 	f("b")
 }
 
-func TestMemoryMarks(t *testing.T) {
+func TestMemoryThresholds(t *testing.T) {
 	m := &memory{}
 	m.limit.Store(1000)
 	f := func(held, pending int64, seals, over bool) {
 		t.Helper()
 		m.held.Store(held)
 		m.pending.Store(pending)
-		if m.seals() != seals || m.over() != over {
-			t.Errorf("held %d, pending %d: seals %v, over %v", held, pending, m.seals(), m.over())
+		if m.shouldSeal() != seals || m.overHardLimit() != over {
+			t.Errorf("held %d, pending %d: seals %v, over %v", held, pending, m.shouldSeal(), m.overHardLimit())
 		}
 	}
 	f(1000, 0, false, false)
@@ -115,7 +115,7 @@ func TestMemoryMarks(t *testing.T) {
 	f(251, 0, true, false)
 }
 
-func TestTasksRestAfterFailures(t *testing.T) {
+func TestTaskBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := newTaskSet()
 		if !ts.begin("a") || ts.begin("a") || !ts.busy("a") {
@@ -139,7 +139,7 @@ func TestTasksRestAfterFailures(t *testing.T) {
 		if f := ts.failures(keep); !errors.Is(f["a"], boom) {
 			t.Errorf("failures %v", f)
 		}
-		ts.forget("a")
+		ts.clear("a")
 		if !ts.begin("a") {
 			t.Error("a forgotten task rests")
 		}
@@ -156,13 +156,13 @@ func TestTasksRestAfterFailures(t *testing.T) {
 }
 
 func TestStepErrors(t *testing.T) {
-	inner := failed(stepBuild, io.ErrUnexpectedEOF)
-	outer := failed(stepCommit, inner)
+	inner := stepFailed(stepBuild, io.ErrUnexpectedEOF)
+	outer := stepFailed(stepCommit, inner)
 	var e *stepError
 	if !errors.As(outer, &e) || e.step != stepBuild || !errors.Is(outer, io.ErrUnexpectedEOF) || outer.Error() != "build: unexpected EOF" {
 		t.Errorf("error %v", outer)
 	}
-	if failed(stepBuild, nil) != nil {
+	if stepFailed(stepBuild, nil) != nil {
 		t.Error("success became a failure")
 	}
 }
@@ -182,7 +182,7 @@ func TestRateMeter(t *testing.T) {
 	}
 }
 
-func TestConfigNamesAllFaults(t *testing.T) {
+func TestConfigReportsAllErrors(t *testing.T) {
 	_, err := New(Config{})
 	for _, want := range []string{"Instance", "DataDir", "Controller", "DeepStore", "OpenSource", "Logger"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -203,14 +203,14 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	c.fs = disk
 	c.start()
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	disk.down.Store(true)
-	limit := c.srv.set.memory.held.Load() + 1
-	c.srv.set.memory.limit.Store(limit)
+	limit := c.srv.segments.memory.held.Load() + 1
+	c.srv.segments.memory.limit.Store(limit)
 	c.add(0, 10, 4000)
 	c.add(1, 4010, 4000)
 	eventually(t, "consumers wait", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
+		for _, x := range c.srv.consumers.allConsumers() {
 			if r := x.describe(); r.State == consumerRetrying && strings.Contains(r.Error, "memory") {
 				return true
 			}
@@ -223,25 +223,25 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	}
 	var held int64
 	eventually(t, "memory stops growing", func() bool {
-		held = c.srv.set.memory.held.Load()
+		held = c.srv.segments.memory.held.Load()
 		time.Sleep(200 * time.Millisecond)
-		return c.srv.set.memory.held.Load() == held
+		return c.srv.segments.memory.held.Load() == held
 	})
 	// An ended segment and one that holds at most a batch, per partition.
 	if most := 8 * limit; held > most {
 		t.Errorf("%d bytes are held, the limit is %d", held, limit)
 	}
-	c.srv.set.memory.limit.Store(1 << 30)
+	c.srv.segments.memory.limit.Store(1 << 30)
 	disk.down.Store(false)
-	c.holds(8010)
+	c.awaitEvents(8010)
 }
 
 func TestDeepStoreHealth(t *testing.T) {
 	s := &serverEnv{}
 	f := func(err error, want string) {
 		t.Helper()
-		s.deepStoreAnswered(context.Background(), err)
-		if got := s.health.copy()["deep store"]; got != want {
+		s.recordDeepStoreResult(context.Background(), err)
+		if got := s.health.snapshot()["deep store"]; got != want {
 			t.Errorf("%v: health %q, want %q", err, got, want)
 		}
 	}

@@ -42,7 +42,7 @@ type hotColumns struct {
 }
 
 // record marks the columns of a leaf as used.
-func (c *hotColumns) used(leaf *plan.Leaf, now time.Time) {
+func (c *hotColumns) record(leaf *plan.Leaf, now time.Time) {
 	at := now.Unix()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +81,7 @@ func (c *hotColumns) of(tableID uint32) []uint32 {
 }
 
 // shouldFetch returns true once for a table without hot columns.
-func (c *hotColumns) ask(tableID uint32) bool {
+func (c *hotColumns) shouldFetch(tableID uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.m[tableID]) > 0 || c.asked[tableID] {
@@ -95,14 +95,14 @@ func (c *hotColumns) ask(tableID uint32) bool {
 }
 
 // fetchHotColumns gets the hot columns from another replica if the table is new to this server.
-func (s *sealedService) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
-	if !s.env.others(seg) || !s.hot.ask(seg.TableId) {
+func (s *sealedService) fetchHotColumns(ctx context.Context, seg *pb.Segment, now time.Time) {
+	if !s.env.othersServe(seg) || !s.hot.shouldFetch(seg.TableId) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, warmTime)
 	defer cancel()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
-	err := s.peers.fromPeers(ctx, r, s.peers.peersOf(s.env.view.State(), seg), func(r *copyReader) error {
+	err := s.peers.copyFromAny(ctx, r, s.peers.candidates(s.env.view.State(), seg), func(r *copyReader) error {
 		if _, err := r.next(); err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (s *sealedService) learnHot(ctx context.Context, seg *pb.Segment, now time.
 		for _, id := range ids[:min(len(ids), maxHot)] {
 			leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: id})
 		}
-		s.hot.used(leaf, now)
+		s.hot.record(leaf, now)
 		return nil
 	})
 	if err != nil {
@@ -157,7 +157,7 @@ func (c *hotColumns) save(fsys vfs.FS, dir string, force bool) error {
 
 // saveHotColumns persists the hot columns if they changed, at most once a minute unless forced.
 // Errors are only logged.
-func (s *sealedService) saveHot(force bool) {
+func (s *sealedService) saveHotColumns(force bool) {
 	if err := s.hot.save(s.env.FS, s.env.DataDir, force); err != nil {
 		s.env.log.Warn("could not save column usage", "err", err)
 	}
@@ -165,11 +165,11 @@ func (s *sealedService) saveHot(force bool) {
 
 // warm opens a segment's hot columns and then clears its cold flag. Opening a column reads all of
 // it to verify the checksums.
-func (s *sealedService) warm(ctx context.Context, seg *pb.Segment, h *holder) {
-	defer s.env.poke()
+func (s *sealedService) warm(ctx context.Context, seg *pb.Segment, h *handle) {
+	defer s.env.requestReconcile()
 	defer h.cold.Store(false)
-	s.learnHot(ctx, seg, s.env.Now())
-	release, err := slot(ctx, s.warmSlots)
+	s.fetchHotColumns(ctx, seg, s.env.Now())
+	release, err := acquireSlot(ctx, s.warmSlots)
 	if err != nil {
 		return
 	}

@@ -20,12 +20,12 @@ func (s *Server) wipe(st *clusterview.State) {
 		return // a later pass continues after the indexes are rebuilt
 	}
 	s.sealed.sweepBefore(st, time.UnixMicro(job.CreatedMicros))
-	s.env.task("wipe", func(context.Context) error {
+	s.env.startTask("wipe", func(context.Context) error {
 		if err := s.writes.wipe(st); err != nil {
-			return failed(stepDelete, err)
+			return stepFailed(stepDelete, err)
 		}
 		s.wiped.Store(job.Number)
-		s.env.reportSoon()
+		s.env.requestHeartbeat()
 		return nil
 	})
 }

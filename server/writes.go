@@ -39,7 +39,7 @@ func streamOf(t *schema.Table) *schema.StreamConfig {
 }
 
 // needsConsumers reports whether a table has a stream or a write partition.
-func consumed(t *clusterview.Table) bool {
+func needsConsumers(t *clusterview.Table) bool {
 	return t.Def.Config.Stream != nil || t.Partitions[api.WritePartition] != nil
 }
 
@@ -94,7 +94,7 @@ func (s *Server) DropBlocks(_ context.Context, ids []string) error {
 
 // runSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,
 // and those that expired uncommitted.
-func (s *writeStore) keepBlocks() {
+func (s *writeStore) runSweepLoop() {
 	for sleep(s.env.ctx, sweepBlocksInterval) {
 		s.sweepBlocks()
 	}

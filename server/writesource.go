@@ -22,7 +22,7 @@ import (
 // writeSource presents a table's write partition as a stream. Its records are the committed blocks
 // in the cluster state, and its offsets are row sequence numbers.
 type writeSource struct {
-	srv   *writeStore
+	store *writeStore
 	table uint32
 }
 
@@ -40,7 +40,7 @@ func (w *writeSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Off
 
 // Bounds implements ingest.Source.
 func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
-	t := w.srv.env.view.State().Tables[w.table]
+	t := w.store.env.view.State().Tables[w.table]
 	if t == nil {
 		return "", "", errNoTable
 	}
@@ -55,7 +55,7 @@ func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offs
 // Open implements ingest.Source.
 func (w *writeSource) Open(_ context.Context, _ uint32, at ingest.Position) (ingest.Reader, error) {
 	r := &writeReader{w: w, next: api.ParseWriteOffset(string(at.Offset))}
-	r.changed, r.cancel = w.srv.env.view.Subscribe()
+	r.changed, r.cancel = w.store.env.view.Subscribe()
 	return r, nil
 }
 
@@ -94,7 +94,7 @@ type writeReader struct {
 // Fetch implements ingest.Reader.
 func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for {
-		t := r.w.srv.env.view.State().Tables[r.w.table]
+		t := r.w.store.env.view.State().Tables[r.w.table]
 		if t == nil {
 			return nil, errNoTable
 		}
@@ -102,7 +102,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 			return r.read(ctx, t, b)
 		}
 		if t.Written() > r.next {
-			return nil, r.lost(t.Written())
+			return nil, r.outOfRange(t.Written())
 		}
 		r.archive.reset()
 		select {
@@ -115,7 +115,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 // outOfRange returns the error for rows before from that no longer have blocks, because they are in
 // durable segments or lost.
-func (r *writeReader) lost(from uint64) error {
+func (r *writeReader) outOfRange(from uint64) error {
 	return &ingest.OutOfRangeError{Wanted: ingest.Offset(api.WriteOffset(r.next)), Earliest: ingest.Offset(api.WriteOffset(from)),
 		Latest: ingest.Offset(api.WriteOffset(from)), Missing: int64(from - r.next)}
 }
@@ -123,19 +123,19 @@ func (r *writeReader) lost(from uint64) error {
 func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
 	written := t.Written()
 	if b.FirstSeq != r.next {
-		return nil, r.lost(b.FirstSeq)
+		return nil, r.outOfRange(b.FirstSeq)
 	}
 	data, err := b.Data, error(nil)
 	if len(data) == 0 {
 		data, err = r.fetchBlock(ctx, t, b)
 		switch {
 		case errors.Is(err, errBlockLost):
-			return nil, r.gone(ctx, b)
+			return nil, r.lostRange(ctx, b)
 		case err != nil:
 			return nil, fmt.Errorf("rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
 		}
 	}
-	r.w.srv.blocks.Committed(b.Id)
+	r.w.store.blocks.Committed(b.Id)
 	r.next = b.FirstSeq + b.Rows
 	lag := int64(0)
 	if r.next < written {
@@ -165,13 +165,13 @@ func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
 // A replica that cannot store the block falls behind, so that it does not count as a copy. The
 // exception is the only replica that serves the segment, since queries have no other choice.
 func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
-	s := r.w.srv
+	s := r.w.store
 	data, err := r.committedBlock(ctx, t, b)
 	if err != nil {
 		return nil, err
 	}
 	err = s.blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
-	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.others(seg) {
+	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.othersServe(seg) {
 		return nil, err
 	}
 	return data, nil
@@ -190,7 +190,7 @@ type writeDecoder struct {
 	fields []schema.Field
 	// rejected holds the rejected records attached to the last block, which arrive as the record
 	// key.
-	refused refusals
+	rejected rejectedRecords
 }
 
 var _ ingest.Decoder = (*writeDecoder)(nil)
@@ -206,9 +206,9 @@ func (d *writeDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	if len(records) == 0 {
 		return
 	}
-	d.refused = refusals{}
+	d.rejected = rejectedRecords{}
 	if tail := records[0].Key; len(tail) > 0 {
-		if err := json.Unmarshal(tail, &d.refused); err != nil {
+		if err := json.Unmarshal(tail, &d.rejected); err != nil {
 			out.Rejected = append(out.Rejected, ingest.Rejected{Reason: "could not decode the block's rejected records: " + err.Error()})
 		}
 	}

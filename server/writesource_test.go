@@ -18,7 +18,7 @@ func TestSchemaChangeRejectsNoBlock(t *testing.T) {
 func testSchemaChangeRejectsNoBlock(t *testing.T) {
 	c := newController(t, 1)
 	c.start()
-	c.makeWritten("one")
+	c.createSQLTable("one")
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	if _, err := conn.Exec(t.Context(), "INSERT INTO one VALUES (1, 1), (2, 2)"); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestForcedCommitIncludesAcknowledgedWrites(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
 		c.start()
-		c.makeWritten("one")
+		c.createSQLTable("one")
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 		const rows = 20
 		release := c.link.lag.hold(t) // The server learns of the rows and of the request together.

@@ -119,7 +119,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	c := newController(t, 1)
 	c.start()
 	for _, name := range []string{"one", "two"} {
-		c.makeWritten(name)
+		c.createSQLTable(name)
 	}
 	w := &writeSteps{Controller: c.ctl, c: c}
 	conn := connectBroker(t, w)

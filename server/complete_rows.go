@@ -52,9 +52,8 @@ func (c *consumer) mergeRows() error {
 	}
 	x := c.replayIndex
 	if x == nil {
-		c.keys.work.Lock()
-		defer c.keys.work.Unlock()
-		x = c.keys.index()
+		x = c.keys.lockIndex()
+		defer c.keys.unlockIndex()
 	}
 	view := c.live.Snapshot()
 	defer view.Release()

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -35,7 +36,7 @@ func (c fixedState) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.Wa
 
 func viewOf(t *testing.T, snapshot *pb.WatchEvent) *clusterview.View {
 	t.Helper()
-	view := clusterview.New("server", quiet())
+	view := clusterview.New("server", slog.New(slog.DiscardHandler))
 	var wg sync.WaitGroup
 	wg.Go(func() { view.Run(t.Context(), fixedState{snapshot: snapshot}) })
 	t.Cleanup(wg.Wait)

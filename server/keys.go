@@ -118,6 +118,16 @@ func (k *keySet) index() *upsert.Index {
 	return k.x
 }
 
+// lockIndex returns the current index and prevents other goroutines from advancing or replacing it
+// until unlockIndex.
+func (k *keySet) lockIndex() *upsert.Index {
+	k.work.Lock()
+	return k.index()
+}
+
+// unlockIndex releases the lock of lockIndex.
+func (k *keySet) unlockIndex() { k.work.Unlock() }
+
 // reset replaces the index with an empty one. The caller holds k.work.
 func (k *keySet) reset() {
 	if k.closed {
@@ -131,9 +141,9 @@ func (k *keySet) reset() {
 	old.Close() // outside mu, because the index calls find under its own lock
 }
 
-// covers reports whether the index has all rows of an ended segment, or all rows before a consuming
+// Covers reports whether the index has all rows of an ended segment, or all rows before a consuming
 // one.
-func (k *keySet) covers(seg *pb.Segment) bool {
+func (k *keySet) Covers(seg *pb.Segment) bool {
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		end += api.Numbers(seg)

@@ -18,7 +18,7 @@ const lagProbeTimeout = 5 * time.Second
 // lag would be unknown exactly when it grows.
 //
 // Measurements appear only in reports. They never decide whether a replica has reached the end of
-// its partition (see atEnd).
+// its partition (see AtEnd).
 type lagProbe struct {
 	mu       sync.Mutex
 	measured map[uint32]measuredLag // by partition; replaced, never modified

@@ -282,7 +282,7 @@ func (s *sealedService) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 // rebuild replays a segment's offset range and builds its file. The rows become queryable when the
 // replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
 func (s *sealedService) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	replay := s.consumers.replayer(t)
+	replay := s.consumers.Replayer(t)
 	if replay == nil {
 		return stepFailed(stepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
 	}
@@ -306,9 +306,9 @@ func (s *sealedService) rebuild(ctx context.Context, t *clusterview.Table, seg *
 	return s.buildAndPublish(ctx, t, seg, h)
 }
 
-// replayer returns a function that restores the rows of an ended segment of t, along with its
+// Replayer returns a function that restores the rows of an ended segment of t, along with its
 // closed journal. It returns nil if this server does not consume t.
-func (s *tableSet) replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
+func (s *tableSet) Replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error) {
 	rt := s.runtime(t.Def.ID)
 	if rt == nil {
 		return nil

@@ -126,7 +126,7 @@ func (s *uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 			}
 		}
-		runs, n, err := dec.decode(data)
+		runs, n, err := dec.decodeBlock(data)
 		if err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -92,7 +93,7 @@ func TestBlocksThatAreNeverCommitted(t *testing.T) {
 		return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{Id: id, Name: fmt.Sprint("t", id)}}}
 	}
 	fence := &pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: 10, Id: api.WritePartition, StagedFromMicros: 50}}}
-	gone := neverCommitted(clusterview.New("test", quiet()).State().With([]*pb.Change{table(10), fence, table(12)}))
+	gone := neverCommitted(clusterview.New("test", slog.New(slog.DiscardHandler)).State().With([]*pb.Change{table(10), fence, table(12)}))
 	f := func(id string, staged int64, want bool) {
 		t.Helper()
 		if got := gone(id, time.UnixMicro(staged)); got != want {

@@ -31,12 +31,12 @@ type execConfig struct {
 
 // ingestProgress reports how far ingestion has come. Package consume implements it.
 type ingestProgress interface {
-	// freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
-	freshness(segs []segment.Segment) int64
-	// atEnd reports whether a partition had no more records at some point after the given time.
-	atEnd(table, partition uint32, after time.Time) bool
-	// expectsWrites reports whether the committed rows up to seq are worth waiting for.
-	expectsWrites(table uint32, seq uint64) bool
+	// Freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
+	Freshness(segs []segment.Segment) int64
+	// AtEnd reports whether a partition had no more records at some point after the given time.
+	AtEnd(table, partition uint32, after time.Time) bool
+	// ExpectsWrites reports whether the committed rows up to seq are worth waiting for.
+	ExpectsWrites(table uint32, seq uint64) bool
 }
 
 // execService runs query fragments. It is safe for concurrent use.
@@ -124,7 +124,7 @@ func (s *execService) runFragment(ctx context.Context, end context.CancelCauseFu
 		st, err = s.runLeaf(ctx, end, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.freshness(segs), shown, far.stats()
+	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.Freshness(segs), shown, far.stats()
 	if far.used() {
 		if failure := s.sealed.remoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure
@@ -238,9 +238,9 @@ func cancellationError(ctx context.Context) error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement: %w", cause)
 }
 
-// freshness returns the minimum, over the consuming segments in segs, of the newest record's
+// Freshness returns the minimum, over the consuming segments in segs, of the newest record's
 // timestamp in Unix ms. It returns 0 if there is none.
-func (s *tableSet) freshness(segs []segment.Segment) int64 {
+func (s *tableSet) Freshness(segs []segment.Segment) int64 {
 	oldest := int64(0)
 	for _, seg := range segs {
 		m := seg.Metadata()

@@ -63,11 +63,11 @@ func (c *consumer) confirmGap(ctx context.Context) error {
 	}
 	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true}
 	for _, id := range seg.Serving {
-		peer := st.Instances[id]
-		if id == s.env.Instance.Id || peer.GetGrpcAddr() == "" {
+		replica := st.Instances[id]
+		if id == s.env.Instance.Id || replica.GetGrpcAddr() == "" {
 			continue
 		}
-		err := s.peers.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.requireRows(c.live.Rows() + 1) })
+		err := s.peers.fromPeer(ctx, replica, probe, func(r *copyReader) error { return r.requireRows(c.live.Rows() + 1) })
 		if !errors.Is(err, errFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
 			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
 		}

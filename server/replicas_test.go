@@ -515,28 +515,3 @@ func testMonotonicReadsAcrossReplicas(t *testing.T) {
 		c.awaitEvents(rows)
 	}
 }
-
-// Queries may have seen more rows than a copied journal has, so the next consumer inherits the
-// watermark.
-func TestFloorOutlivesRowsOfPeers(t *testing.T) {
-	testutil.VirtualTime(t, testFloorOutlivesRowsOfPeers)
-}
-
-func testFloorOutlivesRowsOfPeers(t *testing.T) {
-	r := newReplicas(t, 2, 1, 1000, "")
-	a, b := r[0], r[1]
-	a.add(0, 0, 40)
-	b.awaitEvents(40)
-	b.replica.held.Store(true)
-	time.Sleep(1100 * time.Millisecond) // the fetch that is under way ends
-	a.add(0, 40, 60)
-	a.awaitEvents(100)
-	c := b.srv.consumers.allConsumers()[0] // its goroutine waits for records
-	c.watermark = &watermark{seq: 200}
-	if !c.copyJournalFromPeer(t.Context()) {
-		t.Fatal("the rows were not taken")
-	}
-	if f := c.rt.watermarks.take(0); f == nil || f.seq != 200 {
-		t.Errorf("the next consumer gets the floor %v", f)
-	}
-}

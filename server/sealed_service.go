@@ -26,9 +26,9 @@ type sealedConfig struct {
 
 // rowSource recovers segments that have no usable file. Package consume implements it.
 type rowSource interface {
-	// replayer returns a function that restores the rows of an ended segment of t, or nil if this
+	// Replayer returns a function that restores the rows of an ended segment of t, or nil if this
 	// server does not consume t.
-	replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error)
+	Replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error)
 	// stopConsumer stops the consumer of a segment, if any, and waits for it.
 	stopConsumer(name string)
 }

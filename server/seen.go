@@ -59,7 +59,7 @@ func (s *execService) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([
 		case <-grown:
 		case <-time.After(watermarkPoll):
 		case <-end:
-			if m := f.Seen[short]; m.Partition == api.WritePartition && s.consumers.expectsWrites(f.Leaf.Table.ID, m.Seq) {
+			if m := f.Seen[short]; m.Partition == api.WritePartition && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
 				end = time.After(watermarkWait) // a large commit takes a while to be read
 				continue
 			}
@@ -70,10 +70,10 @@ func (s *execService) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([
 	}
 }
 
-// expectsWrites reports whether a query should keep waiting for the committed rows of a table up to
+// ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to
 // seq. It should not if this server has lost contact with the controllers, or if this replica is
 // not making progress and another one serves the rows.
-func (s *tableSet) expectsWrites(table uint32, seq uint64) bool {
+func (s *tableSet) ExpectsWrites(table uint32, seq uint64) bool {
 	t := s.env.view.State().Tables[table]
 	seg := t.WriteSegment()
 	alone := seg == nil || !s.env.othersServe(seg)
@@ -130,14 +130,14 @@ func (s *execService) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool 
 		if m.Partition == api.WritePartition {
 			continue // committed rows always arrive eventually
 		}
-		out[i] = s.consumers.atEnd(f.Leaf.Table.ID, m.Partition, after)
+		out[i] = s.consumers.AtEnd(f.Leaf.Table.ID, m.Partition, after)
 	}
 	return out
 }
 
-// atEnd reports whether a partition's consumer was at the end of the stream after the given time. A
+// AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A
 // paused or stopped consumer also qualifies if no other replica serves the segment.
-func (s *tableSet) atEnd(table, partition uint32, after time.Time) bool {
+func (s *tableSet) AtEnd(table, partition uint32, after time.Time) bool {
 	for _, c := range s.allConsumers() {
 		if c.table.ID != table || c.seg.Partition != partition {
 			continue

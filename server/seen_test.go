@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -47,42 +46,6 @@ func testQueriesWaitForWatermark(t *testing.T) {
 	}
 }
 
-// News of the stream's end counts for the rows that came with it: those that a query
-// took before may be fewer.
-func TestSeenRowsThatComeWithTheEnd(t *testing.T) {
-	t.Parallel() // on the real clock, because the test sleeps while it holds a mutex
-	c := newCluster(t, 1, 1000, "")
-	c.add(0, 0, 150)
-	c.awaitEvents(150)
-	tables := c.srv.consumers
-	tables.mu.Lock() // holds the query where it looks for the stream's end
-	unlock := sync.OnceFunc(tables.mu.Unlock)
-	defer unlock()
-	var reader *consumer
-	for _, reader = range tables.consumers {
-	}
-	answer := make(chan stats.Leaf)
-	go func() {
-		st, err := c.queryWithWatermark(t, 170)
-		if err != nil {
-			t.Error(err)
-		}
-		answer <- st
-	}()
-	time.Sleep(2 * streamDelay) // news are believed from then on
-	added := time.Now()
-	c.add(0, 150, 20)
-	eventually(t, "the last rows, with the end of the stream", func() bool {
-		reader.mu.Lock()
-		defer reader.mu.Unlock()
-		return reader.live.Rows() == 170 && reader.asOf.After(added)
-	})
-	unlock()
-	if st := <-answer; len(st.Shown) != 1 || st.Shown[0].Rows != 170 {
-		t.Errorf("170 rows were seen, the answer has %+v", st.Shown)
-	}
-}
-
 // lateStream simulates batches that were buffered before the consumer fetched them.
 type lateStream struct {
 	*servertest.Stream
@@ -115,7 +78,7 @@ func testWatermarkWithBufferedBatch(t *testing.T) {
 	c.add(0, 0, 100)
 	c.awaitEvents(100)
 	go func() {
-		time.Sleep(3 * streamDelay) // by then the query is waiting for the end of the stream
+		time.Sleep(300 * time.Millisecond) // by then the query is waiting for the end of the stream
 		c.add(0, 100, 20)
 	}()
 	if st, err := c.queryWithWatermark(t, 170); err == nil {

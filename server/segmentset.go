@@ -87,7 +87,7 @@ type handle struct {
 
 // keyIndex is the primary-key index of a segment's partition. Package pkindex implements it.
 type keyIndex interface {
-	covers(*pb.Segment) bool
+	Covers(*pb.Segment) bool
 	index() *upsert.Index
 }
 
@@ -103,7 +103,7 @@ func (s *segmentSet) newHandle(t *clusterview.Table, seg *pb.Segment, state stri
 func (h *handle) setConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.journal = live, j }
 
 // indexed reports whether the primary-key index, if the table has one, covers seg.
-func (h *handle) indexed(seg *pb.Segment) bool { return h.keys == nil || h.keys.covers(seg) }
+func (h *handle) indexed(seg *pb.Segment) bool { return h.keys == nil || h.keys.Covers(seg) }
 
 // decryptedSize returns the decrypted and total bytes of the file. ok is false unless the segment
 // is served from an encrypted file.

@@ -1,31 +1,12 @@
 package server
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
-
-// A consumer whose segment moves away while it fetches rows from a peer raises no alarm.
-func TestCanceledConsumerReportsNoGap(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		c := newCluster(t, 1, 1000, "")
-		c.add(0, 0, 10)
-		c.awaitEvents(10)
-		consumer := c.srv.consumers.allConsumers()[0]
-		c.srv.Close()
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		consumer.stop(ctx, consumer.table, errors.New("rows are missing"))
-		if status, ok := c.srv.env.health.snapshot()[consumer.gapKey()]; ok {
-			t.Errorf("health reports %q", status)
-		}
-	})
-}
 
 // awaitStopped waits until the cluster state shows partition 0 as stopped, and returns the reason.
 func (c *cluster) awaitStopped() string {

@@ -212,7 +212,7 @@ func (d *writeDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 			out.Rejected = append(out.Rejected, ingest.Rejected{Reason: "could not decode the block's rejected records: " + err.Error()})
 		}
 	}
-	runs, n, err := d.decode(records[0].Value)
+	runs, n, err := d.decodeBlock(records[0].Value)
 	if err != nil {
 		out.Rejected = append(out.Rejected, ingest.Rejected{Reason: err.Error()})
 	} else {
@@ -221,7 +221,7 @@ func (d *writeDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.RecordRows = append(out.RecordRows, uint32(out.Rows.N))
 }
 
-func (d *writeDecoder) decode(data []byte) ([]column.Encoded, int, error) {
+func (d *writeDecoder) decodeBlock(data []byte) ([]column.Encoded, int, error) {
 	runs, n, err := rowblock.Decode(data)
 	if err != nil {
 		return nil, 0, err

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // archivedCluster has one server, a table "w", and a controller that archives to the deep store.
@@ -76,7 +77,7 @@ func (c *archivedCluster) awaitRestorable(want uint64) {
 type slowReads struct{ objstore.Store }
 
 func (s slowReads) Get(ctx context.Context, key string) (io.ReadCloser, error) {
-	if strings.HasPrefix(key, "writes/") && !sleep(ctx, 3*time.Second) {
+	if strings.HasPrefix(key, "writes/") && !instance.Sleep(ctx, 3*time.Second) {
 		return nil, ctx.Err()
 	}
 	return s.Store.Get(ctx, key)
@@ -116,7 +117,7 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 		c := newArchivedCluster(t)
 		rows := c.write()
 		// A feeder that never stops must not prevent the upload.
-		c.srv.feeds.sessions.Add(1)
+		c.srv.feeds.Sessions.Add(1)
 		c.disconnect() // a process closes its listeners first
 		c.srv.Drain(t.Context())
 		c.srv.Close()

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -52,7 +53,7 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 	change(&cfg)
 	t := *st
 	t.Def = &def
-	c.srv.consumers.ensureTable(&t)
+	c.srv.consumers.EnsureTable(&t)
 }
 
 // A config change applies to the consuming segment without losing its rows.
@@ -141,7 +142,7 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	// A replay of the first segment still uses the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	mustRemove(t, c.srv.env.segmentPath(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
+	mustRemove(t, c.srv.env.SegmentPath(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
 	c.start()
 	c.awaitEvents(52)
 	check()
@@ -157,7 +158,7 @@ func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
 		c.call("PUT", "/schemas/events", []byte(widerSchema))
 		eventually(t, "a proposal to end the segment", func() bool { return c.link.proposed.Load() != nil })
 		c.stream.Add(0, `{"user":"a","city":"after","n":50}`)
-		time.Sleep(proposeTimeout) // In virtual time: the consumer has the chance to take the record.
+		time.Sleep(instance.ProposeTimeout) // In virtual time: the consumer has the chance to take the record.
 		c.link.down.Store(false)
 		c.awaitEvents(51)
 		if got := c.cities(); got != "after:1" {
@@ -247,7 +248,7 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 	c.add(0, 0, 250)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 2 })
 	c.srv.Close()
-	mustRemove(t, c.srv.env.segmentDir())
+	mustRemove(t, c.srv.env.SegmentDir())
 	c.start()
 	c.awaitEvents(250)
 	c.deep.down.Store(false)
@@ -288,11 +289,11 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				}
 				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 				eventually(t, "an empty data folder", func() bool {
-					files, _ := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*"))
+					files, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*"))
 					return len(files) == 0
 				})
-				eventually(t, "no consumer", func() bool { return len(c.srv.consumers.allConsumers()) == 0 && len(c.srv.segments.all()) == 0 })
-				if held := c.srv.segments.memory.held.Load(); held != 0 {
+				eventually(t, "no consumer", func() bool { return len(c.srv.consumers.All()) == 0 && len(c.srv.segments.All()) == 0 })
+				if held := c.srv.segments.Memory.Held.Load(); held != 0 {
 					t.Errorf("%d bytes are still counted", held)
 				}
 			})
@@ -325,7 +326,7 @@ func testSweepAtStart(t *testing.T) {
 	c.awaitEvents(150)
 	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	dir := filepath.Dir(path)
 	write := func(name string) string {
@@ -404,7 +405,7 @@ func testDrain(t *testing.T) {
 	c.awaitEvents(50)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	c.srv.env.waitForSegments = time.Hour
+	c.srv.env.WaitForSegments = time.Hour
 	long := make(chan error, 1)
 	go func() { // waits for a segment that never arrives
 		_, err := c.srv.Execute(t.Context(), "long", &plan.Fragment{Segments: []string{"x"}}, nil)
@@ -413,7 +414,7 @@ func testDrain(t *testing.T) {
 	synctest.Wait()
 	ended := make(chan struct{})
 	go func() { defer close(ended); c.srv.Drain(ctx) }()
-	eventually(t, "the consumer stops", func() bool { return len(c.srv.consumers.allConsumers()) == 0 })
+	eventually(t, "the consumer stops", func() bool { return len(c.srv.consumers.All()) == 0 })
 	c.add(0, 50, 50)
 	time.Sleep(50 * time.Millisecond)
 	if n, _, err := c.total(); n != 50 || err != nil {
@@ -460,7 +461,7 @@ func testSegmentDownload(t *testing.T) {
 			t.Errorf("%s from %s: %d, want %d", path, from, w.Code, want)
 		}
 	}
-	want, err := os.ReadFile(c.srv.env.segmentPath(seg.TableId, seg.Name))
+	want, err := os.ReadFile(c.srv.env.SegmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // TestCrashAtEveryFileOperation fails the disk at the first operation, the second, and so on. Each
@@ -56,7 +57,7 @@ func testDiskFaultPasses(t *testing.T) {
 	c.awaitEvents(350)
 	eventually(t, "the fault is visible", func() bool {
 		for _, r := range c.srv.heartbeat().Segments {
-			if r.State == stateError && r.Error != "" {
+			if r.State == segstore.StateError && r.Error != "" {
 				return true
 			}
 		}
@@ -65,7 +66,7 @@ func testDiskFaultPasses(t *testing.T) {
 	broken.down.Store(false)
 	c.awaitDurable(3)
 	c.awaitEvents(350)
-	if p := c.srv.segments.memory.pending.Load(); p != 0 {
+	if p := c.srv.segments.Memory.Pending.Load(); p != 0 {
 		t.Errorf("%d bytes wait for builds that are done", p)
 	}
 }

@@ -27,7 +27,7 @@ func testTruncatedFileHeals(t *testing.T) {
 	c.add(0, 0, 2500)
 	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func testUnopenedFileIsKept(t *testing.T) {
 	c.add(0, 0, 250)
 	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	before, err := os.Stat(path)
 	if err != nil {
@@ -96,7 +96,7 @@ func testScrubRestores(t *testing.T) {
 	c.add(0, 0, 1500)
 	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	file := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	file := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	object := strings.TrimPrefix(seg.Uri, "file://")
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -133,10 +133,10 @@ func testRepairKeepsObjectOfOwner(t *testing.T) {
 	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	dropped := &pb.Segment{Name: "of_a_clone", FileOf: seg.Name, TableId: seg.TableId, Uri: seg.Uri, Crc: seg.Crc, Bytes: seg.Bytes}
-	if err := os.Link(c.srv.env.segmentPath(seg.TableId, seg.Name), c.srv.env.segmentPath(seg.TableId, dropped.Name)); err != nil {
+	if err := os.Link(c.srv.env.SegmentPath(seg.TableId, seg.Name), c.srv.env.SegmentPath(seg.TableId, dropped.Name)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.srv.sealed.repairObject(t.Context(), dropped); err != nil {
+	if err := c.srv.sealed.RepairObject(t.Context(), dropped); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(strings.TrimPrefix(seg.Uri, "file://")); err != nil {
@@ -165,7 +165,7 @@ func testScrubReports(t *testing.T) {
 				return r.Name == seg.Name && strings.Contains(r.Error, "it is missing")
 			})
 	})
-	whole, err := os.ReadFile(c.srv.env.segmentPath(seg.TableId, seg.Name))
+	whole, err := os.ReadFile(c.srv.env.SegmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

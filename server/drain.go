@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // handOverTimeout limits each wait for the controllers during shutdown.
@@ -17,13 +18,13 @@ func (s *Server) Leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	s.serving.leaving.Store(true)
-	s.env.requestHeartbeat()
-	_, err := s.env.view.WaitFor(ctx, func(st *clusterview.State) bool {
+	s.env.RequestHeartbeat()
+	_, err := s.env.View.WaitFor(ctx, func(st *clusterview.State) bool {
 		in := st.Instances[s.env.Instance.Id]
 		return in == nil || in.Starting
 	})
 	if err != nil {
-		s.env.log.Warn("could not notify brokers of shutdown", "err", err)
+		s.env.Log.Warn("could not notify brokers of shutdown", "err", err)
 	}
 	s.handOver(ctx)
 }
@@ -33,15 +34,15 @@ func (s *Server) Leave(ctx context.Context) {
 // copies are uploaded, or until ctx is done. New fragments are still accepted; brokers stop sending
 // them.
 func (s *Server) Drain(ctx context.Context) {
-	s.env.draining.Store(true)
-	s.env.requestHeartbeat()
-	s.env.requestReconcile() // uploads no longer wait for their turn
+	s.env.Draining.Store(true)
+	s.env.RequestHeartbeat()
+	s.env.RequestReconcile() // uploads no longer wait for their turn
 	s.handOver(ctx)
-	s.consumers.cancelConsumers()
+	s.consumers.CancelConsumers()
 	if err := s.archiveBlocks(ctx); err != nil {
-		s.env.log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
+		s.env.Log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
 	}
-	for (s.fragments.running() > 0 || s.hasSoleCopies()) && sleep(ctx, 20*time.Millisecond) {
+	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && instance.Sleep(ctx, 20*time.Millisecond) {
 	}
 }
 
@@ -51,9 +52,9 @@ func (s *Server) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	var off []string
-	for _, c := range s.consumers.allConsumers() {
-		seg := s.env.view.State().Segment(c.tableID(), c.name())
-		if seg != nil && s.env.serves(seg) && s.env.othersServe(seg) {
+	for _, c := range s.consumers.All() {
+		seg := s.env.View.State().Segment(c.TableID(), c.Name())
+		if seg != nil && s.env.Serves(seg) && s.env.OthersServe(seg) {
 			off = append(off, seg.Name)
 		}
 	}
@@ -61,19 +62,40 @@ func (s *Server) handOver(ctx context.Context) {
 		return
 	}
 	if err := s.reportServing(ctx, nil, off); err != nil {
-		s.env.log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
+		s.env.Log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
 	}
 }
 
 // hasSoleCopies reports whether a committed segment that no other server serves still awaits
 // upload. Failed uploads do not count, so a deep-store outage does not block shutdown.
 func (s *Server) hasSoleCopies() bool {
-	st := s.env.view.State()
-	for _, h := range s.segments.all() {
-		seg := st.Segment(h.tableID, h.name)
-		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.assigned(seg) && !s.env.othersServe(seg) && !s.env.tasks.failed(seg.Name) {
+	st := s.env.View.State()
+	for _, h := range s.segments.All() {
+		seg := st.Segment(h.TableID, h.Name)
+		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.Assigned(seg) && !s.env.OthersServe(seg) && !s.env.Tasks.Failed(seg.Name) {
 			return true
 		}
 	}
 	return false
+}
+
+const (
+	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
+	finalArchiveTimeout = 10 * time.Second
+	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
+	feederStopTimeout  = 3 * time.Second
+	feederPollInterval = 20 * time.Millisecond
+)
+
+// archiveBlocks uploads the committed blocks of this server's tables that the leader has not
+// archived yet. It has its own timeout, because running queries may have used up the drain timeout.
+func (s *Server) archiveBlocks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
+	defer cancel()
+	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
+	// on an unreachable stream, must not use up the time for the upload.
+	deadline := time.Now().Add(feederStopTimeout)
+	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && instance.Sleep(ctx, feederPollInterval) {
+	}
+	return s.writes.Archive(ctx, s.cfg.Standalone)
 }

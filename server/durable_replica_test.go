@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // A replica that holds its rows only in memory must not replace one that has them on disk.
@@ -25,7 +26,7 @@ func TestReplicaWithFullDiskDoesNotCount(t *testing.T) {
 		full.disk.dead.Store(true)
 		old.srv.Close()
 		testutil.EventuallyWithin(t, 10*time.Minute, func() error {
-			if c := full.srv.consumers.consumer(consuming().Name); c == nil || c.describe().Rows != 100 {
+			if c := full.srv.consumers.Consumer(consuming().Name); c == nil || c.Describe().Rows != 100 {
 				return errors.New("the second server has not read the stream")
 			}
 			return nil
@@ -34,7 +35,7 @@ func TestReplicaWithFullDiskDoesNotCount(t *testing.T) {
 		if slices.Contains(consuming().Serving, full.id) {
 			t.Error("the replica counts as serving")
 		}
-		if got := full.srv.heartbeat().Segments[0]; got.State != stateError || got.Error == "" {
+		if got := full.srv.heartbeat().Segments[0]; got.State != segstore.StateError || got.Error == "" {
 			t.Errorf("the replica reports %v", got)
 		}
 		full.disk.dead.Store(false)

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // sealedRows counts the rows of all ended segments.
@@ -44,7 +45,7 @@ func TestQueriesDuringFaults(t *testing.T) {
 			}
 			least := c.sealedRows()
 			n, _, err := c.total()
-			var miss *MissingError
+			var miss *segstore.MissingError
 			switch most := produced.Load(); {
 			case errors.As(err, &miss):
 			case err != nil:
@@ -135,11 +136,11 @@ func TestNothingStaysRetained(t *testing.T) {
 	}
 	seen := map[segment.Segment]bool{}
 	note := func() {
-		for _, h := range c.srv.segments.all() {
-			if !h.isSealed() {
+		for _, h := range c.srv.segments.All() {
+			if !h.IsSealed() {
 				continue
 			}
-			if seg, ok := h.acquire(); ok {
+			if seg, ok := h.Acquire(); ok {
 				seen[seg] = true
 				seg.Release()
 			}
@@ -164,7 +165,7 @@ func TestNothingStaysRetained(t *testing.T) {
 			t.Errorf("segment %s is still open", seg.Metadata().Name)
 		}
 	}
-	if n := c.srv.segments.memory.held.Load(); n != 0 {
+	if n := c.srv.segments.Memory.Held.Load(); n != 0 {
 		t.Errorf("%d bytes are still counted", n)
 	}
 }

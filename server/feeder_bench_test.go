@@ -41,9 +41,9 @@ func BenchmarkFeed(b *testing.B) {
 				return false
 			}
 			taken := uint64(0)
-			for _, x := range c.srv.consumers.allConsumers() {
-				if seg := t.Segment(x.name()); seg != nil {
-					taken = seg.FirstSeq + x.describe().Rows
+			for _, x := range c.srv.consumers.All() {
+				if seg := t.Segment(x.Name()); seg != nil {
+					taken = seg.FirstSeq + x.Describe().Rows
 				}
 			}
 			return taken == records*quotes

@@ -12,12 +12,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 const (
@@ -163,7 +161,7 @@ func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEn
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feeds.maxBufferedBytes = 4 << 10 } // force open commits to spill
+	c.tune = func(s *Server) { s.feeds.MaxBufferedBytes = 4 << 10 } // force open commits to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -243,7 +241,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 		c.srv.peerSlots <- struct{}{}
 	}
 	st := c.srv.View().State()
-	if !c.srv.feeds.peerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
+	if !c.srv.feeds.PeerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
 		t.Error("a busy server seems to be away")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {
@@ -256,7 +254,7 @@ func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOf
 
 func testOffsetsOfFedTable(t *testing.T) {
 	c := newController(t, 1)
-	c.tune = func(s *Server) { s.feeds.electionInterval = 10 * time.Millisecond }
+	c.tune = func(s *Server) { s.feeds.ElectionInterval = 10 * time.Millisecond }
 	c.start()
 	c.serveController()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
@@ -278,8 +276,8 @@ func testOffsetsOfFedTable(t *testing.T) {
 		t.Error("the table is not paused")
 	}
 	eventually(t, "the feeder rests", func() bool {
-		reports := c.srv.consumers.feedReports()
-		return len(reports) == 1 && reports[0].State == consumerPaused
+		reports := c.srv.consumers.FeedReports()
+		return len(reports) == 1 && reports[0].State == streams.ConsumerPaused
 	})
 	eventually(t, "the pause status omits the segment of SQL writes", func() bool {
 		var p pauseStatus
@@ -347,7 +345,7 @@ func TestFeederFailover(t *testing.T) { testutil.VirtualTime(t, testFeederFailov
 func testFeederFailover(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) {
-		s.feeds.electionInterval, s.feeds.failoverAfter, s.feeds.recheckInterval = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+		s.feeds.ElectionInterval, s.feeds.FailoverAfter, s.feeds.RecheckInterval = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
 	}
 	both := [2]*unreachableStream{{Stream: c.stream}, {Stream: c.stream}}
 	c.open = func() ingest.Source { return both[0] }
@@ -362,7 +360,7 @@ func testFeederFailover(t *testing.T) {
 	feeds := func() int {
 		for i, s := range servers {
 			if t := s.View().State().TableByName("fed"); t != nil && t.Def != nil {
-				if len(s.consumers.feedReports()) > 0 {
+				if len(s.consumers.FeedReports()) > 0 {
 					return i
 				}
 			}
@@ -384,27 +382,4 @@ func testFeederFailover(t *testing.T) {
 	both[first].away.Store(false)
 	both[1-first].away.Store(true)
 	add()
-}
-
-// A reader must stop after a failed send, or its next part would claim the lost part's offsets.
-func TestNothingFollowsLostPart(t *testing.T) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	at := &pb.FedPartition{OffsetText: "1"}
-	r := &partitionReader{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
-	if err := r.send(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
-		t.Errorf("error %v, at %v", err, r.at)
-	}
-}
-
-// All rejected records are counted, but only a bounded number are retained.
-func TestRejectedRecordsAreBounded(t *testing.T) {
-	var s feedStatus
-	batch := rejectedRecords{Count: 700, List: make([]segment.RowError, 700)}
-	for range 5 {
-		s.setRejected(s.pendingRejected(batch))
-	}
-	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
-		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
-	}
 }

@@ -30,7 +30,7 @@ func testStaleServerRejectsFragment(t *testing.T) {
 		_, err = c.srv.Execute(t.Context(), "q", f, func(b *column.Batch) error { rows += b.N; return nil })
 		return rows, err
 	}
-	c.srv.env.waitForSegments = 50 * time.Millisecond
+	c.srv.env.WaitForSegments = 50 * time.Millisecond
 	release := c.link.lag.hold(t)
 	c.call("PUT", "/tables/events", eventTable(1, 1000, `,"realtime.segment.flush.threshold.segment.size":"77M"`))
 	newer := *leaf.Table
@@ -50,7 +50,7 @@ func testStaleServerRejectsFragment(t *testing.T) {
 	if a, err := executeOverGRPC(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
 		t.Errorf("over the network: %+v, %v", a, err)
 	}
-	c.srv.env.waitForSegments = testutil.Timeout
+	c.srv.env.WaitForSegments = testutil.Timeout
 	go func() {
 		time.Sleep(20 * time.Millisecond)
 		release()

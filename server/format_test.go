@@ -25,7 +25,7 @@ func testSegmentsForAnOlderRelease(t *testing.T) {
 		if _, err := c.ctl.Register(t.Context(), &pb.RegisterRequest{Instance: in}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the server knows of it", func() bool { return c.srv.env.segmentFormat() == form })
+		eventually(t, "the server knows of it", func() bool { return c.srv.env.SegmentFormat() == form })
 		recs := make([]string, rows)
 		for k := range recs {
 			n := i*rows + k
@@ -36,7 +36,7 @@ func testSegmentsForAnOlderRelease(t *testing.T) {
 	}
 	c.awaitEvents(2 * rows)
 	for i, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		file, err := immutable.Open(vfs.OS, c.srv.env.segmentPath(seg.TableId, seg.Name), immutable.Options{})
+		file, err := immutable.Open(vfs.OS, c.srv.env.SegmentPath(seg.TableId, seg.Name), immutable.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

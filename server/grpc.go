@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -14,7 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/blocks"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // grpcServer is the query service over the network: fragments in, Arrow IPC
@@ -64,7 +68,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	}
 	if err != nil {
 		if cause := sqlerr.Cause(err); cause != "" {
-			g.s.env.log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
+			g.s.env.Log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
 		}
 		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // failed work is metered too
 	}
@@ -77,7 +81,7 @@ func queryError(err error) *pb.QueryError {
 	if errors.As(err, &se) {
 		e.Hint, e.Position = se.Hint, int32(se.Position)
 	}
-	var missing *MissingError
+	var missing *segstore.MissingError
 	if errors.As(err, &missing) {
 		e.MissingSegments = missing.Segments
 		if missing.Behind() != "" {
@@ -131,4 +135,57 @@ func (g grpcServer) SystemTable(ctx context.Context, r *pb.SystemTableRequest) (
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return &pb.SystemTableResponse{Batch: raw}, nil
+}
+
+// StageBlock implements pb.ServerServer.
+func (g grpcServer) StageBlock(ctx context.Context, r *pb.StageBlockRequest) (*pb.StageBlockResponse, error) {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return nil, err
+	}
+	return &pb.StageBlockResponse{}, api.ToStatus(g.s.StageBlock(ctx, r.Block, r.Data))
+}
+
+// DropBlocks implements pb.ServerServer.
+func (g grpcServer) DropBlocks(ctx context.Context, r *pb.DropBlocksRequest) (*pb.DropBlocksResponse, error) {
+	return &pb.DropBlocksResponse{}, api.ToStatus(g.s.DropBlocks(ctx, r.Ids))
+}
+
+// FetchBlock implements pb.ServerServer.
+func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.FetchBlockResponse, error) {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return nil, err
+	}
+	data, err := g.s.writes.Blocks.Get(r.Id)
+	switch {
+	case errors.Is(err, blocks.ErrNone):
+		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))
+	case err != nil: // the block may still exist
+		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "block %s: %v", r.Id, err))
+	}
+	return &pb.FetchBlockResponse{Data: data}, nil
+}
+
+// Exchange implements pb.ServerServer.
+func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, pb.ExchangeReply]) error {
+	c, err := from.Recv()
+	if err != nil {
+		return err
+	}
+	if err := checkVersion(c.ProtocolVersion); err != nil {
+		return err
+	}
+	in, err := g.s.fragments.Stages.Inlet(from.Context(), c.Stage, int(c.Port), "server "+c.From)
+	for err == nil {
+		if c, err = from.Recv(); err != nil || c.Last {
+			in.End(err)
+			break
+		}
+		if err = in.Put(exchange.Rows{Encoded: c.Batch}); err != nil {
+			in.End(nil) // the reading stage already has any error
+		}
+	}
+	if err != nil && !errors.Is(err, exchange.ErrEnough) {
+		return api.ToStatus(err)
+	}
+	return from.SendAndClose(&pb.ExchangeReply{})
 }

@@ -168,7 +168,7 @@ func testFragmentsEnd(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.awaitEvents(10)
-	c.srv.env.waitForSegments = time.Hour
+	c.srv.env.WaitForSegments = time.Hour
 	client := c.client()
 	leaf, _ := c.leaf()
 	ask := func(ctx context.Context, timeout time.Duration) (wireResult, error) {
@@ -186,7 +186,7 @@ func testFragmentsEnd(t *testing.T) {
 		if err != nil || a.err.GetSqlstate() != want {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}
-		if n := c.srv.fragments.running(); n != 0 {
+		if n := c.srv.fragments.Running(); n != 0 {
 			t.Errorf("%s: %d fragments still run", name, n)
 		}
 	}
@@ -205,5 +205,5 @@ func testFragmentsEnd(t *testing.T) {
 	if _, err := ask(ctx, time.Minute); err == nil {
 		t.Error("no error for a client that is gone")
 	}
-	eventually(t, "the fragment ends with its client", func() bool { return c.srv.fragments.running() == 0 })
+	eventually(t, "the fragment ends with its client", func() bool { return c.srv.fragments.Running() == 0 })
 }

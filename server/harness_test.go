@@ -33,6 +33,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -351,7 +352,7 @@ func (c *cluster) tryStart() error {
 	}
 	c.srv = s
 	c.t.Cleanup(func() {
-		if c.t.Failed() && s.env.ctx.Err() == nil {
+		if c.t.Failed() && s.env.Ctx.Err() == nil {
 			c.t.Log(describeServer(s))
 		}
 		s.Close()
@@ -471,11 +472,11 @@ func (c *cluster) total() (count, sum int64, err error) { return c.totalOf(c.srv
 // totalOf is like total, for a broker with the given state.
 func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	if !st.Synced {
-		return 0, 0, &MissingError{Reason: "the state is not known yet"}
+		return 0, 0, &segstore.MissingError{Reason: "the state is not known yet"}
 	}
 	t := st.TableByName("events")
 	if t == nil || t.Def == nil { // a broker would fail the query; it would not return 0
-		return 0, 0, &MissingError{Reason: "the table is not known yet"}
+		return 0, 0, &segstore.MissingError{Reason: "the table is not known yet"}
 	}
 	var names, consuming []string
 	for name, seg := range t.Segments {
@@ -570,7 +571,7 @@ func describeServer(s *Server) string {
 	beat := s.heartbeat()
 	fmt.Fprintf(&b, "%s at index %d: health %q", s.env.Instance.Id, s.View().State().Index, beat.Health)
 	for _, seg := range beat.Segments {
-		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.env.tasks.busy(seg.Name))
+		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.env.Tasks.Busy(seg.Name))
 	}
 	for _, consumer := range beat.Consumers {
 		fmt.Fprintf(&b, "\n  consumer %v", consumer)

@@ -12,31 +12,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // runHeartbeatLoop registers this server and reports its state until it closes.
 func (s *Server) runHeartbeatLoop() {
 	var told registration
-	var wait backoff
-	for s.env.ctx.Err() == nil {
+	var wait instance.Backoff
+	for s.env.Ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
 		err := s.sendHeartbeat(&told)
-		if err != nil && s.env.ctx.Err() == nil {
-			s.env.health.set("controller", err.Error())
-			pause = wait.next()
+		if err != nil && s.env.Ctx.Err() == nil {
+			s.env.Health.Set("controller", err.Error())
+			pause = wait.Next()
 		} else {
-			s.env.health.set("controller", "ok")
-			wait.reset()
+			s.env.Health.Set("controller", "ok")
+			wait.Reset()
 		}
 		s.waitForHeartbeat(pause)
-	}
-}
-
-// requestHeartbeat triggers a heartbeat without blocking.
-func (e *serverEnv) requestHeartbeat() {
-	select {
-	case e.heartbeatRequests <- struct{}{}:
-	default:
 	}
 }
 
@@ -46,8 +40,8 @@ func (s *Server) waitForHeartbeat(pause time.Duration) {
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-s.env.heartbeatRequests:
-	case <-s.env.ctx.Done():
+	case <-s.env.HeartbeatRequests:
+	case <-s.env.Ctx.Done():
 	}
 }
 
@@ -58,9 +52,9 @@ type registration struct {
 }
 
 func (s *Server) sendHeartbeat(told *registration) error {
-	ctx, cancel := context.WithTimeout(s.env.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(s.env.Ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.env.starting.Load() || s.serving.leaving.Load()}); *told != now {
+	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *told != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
@@ -81,17 +75,17 @@ func (s *Server) sendHeartbeat(told *registration) error {
 func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
 	r := &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, AppliedIndex: s.sealed.appliedIndex(s.env.view.State().Index),
-		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.env.draining.Load(), Wiped: s.wiped.Load(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, AppliedIndex: s.sealed.AppliedIndex(s.env.View.State().Index),
+		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.env.Draining.Load(), Wiped: s.wiped.Load(),
 	}
 	r.Usage = &pb.Usage{}
 	r.Usage.Cpu, r.Usage.Queue = s.usage.Read()
 	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
 	failures := s.failures()
 	var disk, pending float64
-	for _, h := range s.segments.all() {
-		info := h.info()
-		sr := &pb.SegmentReport{Name: info.Name, State: h.reportedState(info.State), Bytes: info.Bytes, SupersededRows: h.superseded.Load()}
+	for _, h := range s.segments.All() {
+		info := h.Info()
+		sr := &pb.SegmentReport{Name: info.Name, State: h.ReportedState(info.State), Bytes: info.Bytes, SupersededRows: h.Superseded.Load()}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
 		}
@@ -99,32 +93,45 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 			sr.Error = info.Err.Error()
 		} else if err := failures[info.Name]; err != nil {
 			sr.Error = err.Error()
-		} else if sr.State != info.State && sr.State == stateError {
+		} else if sr.State != info.State && sr.State == segstore.StateError {
 			sr.Error = "could not write the rows to disk; this replica holds them only in memory"
 		}
 		delete(failures, info.Name)
 		if info.Remote {
-			sr.Layout = s.sealed.reportedLayout(info)
+			sr.Layout = s.sealed.ReportedLayout(info)
 		}
 		if info.Sealed {
 			sr.Layout = info.Meta.Layout
 			disk += float64(info.Bytes)
-			if seg := s.env.view.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
+			if seg := s.env.View.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
 				pending++
 			}
 		}
 		r.Segments = append(r.Segments, sr)
 	}
 	for name, err := range failures {
-		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: stateError, Error: err.Error()})
+		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: segstore.StateError, Error: err.Error()})
 	}
 	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
-	s.env.metrics.diskBytes.Set(disk)
-	s.env.metrics.pendingUploads.Set(pending)
-	s.env.metrics.memoryHeld.Set(float64(s.segments.memory.held.Load()))
-	for _, c := range s.consumers.allConsumers() {
-		r.Consumers = append(r.Consumers, c.describe())
+	s.env.Metrics.DiskBytes.Set(disk)
+	s.env.Metrics.PendingUploads.Set(pending)
+	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))
+	for _, c := range s.consumers.All() {
+		r.Consumers = append(r.Consumers, c.Describe())
 	}
-	r.Consumers = append(r.Consumers, s.consumers.feedReports()...)
+	r.Consumers = append(r.Consumers, s.consumers.FeedReports()...)
 	return r
+}
+
+// countSupersededRows periodically counts, for each segment of an upsert or deduplicated table,
+// the rows that queries no longer see. Heartbeats report the counts. The heartbeat goroutine must
+// not compute them, because a key index can stay locked while it reads from the deep store.
+func (s *Server) countSupersededRows() {
+	for instance.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
+		for _, h := range s.segments.All() {
+			if h.Keys != nil {
+				h.CountSuperseded()
+			}
+		}
+	}
 }

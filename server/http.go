@@ -37,8 +37,8 @@ func (s *Server) Gate() *auth.Gate { return s.gate }
 
 func (s *Server) serveConsumers(w http.ResponseWriter, _ *http.Request) {
 	reports := []any{}
-	for _, c := range s.consumers.allConsumers() {
-		reports = append(reports, c.describe())
+	for _, c := range s.consumers.All() {
+		reports = append(reports, c.Describe())
 	}
 	writeJSON(w, reports)
 }
@@ -59,8 +59,8 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 		Error     string `json:"error,omitempty"`
 	}
 	rows := []row{}
-	for _, h := range s.segments.all() {
-		info := h.info()
+	for _, h := range s.segments.All() {
+		info := h.Info()
 		r := row{Name: info.Name, Table: info.Table, Partition: info.Partition, State: info.State, Bytes: info.Bytes}
 		if info.Meta != nil {
 			r.Rows = info.Meta.NumDocs
@@ -75,12 +75,12 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 
 // serveSegment sends a sealed file. The path is built from a known segment, never from the request.
 func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
-	h := s.segments.get(r.PathValue("name"))
-	if h == nil || !h.hasFile() || strconv.Itoa(int(h.tableID)) != r.PathValue("table") {
+	h := s.segments.Get(r.PathValue("name"))
+	if h == nil || !h.HasFile() || strconv.Itoa(int(h.TableID)) != r.PathValue("table") {
 		http.Error(w, "no such sealed segment on this server", http.StatusNotFound)
 		return
 	}
-	f, err := s.env.FS.Open(s.env.segmentPath(h.tableID, h.name))
+	f, err := s.env.FS.Open(s.env.SegmentPath(h.TableID, h.Name))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -91,13 +91,5 @@ func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	http.ServeContent(w, r, filepath.Base(h.name)+".seg", time.Time{}, io.NewSectionReader(f, 0, size))
-}
-
-// running returns the number of running fragments.
-func (s *execService) running() int {
-	q := s.queries
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.m)
+	http.ServeContent(w, r, filepath.Base(h.Name)+".seg", time.Time{}, io.NewSectionReader(f, 0, size))
 }

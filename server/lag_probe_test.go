@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // awaitLag waits until the server reports a lag for partition 0 of a stream, and returns the report.
@@ -28,17 +29,17 @@ func TestLagOfIdleAndPausedPartitions(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.serveController()
-		c.awaitLag(consumerConsuming, 0) // the partition has never had a record
+		c.awaitLag(streams.ConsumerConsuming, 0) // the partition has never had a record
 		c.add(0, 0, 1000)
 		c.awaitDurable(1)
-		c.awaitLag(consumerConsuming, 0) // the new segment has not fetched a batch
+		c.awaitLag(streams.ConsumerConsuming, 0) // the new segment has not fetched a batch
 		c.callJSON("POST", "/tables/events/pauseConsumption", "", &struct{}{})
-		c.awaitLag(consumerPaused, 0)
+		c.awaitLag(streams.ConsumerPaused, 0)
 		time.Sleep(time.Minute)
 		c.add(0, 1000, 100)
 		time.Sleep(30 * time.Second)
 		c.restart()
-		r := c.awaitLag(consumerPaused, 100)
+		r := c.awaitLag(streams.ConsumerPaused, 100)
 		if age := time.Duration(r.LagMillis) * time.Millisecond; age < 30*time.Second || age > 45*time.Second {
 			t.Errorf("lag of %v, want the age of the first unread record, about 30s", age)
 		}
@@ -63,15 +64,15 @@ func (c *cluster) awaitUnknownLag() {
 func TestLagOfPausedTemporalTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
-		c.tune = func(s *Server) { s.feeds.electionInterval = 10 * time.Millisecond }
+		c.tune = func(s *Server) { s.feeds.ElectionInterval = 10 * time.Millisecond }
 		c.start()
 		c.serveController()
 		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
-		c.awaitLag(consumerConsuming, 0)
+		c.awaitLag(streams.ConsumerConsuming, 0)
 		c.callJSON("POST", "/tables/fed/pauseConsumption", "", &struct{}{})
-		c.awaitLag(consumerPaused, 0)
+		c.awaitLag(streams.ConsumerPaused, 0)
 		c.restart() // this process has never read the stream
 		c.stream.Add(0, `{"id":1}`, `{"id":2}`)
-		c.awaitLag(consumerPaused, 2)
+		c.awaitLag(streams.ConsumerPaused, 2)
 	})
 }

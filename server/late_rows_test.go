@@ -27,7 +27,7 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	c.stream.Add(0, record("a", 100, 5), record("c", 10, 1))
 	c.awaitDurable(2)
 	c.stream.Add(0, record("b", 100, 5)) // stays in the consuming segment
-	eventually(t, "the last row is indexed", func() bool { return c.srv.keys.all()[0].index().Next() == 5 })
+	eventually(t, "the last row is indexed", func() bool { return c.srv.keys.All()[0].Index().Next() == 5 })
 	c.shows(3, 12)
 
 	oldest := c.srv.View().State().TableByName("events").Sorted()[0]

@@ -87,9 +87,9 @@ func (c *cluster) awaitEmpty() {
 	c.t.Helper()
 	eventually(c.t, c.id+" is empty", func() bool {
 		files, _ := filepath.Glob(filepath.Join(c.data, "segments", "*", "*"))
-		return len(c.srv.segments.all()) == 0 && len(c.srv.consumers.allConsumers()) == 0 && len(files) == 0
+		return len(c.srv.segments.All()) == 0 && len(c.srv.consumers.All()) == 0 && len(files) == 0
 	})
-	if n := c.srv.segments.memory.held.Load(); n != 0 {
+	if n := c.srv.segments.Memory.Held.Load(); n != 0 {
 		c.t.Errorf("%s still counts %d bytes", c.id, n)
 	}
 }
@@ -133,10 +133,10 @@ func testPartitionGoesOnElsewhere(t *testing.T) {
 	b := a.second()
 	a.move(b.id, func(seg *pb.Segment) bool { return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING })
 	b.add(0, 150, 30)
-	eventually(t, "the partition has moved", func() bool { return len(a.srv.consumers.allConsumers()) == 0 && len(a.srv.segments.all()) == 1 })
+	eventually(t, "the partition has moved", func() bool { return len(a.srv.consumers.All()) == 0 && len(a.srv.segments.All()) == 1 })
 	a.srv.Close()
 	a.start()
-	eventually(t, "the sealed segment is loaded", func() bool { _, ready := a.srv.Health(); return ready && len(a.srv.segments.all()) == 1 })
+	eventually(t, "the sealed segment is loaded", func() bool { _, ready := a.srv.Health(); return ready && len(a.srv.segments.All()) == 1 })
 	if n, _, err := a.totalOf(old); err == nil {
 		t.Errorf("%d rows of 180, and no error", n)
 	}

@@ -7,36 +7,27 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // reconcileInterval is how often the reconcile loop runs without a state change, to retry failures.
 const reconcileInterval = time.Second
 
-// Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
-// an idle partition from being reported as unresponsive.
-const (
-	tablesPerPollStep = 2000
-	maxPollMultiplier = 5
-)
-
-// pollMultiplier returns the factor by which to stretch polling intervals.
-func pollMultiplier(st *clusterview.State) time.Duration {
-	return time.Duration(min(1+len(st.Tables)/tablesPerPollStep, maxPollMultiplier))
-}
-
 // runReconcileLoop reconciles the server with the cluster state until it closes.
 func (s *Server) runReconcileLoop() {
-	changed, cancel := s.env.view.Subscribe()
+	changed, cancel := s.env.View.Subscribe()
 	defer cancel()
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	for {
-		st := s.env.view.State()
+		st := s.env.View.State()
 		if st.Synced {
 			if err := cmp.Or(s.persistClusterID(st), s.checkEncryption(st)); err != nil {
-				s.env.health.set("data folder", err.Error())
+				s.env.Health.Set("data folder", err.Error())
 			} else {
-				s.env.health.set("data folder", "ok")
+				s.env.Health.Set("data folder", "ok")
 				s.reconcile(st)
 			}
 		}
@@ -49,18 +40,18 @@ func (s *Server) runReconcileLoop() {
 // awaitWork blocks until a reconcile pass is due, and returns false if the server is closing. It
 // ignores SQL commits, which consumers watch for themselves.
 func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick <-chan time.Time) bool {
-	for ticks := pollMultiplier(st); ; {
+	for ticks := instance.PollMultiplier(st); ; {
 		select {
 		case <-changed:
-			if now := s.env.view.State(); now.Synced == st.Synced && now.Steady == st.Steady && st.Steady > 0 {
+			if now := s.env.View.State(); now.Synced == st.Synced && now.Steady == st.Steady && st.Steady > 0 {
 				continue
 			}
 		case <-tick:
-			if ticks--; ticks > 0 && !s.segments.memory.shouldSeal() {
+			if ticks--; ticks > 0 && !s.segments.Memory.ShouldSeal() {
 				continue
 			}
-		case <-s.env.reconcileRequests:
-		case <-s.env.ctx.Done():
+		case <-s.env.ReconcileRequests:
+		case <-s.env.Ctx.Done():
 			return false
 		}
 		return true
@@ -70,26 +61,26 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 // reconcile starts what the cluster state assigns to this server and drops what it does not. Slow
 // work runs in background tasks.
 func (s *Server) reconcile(st *clusterview.State) {
-	s.sealed.sweep(st) // first, before anything is written
+	s.sealed.Sweep(st) // first, before anything is written
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			continue // Health reports the error; leave the segments alone
 		}
-		s.consumers.ensureTable(t)
+		s.consumers.EnsureTable(t)
 		for _, seg := range t.Segments {
-			if s.env.assigned(seg) {
+			if s.env.Assigned(seg) {
 				s.ensureSegment(t, seg)
 			}
 		}
 	}
-	s.consumers.stopDroppedTables(st)
+	s.consumers.StopDroppedTables(st)
 	s.dropUnassigned(st)
-	s.sealed.deleteObjects(st)
-	s.sealed.evictDecrypted(st)
-	s.keys.accountMemory()
-	s.consumers.sealLargest()
-	s.keys.reconcileKeys(st)
+	s.sealed.DeleteObjects(st)
+	s.sealed.EvictDecrypted(st)
+	s.keys.AccountMemory()
+	s.consumers.SealLargest()
+	s.keys.Reconcile(st)
 	s.reconcileServing(st)
 	s.finishStartup(st)
 	s.wipe(st)
@@ -97,153 +88,88 @@ func (s *Server) reconcile(st *clusterview.State) {
 
 // ensureSegment starts the next step toward a segment's desired state.
 func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
-	h := s.segments.get(seg.Name)
-	if h == nil && tableLocked(t) {
+	h := s.segments.Get(seg.Name)
+	if h == nil && instance.TableLocked(t) {
 		return
 	}
-	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && h != nil && !h.isSealed() {
-		if c := s.consumers.consumer(seg.Name); c != nil {
-			c.notifyEnded(seg)
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && h != nil && !h.IsSealed() {
+		if c := s.consumers.Consumer(seg.Name); c != nil {
+			c.NotifyEnded(seg)
 		}
 		return
 	}
 	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		if h == nil {
-			s.consumers.startConsumer(t, seg)
+			s.consumers.StartConsumer(t, seg)
 		}
 		return
 	}
-	if h == nil && s.consumers.consumer(seg.Name) != nil {
+	if h == nil && s.consumers.Consumer(seg.Name) != nil {
 		return // the exiting consumer still owns the journal
 	}
-	if work := s.sealed.nextStep(t, seg, h); work != nil {
-		s.env.startSegmentTask(seg, work)
-	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.tasks.failed(seg.Name) {
-		s.env.tasks.clearStep(seg.Name, stepTier)        // the tier change was reverted
-		if s.env.tasks.clearStep(seg.Name, stepUpload) { // another replica was faster
-			s.env.recordDeepStoreResult(s.env.ctx, nil)
+	if work := s.sealed.NextStep(t, seg, h); work != nil {
+		s.env.StartSegmentTask(seg, work)
+	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.Tasks.Failed(seg.Name) {
+		s.env.Tasks.ClearStep(seg.Name, metrics.StepTier)        // the tier change was reverted
+		if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) { // another replica was faster
+			s.env.RecordDeepStoreResult(s.env.Ctx, nil)
 		}
 	}
 }
-
-// nextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
-// on this server.
-func (s *sealedService) nextStep(t *clusterview.Table, seg *pb.Segment, h *handle) func(context.Context) error {
-	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
-	remote := h != nil && h.remoteForm() != nil
-	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.hasFile()) {
-		if work := s.tierStep(t, seg, h); work != nil || remote {
-			return work
-		}
-	}
-	switch {
-	case h == nil && ended && s.env.othersServe(seg) && s.env.since(seg.EndedMicros) < peerBuildWait:
-		return nil // another replica is building the file
-	case h == nil && ended:
-		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
-	case h == nil:
-		return func(ctx context.Context) error { return s.load(ctx, t, seg) }
-	case !h.hasFile():
-		return func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
-	case ended:
-		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h) }
-	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
-		return func(ctx context.Context) error { return s.upload(ctx, t, seg) }
-	case s.needsKeyCheck(t, h):
-		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
-	case h.needsReindex(t):
-		return func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
-	}
-	return nil
-}
-
-// peerBuildWait is how long a replica that lacks an ended segment waits for another replica to
-// build it.
-const peerBuildWait = 10 * time.Second
-
-// since returns the time elapsed since a timestamp in Unix µs.
-func (e *serverEnv) since(micros int64) time.Duration { return e.Now().Sub(time.UnixMicro(micros)) }
 
 // dropUnassigned drops the segments that are no longer assigned to this server. A possible last
 // copy stays until another server or the deep store has the segment.
 func (s *Server) dropUnassigned(st *clusterview.State) {
-	for _, h := range s.segments.all() {
-		seg := st.Segment(h.tableID, h.name)
-		h.seenInState = h.seenInState || seg != nil
-		if seg != nil && s.env.assigned(seg) {
-			h.handedOver.Store(false)
+	for _, h := range s.segments.All() {
+		seg := st.Segment(h.TableID, h.Name)
+		h.SeenInState = h.SeenInState || seg != nil
+		if seg != nil && s.env.Assigned(seg) {
+			h.HandedOver.Store(false)
 			continue
 		}
-		if s.env.tasks.busy(h.name) || s.aheadOfView(st, h) {
+		if s.env.Tasks.Busy(h.Name) || s.aheadOfView(st, h) {
 			continue
 		}
-		if seg != nil && !s.mayDrop(st.Tables[h.tableID], seg, h) {
+		if seg != nil && !s.mayDrop(st.Tables[h.TableID], seg, h) {
 			continue
 		}
-		s.consumers.stopConsumer(h.name)
-		if st.Tables[h.tableID] == nil {
-			s.env.metrics.deleteTable(h.table)
+		s.consumers.StopConsumer(h.Name)
+		if st.Tables[h.TableID] == nil {
+			s.env.Metrics.DeleteTable(h.Table)
 		}
-		r := h.remoteForm()
-		s.segments.remove(h.name)
-		s.env.tasks.clear(h.name)
-		s.env.startTask(h.name, func(ctx context.Context) error {
+		r := h.RemoteForm()
+		s.segments.Remove(h.Name)
+		s.env.Tasks.Clear(h.Name)
+		s.env.StartTask(h.Name, func(ctx context.Context) error {
 			if r != nil {
 				s.cache.Forget(r.Object())
 			}
-			return s.sealed.removeFile(h.tableID, h.name)
+			return s.sealed.RemoveFile(h.TableID, h.Name)
 		})
 	}
 }
 
 // mayDrop reports whether the local copy of an unassigned segment can be dropped safely. If not, it
 // starts a task to secure another copy where possible.
-func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *handle) bool {
-	committed := seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && h.hasFile()
+func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) bool {
+	committed := seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && h.HasFile()
 	switch {
-	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.handedOver.Load():
+	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.HandedOver.Load():
 		return true
 	case len(seg.Serving) > 0:
-		s.env.startSegmentTask(seg, func(ctx context.Context) error { return s.sealed.ensureOtherCopy(ctx, t, seg, h) })
+		s.env.StartSegmentTask(seg, func(ctx context.Context) error { return s.sealed.EnsureOtherCopy(ctx, t, seg, h) })
 	case committed:
-		s.env.startSegmentTask(seg, func(ctx context.Context) error { return s.sealed.upload(ctx, t, seg) })
+		s.env.StartSegmentTask(seg, func(ctx context.Context) error { return s.sealed.Upload(ctx, t, seg) })
 	default:
 		// No replica serves the segment yet, so this may be the only copy. Under an older
 		// controller Serving stays empty forever, and the copy would never be dropped.
-		return !recordsServing(s.env.view.State())
+		return !recordsServing(s.env.View.State())
 	}
 	return false
 }
 
 // aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
 // appeared in the view yet.
-func (s *Server) aheadOfView(st *clusterview.State, h *handle) bool {
-	return st.Tables[h.tableID] != nil && !h.seenInState && s.env.Now().Sub(h.opened) < 30*time.Second
-}
-
-// missingSegments counts the assigned segments that are not ready for queries.
-func (s *Server) missingSegments(st *clusterview.State) int {
-	n := 0
-	for _, t := range st.Tables {
-		for _, seg := range t.Segments {
-			if !seg.Staged && s.env.assigned(seg) && s.isMissing(t, seg) {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
-	h := s.segments.get(seg.Name)
-	switch {
-	case tableLocked(t): // it cannot be queried, and must not block readiness
-		return false
-	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
-		return h == nil || !h.isSealed() || !h.indexed(seg)
-	case h != nil:
-		return h.behind.Load() || h.refilling.Load() || !h.indexed(seg)
-	}
-	// The consumer is about to start, unless it failed or the server is draining.
-	return t.Def != nil && !s.env.draining.Load() && !s.env.tasks.failed(seg.Name)
+func (s *Server) aheadOfView(st *clusterview.State, h *segstore.Handle) bool {
+	return st.Tables[h.TableID] != nil && !h.SeenInState && s.env.Now().Sub(h.Opened) < 30*time.Second
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/server/consume"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // After a loss of quorum, the recovered cluster may lack log entries that this server has applied.
@@ -29,11 +31,11 @@ func (s *Server) discardedDir() string { return filepath.Join(s.env.DataDir, "di
 // rollBack discards the local data that the recovered cluster with the state st does not know.
 func (s *Server) rollBack(st *clusterview.State) error {
 	// Checkpoints of primary-key indexes may include lost rows. The indexes are rebuilt.
-	if err := s.env.FS.RemoveAll(s.env.keysDir()); err != nil {
+	if err := s.env.FS.RemoveAll(s.env.KeysDir()); err != nil {
 		return err
 	}
 	endedByRecovery := func(seg *pb.Segment) bool { return seg.EndReason == api.RecoveryEndReason(s.clusterID) }
-	err := s.forEachTableFile(s.env.segmentDir(), func(tableID uint32, path string) error {
+	err := s.forEachTableFile(s.env.SegmentDir(), func(tableID uint32, path string) error {
 		name, ok := strings.CutSuffix(filepath.Base(path), ".seg")
 		seg := st.Segment(tableID, name)
 		if !ok || seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !endedByRecovery(seg) {
@@ -44,7 +46,7 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	if err != nil {
 		return err
 	}
-	err = s.forEachTableFile(s.env.consumingDir(), func(tableID uint32, path string) error {
+	err = s.forEachTableFile(s.env.ConsumingDir(), func(tableID uint32, path string) error {
 		switch seg := st.Segment(tableID, filepath.Base(path)); {
 		case seg == nil:
 			return s.discard(path, filepath.Base(path))
@@ -56,21 +58,21 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	if err != nil {
 		return err
 	}
-	s.env.log.Info("joining the recovered cluster", "cluster", st.ClusterID, "previous_cluster", s.clusterID)
+	s.env.Log.Info("joining the recovered cluster", "cluster", st.ClusterID, "previous_cluster", s.clusterID)
 	return s.env.FS.SyncDir(s.env.DataDir)
 }
 
 // rollBackWrites removes the journal of a write segment that the recovery has ended. The segment is
 // then rebuilt from the blocks that the recovered state lists, which all replicas agree on.
 func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
-	if t.Def == nil || tableLocked(t) {
+	if t.Def == nil || instance.TableLocked(t) {
 		return nil // unreadable now; rebuilding the segment cuts the journal at the segment's end
 	}
-	_, cfg, _, err := segmentConfig(t, seg)
+	_, cfg, _, err := consume.SegmentConfig(t, seg)
 	if err != nil {
 		return err
 	}
-	dir := s.env.journalDir(seg.TableId, seg.Name)
+	dir := s.env.JournalDir(seg.TableId, seg.Name)
 	j, live, _, err := journal.Open(s.env.FS, dir, cfg, "")
 	if err != nil {
 		return err
@@ -78,10 +80,10 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	j.Close()
 	lost := int64(live.Rows()) - int64(seg.Rows)
 	if lost > 0 {
-		s.env.log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
+		s.env.Log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
 	}
 	switch {
-	case !s.writes.hasBlocks(t, seg):
+	case !s.writes.HasBlocks(t, seg):
 		if lost <= 0 {
 			return nil
 		}
@@ -93,28 +95,11 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	case lost > 0:
 		return s.discard(dir, lostRowsName(seg, lost))
 	}
-	return s.env.removeJournal(seg.TableId, seg.Name)
+	return s.env.RemoveJournal(seg.TableId, seg.Name)
 }
 
 func lostRowsName(seg *pb.Segment, rows int64) string {
 	return fmt.Sprintf("%s.%d-rows-lost", seg.Name, rows)
-}
-
-// hasBlocks reports whether this server can rebuild a write segment without other servers.
-func (s *writeStore) hasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
-	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
-	for b := range t.Blocks(next) {
-		if next >= end || b.FirstSeq != next {
-			break
-		}
-		if len(b.Data) == 0 {
-			if _, err := s.blocks.Get(b.Id); err != nil {
-				return false
-			}
-		}
-		next += b.Rows
-	}
-	return next >= end || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE
 }
 
 // forEachTableFile calls f for each entry of the per-table directories in root.
@@ -154,7 +139,7 @@ func (s *Server) discard(path, name string) error {
 	if err := s.env.FS.Rename(path, to); err != nil {
 		return err
 	}
-	s.env.log.Warn("discarded data that is not part of the recovered cluster", "path", to)
+	s.env.Log.Warn("discarded data that is not part of the recovered cluster", "path", to)
 	return s.env.FS.SyncDir(s.discardedDir())
 }
 
@@ -167,10 +152,10 @@ func (s *Server) reportDiscarded() {
 	names, err := s.env.FS.List(s.discardedDir())
 	switch {
 	case len(names) > 0:
-		s.env.health.set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
+		s.env.Health.Set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
 			s.discardedDir(), len(names), strings.Join(names[:min(len(names), 10)], ", ")))
 	case err == nil || errors.Is(err, fs.ErrNotExist):
 		s.nothingDiscarded = true
-		s.env.health.remove(recoveryHealth)
+		s.env.Health.Remove(recoveryHealth)
 	}
 }

@@ -154,7 +154,7 @@ func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 			})
 		}
 		for _, c := range w.replicas() {
-			if rows := c.srv.consumers.consumer(w.segment().Name).describe().Rows; rows != rowsPerCopy {
+			if rows := c.srv.consumers.Consumer(w.segment().Name).Describe().Rows; rows != rowsPerCopy {
 				t.Errorf("%s serves %d rows, want %d", c.id, rows, rowsPerCopy)
 			}
 		}

@@ -19,8 +19,8 @@ import (
 // these indexes.
 func (c *cluster) indexed(names ...string) (sealed, with int) {
 	slices.Sort(names)
-	for _, h := range c.srv.segments.all() {
-		info := h.info()
+	for _, h := range c.srv.segments.All() {
+		info := h.Info()
 		if !info.Sealed {
 			continue
 		}
@@ -87,16 +87,16 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		if err := c.srv.sealed.checkFile(seg); err != nil {
+		if err := c.srv.sealed.CheckFile(seg); err != nil {
 			t.Errorf("committed file of %s: %v", seg.Name, err)
 		}
-		if sum := c.srv.segments.get(seg.Name).info().Meta.RowSum; sum != seg.RowSum {
+		if sum := c.srv.segments.Get(seg.Name).Info().Meta.RowSum; sum != seg.RowSum {
 			t.Errorf("segment %s has the row sum %x, want %x", seg.Name, sum, seg.RowSum)
 		}
 	}
 	c.putIndexes(200, `"invertedIndexColumns":["user"]`)
 	c.allIndexed(5, "inverted")
-	if left, _ := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*.derived")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*.derived")); len(left) > 0 {
 		t.Errorf("derived files stay though the committed ones serve: %v", left)
 	}
 	c.add(0, 1000, 200)
@@ -114,7 +114,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	c.awaitDurable(4)
 	c.putIndexes(100, moreIndexes)
 	c.allIndexed(4, "inverted", "bloom")
-	files, err := filepath.Glob(filepath.Join(c.srv.env.segmentDir(), "*", "*.derived"))
+	files, err := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*.derived"))
 	if err != nil || len(files) != 4 {
 		t.Fatalf("derived files %v, %v", files, err)
 	}
@@ -137,7 +137,7 @@ func testIndexesAfterCrash(t *testing.T) {
 	c.restart()
 	c.allIndexed(4)
 	c.awaitEvents(400)
-	mustRemove(t, c.srv.env.segmentDir())
+	mustRemove(t, c.srv.env.SegmentDir())
 	c.restart()
 	c.allIndexed(4)
 	c.awaitEvents(400)
@@ -181,8 +181,8 @@ func testStarTreeOfALiveTable(t *testing.T) {
 
 // starTrees counts the segments that serve with a star-tree.
 func (c *cluster) starTrees() (n int) {
-	for _, h := range c.srv.segments.all() {
-		if seg, ok := h.acquire(); ok {
+	for _, h := range c.srv.segments.All() {
+		if seg, ok := h.Acquire(); ok {
 			if file, ok := seg.(*immutable.Segment); ok && len(file.StarTrees()) == 1 {
 				n++
 			}

@@ -43,11 +43,11 @@ func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	eventually(b, "all is read and committed everywhere", func() bool {
 		for _, c := range r {
 			files, read := 0, 0
-			for _, h := range c.srv.segments.all() {
-				if seg := c.srv.env.view.State().Segment(h.tableID, h.name); h.hasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+			for _, h := range c.srv.segments.All() {
+				if seg := c.srv.env.View.State().Segment(h.TableID, h.Name); h.HasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 					files++
 				}
-				if m := h.info().Meta; m != nil {
+				if m := h.Info().Meta; m != nil {
 					read += int(m.NumDocs)
 				}
 			}

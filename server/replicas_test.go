@@ -22,7 +22,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // newReplicas returns servers that each replicate the whole table and have their own link to the
@@ -43,7 +46,7 @@ func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster
 		c.link, c.disk = &link{Controller: c.ctl}, &killableDisk{FS: c.disk.FS}
 		c.replica = &replicaStream{Stream: c.stream}
 		c.open = func() ingest.Source { return c.replica }
-		c.tune = func(s *Server) { s.sealed.uploadTurn = time.Second }
+		c.tune = func(s *Server) { s.sealed.UploadTurn = time.Second }
 		c.start()
 		out[i] = &c
 	}
@@ -97,7 +100,7 @@ func (r *replicaReader) Heard() time.Time {
 
 func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for r.f.held.Load() {
-		if !sleep(ctx, 5*time.Millisecond) {
+		if !instance.Sleep(ctx, 5*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}
@@ -122,7 +125,7 @@ func awaitSameFiles(t *testing.T, servers []*cluster) {
 				if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 					continue
 				}
-				if err := c.srv.sealed.checkFile(seg); err != nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+				if err := c.srv.sealed.CheckFile(seg); err != nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 					return errors.Join(fmt.Errorf("%s lacks the durable file of %s (%s)", c.id, seg.Name, seg.Status), err)
 				}
 			}
@@ -252,7 +255,7 @@ func TestReplicaBehind(t *testing.T) {
 				a, b := r[0], r[1]
 				if late {
 					b.srv.Close()
-					b.tune = func(s *Server) { s.consumers.catchUpTime = time.Millisecond }
+					b.tune = func(s *Server) { s.consumers.CatchUpTime = time.Millisecond }
 					b.start()
 				}
 				a.add(0, 0, 40)
@@ -262,7 +265,7 @@ func TestReplicaBehind(t *testing.T) {
 				a.awaitEvents(250)
 				if late {
 					eventually(t, "the file is taken", func() bool {
-						return slices.ContainsFunc(b.srv.segments.all(), func(h *handle) bool { return h.hasFile() })
+						return slices.ContainsFunc(b.srv.segments.All(), func(h *segstore.Handle) bool { return h.HasFile() })
 					})
 				}
 				b.replica.held.Store(false)
@@ -280,7 +283,7 @@ func testReplicaThatDiffers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	b.srv.Close()
-	b.tune = func(s *Server) { s.consumers.catchUpTime = time.Hour }
+	b.tune = func(s *Server) { s.consumers.CatchUpTime = time.Hour }
 	b.start()
 	b.replica.held.Store(true)
 	other := func(batch *ingest.RawBatch) {
@@ -290,7 +293,7 @@ func testReplicaThatDiffers(t *testing.T) {
 		}
 	}
 	b.replica.alter.Store(&other)
-	eventually(t, "the other one consumes as well", func() bool { return len(b.srv.consumers.allConsumers()) > 0 })
+	eventually(t, "the other one consumes as well", func() bool { return len(b.srv.consumers.All()) > 0 })
 	a.add(0, 0, 150)
 	a.awaitDurable(1)
 	b.replica.held.Store(false)
@@ -343,8 +346,8 @@ func testFewerRowsAreNotTaken(t *testing.T) {
 	a.stream.Trim(0, 80)
 	b.start()
 	eventually(t, "the partition stands still", func() bool {
-		for _, c := range b.srv.consumers.allConsumers() {
-			if c.describe().State == consumerStoppedGap {
+		for _, c := range b.srv.consumers.All() {
+			if c.Describe().State == streams.ConsumerStoppedGap {
 				return true
 			}
 		}
@@ -365,7 +368,7 @@ func testScrubHealsFromPeers(t *testing.T) {
 	seg := a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	mustRemove(t, strings.TrimPrefix(seg.Uri, "file://"))
 	b.srv.Close()
-	mustRemove(t, b.srv.env.segmentPath(seg.TableId, seg.Name))
+	mustRemove(t, b.srv.env.SegmentPath(seg.TableId, seg.Name))
 	b.scrub = 20 * time.Millisecond
 	b.start()
 	b.awaitEvents(1500)
@@ -391,7 +394,7 @@ func testMoveWithoutDeepStore(t *testing.T) {
 	a.serveController()
 	a.place([]string{b.id}, 0, all)
 	time.Sleep(100 * time.Millisecond)
-	if a.srv.segments.get(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0].Name) == nil {
+	if a.srv.segments.Get(a.segments(pb.SegmentStatus_SEGMENT_COMMITTED)[0].Name) == nil {
 		t.Fatal("the last copy was dropped")
 	}
 	b.start()
@@ -409,7 +412,7 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	a.awaitEvents(50)
 	b.awaitEvents(50)
 	b.srv.Close()
-	mustRemove(t, b.srv.env.consumingDir())
+	mustRemove(t, b.srv.env.ConsumingDir())
 	b.replica.held.Store(true)
 	b.start()
 	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
@@ -419,13 +422,13 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	})
 	seg = proto.CloneOf(seg)
 	seg.Serving = []string{b.id}
-	h := a.srv.segments.get(seg.Name)
-	if err := a.srv.sealed.ensureOtherCopy(t.Context(), nil, seg, h); err == nil || h.handedOver.Load() {
+	h := a.srv.segments.Get(seg.Name)
+	if err := a.srv.sealed.EnsureOtherCopy(t.Context(), nil, seg, h); err == nil || h.HandedOver.Load() {
 		t.Fatalf("the only copy with rows may go: %v", err)
 	}
 	b.replica.held.Store(false)
 	b.awaitEvents(50)
-	if err := a.srv.sealed.ensureOtherCopy(t.Context(), nil, seg, h); err != nil {
+	if err := a.srv.sealed.EnsureOtherCopy(t.Context(), nil, seg, h); err != nil {
 		t.Fatal(err)
 	}
 }

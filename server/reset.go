@@ -3,14 +3,11 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // serveReset resets the segments named in a JSON array.
@@ -34,37 +31,22 @@ func (s *Server) reset(table uint32, names []string) []string {
 	found := []string{}
 	reopen := false
 	for _, name := range names {
-		seg := s.env.view.State().Segment(table, name)
+		seg := s.env.View.State().Segment(table, name)
 		if seg == nil || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
 			continue
 		}
 		found = append(found, name)
-		s.env.tasks.clear(name)
+		s.env.Tasks.Clear(name)
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			reopen = true
-		} else if h := s.segments.get(name); h != nil && h.hasFile() {
-			s.env.startTask(name, func(ctx context.Context) error { return s.sealed.recheck(ctx, seg) })
+		} else if h := s.segments.Get(name); h != nil && h.HasFile() {
+			s.env.StartTask(name, func(ctx context.Context) error { return s.sealed.Recheck(ctx, seg) })
 		}
 	}
 	if reopen {
-		s.consumers.reopenStream(table)
+		s.consumers.ReopenStream(table)
 	}
-	s.env.requestReconcile()
-	s.env.log.Info("resetting segment replicas on request", "segments", len(found))
+	s.env.RequestReconcile()
+	s.env.Log.Info("resetting segment replicas on request", "segments", len(found))
 	return found
-}
-
-// recheck verifies a segment's file and quarantines the segment if the file is corrupt or missing.
-func (s *sealedService) recheck(ctx context.Context, seg *pb.Segment) error {
-	release, err := acquireSlot(ctx, s.loadSlots)
-	if err != nil {
-		return err
-	}
-	defer release()
-	err = s.checkFile(seg)
-	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-		s.Quarantine(seg.Name, err)
-		return nil
-	}
-	return err
 }

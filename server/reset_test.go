@@ -16,7 +16,7 @@ func testReset(t *testing.T) {
 	c.add(0, 0, 2500)
 	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func testReset(t *testing.T) {
 	}
 	eventually(t, "the file is the committed one again", func() bool {
 		_, err := os.Stat(path + ".corrupt")
-		return err == nil && c.srv.sealed.checkFile(seg) == nil
+		return err == nil && c.srv.sealed.CheckFile(seg) == nil
 	})
 	c.add(0, 2500, 100) // read through the reopened stream
 	c.awaitEvents(2600)

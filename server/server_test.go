@@ -12,7 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 func TestSealByRowsAndRestart(t *testing.T) { testutil.VirtualTime(t, testSealByRowsAndRestart) }
@@ -49,7 +52,7 @@ func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
 			default:
 			}
 			n, _, err := c.total()
-			var miss *MissingError
+			var miss *segstore.MissingError
 			switch {
 			case errors.As(err, &miss):
 			case err != nil:
@@ -173,7 +176,7 @@ func testCorruptFileIsReplaced(t *testing.T) {
 	c.add(0, 0, 250)
 	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -200,8 +203,8 @@ func testGapStopsByDefault(t *testing.T) {
 	c.awaitEvents(100)
 	c.loseRecords()
 	eventually(t, "the partition is stopped", func() bool {
-		for _, x := range c.srv.consumers.allConsumers() {
-			if r := x.describe(); r.State == consumerStoppedGap && strings.Contains(r.Error, "50") {
+		for _, x := range c.srv.consumers.All() {
+			if r := x.Describe(); r.State == streams.ConsumerStoppedGap && strings.Contains(r.Error, "50") {
 				return true
 			}
 		}
@@ -303,7 +306,7 @@ func TestMemoryLimitSealsEarly(t *testing.T) { testutil.VirtualTime(t, testMemor
 
 func testMemoryLimitSealsEarly(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
-	c.srv.segments.memory.limit.Store(1)
+	c.srv.segments.Memory.Limit.Store(1)
 	c.add(0, 0, 500)
 	c.awaitEvents(500)
 	c.awaitDurable(1)
@@ -315,8 +318,62 @@ func TestMissingSegmentIsNamed(t *testing.T) { testutil.VirtualTime(t, testMissi
 func testMissingSegmentIsNamed(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	_, err := c.srv.Execute(t.Context(), "q", &plan.Fragment{Segments: []string{"events__9__9__x"}}, nil)
-	var miss *MissingError
+	var miss *segstore.MissingError
 	if !errors.As(err, &miss) || miss.MissingSegments()[0] != "events__9__9__x" {
 		t.Errorf("error %v", err)
 	}
+}
+
+func TestConfigReportsAllErrors(t *testing.T) {
+	_, err := New(Config{})
+	for _, want := range []string{"Instance", "DataDir", "Controller", "DeepStore", "OpenSource", "Logger"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("err = %v, want %s in it", err, want)
+		}
+	}
+}
+
+// While builds fail, consumers pause at the memory limit. They resume when builds succeed.
+func TestMemoryIsBoundedWhileBuildsFail(t *testing.T) {
+	testutil.VirtualTime(t, testMemoryIsBoundedWhileBuildsFail)
+}
+
+func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
+	c := newCluster(t, 2, 1_000_000, "")
+	c.srv.Close()
+	disk := &brokenDisk{FS: vfs.NewMem()}
+	c.fs = disk
+	c.start()
+	c.add(0, 0, 10)
+	c.awaitEvents(10)
+	disk.down.Store(true)
+	limit := c.srv.segments.Memory.Held.Load() + 1
+	c.srv.segments.Memory.Limit.Store(limit)
+	c.add(0, 10, 4000)
+	c.add(1, 4010, 4000)
+	eventually(t, "consumers wait", func() bool {
+		for _, x := range c.srv.consumers.All() {
+			if r := x.Describe(); r.State == streams.ConsumerRetrying && strings.Contains(r.Error, "memory") {
+				return true
+			}
+		}
+		return false
+	})
+	n, _, err := c.total()
+	if err != nil || n >= 8010 {
+		t.Errorf("%d rows, %v", n, err)
+	}
+	var held int64
+	eventually(t, "memory stops growing", func() bool {
+		held = c.srv.segments.Memory.Held.Load()
+		time.Sleep(200 * time.Millisecond)
+		return c.srv.segments.Memory.Held.Load() == held
+	})
+	// An ended segment and one that holds at most a batch, per partition.
+	if most := 8 * limit; held > most {
+		t.Errorf("%d bytes are held, the limit is %d", held, limit)
+	}
+	c.srv.segments.Memory.Limit.Store(1 << 30)
+	disk.down.Store(false)
+	c.awaitEvents(8010)
 }

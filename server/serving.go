@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 const (
@@ -34,45 +35,23 @@ type servingReporter struct {
 	// The fields below are owned by the request in flight, or else by the reconcile loop.
 	unavailable map[string]time.Time // when each replica listed as serving became unqueryable
 	retryAt     time.Time
-	wait        backoff
+	wait        instance.Backoff
 	began       time.Time
 }
 
 // canServe reports whether a segment is queryable here (can), and whether it is also warmed up or
 // caught up (good).
 func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
-	h := s.segments.get(seg.Name)
-	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.indexed(seg)
-	return can, can && !h.cold.Load()
+	h := s.segments.Get(seg.Name)
+	can = h != nil && !h.Behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.Refilling.Load() || h.IsSealed()) && h.Indexed(seg)
+	return can, can && !h.Cold.Load()
 }
 
 // isOnDisk reports whether this server's copy of a segment survives a restart. A new replica does
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
-	h := s.segments.get(seg.Name)
-	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.diskError() == nil)
-}
-
-// reportedState returns the state of a copy for heartbeats. Controllers and system tables count a
-// CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
-func (h *handle) reportedState(state string) string {
-	switch {
-	case state != stateConsuming && state != stateBuilding:
-		return state
-	case h.saveFailed.Load():
-		return stateError
-	case h.behind.Load() || h.refilling.Load():
-		return stateLoading
-	}
-	return state
-}
-
-// serves reports whether the cluster state lists this server as serving seg.
-func (e *serverEnv) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
-
-// othersServe reports whether the cluster state lists another server as serving seg.
-func (e *serverEnv) othersServe(seg *pb.Segment) bool {
-	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
+	h := s.segments.Get(seg.Name)
+	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.diskError() == nil)
 }
 
 // servingCommandVersion is the first command version in which controllers record Segment.Serving.
@@ -92,7 +71,7 @@ func recordsServing(st *clusterview.State) bool {
 // it.
 func (s *Server) reconcileServing(st *clusterview.State) {
 	c := &s.serving
-	if c.busy.Load() || s.env.draining.Load() {
+	if c.busy.Load() || s.env.Draining.Load() {
 		return
 	}
 	on, off := s.servingChanges(st)
@@ -102,16 +81,16 @@ func (s *Server) reconcileServing(st *clusterview.State) {
 	on, off = on[:min(len(on), maxServingChanges)], off[:min(len(off), maxServingChanges)]
 	c.busy.Store(true)
 	safego.Daemon(&s.env.WG, func() {
-		defer s.env.requestReconcile()
+		defer s.env.RequestReconcile()
 		defer c.busy.Store(false)
-		if err := s.reportServing(s.env.ctx, on, off); err != nil {
-			c.retryAt = time.Now().Add(c.wait.next())
-			if s.env.ctx.Err() == nil {
-				s.env.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
+		if err := s.reportServing(s.env.Ctx, on, off); err != nil {
+			c.retryAt = time.Now().Add(c.wait.Next())
+			if s.env.Ctx.Err() == nil {
+				s.env.Log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
 			}
 			return
 		}
-		c.wait.reset()
+		c.wait.Reset()
 	})
 }
 
@@ -121,14 +100,14 @@ func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
 	silent := map[string]time.Time{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.env.assigned(seg) {
+			if !s.env.Assigned(seg) {
 				continue
 			}
-			told := s.env.serves(seg)
+			told := s.env.Serves(seg)
 			switch can, good := s.canServe(seg); {
 			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
-			case !can && told && (!s.env.starting.Load() || s.env.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
+			case !can && told && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.unavailable[seg.Name]
 				if !known {
 					since = now
@@ -146,7 +125,7 @@ func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
 
 // reportServing sends serving changes and waits until the view reflects them.
 func (s *Server) reportServing(ctx context.Context, on, off []string) error {
-	ctx, cancel := context.WithTimeout(ctx, viewLag)
+	ctx, cancel := context.WithTimeout(ctx, instance.ViewLag)
 	defer cancel()
 	res, err := s.env.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, On: on, Off: off,
@@ -154,7 +133,7 @@ func (s *Server) reportServing(ctx context.Context, on, off []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.env.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
+	_, err = s.env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
 	return err
 }
 
@@ -162,7 +141,7 @@ func (s *Server) reportServing(ctx context.Context, on, off []string) error {
 // serves what it served before. Only the reconcile loop calls it.
 func (s *Server) finishStartup(st *clusterview.State) {
 	c := &s.serving
-	if !s.env.starting.Load() {
+	if !s.env.Starting.Load() {
 		return
 	}
 	sealed, consuming := s.pendingAtStartup(st)
@@ -176,9 +155,9 @@ func (s *Server) finishStartup(st *clusterview.State) {
 	if consuming > 0 && time.Since(c.began) < startGrace {
 		return
 	}
-	s.env.starting.Store(false)
-	s.env.requestHeartbeat()
-	s.env.log.Info("server ready", "behind", consuming)
+	s.env.Starting.Store(false)
+	s.env.RequestHeartbeat()
+	s.env.Log.Info("server ready", "behind", consuming)
 }
 
 // pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
@@ -190,7 +169,7 @@ func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int)
 		}
 		for _, seg := range t.Segments {
 			_, good := s.canServe(seg)
-			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.tasks.failed(seg.Name) {
+			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -48,13 +48,13 @@ func testServingStatusIsReported(t *testing.T) {
 	a.awaitServedBy(a.id, b.id) // the controller restores the second replica
 	b.awaitEvents(250)
 
-	sealed := b.srv.segments.get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
+	sealed := b.srv.segments.Get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
 	serving := func() bool {
-		return slices.Contains(a.srv.View().State().Segment(sealed.tableID, sealed.name).Serving, b.id)
+		return slices.Contains(a.srv.View().State().Segment(sealed.TableID, sealed.Name).Serving, b.id)
 	}
-	sealed.behind.Store(true)
+	sealed.Behind.Store(true)
 	eventually(t, "the copy serves no more", func() bool { return !serving() })
-	sealed.behind.Store(false)
+	sealed.Behind.Store(false)
 	eventually(t, "the copy serves again", serving)
 }
 
@@ -71,7 +71,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	starting := func() bool { return c.ctl.State().Instance(c.id).Starting }
 	eventually(t, "the first start is over", func() bool { return !starting() })
 	c.srv.Close()
-	mustRemove(t, c.srv.env.segmentDir())
+	mustRemove(t, c.srv.env.SegmentDir())
 	release := c.deep.slow.hold(t)
 	c.start()
 	eventually(t, "the server is starting", starting)
@@ -94,7 +94,7 @@ func testLoadedCopiesAreWarmed(t *testing.T) {
 	c.awaitEvents(150) // reads column n
 	c.srv.Close()
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.env.segmentPath(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	def := c.srv.View().State().TableByName("events").Def
 	damageColumn(t, path, def.Schema.Fields[def.Schema.Index("n")].ID)
 	c.start()
@@ -181,6 +181,6 @@ func testNewServerLearnsColumns(t *testing.T) {
 	b.start()
 	table := a.srv.View().State().TableByName("events").Def.ID
 	eventually(t, "the columns are known", func() bool {
-		return slices.Equal(b.srv.sealed.hot.of(table), a.srv.sealed.hot.of(table))
+		return slices.Equal(b.srv.sealed.Hot.Of(table), a.srv.sealed.Hot.Of(table))
 	})
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // A server must report that the output of a task is missing from the deep store. If it rebuilt the
@@ -20,11 +22,11 @@ func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	output.Name, output.Staged, output.Serving = "merged", true, nil
 	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
 
-	err := c.srv.sealed.nextStep(c.srv.View().State().Tables[output.TableId], output, nil)(t.Context())
-	if !errors.Is(err, objstore.ErrNotFound) || stepOf(err) != stepLoad {
+	err := c.srv.sealed.NextStep(c.srv.View().State().Tables[output.TableId], output, nil)(t.Context())
+	if !errors.Is(err, objstore.ErrNotFound) || instance.StepOf(err) != metrics.StepLoad {
 		t.Errorf("load returned %v, want the deep store's error", err)
 	}
-	if h := c.srv.segments.get(output.Name); h != nil {
-		t.Errorf("the segment is %s", h.info().State)
+	if h := c.srv.segments.Get(output.Name); h != nil {
+		t.Errorf("the segment is %s", h.Info().State)
 	}
 }

@@ -6,14 +6,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // watched is a source that knows how many readers it has and whether it was
@@ -104,7 +102,7 @@ func testStreamsAreClosed(t *testing.T) {
 		c.awaitEvents(210 + 10*i)
 		eventually(t, "the replaced stream is closed", get(i).isClosed)
 		// The state still has the first definition, which is older and ignored.
-		c.srv.env.requestReconcile()
+		c.srv.env.RequestReconcile()
 	}
 	c.restart()
 	c.awaitEvents(230)
@@ -136,7 +134,7 @@ func testDeletedTableLeavesNoHealth(t *testing.T) {
 	c.loseRecords()
 	key := "table events partition 0"
 	eventually(t, "the partition stops", func() bool { h, _ := c.srv.Health(); return h[key] != "" })
-	if r := c.srv.consumers.allConsumers()[0].describe(); r.LossHorizonMillis != 0 {
+	if r := c.srv.consumers.All()[0].Describe(); r.LossHorizonMillis != 0 {
 		t.Errorf("loss horizon %d ms after a loss", r.LossHorizonMillis)
 	}
 	c.call("DELETE", "/tables/events", nil)
@@ -152,7 +150,7 @@ func testDeletedTableLeavesNoHealth(t *testing.T) {
 }
 
 func TestUnreadableTableIsInHealth(t *testing.T) {
-	s := &Server{env: newEnv(t.Context(), envConfig{view: clusterview.New("i", quiet())}, nil)}
+	s := &Server{env: instance.NewEnv(t.Context(), instance.Config{View: clusterview.New("i", quiet())}, nil)}
 	st := &clusterview.State{Tables: map[uint32]*clusterview.Table{1: {Name: "t", Err: errors.New("schema of version 9")}}}
 	if h := s.components(st, 0); h["table t"] != "schema of version 9" {
 		t.Errorf("health %v", h)
@@ -191,49 +189,4 @@ func testDeletionOutlivesRestart(t *testing.T) {
 	c.deep.keeping.Store(false)
 	eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 	eventually(t, "the index is reported", func() bool { return c.srv.heartbeat().AppliedIndex > before })
-}
-
-// blockedReader never returns records.
-type blockedReader struct{ ingest.Reader }
-
-func (blockedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	<-ctx.Done()
-	return nil, ctx.Err()
-}
-
-type plainOffsets struct{ ingest.Source }
-
-func (plainOffsets) FormatOffset(o ingest.Offset) string { return string(o) }
-
-func TestReplayFetchTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &consumer{reader: blockedReader{}, src: &tableStream{Source: plainOffsets{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
-		_, err := c.fetchForReplay(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "17") || !strings.Contains(err.Error(), "20") {
-			t.Errorf("error %v", err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if _, err := c.fetchForReplay(ctx); !errors.Is(err, context.Canceled) {
-			t.Errorf("error %v", err)
-		}
-	})
-}
-
-func TestLossHorizon(t *testing.T) {
-	f := func(retention, records, millis int64, state string, since time.Duration, want int64) {
-		t.Helper()
-		r := &pb.ConsumerReport{LagRecords: records, LagMillis: millis, State: state}
-		if got := lossHorizon(retention, r, since); got != want {
-			t.Errorf("retention %d, %d records and %d ms behind, %v ago: %d, want %d", retention, records, millis, since, got, want)
-		}
-	}
-	f(10_000, 0, 0, consumerConsuming, 0, 10_000)
-	f(10_000, 0, -1, consumerConsuming, 0, 10_000)
-	f(10_000, 5, 3_000, consumerCatchingUp, 0, 7_000)
-	f(10_000, 5, 3_000, consumerRetrying, 4*time.Second, 3_000) // the stream is unreachable
-	f(10_000, 5, 30_000, consumerCatchingUp, 0, 0)
-	f(10_000, 5, -1, consumerCatchingUp, 0, -1)
-	f(-1, 0, 0, consumerConsuming, 0, -1)
-	f(10_000, 0, 0, consumerStoppedGap, 0, 0)
 }

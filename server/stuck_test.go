@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // deafStream opens a number of readers that never receive anything.
@@ -50,8 +51,8 @@ func testStuckConsumer(t *testing.T) {
 	c.add(0, 10, 10)
 	c.start()
 	eventually(t, "the consumer is reported", func() bool {
-		for _, x := range c.srv.consumers.allConsumers() {
-			if x.describe().State == consumerStuck {
+		for _, x := range c.srv.consumers.All() {
+			if x.Describe().State == streams.ConsumerStuck {
 				return true
 			}
 		}
@@ -60,9 +61,9 @@ func testStuckConsumer(t *testing.T) {
 	if n := deaf.Load(); n != 0 {
 		t.Errorf("the stream was not opened anew: %d", n)
 	}
-	c.srv.consumers.reopenStream(c.ctl.State().TableByName("events").Id) // as another server would
+	c.srv.consumers.ReopenStream(c.ctl.State().TableByName("events").Id) // as another server would
 	c.awaitEvents(20)
-	eventually(t, "the consumer is well", func() bool { return c.srv.consumers.allConsumers()[0].describe().State == consumerConsuming })
+	eventually(t, "the consumer is well", func() bool { return c.srv.consumers.All()[0].Describe().State == streams.ConsumerConsuming })
 }
 
 // panickingStream opens readers that panic.
@@ -86,12 +87,12 @@ func testConsumerPanic(t *testing.T) {
 	c.open = func() ingest.Source { return panickingStream{c.stream} }
 	c.restart()
 	eventually(t, "the panic is reported", func() bool {
-		consumers := c.srv.consumers.allConsumers()
+		consumers := c.srv.consumers.All()
 		if len(consumers) == 0 {
 			return false
 		}
-		report := consumers[0].describe()
-		return report.State == consumerStuck && strings.Contains(report.Error, "internal error")
+		report := consumers[0].Describe()
+		return report.State == streams.ConsumerStuck && strings.Contains(report.Error, "internal error")
 	})
 	c.add(0, 10, 10)
 	c.open = nil

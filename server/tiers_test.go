@@ -81,8 +81,8 @@ func (c *tiered) awaitTier(remote bool) {
 	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
 		segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
-			h := c.srv.segments.get(seg.Name)
-			if _, err := os.Stat(c.srv.env.segmentPath(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
+			h := c.srv.segments.Get(seg.Name)
+			if _, err := os.Stat(c.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteForm() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -92,7 +92,7 @@ func (c *tiered) awaitTier(remote bool) {
 
 func (c *tiered) age(days int64) {
 	c.ahead.Store(days)
-	c.srv.env.requestReconcile()
+	c.srv.env.RequestReconcile()
 }
 
 func (c *tiered) object() string {
@@ -141,21 +141,21 @@ func TestTierTakenBackMovesNothing(t *testing.T) {
 func testTierTakenBackMovesNothing(t *testing.T) {
 	c := newTiered(t)
 	segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
-	tiers := func() int { return len(c.srv.env.view.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
+	tiers := func() int { return len(c.srv.env.View.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
 	busy := func(want bool) func() bool {
 		return func() bool {
-			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.env.tasks.busy(seg.Name) != want })
+			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.env.Tasks.Busy(seg.Name) != want })
 		}
 	}
-	for range cap(c.srv.sealed.tierSlots) {
-		c.srv.sealed.tierSlots <- struct{}{}
+	for range cap(c.srv.sealed.TierSlots) {
+		c.srv.sealed.TierSlots <- struct{}{}
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
 	c.age(8)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
-	<-c.srv.sealed.tierSlots
+	<-c.srv.sealed.TierSlots
 	eventually(t, "the end of the moves", busy(false))
 	if n := c.store.ranges.Load(); n != 0 {
 		t.Errorf("%d footers were read", n)
@@ -168,7 +168,7 @@ func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 
 func testRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 	c := newTiered(t)
-	r, err := c.srv.sealed.openRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
+	r, err := c.srv.sealed.OpenRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	c.start()
 	c.awaitTier(true)
 	c.awaitEvents(1000)
-	rows := c.srv.sealed.remoteRows()
+	rows := c.srv.sealed.RemoteRows()
 	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
 		t.Errorf("%d requests for what the disk has; %d tables", n, rows.N)
 	}
@@ -247,8 +247,8 @@ func testRemoteFailures(t *testing.T) {
 	c.awaitEvents(1000)
 	c.deep.gone.Store(false)
 	c.awaitTier(true)
-	for _, h := range c.srv.segments.all() { // so that each query reads all
-		if r := h.remoteForm(); r != nil {
+	for _, h := range c.srv.segments.All() { // so that each query reads all
+		if r := h.RemoteForm(); r != nil {
 			c.srv.cache.Forget(r.Object())
 		}
 	}

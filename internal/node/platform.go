@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/server"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Platform replaces the network, the disk and the external services of a node, so that
@@ -19,7 +19,7 @@ type Platform struct {
 	// ServerFS holds the data directory of a server.
 	ServerFS vfs.FS
 	// OpenSource opens the stream of a table.
-	OpenSource server.OpenSource
+	OpenSource streams.OpenSource
 	// DeepStoreHooks are called around every operation on the deep store.
 	DeepStoreHooks *objstore.Hooks
 	// DisableHedging simulates a broker that has exhausted its budget for hedged requests.
@@ -48,7 +48,7 @@ func (n *Node) dialer() certs.Dialer {
 	return n.tls.Dialer()
 }
 
-func (n *Node) sourceOpener() server.OpenSource {
+func (n *Node) sourceOpener() streams.OpenSource {
 	if open := n.cfg.Platform.OpenSource; open != nil {
 		return open
 	}

@@ -1,0 +1,86 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// rateLimit returns this partition's share of the table's limit, in records per second.
+func (c *Consumer) rateLimit() float64 {
+	limit := c.streamConfig().RowsPerSecond
+	if limit <= 0 {
+		return 0
+	}
+	t := c.env.View.State().Tables[c.rt.Def().ID]
+	if t == nil {
+		return limit
+	}
+	return limit / float64(max(len(t.Partitions), 1))
+}
+
+// waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
+// pause is short, so that the consumer stays responsive.
+func (c *Consumer) waitForRateLimit(ctx context.Context) bool {
+	wait := c.limiter.Next.Sub(c.env.Now())
+	if wait <= 0 || c.streamConfig().RowsPerSecond <= 0 {
+		return false
+	}
+	c.pause(ctx, min(wait, 100*time.Millisecond))
+	return true
+}
+
+// withCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
+// scheduler, which it shares with long queries. Other partitions never wait.
+func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
+	if !streams.IsBacklog(b) {
+		c.backlogged = false
+		return f()
+	}
+	if !c.backlogged {
+		c.backlogged = true
+		c.rt.Effort.Renew()
+	}
+	w := resource.Worker{Effort: &c.rt.Effort}
+	w.Begin()
+	defer w.Leave()
+	defer w.End()
+	return f()
+}
+
+var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")
+
+// waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
+// empty segment proceeds if no build is pending, because waiting would free nothing.
+func (c *Consumer) waitForMemory(ctx context.Context) bool {
+	m := &c.svc.segments.Memory
+	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
+		return false
+	}
+	c.setState(streams.ConsumerRetrying, errMemory)
+	c.env.Metrics.MemoryWaits.Inc()
+	c.env.RequestReconcile()
+	c.pause(ctx, 50*time.Millisecond)
+	return true
+}
+
+// SealLargest seals the largest consuming segment early when all together are
+// over the memory limit.
+func (s *Service) SealLargest() {
+	if !s.segments.Memory.ShouldSeal() {
+		return
+	}
+	var largest *Consumer
+	for _, c := range s.All() {
+		if c.live.Rows() > 0 && (largest == nil || c.live.Bytes() > largest.live.Bytes()) {
+			largest = c
+		}
+	}
+	if largest != nil && !largest.forced.Swap(true) {
+		s.env.Log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.segments.Memory.Held.Load(), "keys", s.segments.Memory.Keys.Load(), "limit", s.segments.Memory.Limit.Load(), "segment", largest.Name())
+	}
+}

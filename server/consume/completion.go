@@ -1,0 +1,182 @@
+package consume
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// Segment completion. Each replica consumes independently and proposes an end offset when it
+// reaches a threshold. The Raft log accepts the first proposal. Decoding is deterministic, so all
+// replicas have the same rows up to that offset. A replica that is ahead truncates its segment and
+// carries the surplus over to the next one. A replica that is behind catches up. If it cannot,
+// because the records have expired or it is too slow, it discards its rows and downloads the file.
+
+// catchUpTime is how long a replica tries to reach the end offset before it downloads a committed
+// file instead.
+const catchUpTime = 5 * time.Second
+
+// NotifyEnded passes the consumer the latest state of its segment, which has an end offset. It is
+// safe to call from any goroutine.
+func (c *Consumer) NotifyEnded(seg *pb.Segment) {
+	if old := c.endedSeg.Swap(seg); old == nil || old.Status != seg.Status {
+		c.wake()
+	}
+}
+
+// completeIfEnded completes the segment if its end offset is known. It returns false if there is no
+// end yet or the consumer still has to reach it.
+func (c *Consumer) completeIfEnded() bool {
+	f := c.endedSeg.Load()
+	if f == nil {
+		f = c.goal
+	}
+	return f != nil && c.applyEnd(&pb.EndSegmentResponse{Ended: f}, "observed")
+}
+
+// observedDurable is completeIfEnded for a segment that the view already shows in the deep store, which
+// reconcile may not have passed on yet. The state drops the write blocks of such a segment, so a
+// view that catches up after a controller restart can skip them. Their rows are not lost.
+func (c *Consumer) observedDurable() bool {
+	seg := c.env.View.State().Segment(c.seg.TableId, c.seg.Name)
+	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
+		return false
+	}
+	c.endedSeg.Store(seg)
+	return c.completeIfEnded()
+}
+
+// applyEnd completes the segment at its agreed end and starts the next one. If the consumer is
+// behind, applyEnd sets the end as its goal and returns false, until it is time to download the
+// file instead.
+func (c *Consumer) applyEnd(res *pb.EndSegmentResponse, reason string) bool {
+	end := res.Ended
+	if c.next < ingest.Offset(end.EndOffset) {
+		if c.goal == nil {
+			c.goalSet = time.Now()
+		}
+		c.goal = end
+		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.svc.CatchUpTime {
+			return false
+		}
+		c.abandon(end, fmt.Errorf("other replicas are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
+		return true
+	}
+	c.sealAt(end, res.Next, reason)
+	return true
+}
+
+// sealAt seals the rows up to the agreed end, which the consumer has reached or passed.
+func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
+	c.live.Seal()
+	c.clearStopped()
+	c.passWatermark(end)
+	view, err := c.truncate(end)
+	c.setState(streams.ConsumerEnded, nil)
+	c.env.Log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
+		"rows", end.Rows, "start", end.StartOffsetText, "end", end.EndOffsetText)
+	if next == nil {
+		next = c.svc.successor(end)
+	}
+	var left *carryOver
+	if err == nil {
+		left = c.carryOver(view.Position(), next)
+		c.h.Seal(view, c.svc.nameIfAssigned(next))
+	} else {
+		c.env.Log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
+		c.svc.segments.Remove(end.Name)
+	}
+	c.rollOver(next, left)
+}
+
+// abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
+// stays, in case no other server has the segment.
+func (c *Consumer) abandon(end *pb.Segment, why error) {
+	c.env.Log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
+	if err := c.FlushJournal(); err != nil {
+		c.svc.journalFailed(c.Name(), err)
+	}
+	c.live.Seal()
+	c.clearStopped()
+	c.passWatermark(end)
+	c.setState(streams.ConsumerEnded, nil)
+	c.svc.segments.Remove(end.Name)
+	c.rollOver(c.svc.successor(end), nil)
+}
+
+// rollOver starts the next segment and wakes the queries that wait for it.
+func (c *Consumer) rollOver(next *pb.Segment, left *carryOver) {
+	c.startNext(next, left)
+	c.h.Behind.Store(false) // the next segment has inherited any watermark
+	c.svc.segments.Notify()
+	c.env.RequestReconcile()
+}
+
+// truncate returns the rows up to the agreed end.
+func (c *Consumer) truncate(end *pb.Segment) (*mutable.View, error) {
+	all := c.live.Snapshot()
+	at := all.Position()
+	if at.NextOffset == string(end.EndOffset) {
+		if uint64(at.Rows) != end.Rows {
+			return nil, fmt.Errorf("this replica consumed %d rows up to the segment's end offset, expected %d", at.Rows, end.Rows)
+		}
+		return all, nil
+	}
+	earlier, err := all.Cut(mutable.Position{
+		Rows: uint32(end.Rows), NextOffset: string(end.EndOffset), Records: end.Records, Rejected: end.Rejected,
+		MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
+	})
+	if err != nil {
+		return nil, err
+	}
+	earlier.Seal()
+	return earlier.Snapshot(), nil
+}
+
+// advanceToGoal moves the offset to the goal when a closed partition has no more records.
+func (c *Consumer) advanceToGoal() error {
+	c.next = ingest.Offset(c.goal.EndOffset)
+	return c.live.Commit(mutable.Commit{NextOffset: string(c.next)})
+}
+
+// markCaughtUp records that the consumer is near the end of the stream, so a new replica may start
+// serving.
+func (c *Consumer) markCaughtUp() {
+	if c.h.Cold.Swap(false) {
+		c.env.RequestReconcile()
+	}
+}
+
+// successor returns the partition's next segment, or nil if the view has none.
+func (s *Service) successor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence+1) }
+
+// predecessor returns the partition's previous segment, or nil if the view has none.
+func (s *Service) predecessor(seg *pb.Segment) *pb.Segment { return s.neighbor(seg, seg.Sequence-1) }
+
+func (s *Service) neighbor(seg *pb.Segment, sequence uint64) *pb.Segment {
+	t := s.env.View.State().Tables[seg.TableId]
+	if t == nil {
+		return nil
+	}
+	for x := range t.From(seg.Partition, sequence) {
+		if x.Sequence != sequence {
+			return nil
+		}
+		if x.Load == seg.Load {
+			return x
+		}
+	}
+	return nil
+}
+
+// nameIfAssigned returns the name of seg if it is assigned to this server, and "" otherwise.
+func (s *Service) nameIfAssigned(seg *pb.Segment) string {
+	if seg == nil || !s.env.Assigned(seg) {
+		return ""
+	}
+	return seg.Name
+}

@@ -1,0 +1,174 @@
+package consume
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// tableStream is a reference-counted connection to a table's stream. Once retired, it is closed by
+// its last user, so it is never closed under a reader.
+type tableStream struct {
+	ingest.Source
+	users   int  // guarded by the runtime's mu
+	retired bool // guarded by the runtime's mu
+}
+
+// open returns the table's shared stream, connecting on first use. The caller must release it.
+func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	if rt.stopped {
+		return nil, instance.ErrNoTable
+	}
+	if rt.stream == nil {
+		def := rt.Def()
+		src, err := rt.openSource(ctx, def)
+		if err != nil {
+			return nil, err
+		}
+		rt.stream = &tableStream{Source: src}
+	}
+	rt.stream.users++
+	return rt.stream, nil
+}
+
+func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (ingest.Source, error) {
+	if !def.Config.Consumes() {
+		return rt.svc.writes.Source(def.ID), nil
+	}
+	src, warnings, err := rt.OpenStream(ctx, def, streamEvents{rt})
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range warnings {
+		rt.env.Log.Info("stream configuration warning", "table", def.Name, "warning", w)
+	}
+	return src, nil
+}
+
+// release ends one use of a stream.
+func (rt *tableRuntime) release(s *tableStream) {
+	rt.mu.Lock()
+	s.users--
+	unused := s.retired && s.users == 0
+	rt.mu.Unlock()
+	if unused {
+		rt.closeStream(s)
+	}
+}
+
+// retire detaches the current stream. The caller holds rt.mu and must call the result after
+// unlocking.
+func (rt *tableRuntime) retire() (closeUnused func()) {
+	s := rt.stream
+	rt.stream = nil
+	if s == nil {
+		return func() {}
+	}
+	s.retired = true
+	if s.users > 0 {
+		return func() {}
+	}
+	return func() { rt.closeStream(s) }
+}
+
+func (rt *tableRuntime) closeStream(s *tableStream) {
+	if err := s.Close(); err != nil {
+		rt.env.Log.Warn("could not close stream", "table", rt.Def().Name, "err", err)
+	}
+}
+
+// isCurrent reports whether s is still the table's stream.
+func (rt *tableRuntime) isCurrent(s *tableStream) bool {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	return rt.stream == s
+}
+
+// stop shuts the runtime down when its table is dropped or the server closes.
+func (rt *tableRuntime) stop() {
+	rt.cancel()
+	rt.mu.Lock()
+	rt.stopped = true
+	closeUnused := rt.retire()
+	rt.mu.Unlock()
+	closeUnused()
+	rt.healthMu.Lock()
+	defer rt.healthMu.Unlock()
+	rt.healthRemoved = true
+	rt.env.Health.Remove("stream " + rt.Def().Name)
+}
+
+// setHealth reports the stream's health, unless the runtime has stopped. A source may call it while
+// it is being opened, with rt.mu held.
+func (rt *tableRuntime) setHealth(state string) {
+	rt.healthMu.Lock()
+	defer rt.healthMu.Unlock()
+	switch {
+	case state == "ok":
+		rt.lastError, rt.errorSince = "", 0
+	case rt.lastError == "":
+		rt.errorSince = rt.env.Now().UnixMicro()
+		fallthrough
+	default:
+		rt.lastError = state
+	}
+	if !rt.healthRemoved {
+		rt.env.Health.Set("stream "+rt.Def().Name, state)
+	}
+}
+
+// startError returns why the table's stream has never been read and since when (Unix µs), or "".
+func (rt *tableRuntime) startError(st *clusterview.State) (why string, since int64) {
+	if t := st.Tables[rt.Def().ID]; t == nil || len(t.Partitions) > 0 {
+		return "", 0
+	}
+	rt.healthMu.Lock()
+	defer rt.healthMu.Unlock()
+	return rt.lastError, rt.errorSince
+}
+
+// deregisterAttempts limits the attempts to deregister a stream consumer.
+const deregisterAttempts = 5
+
+// deregisterStream removes a billable consumer registration in the background after a table is
+// dropped or changes streams. Every server does this, because one with a stale view may have
+// registered again.
+func (s *Service) deregisterStream(def *schema.Table) {
+	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
+		return
+	}
+	safego.BestEffort(&s.env.WG, func() {
+		var wait instance.Backoff
+		for attempt := 1; ; attempt++ {
+			err := s.tryDeregister(def.Config.Stream)
+			if err == nil || s.env.Ctx.Err() != nil {
+				return
+			}
+			if attempt == deregisterAttempts {
+				s.env.Log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
+				return
+			}
+			instance.Sleep(s.env.Ctx, wait.Next())
+		}
+	})
+}
+
+func (s *Service) tryDeregister(left *schema.StreamConfig) error {
+	st := s.env.View.State()
+	var others []*schema.StreamConfig
+	for _, t := range st.Tables {
+		if t.Def == nil {
+			return nil // the unreadable table may use the registration
+		}
+		if t.Def.Config.Stream != nil {
+			others = append(others, t.Def.Config.Stream)
+		}
+	}
+	return s.cfg.LeaveStream(ingest.WithCluster(s.env.Ctx, st.ClusterID), left, others)
+}

@@ -1,0 +1,33 @@
+package consume
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+func TestMissedPartitions(t *testing.T) {
+	parts := []ingest.Partition{{ID: 3, Stream: "s"}, {ID: 6, Stream: "s"}}
+	f := func(want string, seen ...*pb.Partition) {
+		t.Helper()
+		table := &clusterview.Table{Partitions: map[uint32]*pb.Partition{}}
+		for _, p := range seen {
+			table.Partitions[p.Id] = p
+		}
+		var ids []uint32
+		for _, p := range missedPartitions(table, parts) {
+			ids = append(ids, p.ID)
+		}
+		if got := fmt.Sprint(ids); got != want {
+			t.Errorf("%v: got %s, want %s", seen, got, want)
+		}
+	}
+	f("[]") // a new table has missed nothing
+	f("[]", &pb.Partition{Id: 0, Stream: "other"})
+	f("[1 2 4 5]", &pb.Partition{Id: 0, Stream: "s"})
+	f("[4 5]", &pb.Partition{Id: 0, Stream: "s"}, &pb.Partition{Id: 3, Stream: "s"})
+	f("[]", &pb.Partition{Id: 3, Stream: "s"}, &pb.Partition{Id: 6, Stream: "s"})
+}

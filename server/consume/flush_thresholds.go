@@ -1,0 +1,88 @@
+package consume
+
+import (
+	"math/bits"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// maxWriteBlocks is the block count at which a segment ends. It bounds the cluster state, which
+// lists every block.
+const maxWriteBlocks = 20_000
+
+// hardBound is the multiple of its flush thresholds to which a segment may grow while the
+// controller is unavailable.
+const hardBound = 2
+
+// flushDeadline returns when the segment reaches its time threshold, measured from its creation or
+// its first record, whichever is later.
+func (c *Consumer) flushDeadline() time.Time {
+	d := c.streamConfig().FlushTime
+	if d == 0 {
+		d = schema.DefaultFlushTime
+	}
+	return time.UnixMicro(max(c.seg.CreatedMicros, c.first)).Add(d)
+}
+
+// flushReason returns why the segment should end now, or "". Below hardBound, it returns "" while a
+// proposal is pending or was sent very recently.
+func (c *Consumer) flushReason() string {
+	if c.pendingEnd != nil && !c.exceeds(hardBound) {
+		return ""
+	}
+	if !c.lastTry.IsZero() && time.Since(c.lastTry) < 500*time.Millisecond && !c.exceeds(hardBound) {
+		return ""
+	}
+	cfg := c.streamConfig()
+	switch {
+	case c.full:
+		return "full"
+	case c.rt.Def().Schema.Version > c.seg.SchemaVersion && !c.defersToReplicas():
+		return "schema"
+	case c.commitRequested() && c.hasRowsBeforeRequest():
+		return "force"
+	case c.records == 0:
+		return ""
+	case c.paused():
+		return "pause"
+	case c.forced.Load():
+		return "memory"
+	case c.live.Rows() >= uint32(flushRows(cfg)):
+		return "rows"
+	case c.live.PackedBytes() >= flushBytes(cfg, c.seg.Partition):
+		return "bytes"
+	case c.seg.Partition == api.WritePartition && c.records >= maxWriteBlocks:
+		return "blocks"
+	case !c.env.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
+		return "time"
+	}
+	return ""
+}
+
+func flushRows(cfg *schema.StreamConfig) int {
+	if cfg.FlushRows > 0 {
+		return cfg.FlushRows
+	}
+	return schema.DefaultFlushRows
+}
+
+// flushBytes returns the size threshold. The default is staggered by partition, because partitions
+// fill at the same rate and would otherwise all be built at once.
+func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
+	if cfg.FlushBytes > 0 {
+		return cfg.FlushBytes
+	}
+	if partition == api.WritePartition {
+		return schema.DefaultFlushBytes
+	}
+	// Bit reversal spreads the first n partitions evenly for any n.
+	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512
+}
+
+// exceeds reports whether the segment has reached the given multiple of its row or size threshold.
+func (c *Consumer) exceeds(times int) bool {
+	cfg := c.streamConfig()
+	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
+}

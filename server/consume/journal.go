@@ -1,0 +1,176 @@
+package consume
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// journalState connects a consumer to its journal. A background goroutine writes the journal, so a
+// slow disk does not delay ingestion. The consumer then adopts the written blocks, because only it
+// may modify the segment.
+type journalState struct {
+	file  *journal.Journal
+	first atomic.Int64 // copy of consumer.first
+
+	mu        sync.Mutex // guards blocks
+	blocks    map[int]*mutable.Block
+	hasBlocks atomic.Bool // blocks is not empty
+}
+
+// journalNote is the consumer state that the journal stores along with its position.
+type journalNote struct {
+	// First is the stream timestamp of the segment's first record, µs.
+	First int64 `json:"first"`
+	// Offset is the position as the source prints it.
+	Offset string `json:"offset"`
+}
+
+// openJournal restores a mutable segment from its journal, up to the segment's end offset if it has
+// one.
+func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
+	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(dir); err != nil {
+		s.journalFailed(seg.Name, err)
+	}
+	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(seg.EndOffset))
+	if err != nil {
+		return nil, nil, res, err
+	}
+	if res.Fault != nil {
+		s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
+		s.env.Log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
+	}
+	if live.Rows() > 0 {
+		s.env.Log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+	}
+	return j, live, res, nil
+}
+
+// resume positions the consumer after the restored rows.
+func (c *Consumer) resume(res journal.Restored) {
+	at := c.live.Snapshot().Position()
+	c.next, c.records, c.rejected = ingest.Offset(at.NextOffset), at.Records, at.Rejected
+	c.mark = cmp.Or(at.Mark, c.mark)
+	var n journalNote
+	if json.Unmarshal([]byte(res.Note), &n) != nil {
+		return // no note, so nothing was restored
+	}
+	c.first, c.report.OffsetText = n.First, n.Offset
+	c.journal.first.Store(n.First)
+}
+
+// note returns the encoded journalNote.
+func (c *Consumer) note() string {
+	c.mu.Lock()
+	n := journalNote{First: c.journal.first.Load(), Offset: c.report.OffsetText}
+	c.mu.Unlock()
+	raw, err := json.Marshal(n)
+	if err != nil {
+		panic("server: could not encode journal note: " + err.Error()) // unreachable
+	}
+	return string(raw)
+}
+
+// adoptBlocks replaces in-memory blocks with their journaled copies, which frees heap memory.
+func (c *Consumer) adoptBlocks() {
+	if !c.journal.hasBlocks.Load() {
+		return
+	}
+	c.journal.mu.Lock()
+	blocks := c.journal.blocks
+	c.journal.blocks = nil
+	c.journal.hasBlocks.Store(false)
+	c.journal.mu.Unlock()
+	c.live.Adopt(blocks)
+	c.h.Account(c.live.Bytes())
+}
+
+// FlushJournal journals the rows that were appended since the last call.
+func (c *Consumer) FlushJournal() error {
+	blocks, err := c.journal.file.Step(c.live, c.note())
+	if len(blocks) > 0 {
+		c.journal.offer(blocks)
+	}
+	c.h.SaveFailed.Store(err != nil)
+	if wasSaved := c.h.Saved.Swap(err == nil); err == nil && !wasSaved && !c.env.Serves(c.seg) {
+		c.env.RequestReconcile() // a new replica can now report that it serves
+	}
+	return err
+}
+
+// offer queues written blocks for adoptBlocks.
+func (k *journalState) offer(blocks map[int]*mutable.Block) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.blocks == nil {
+		k.blocks = map[int]*mutable.Block{}
+	}
+	maps.Copy(k.blocks, blocks)
+	k.hasBlocks.Store(true)
+}
+
+// closeJournal journals the remaining rows when the consumer exits. An ended segment needs them
+// until it is built, and a consuming segment after a restart.
+func (c *Consumer) closeJournal() {
+	j := c.journal.file
+	defer j.Close()
+	seg, ok := c.h.Acquire()
+	if !ok {
+		return
+	}
+	defer seg.Release()
+	view, ok := seg.(*mutable.View)
+	if !ok {
+		return // already built
+	}
+	end := func() error { return j.End(view, c.note()) }
+	if c.env.Ctx.Err() != nil {
+		end = func() error { return j.Settle(view, c.note(), c.live.Rows()) }
+	}
+	err := end()
+	c.h.Saved.Store(err == nil)
+	c.h.SaveFailed.Store(err != nil)
+	if err != nil {
+		c.svc.journalFailed(c.Name(), err)
+	}
+}
+
+// FlushJournals journals the new rows of all consumers and reports the outcome in the health.
+func (s *Service) FlushJournals() {
+	failed := false
+	for _, c := range s.All() {
+		if err := c.FlushJournal(); err != nil {
+			s.journalFailed(c.Name(), err)
+			failed = true
+		}
+	}
+	if !failed {
+		s.env.Health.Remove(journalHealth)
+	}
+}
+
+const journalHealth = "consuming rows on disk"
+
+// journalFailed reports a journal write error. Consumption continues regardless.
+func (s *Service) journalFailed(name string, err error) {
+	s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
+	s.env.Health.Set(journalHealth, fmt.Sprintf("segment %s: %v", name, err))
+	s.env.Log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
+}
+
+// hasJournal reports whether a segment has journal files.
+func (s *Service) hasJournal(seg *pb.Segment) bool {
+	names, err := s.env.FS.List(s.env.JournalDir(seg.TableId, seg.Name))
+	return err == nil && len(names) > 0
+}

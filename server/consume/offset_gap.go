@@ -1,0 +1,228 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// errStopped means that a stopped partition has waited and should retry.
+var errStopped = errors.New("ingestion stopped at an offset gap")
+
+// handleOutOfRange handles an offset that the stream does not have. Depending on the table's
+// policy, the partition stops or records the gap and skips it. An offset past the end of a
+// truncated stream always stops it, because rewinding would duplicate rows. An operator can resume
+// a stopped partition.
+func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
+	c.closeReader()
+	if c.seg.Partition == api.WritePartition {
+		return c.handleLostWrites(ctx, out)
+	}
+	def := c.rt.Def() // any later config change triggers a retry
+	if order := c.resumeRequest(); order != nil {
+		l, err := c.resolveResume(ctx, order, out)
+		if err != nil {
+			c.failedResume = order.TimeMicros
+			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", order.From, err, c.gapError(out)))
+			return false, errStopped
+		}
+		return c.resumeAfterGap(ctx, l)
+	}
+	if out.Earliest > out.Wanted {
+		if c.copyJournalFromPeer(ctx) {
+			return true, nil
+		}
+		if err := c.confirmGap(ctx); err != nil {
+			return false, err
+		}
+	}
+	if out.Earliest <= out.Wanted || def.Config.OnGap != schema.GapResume {
+		c.stop(ctx, def, c.gapError(out))
+		return false, errStopped
+	}
+	return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
+}
+
+// resumeAfterGap ends the segment and starts the next one after a gap.
+func (c *Consumer) resumeAfterGap(ctx context.Context, l *offsetSkip) (done bool, err error) {
+	c.env.Log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
+		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
+	c.clearStopped()
+	return c.endWithSkip(ctx, l, "gap")
+}
+
+// gapError describes a gap and how to resume.
+func (c *Consumer) gapError(out *ingest.OutOfRangeError) error {
+	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
+	if out.Earliest <= out.Wanted {
+		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
+	}
+	if out.Reason != "" {
+		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
+	}
+	missing := "an unknown number"
+	if out.Missing >= 0 {
+		missing = fmt.Sprint(out.Missing)
+	}
+	return fmt.Errorf(`records expired from the stream before they were consumed: requested offset %s, but the earliest is %s (%s missing); use %ssmallest to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
+		c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Earliest), missing, call)
+}
+
+// resumeRequest returns the operator's pending resume request for this segment. It returns nil if
+// there is none or the request has already failed.
+func (c *Consumer) resumeRequest() *pb.PartitionResume {
+	t := c.env.View.State().Tables[c.table.ID]
+	if t == nil {
+		return nil
+	}
+	order := t.Partitions[c.seg.Partition].GetResume()
+	if order.GetSegment() != c.seg.Name || order.GetTimeMicros() == c.failedResume {
+		return nil
+	}
+	return order
+}
+
+// resolveResume converts a resume request to the offsets to skip.
+func (c *Consumer) resolveResume(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*offsetSkip, error) {
+	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
+	cut := out.Earliest <= out.Wanted
+	switch order.From {
+	case schema.ResumeLast:
+		if cut {
+			return nil, errors.New("the stream ends before the last consumed record")
+		}
+		return l, nil
+	case "smallest":
+		l.newGeneration, l.stream = cut, c.seg.Stream // rereading offsets needs a new generation
+		return l, nil
+	}
+	start, err := streams.ParseStart(&schema.StreamConfig{Start: order.From})
+	if err != nil {
+		return nil, err
+	}
+	if l.to, err = c.src.Resolve(ctx, c.seg.Partition, start); err != nil {
+		return nil, err
+	}
+	if l.to < out.Earliest {
+		return nil, fmt.Errorf("the requested position is no longer available: the stream begins at %s", c.src.FormatOffset(out.Earliest))
+	}
+	l.newGeneration, l.stream = cut, c.seg.Stream
+	l.missing = -1
+	if !cut {
+		l.missing = c.src.Distance(l.from, l.to)
+	}
+	return l, nil
+}
+
+// stop reports why the partition has stopped. It then waits for GapRecheck, or until the segment
+// ends, the definition differs from def, or an operator intervenes.
+func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
+	if ctx.Err() != nil { // the cancellation interrupted the search for the rows, so they may not be lost
+		return
+	}
+	if !c.stopped {
+		c.env.Log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
+	}
+	c.stopped = true
+	c.clearWatermark() // the loss is reported, so serve the remaining rows
+	c.endRefill()
+	c.markCaughtUp()
+	c.setState(streams.ConsumerStoppedGap, why)
+	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
+	if c.reportStop(ctx, why.Error()) {
+		c.healthy, c.reportedAt = false, time.Time{} // report the recovery immediately
+	}
+	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
+		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
+			return
+		}
+		c.pause(ctx, 250*time.Millisecond)
+	}
+}
+
+// clearStopped removes the stop from the server's health. It must run before the partition's next
+// consumer starts, which uses the same key.
+func (c *Consumer) clearStopped() {
+	if c.stopped {
+		c.stopped = false
+		c.env.Health.Remove(c.gapKey())
+	}
+}
+
+// markHealthy clears any reported stop. It is called for every batch.
+func (c *Consumer) markHealthy(ctx context.Context) {
+	c.clearStopped()
+	if !c.healthy && time.Since(c.reportedAt) > streams.GapRecheck {
+		c.healthy = c.reportStop(ctx, "") && !c.stoppedElsewhere()
+	}
+}
+
+// stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
+// that stop while the other one exists.
+func (c *Consumer) stoppedElsewhere() bool {
+	t := c.env.View.State().Tables[c.table.ID]
+	by := ""
+	if t != nil {
+		by = t.Partitions[c.seg.Partition].GetStop().GetInstance()
+	}
+	return by != "" && by != c.env.Instance.Id
+}
+
+// reportStop records in the cluster state why the partition has stopped, or clears the stop if why
+// is "". It skips redundant reports and returns true on success.
+func (c *Consumer) reportStop(ctx context.Context, why string) bool {
+	t := c.env.View.State().Tables[c.table.ID]
+	if t == nil || !c.reportedStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {
+		return t != nil
+	}
+	c.reportedAt = time.Now()
+	tctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+	defer cancel()
+	_, err := c.env.Controller.StopPartition(tctx, &pb.StopPartitionRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name, Reason: why,
+	})
+	if err != nil {
+		c.env.Log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+		return false
+	}
+	c.reportedStop = why != ""
+	return true
+}
+
+func (c *Consumer) gapKey() string {
+	return fmt.Sprintf("table %s partition %d", c.table.Name, c.seg.Partition)
+}
+
+// handleLostWrites handles committed rows whose blocks are missing. It skips them if an operator
+// requested that, or copies them from a replica's journal. Otherwise the partition stops.
+func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
+	if c.resumeRequest() != nil {
+		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
+			reason: "rows written with SQL were lost on all replicas and abandoned manually"})
+	}
+	if c.copyJournalFromPeer(ctx) {
+		return true, nil
+	}
+	// Other servers delete blocks once their segment is uploaded or dropped, and this server's view may
+	// not show that yet. Missing blocks therefore prove a loss only if the latest state still needs them.
+	st, current := c.env.LatestState(ctx)
+	switch seg := st.Segment(c.seg.TableId, c.seg.Name); {
+	case !current:
+		return false, errors.New("could not locate committed rows because this server's cluster state is out of date")
+	case seg == nil:
+		return false, instance.ErrNoTable
+	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
+		c.NotifyEnded(seg)
+		return false, nil
+	}
+	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.abandonHint()))
+	return false, errStopped
+}

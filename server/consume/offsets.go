@@ -1,0 +1,86 @@
+package consume
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// StreamOffsets resolves positions in a table's stream for the controllers, which do not connect to
+// streams. An error that affects one partition is returned in that partition's entry.
+func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+	rt := s.runtime(r.TableId)
+	if rt == nil {
+		return nil, api.Errorf(http.StatusNotFound, "table with id %d does not consume a stream on this server", r.TableId)
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	src, done, err := rt.openForOffsets(ctx)
+	if err != nil {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)
+	}
+	defer done()
+	res := &pb.StreamOffsetsResponse{}
+	for _, w := range r.Wishes {
+		o := &pb.PartitionOffsets{Partition: w.Partition}
+		if err := locate(ctx, src, w, o); err != nil {
+			o.Error = err.Error()
+		}
+		res.Partitions = append(res.Partitions, o)
+	}
+	return res, nil
+}
+
+// openForOffsets returns the table's external stream and a function that releases it. A feeder does
+// not share its connection, so a table with a feeder gets a new one.
+func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func(), error) {
+	def := rt.Def()
+	if def.Config.Stream == nil || def.Config.Consumes() {
+		src, err := rt.open(ctx)
+		return src, func() { rt.release(src) }, err
+	}
+	src, _, err := rt.OpenStream(ctx, def, nil)
+	return src, func() { src.Close() }, err
+}
+
+// locate resolves the position requested by w and stores it in o, with the partition's bounds.
+func locate(ctx context.Context, src ingest.Source, w *pb.PartitionWish, o *pb.PartitionOffsets) error {
+	start, err := streams.ParseStart(&schema.StreamConfig{Start: w.At})
+	if err != nil {
+		return err
+	}
+	earliest, latest, err := src.Bounds(ctx, w.Partition)
+	if err != nil {
+		return err
+	}
+	at := latest
+	switch start.Kind {
+	case ingest.StartEarliest:
+		at = earliest
+	case ingest.StartLatest:
+	default:
+		if at, err = src.Resolve(ctx, w.Partition, start); err != nil {
+			return err
+		}
+	}
+	o.At, o.AtText = []byte(at), src.FormatOffset(at)
+	o.Earliest, o.EarliestText = []byte(earliest), src.FormatOffset(earliest)
+	o.Latest, o.LatestText = []byte(latest), src.FormatOffset(latest)
+	if w.Position == "" {
+		return nil
+	}
+	position, err := src.ParseOffset(w.Position)
+	if err != nil {
+		return err
+	}
+	o.Position, o.Ahead = []byte(position), -1
+	if position <= at {
+		o.Ahead = src.Distance(position, at)
+	}
+	return nil
+}

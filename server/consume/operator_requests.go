@@ -1,0 +1,97 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// Operator requests (pause, force commit, skip records) are stored in the cluster state. A consumer
+// checks for them before every fetch, so a replica that was offline applies them too.
+
+// pausedPollInterval is how often a paused consumer checks for operator requests.
+const pausedPollInterval = time.Second
+
+// paused reports whether consumption is paused. A pause does not apply to rows that queries have
+// already seen, or to committed rows that a new replica lacks. An unknown watermark does not
+// override a pause, because reaching it means reading the whole stream.
+func (c *Consumer) paused() bool {
+	t := c.env.View.State().Tables[c.table.ID]
+	switch {
+	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
+		return false
+	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
+		return t.Disabled() != nil
+	}
+	return t.Pause() != nil
+}
+
+// commitRequested reports whether a job has requested that the segment end now.
+func (c *Consumer) commitRequested() bool {
+	return len(c.env.View.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
+}
+
+// commitRequest records when a consumer of the write partition first saw a request to end its segment.
+type commitRequest struct {
+	at      time.Time
+	written ingest.Offset // the end of the committed rows at that time
+}
+
+// hasRowsBeforeRequest reports whether the segment has all SQL writes that were committed before
+// the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
+// wait is limited to ProposeTimeout, because a block can be unavailable.
+func (c *Consumer) hasRowsBeforeRequest() bool {
+	if c.seg.Partition != api.WritePartition {
+		return true
+	}
+	if c.commitRequest.at.IsZero() {
+		written := c.env.View.State().Tables[c.table.ID].Written()
+		c.commitRequest = commitRequest{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
+	}
+	return c.next >= c.commitRequest.written || time.Since(c.commitRequest.at) >= instance.ProposeTimeout
+}
+
+// skipTo returns the offset that an operator has requested to skip to, or "".
+func (c *Consumer) skipTo() ingest.Offset {
+	if to := ingest.Offset(c.resumeRequest().GetSkipTo()); to > c.next {
+		return to
+	}
+	return ""
+}
+
+// pausedAndEmpty reports whether the table is paused and the segment has no pending work.
+func (c *Consumer) pausedAndEmpty() bool {
+	return c.paused() && c.records == 0 && !c.commitRequested() && c.skipTo() == ""
+}
+
+// waitPaused closes the reader, reports the PAUSED state, and sleeps for one poll interval.
+func (c *Consumer) waitPaused(ctx context.Context) {
+	c.closeReader()
+	c.clearStopped()
+	c.clearUnknownWatermark()
+	c.markCaughtUp()
+	c.setState(streams.ConsumerPaused, c.pauseError())
+	c.pause(ctx, pausedPollInterval)
+}
+
+// pauseError returns the reason for a pause that requires a decision by an operator, or nil.
+func (c *Consumer) pauseError() error {
+	if t := c.env.View.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == api.TableRepartitioned {
+		return errors.New(t.Pause().Reason)
+	}
+	return nil
+}
+
+// skip ends the segment so that the next one starts at offset to.
+func (c *Consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
+	c.closeReader()
+	l := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
+	c.env.Log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
+		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)
+	return c.endWithSkip(ctx, l, "skip")
+}

@@ -1,0 +1,121 @@
+package consume
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/privacy"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// A partial upsert merges each row with the previous version of its key before appending it. The
+// result depends only on earlier rows, so all replicas append the same values. A replayed segment
+// uses the primary-key index as of the segment's first row.
+
+// newMerger returns the table's row merger, or nil if rows are appended unchanged.
+func newMerger(t *schema.Table) *upsert.Merger {
+	m := upsert.NewMerger(t)
+	if m != nil {
+		for field, is := range privacy.Erased(t.Config, t.Schema) {
+			m.Erased(field, is)
+		}
+	}
+	return m
+}
+
+// waitForKeyIndex pauses a merging consumer briefly if the primary-key index lacks rows of earlier
+// segments, and reports whether it did.
+func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
+	if c.merger == nil || c.keys.Index().Next() >= c.seg.FirstSeq {
+		return false
+	}
+	c.setState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
+	c.env.RequestReconcile()
+	c.pause(ctx, 50*time.Millisecond)
+	return true
+}
+
+// mergeRows merges the decoded rows with the previous versions of their keys.
+func (c *Consumer) mergeRows() error {
+	if c.merger == nil || c.out.Rows.N == 0 {
+		return nil
+	}
+	x := c.replayIndex
+	if x == nil {
+		x = c.keys.LockIndex()
+		defer c.keys.UnlockIndex()
+	}
+	view := c.live.Snapshot()
+	defer view.Release()
+	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
+	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
+		if err := c.keys.Apply(x, view, c.env.Now()); err != nil {
+			return err
+		}
+	}
+	if x.Next() != next {
+		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
+	}
+	if c.out.Runs != nil { // rows of a block
+		c.out.Rows.Cols = make([]*column.Vector, len(c.out.Runs))
+		for i := range c.out.Runs {
+			c.out.Rows.Cols[i] = c.out.Runs[i].Flatten(0, c.out.Rows.N)
+		}
+		c.out.Runs = nil
+	}
+	if c.out.Changes != nil {
+		return c.mergeChanges(x)
+	}
+	rows, err := c.merger.Merge(x, c.out.Rows)
+	c.out.Rows = rows
+	return err
+}
+
+// mergeChanges is mergeRows for change events. It adds the events that cannot be merged to the
+// rejected records of the batch.
+func (c *Consumer) mergeChanges(x *upsert.Index) error {
+	out := &c.out
+	if out.RecordRows == nil {
+		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
+	}
+	t := c.env.View.State().Tables[c.table.ID]
+	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
+	records := make([]int, 0, out.Rows.N) // record index of each row
+	for record, change := range out.Changes {
+		for range out.RecordRows[record] {
+			if len(change.Unchanged) > 0 {
+				changes.Omissions[len(records)] = upsert.Omission{Columns: change.Unchanged, Insert: change.Op == ingest.ChangeInsert}
+			}
+			records = append(records, record)
+		}
+	}
+	rows, rejected, err := c.merger.MergeChanges(x, out.Rows, changes)
+	out.Rows = rows
+	for i, r := range rejected {
+		record := records[r.Row]
+		if out.RecordRows[record]--; i == 0 || records[rejected[i-1].Row] != record {
+			out.Rejected = append(out.Rejected, ingest.Rejected{Record: record, Reason: r.Reason})
+		}
+	}
+	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
+	return err
+}
+
+// streamPartitions returns the number of partitions of a table's stream.
+func streamPartitions(t *clusterview.Table) (n int) {
+	for id := range t.Partitions {
+		if id != api.WritePartition && id != api.LoadPartition {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,76 @@
+package consume
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// Freshness returns the minimum, over the consuming segments in segs, of the newest record's
+// timestamp in Unix ms. It returns 0 if there is none.
+func (s *Service) Freshness(segs []segment.Segment) int64 {
+	oldest := int64(0)
+	for _, seg := range segs {
+		m := seg.Metadata()
+		if !m.Consuming {
+			continue
+		}
+		c := s.Consumer(m.Name)
+		if c == nil {
+			continue
+		}
+		c.mu.Lock()
+		ms := c.newest / 1000
+		c.mu.Unlock()
+		if ms > 0 && (oldest == 0 || ms < oldest) {
+			oldest = ms
+		}
+	}
+	return oldest
+}
+
+// ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to
+// seq. It should not if this server has lost contact with the controllers, or if this replica is
+// not making progress and another one serves the rows.
+func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
+	t := s.env.View.State().Tables[table]
+	seg := t.WriteSegment()
+	alone := seg == nil || !s.env.OthersServe(seg)
+	if t.Written() < seq {
+		return alone && s.env.View.Stale() == 0
+	}
+	if alone {
+		return true
+	}
+	c := s.Consumer(seg.Name)
+	return c == nil || !c.h.Refilling.Load() && !c.failing()
+}
+
+// failing reports whether the consumer's last attempt to read ended with an error.
+func (c *Consumer) failing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.report.Error != ""
+}
+
+// AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A
+// paused or stopped consumer also qualifies if no other replica serves the segment.
+func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
+	for _, c := range s.All() {
+		if c.table.ID != table || c.seg.Partition != partition {
+			continue
+		}
+		c.mu.Lock()
+		r := &c.report
+		end := (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && c.asOf.After(after)
+		rests := r.State == streams.ConsumerStoppedGap || r.State == streams.ConsumerPaused
+		c.mu.Unlock()
+		if rests {
+			seg := s.env.View.State().Segment(table, c.Name())
+			end = end || seg != nil && !s.env.OthersServe(seg)
+		}
+		return end
+	}
+	return false
+}

@@ -1,0 +1,152 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
+)
+
+// A replica of a consuming segment that starts without the segment's rows, because it is new or
+// has lost its disk, must refill before it counts as a replica.
+//
+// Rows written with SQL exist only on the replicas. An operator who saw "ready" too early would
+// stop the last server that has them. A replica of the write partition therefore is not ready,
+// and does not report itself as serving, until it has stored every block that was committed when
+// it started. Queries need no such protection: each names the committed rows that it must see.
+//
+// Rows of a stream can be read again, but a query must not see fewer of them than an earlier query
+// did. A server that has lost its disk does not know how many rows it had shown, so it hides the
+// partition until it has reached the end of the stream.
+
+// unknownWatermark is the watermark.seq of a partition that stays hidden until the end of its
+// stream.
+const unknownWatermark = math.MaxUint64
+
+// beginRefill decides whether a consumer that is about to start has rows to refill. It is not
+// called for the successor of a segment that was complete on this server.
+func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
+	s := c.svc
+	if c.seg.Partition == api.WritePartition {
+		c.refillTo = t.Written()
+		c.h.Refilling.Store(!c.refilled())
+	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.Shown == 0 {
+		c.watermark = &watermark{seq: unknownWatermark}
+		c.h.Behind.Store(true)
+	}
+}
+
+// clearUnknownWatermark makes the partition visible although the consumer has not reached the end of
+// the stream. It is for a consumer that cannot get there: the table is paused, or the stream no
+// longer has the partition.
+func (c *Consumer) clearUnknownWatermark() {
+	if c.watermark != nil && c.watermark.seq == unknownWatermark {
+		c.clearWatermark()
+	}
+}
+
+// confirmGap returns an error if this replica is new or has lost its disk, and a serving replica may
+// have rows that have expired from the stream. The consumer must then retry the copy. If it stopped
+// at the gap, it would count as a replica without those rows. If it skipped the gap, it would make
+// the other replica discard them.
+func (c *Consumer) confirmGap(ctx context.Context) error {
+	s, st := c.svc, c.env.View.State()
+	seg := st.Segment(c.table.ID, c.Name())
+	lostDisk := c.watermark != nil && c.watermark.seq == unknownWatermark
+	if seg == nil || s.env.Serves(seg) && !lostDisk {
+		return nil
+	}
+	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true}
+	for _, id := range seg.Serving {
+		replica := st.Instances[id]
+		if id == s.env.Instance.Id || replica.GetGrpcAddr() == "" {
+			continue
+		}
+		err := s.peers.CopyFrom(ctx, replica, probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) })
+		if !errors.Is(err, peer.ErrFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
+			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
+		}
+	}
+	return nil
+}
+
+func (c *Consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }
+
+// endRefill lets the replica count as ready.
+func (c *Consumer) endRefill() {
+	if c.h.Refilling.Swap(false) {
+		c.env.RequestReconcile()
+	}
+}
+
+// journalCopyInterval is the minimum time between attempts to copy a segment's journal.
+const journalCopyInterval = time.Minute
+
+// copyJournalFromPeer replaces the journal with another replica's when the next records are
+// unavailable. If it returns true, the consumer must exit, and the reconcile loop starts a new one
+// from the copied journal.
+func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
+	s := c.svc
+	last, asked := s.copied.Load(c.Name())
+	if asked && time.Since(last.(time.Time)) < journalCopyInterval {
+		return false
+	}
+	s.copied.Store(c.Name(), time.Now())
+	dir := s.env.JournalDir(c.seg.TableId, c.seg.Name)
+	tmp := dir + ".peer"
+	err := s.peers.FetchJournal(ctx, c.seg, tmp)
+	if err != nil && !errors.Is(err, peer.ErrNoPeer) && instance.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
+		err = s.peers.FetchJournal(ctx, c.seg, tmp)
+	}
+	if err == nil {
+		err = c.checkJournalAhead(tmp)
+	}
+	if err == nil {
+		err = c.journal.file.Remove()
+	}
+	if err == nil {
+		err = s.env.FS.Rename(tmp, dir)
+	}
+	if err != nil {
+		s.env.Log.Warn("could not fetch expired stream rows from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+		s.env.FS.RemoveAll(tmp)
+		return false
+	}
+	c.live.Seal()
+	if c.watermark != nil { // queries may have seen more than the copied rows
+		c.rt.watermarks.put(c.seg.Partition, c.watermark)
+		c.watermark = nil
+	}
+	s.segments.Remove(c.Name())
+	return true
+}
+
+// checkJournalAhead returns an error unless the journal in dir is ahead of this consumer.
+func (c *Consumer) checkJournalAhead(dir string) error {
+	t := c.env.View.State().Tables[c.seg.TableId]
+	if t == nil {
+		return instance.ErrNoTable
+	}
+	_, cfg, _, err := SegmentConfig(t, c.seg)
+	if err != nil {
+		return err
+	}
+	j, live, _, err := journal.Open(c.env.FS, dir, cfg, "")
+	if err != nil {
+		return err
+	}
+	j.Close()
+	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
+		return fmt.Errorf("the other server's copy (%d rows) is not ahead of the local copy (%d rows)", at.Rows, c.live.Rows())
+	}
+	return nil
+}

@@ -1,0 +1,238 @@
+package consume
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/feed"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// needsConsumers reports whether a table has a stream or a write partition.
+func needsConsumers(t *clusterview.Table) bool {
+	return t.Def.Config.Stream != nil || t.Partitions[api.WritePartition] != nil
+}
+
+// Config configures consumption. The fields are described in server.Config.
+type Config struct {
+	OpenSource        streams.OpenSource
+	LeaveStream       func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
+	DiscoveryInterval time.Duration
+	StuckAfter        time.Duration
+	// Scheduler shares the CPUs between backlogs and long queries.
+	Scheduler *resource.Turns
+}
+
+// Service runs the consumers of a server and the stream connections of their tables. It is safe
+// for concurrent use.
+type Service struct {
+	// CatchUpTime is how long a lagging replica tries to reach an end offset. Tests change it
+	// before the start.
+	CatchUpTime time.Duration
+
+	cfg      Config
+	env      *instance.Env
+	segments *segstore.Set
+	peers    *peer.Pool
+	keys     *pkindex.Set
+	writes   *writelog.Store
+	feeds    *feed.Service
+	copied   sync.Map // time of the last attempt to copy a journal, by segment name
+
+	mu        sync.Mutex
+	tables    map[uint32]*tableRuntime
+	consumers map[string]*Consumer
+}
+
+// New returns a service without tables.
+func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, writes *writelog.Store, feeds *feed.Service, cfg Config) *Service {
+	return &Service{
+		CatchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
+		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{},
+	}
+}
+
+// EnsureTable creates a table's runtime or updates its definition. Only the reconcile loop calls
+// it.
+func (s *Service) EnsureTable(t *clusterview.Table) {
+	if !needsConsumers(t) {
+		return
+	}
+	if old := s.runtime(t.Def.ID); old != nil {
+		if old.update(t.Def) {
+			s.interrupt(t.Def.ID)
+		}
+		return
+	}
+	ctx, cancel := context.WithCancel(s.env.Ctx)
+	shared := streams.NewTable(ctx, s.env, t.Def, s.cfg.OpenSource, s.cfg.Scheduler)
+	rt := &tableRuntime{Table: shared, env: s.env, svc: s, cancel: cancel, changed: make(chan struct{}, 1)}
+	rt.feed = s.feeds.NewFeed(shared, streamEvents{rt}, s.appendedWrites)
+	rt.retention.Store(-1)
+	s.mu.Lock()
+	s.tables[t.Def.ID] = rt
+	s.mu.Unlock()
+	safego.Daemon(&s.env.WG, rt.run)
+	if t.Def.Config.Stream != nil && !t.Def.Config.Consumes() {
+		safego.Daemon(&s.env.WG, rt.feed.Run)
+	}
+}
+
+// interrupt wakes a table's consumers, so that they notice a change immediately.
+func (s *Service) interrupt(tableID uint32) {
+	for _, c := range s.All() {
+		if c.table.ID == tableID {
+			c.wake()
+		}
+	}
+}
+
+func (s *Service) runtimes() []*tableRuntime {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.tables))
+}
+
+func (s *Service) runtime(id uint32) *tableRuntime {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tables[id]
+}
+
+// StopDroppedTables stops the runtimes of tables that no longer exist.
+func (s *Service) StopDroppedTables(st *clusterview.State) {
+	for _, rt := range s.removeRuntimes(func(id uint32) bool { return st.Tables[id] == nil }) {
+		rt.stop()
+		s.deregisterStream(rt.Def())
+		s.env.Metrics.DeleteTable(rt.Def().Name)
+	}
+}
+
+// Close closes all streams. Their readers must have exited.
+func (s *Service) Close() {
+	for _, rt := range s.removeRuntimes(func(uint32) bool { return true }) {
+		rt.stop()
+	}
+}
+
+// removeRuntimes unregisters and returns the matching runtimes. Stop them without holding mu:
+// closing a source may wait for event callbacks that list the consumers.
+func (s *Service) removeRuntimes(which func(id uint32) bool) (out []*tableRuntime) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, rt := range s.tables {
+		if which(id) {
+			out = append(out, rt)
+			delete(s.tables, id)
+		}
+	}
+	return out
+}
+
+// addConsumer registers c. It returns false if the segment already has a consumer.
+func (s *Service) addConsumer(c *Consumer) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[c.Name()] != nil {
+		return false
+	}
+	s.consumers[c.Name()] = c
+	return true
+}
+
+// consumes reports whether a partition has a consumer on this server.
+func (s *Service) consumes(tableID, partition uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.consumers {
+		if c.table.ID == tableID && c.seg.Partition == partition {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Service) removeConsumer(c *Consumer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.consumers[c.Name()] == c {
+		delete(s.consumers, c.Name())
+	}
+}
+
+func (s *Service) Consumer(name string) *Consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.consumers[name]
+}
+
+func (s *Service) All() []*Consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := make([]*Consumer, 0, len(s.consumers))
+	for _, c := range s.consumers {
+		out = append(out, c)
+	}
+	return out
+}
+
+// StopConsumer ends the consumer of a segment, if any, and waits for it.
+func (s *Service) StopConsumer(name string) {
+	if c := s.Consumer(name); c != nil {
+		c.cancel()
+		<-c.done
+	}
+}
+
+// appendedWrites returns the end sequence number of a table's consuming write segment, or 0 if it
+// has none here.
+func (s *Service) appendedWrites(table uint32) (end uint64) {
+	for _, c := range s.All() {
+		if c.table.ID == table && c.seg.Partition == api.WritePartition {
+			end = max(end, c.seg.FirstSeq+uint64(c.live.Rows()))
+		}
+	}
+	return end
+}
+
+// CancelConsumers tells all consumers to stop, without waiting for them.
+func (s *Service) CancelConsumers() {
+	for _, c := range s.All() {
+		c.cancel()
+	}
+}
+
+// ReopenStream makes a table's consumers reconnect.
+func (s *Service) ReopenStream(table uint32) {
+	if rt := s.runtime(table); rt != nil {
+		rt.reopen()
+	}
+}
+
+// FeedUnreachable reports whether this server has lost contact with the stream that feeds a table.
+func (s *Service) FeedUnreachable(table uint32) bool {
+	rt := s.runtime(table)
+	return rt != nil && rt.feed.Unreachable()
+}
+
+// FeedReports returns a report for each stream partition that this server feeds to a table.
+func (s *Service) FeedReports() (out []*pb.ConsumerReport) {
+	for _, rt := range s.runtimes() {
+		out = append(out, rt.feed.Reports()...)
+	}
+	return out
+}

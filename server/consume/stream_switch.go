@@ -1,0 +1,119 @@
+package consume
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// offsetSkip is a range of offsets skipped between two segments. The Raft log records it as a gap.
+type offsetSkip struct {
+	from, to ingest.Offset
+	missing  int64 // number of records, or -1 if unknown
+	reason   string
+	// newGeneration is true if offsets restart, in the stream with the identity below.
+	newGeneration bool
+	stream        string
+}
+
+func (l *offsetSkip) gap(c *Consumer, timeMicros int64) *pb.Gap {
+	return &pb.Gap{
+		TableId: c.table.ID, Partition: c.seg.Partition, FromOffset: []byte(l.from), ToOffset: []byte(l.to),
+		FromText: c.src.FormatOffset(l.from), ToText: c.src.FormatOffset(l.to),
+		Missing: l.missing, TimeMicros: timeMicros, Reason: l.reason,
+	}
+}
+
+// endWithSkip ends the segment at the current offset, retrying as needed, so that the next segment
+// starts after the skipped range.
+func (c *Consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string) (done bool, err error) {
+	c.pendingSkip = l
+	c.clearWatermark() // the skipped rows will never be read
+	for ctx.Err() == nil {
+		if c.completeIfEnded() || c.end(ctx, reason, false) {
+			return true, nil
+		}
+		if c.goal != nil {
+			c.pendingSkip = nil
+			return false, nil // another replica's end won, so try to reach it
+		}
+		c.pause(ctx, time.Second)
+	}
+	return false, ctx.Err()
+}
+
+func (c *Consumer) position() ingest.Position {
+	return ingest.Position{Stream: c.seg.Stream, Offset: c.next, Mark: c.mark}
+}
+
+// switchStream ends the segment because its stream was replaced. The next segment reads a new
+// stream from its start, and a previously consumed stream from where it left off.
+func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
+	c.closeReader()
+	start := e.Start
+	if last := c.lastSegmentOf(e.Is); last != nil {
+		if !c.switchConfirmed(e.Is) {
+			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
+		}
+		start = ingest.Offset(last.EndOffset)
+	}
+	c.env.Log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
+		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
+	return c.endWithSkip(ctx, &offsetSkip{from: c.next, to: start, missing: -1, reason: c.switchReason(e), newGeneration: true, stream: e.Is}, "new_stream")
+}
+
+// switchReason describes the switch, including the unread records of the old stream if known.
+func (c *Consumer) switchReason(e *ingest.ReplacedError) string {
+	c.mu.Lock()
+	behind := c.report.LagRecords
+	c.mu.Unlock()
+	if behind > 0 {
+		return fmt.Sprintf("%v; at least %d records of the old stream were not consumed", e, behind)
+	}
+	return e.Error()
+}
+
+// lastSegmentOf returns the partition's last ended segment from a stream, or nil.
+func (c *Consumer) lastSegmentOf(stream string) (last *pb.Segment) {
+	t := c.env.View.State().Tables[c.table.ID]
+	if t == nil || stream == "" {
+		return nil
+	}
+	for _, s := range t.Segments {
+		if s.Partition == c.seg.Partition && s.Stream == stream && len(s.EndOffset) > 0 && (last == nil || s.Sequence > last.Sequence) {
+			last = s
+		}
+	}
+	return last
+}
+
+// switchConfirmed reports whether the source has reported a stream for at least SwitchDelay.
+func (c *Consumer) switchConfirmed(stream string) bool {
+	now := c.env.Now()
+	if c.other != stream {
+		c.other, c.otherSince = stream, now
+	}
+	return now.Sub(c.otherSince) >= streams.SwitchDelay
+}
+
+// reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity
+// than theirs.
+func (s *Service) reconnectReplaced(tableID uint32, parts []ingest.Partition) {
+	streams := make(map[uint32]string, len(parts))
+	for _, p := range parts {
+		streams[p.ID] = p.Stream
+	}
+	for _, c := range s.All() {
+		if c.table.ID != tableID || c.seg.Stream == "" {
+			continue
+		}
+		if is := streams[c.seg.Partition]; is != "" && is != c.seg.Stream {
+			c.reconnect.Store(true)
+			c.wake()
+		}
+	}
+}

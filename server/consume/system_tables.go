@@ -1,0 +1,70 @@
+package consume
+
+import (
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+func (s *Service) IngestionFields() *column.Batch {
+	b := instance.NewRows(schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
+	for _, rt := range s.runtimes() {
+		rt.Fields.AppendRows(b, rt.Def())
+	}
+	return b
+}
+
+// IngestionErrors lists the rejected records of this server's segments. It skips staged and retired
+// segments, which cover the same records as a visible one.
+func (s *Service) IngestionErrors() *column.Batch {
+	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text)
+	st := s.env.View.State()
+	for _, h := range s.segments.All() {
+		info := h.Info()
+		if info.Meta == nil || !api.Visible(st.Segment(h.TableID, h.Name)) {
+			continue
+		}
+		for _, e := range info.Meta.Errors {
+			instance.AppendRow(b, info.Table, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, info.Name)
+		}
+	}
+	for _, rt := range s.runtimes() {
+		for _, e := range rt.feed.PendingErrors() {
+			instance.AppendRow(b, rt.Def().Name, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, "")
+		}
+	}
+	return b
+}
+
+func (s *Service) ConsumerRows() *column.Batch {
+	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
+	for _, rt := range s.runtimes() {
+		if why, since := rt.startError(s.env.View.State()); why != "" {
+			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
+		}
+	}
+	tables := s.env.View.State().Tables
+	for _, c := range s.All() {
+		// A consumer keeps the definition that it started with. The table may have been renamed since,
+		// as is every table that a transaction creates and writes to.
+		r, name := c.Describe(), c.table.Name
+		if t := tables[c.table.ID]; t != nil && t.Def != nil {
+			name = t.Def.Name
+		}
+		instance.AppendRow(b, name, int64(r.Partition), r.Segment, r.State, r.OffsetText, r.HighWatermarkText,
+			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
+	}
+	for _, rt := range s.runtimes() {
+		if why, since := rt.feed.StartError(); why != "" {
+			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
+		}
+		seg := s.env.View.State().Tables[rt.Def().ID].WriteSegment()
+		for _, r := range rt.feed.Reports() {
+			instance.AppendRow(b, rt.Def().Name, int64(r.Partition), seg.GetName(), r.State, r.OffsetText, r.HighWatermarkText,
+				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
+		}
+	}
+	return b
+}

@@ -1,0 +1,146 @@
+package consume
+
+import (
+	"context"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/segment/journal"
+)
+
+// watermark is the highest position of a partition that queries may already have seen. It provides
+// monotonic reads when a consumer rewinds, after a crash or because the segment ended at an earlier
+// offset than this replica had reached.
+//
+// For example, a replica serves 1000 rows, crashes, and recovers 900 from its journal. To keep
+// COUNT(*) from dropping, the partition is unavailable on this replica until the consumer reaches
+// the watermark or the end of the stream.
+type watermark struct {
+	// seq is one past the last row that may have been seen. It is persisted ahead of the rows, so
+	// it can be too high.
+	seq uint64
+	// end is the end of the stream when the consumer reconnected, or "" if unknown. It is also an
+	// upper bound on what was seen.
+	end ingest.Offset
+}
+
+// watermarks holds each partition's watermark between one consumer and the next.
+type watermarks struct {
+	mu sync.Mutex
+	m  map[uint32]*watermark
+}
+
+func (f *watermarks) put(partition uint32, x *watermark) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.m == nil {
+		f.m = map[uint32]*watermark{}
+	}
+	f.m[partition] = x
+}
+
+// take removes and returns a partition's watermark, or nil.
+func (f *watermarks) take(partition uint32) *watermark {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	x := f.m[partition]
+	delete(f.m, partition)
+	return x
+}
+
+// initWatermark derives a new consumer's watermark from its journal and the previous segment.
+func (c *Consumer) initWatermark(rows journal.Restored) {
+	c.watermark = c.rt.watermarks.take(c.seg.Partition)
+	shown := uint64(rows.Shown)
+	if shown == 0 {
+		shown = c.seg.ShownRows // reported by a server that has since been lost
+	}
+	c.raiseWatermark(c.seg.FirstSeq + shown)
+	if before := c.svc.predecessor(c.seg); before != nil && rows.Shown == 0 && c.svc.segments.Get(before.Name) == nil {
+		// Before a crash, the previous segment may have served rows past its end that never reached
+		// this journal.
+		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.JournalDir(before.TableId, before.Name))))
+	}
+	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
+		c.persistWatermark(uint32(c.watermark.seq - c.seg.FirstSeq)) // persist it for the next restart
+	}
+	if c.watermark != nil && c.watermark.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {
+		c.watermark = nil // already reached
+	}
+	c.h.Behind.Store(c.watermark != nil)
+}
+
+// raiseWatermark raises the watermark to seq, unless the segment already has those rows.
+func (c *Consumer) raiseWatermark(seq uint64) {
+	if seq > c.seg.FirstSeq+uint64(c.live.Rows()) && (c.watermark == nil || seq > c.watermark.seq) {
+		c.watermark = &watermark{seq: seq}
+	}
+}
+
+// boundWatermark caps the watermark at the current end of the stream. For sources that cannot count
+// records, the lag of each batch is used instead.
+func (c *Consumer) boundWatermark(ctx context.Context) error {
+	if c.watermark == nil {
+		return nil
+	}
+	if c.watermark.end != "" {
+		c.checkWatermark(nil)
+		return nil
+	}
+	_, end, err := c.src.Bounds(ctx, c.seg.Partition)
+	if err != nil {
+		return err
+	}
+	if left := c.src.Distance(c.next, end); left >= 0 {
+		c.watermark.end = end
+	}
+	c.checkWatermark(nil)
+	return nil
+}
+
+// checkWatermark clears the watermark once the consumer reaches it or the end of the stream. b is
+// the latest batch, or nil.
+func (c *Consumer) checkWatermark(b *ingest.RawBatch) {
+	f := c.watermark
+	if f == nil {
+		return
+	}
+	atEnd := b != nil && (b.Lag == 0 || b.Lag < 0 && b.LagMillis == 0)
+	if atEnd || f.end != "" && c.next >= f.end || c.seg.FirstSeq+uint64(c.live.Rows()) >= f.seq {
+		c.clearWatermark()
+	}
+}
+
+// clearWatermark makes the partition queryable.
+func (c *Consumer) clearWatermark() {
+	if c.watermark == nil {
+		return
+	}
+	c.watermark = nil
+	c.h.Behind.Store(false)
+	c.svc.segments.Notify()
+}
+
+// passWatermark hands the watermark to the partition's next segment, raised to cover any rows that
+// were visible past the agreed end.
+func (c *Consumer) passWatermark(ended *pb.Segment) {
+	seen, f := c.seg.FirstSeq+uint64(c.live.Rows()), c.watermark
+	if seen > ended.FirstSeq+ended.Rows && (f == nil || seen > f.seq) {
+		f = &watermark{seq: seen}
+	}
+	if f != nil {
+		c.rt.watermarks.put(c.seg.Partition, f)
+	}
+	c.watermark = nil
+}
+
+// persistWatermark records in the journal that queries are about to see the given number of rows.
+func (c *Consumer) persistWatermark(rows uint32) {
+	if c.journal.file == nil {
+		return // a replay is not visible to queries
+	}
+	if err := c.journal.file.Show(rows); err != nil {
+		c.svc.journalFailed(c.Name(), err)
+	}
+}

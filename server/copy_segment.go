@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/lifecycle"
+	"github.com/alluviumdb/alluvium/server/peer"
+)
+
+// sendCopy sends the copy of a segment to another server.
+func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
+	if r.Feeds && s.consumers.FeedUnreachable(r.TableId) {
+		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
+	}
+	seg := s.env.View.State().Segment(r.TableId, r.Segment)
+	if seg == nil {
+		return api.Errorf(http.StatusNotFound, "segment %s is not known to this server", r.Segment)
+	}
+	if r.Probe {
+		return s.respondToProbe(seg, send)
+	}
+	release, err := instance.AcquireSlot(ctx, s.peerSlots)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if !r.Rows {
+		return s.peers.SendFile(s.env.SegmentPath(seg.TableId, seg.Name), "file", send)
+	}
+	if c := s.consumers.Consumer(seg.Name); c != nil {
+		if err := c.FlushJournal(); err != nil {
+			return err
+		}
+	}
+	dir := s.env.JournalDir(seg.TableId, seg.Name)
+	names, err := s.env.FS.List(dir)
+	if err != nil {
+		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
+	}
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // newest first, before it is replaced
+	for _, name := range names {
+		if !journal.IsFile(name) {
+			continue
+		}
+		if err := s.peers.SendFile(filepath.Join(dir, name), name, send); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// respondToProbe confirms that this server can serve a segment. It sends the table's hot columns
+// and, for a consuming segment, the row count.
+func (s *Server) respondToProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
+	h := s.segments.Get(seg.Name)
+	if can, _ := s.canServe(seg); !can || h == nil {
+		return api.Errorf(http.StatusNotFound, "segment %s is not served by this server", seg.Name)
+	}
+	raw, err := json.Marshal(s.sealed.Hot.Of(seg.TableId))
+	if err == nil {
+		err = send(&pb.CopySegmentChunk{File: lifecycle.HotFile, Data: raw})
+	}
+	if rows, ok := h.ConsumingRows(); ok && err == nil {
+		err = send(&pb.CopySegmentChunk{File: peer.RowsFile, Data: fmt.Append(nil, rows)})
+	}
+	return err
+}

@@ -1,0 +1,114 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/exchange"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// senderFactory returns a function that connects to a receiver of the fragment's rows.
+func (s *Service) senderFactory(ctx *fn.Context) exchange.Ways {
+	return func(to plan.Receiver, port int) (exchange.Outlet, error) {
+		if me := s.env.Instance.Id; to.Instance == me {
+			return s.Stages.Way(ctx, to.Stage, port, "server "+me)
+		}
+		return s.openSender(ctx, to, port)
+	}
+}
+
+// runStage runs operators over rows that other servers send.
+func (s *Service) runStage(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	fctx := f.Context()
+	fctx.Context = ctx
+	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
+	defer fctx.Memory.Close()
+	return s.Stages.Run(fctx, f, s.cfg.Spill, s.senderFactory(fctx), emit)
+}
+
+// openSender connects to a stage on another server.
+func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
+	me := s.env.Instance.Id
+	inst := s.env.View.State().Instances[to.Instance]
+	if inst == nil || inst.GrpcAddr == "" {
+		return nil, sqlerr.New(sqlerr.ConnectionFailure, "server %s does not know the address of server %s", me, to.Instance)
+	}
+	client, err := s.peers.Client(inst.GrpcAddr)
+	if err != nil {
+		return nil, err
+	}
+	own, stop := context.WithCancel(ctx)
+	stream, err := client.Exchange(own)
+	o := &exchangeSender{from: me, to: to.Instance, stream: stream, stop: stop}
+	if err == nil {
+		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
+	}
+	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, the first batch gets the real status
+		stop()
+		return nil, o.connectionError(err)
+	}
+	return o, nil
+}
+
+// exchangeSender sends batches to a stage on another server.
+type exchangeSender struct {
+	from, to string
+	stream   grpc.ClientStreamingClient[pb.ExchangeChunk, pb.ExchangeReply]
+	stop     context.CancelFunc
+}
+
+func (o *exchangeSender) Put(b *column.Batch) error {
+	raw, err := batchcodec.Encode(b)
+	if err != nil {
+		return err
+	}
+	return o.send(&pb.ExchangeChunk{Batch: raw})
+}
+
+func (o *exchangeSender) send(c *pb.ExchangeChunk) error {
+	err := o.stream.Send(c)
+	if errors.Is(err, io.EOF) { // the receiver has already responded
+		if err = o.awaitResponse(); err == nil {
+			return exchange.ErrEnough
+		}
+		return err
+	}
+	if err != nil {
+		return o.connectionError(err)
+	}
+	return nil
+}
+
+func (o *exchangeSender) awaitResponse() error {
+	if _, err := o.stream.CloseAndRecv(); err != nil {
+		return o.connectionError(err)
+	}
+	return nil
+}
+
+func (o *exchangeSender) End(err error) error {
+	defer o.stop()
+	if err != nil {
+		return nil // the receiver sees the stream canceled
+	}
+	if err := o.send(&pb.ExchangeChunk{Last: true}); err != nil {
+		return err
+	}
+	return o.awaitResponse()
+}
+
+// connectionError wraps a transport error with the names of both servers.
+func (o *exchangeSender) connectionError(err error) error {
+	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", o.from, o.to, api.Plain(err))
+}

@@ -1,0 +1,282 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/exchange"
+	"github.com/alluviumdb/alluvium/query/exec"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/lifecycle"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/visibility"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// Config holds the query engine and its resources.
+type Config struct {
+	Engine  *exec.Engine
+	Filters *visibility.Filters
+	Memory  *resource.Pool  // nil means unlimited
+	Spill   *resource.Spill // nil disables spilling
+}
+
+// Consumers reports how far ingestion has come. Package consume implements it.
+type Consumers interface {
+	// Freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
+	Freshness(segs []segment.Segment) int64
+	// AtEnd reports whether a partition had no more records at some point after the given time.
+	AtEnd(table, partition uint32, after time.Time) bool
+	// ExpectsWrites reports whether the committed rows up to seq are worth waiting for.
+	ExpectsWrites(table uint32, seq uint64) bool
+}
+
+// Service runs query fragments. It is safe for concurrent use.
+type Service struct {
+	// Stages routes the rows that other servers send to the fragments running here.
+	Stages exchange.Hub
+
+	cfg         Config
+	env         *instance.Env
+	segments    *segstore.Set
+	peers       *peer.Pool
+	writes      *writelog.Store
+	consumers   Consumers
+	sealed      *lifecycle.Service
+	uncommitted *visibility.Uncommitted
+	queries     *queryList
+}
+
+// New returns a service that runs fragments over the segments in set.
+func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, writes *writelog.Store, consumers Consumers, sealed *lifecycle.Service, cfg Config) *Service {
+	return &Service{
+		cfg: cfg, env: env, segments: set, peers: pool, writes: writes, consumers: consumers, sealed: sealed,
+		uncommitted: visibility.NewUncommitted(env, writes), queries: newQueryList(),
+	}
+}
+
+// Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
+// any segment is unavailable, it emits nothing and returns a *segstore.MissingError.
+func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	if limit := time.Duration(f.TimeoutMicros) * time.Microsecond; limit > 0 && !endsWithin(ctx, limit) {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, limit)
+		defer stop()
+	}
+	ctx, running := s.queries.begin(ctx, queryID)
+	defer s.queries.done(running)
+	start := time.Now()
+	st, err := s.runFragment(ctx, running.end, f, emit)
+	s.env.Metrics.QueryTime.Observe(time.Since(start).Seconds())
+	if err == nil {
+		s.env.Metrics.QueriesOK.Inc()
+	} else {
+		s.env.Metrics.Queries.WithLabelValues(sqlerr.Code(err)).Inc()
+	}
+	return st, err
+}
+
+// endsWithin reports whether ctx already expires within limit, as it does with an in-process
+// broker.
+func endsWithin(ctx context.Context, limit time.Duration) bool {
+	d, ok := ctx.Deadline()
+	return ok && time.Until(d) <= limit+time.Millisecond
+}
+
+// runFragment acquires the fragment's segments and runs it. end cancels ctx.
+func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	if err := s.fence(ctx, f); err != nil {
+		return stats.Leaf{}, err
+	}
+	if f.Stage != nil {
+		return s.runStage(ctx, end, f, emit)
+	}
+	// Acquire before resolving the table: once a segment is local, its table is known.
+	segs, shown, err := s.acquireMonotonic(ctx, f)
+	if err != nil {
+		return stats.Leaf{}, err
+	}
+	if len(f.Private) > 0 {
+		own, err := s.uncommitted.Segments(ctx, f)
+		if err != nil {
+			segstore.ReleaseAll(segs)
+			return stats.Leaf{}, err
+		}
+		segs = append(segs, own...)
+	}
+	far := s.sealed.ViewRemote(ctx, segs)
+	if s.sealed.DecryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
+		defer s.sealed.ReserveDecrypted(ctx, f, segs)()
+	}
+	defer segstore.ReleaseAll(segs)
+	s.env.RunningLeaves.Add(1)
+	defer s.env.RunningLeaves.Add(-1)
+	var st stats.Leaf
+	err = segment.Guard(func() (err error) {
+		st, err = s.runLeaf(ctx, end, f, segs, emit)
+		return err
+	})
+	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.Freshness(segs), shown, far.Stats()
+	if far.Used() {
+		if failure := s.sealed.RemoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
+			return st, failure
+		}
+	}
+	if errors.Is(err, segment.ErrCorrupt) {
+		s.sealed.QuarantineCorrupt(segs, err)
+		return st, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
+	}
+	return st, err
+}
+
+// runLeaf runs the leaf of a fragment over its segments.
+func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	leaf, err := s.resolve(f)
+	if err != nil {
+		return stats.Leaf{}, err
+	}
+	early, late := s.cfg.Filters.For(leaf)
+	scan, err := early.Apply(ctx, visibility.Scan{Fragment: f, Leaf: leaf, Segments: segs})
+	if err != nil {
+		return stats.Leaf{}, err
+	}
+	s.sealed.Hot.Record(leaf, s.env.Now())
+	fctx := f.Context()
+	fctx.Context = ctx
+	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
+	defer fctx.Memory.Close()
+	if err := buildJoinTables(fctx, leaf, f.Sides); err != nil {
+		return stats.Leaf{}, err
+	}
+	if f.Inputs != nil {
+		leaf.Joins = slices.Clone(leaf.Joins)
+		if err := s.Stages.OpenSides(fctx, f, leaf.Joins, s.cfg.Spill, emit); err != nil {
+			return stats.Leaf{}, err
+		}
+	}
+	to, err := exchange.NewSink(fctx, f.Send, s.senderFactory(fctx), emit)
+	if err != nil {
+		return stats.Leaf{}, err
+	}
+	var st stats.Leaf
+	table, begun, handed := leaf.Table, time.Now(), int64(0)
+	put := func(b *column.Batch) error {
+		for _, v := range b.Cols {
+			handed += valueBytes(v)
+		}
+		return to.Put(b)
+	}
+	err = to.End(segment.Guard(func() (err error) {
+		scan.Eval = fctx
+		if scan, err = late.Apply(ctx, scan); err != nil {
+			return err
+		}
+		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Wanted}, put)
+		return err
+	}))
+	st.AnswerBytes = handed
+	s.env.Meter.AddFor(table, resource.Payer{User: f.User}, usageOf(&st, time.Since(begun)))
+	if f.Trace && f.Send != nil {
+		st.Operators = []stats.Operator{{Rows: to.Rows()}}
+	}
+	return st, err
+}
+
+// resolve returns a copy of the fragment's leaf with this server's table definition. With an
+// in-process broker, the original belongs to a plan that concurrent queries share.
+func (s *Service) resolve(f *plan.Fragment) (*plan.Leaf, error) {
+	if f.Leaf == nil || f.Leaf.Table == nil {
+		return nil, sqlerr.New(sqlerr.InternalError, "query fragment has no table")
+	}
+	t := s.env.View.State().Tables[f.Leaf.Table.ID]
+	if t == nil || t.Def == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q is not known to this server", f.Leaf.Table.Name)
+	}
+	leaf := *f.Leaf
+	leaf.Table = t.Def
+	return &leaf, nil
+}
+
+// acquire retains the segments, waiting briefly for missing ones.
+func (s *Service) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
+	segs, grown, err := s.segments.Acquire(names, open)
+	if err == nil || s.env.Draining.Load() {
+		return segs, err // a draining server does not wait for segments
+	}
+	deadline := time.NewTimer(s.env.WaitForSegments)
+	defer deadline.Stop()
+	for ; err != nil; segs, grown, err = s.segments.Acquire(names, open) {
+		select {
+		case <-grown:
+		case <-deadline.C:
+			return nil, err
+		case <-ctx.Done():
+			return nil, instance.CancellationError(ctx)
+		}
+	}
+	return segs, nil
+}
+
+// queryList holds the running fragments, for cancellation.
+type queryList struct {
+	mu sync.Mutex
+	m  map[*runningFragment]struct{}
+}
+
+// runningFragment is an entry of a queryList.
+type runningFragment struct {
+	query string
+	end   context.CancelCauseFunc
+}
+
+func newQueryList() *queryList { return &queryList{m: map[*runningFragment]struct{}{}} }
+
+var errCancelled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
+
+// begin registers a fragment and returns its cancelable context. The caller must call done.
+func (q *queryList) begin(ctx context.Context, id string) (context.Context, *runningFragment) {
+	f := &runningFragment{query: id}
+	ctx, f.end = context.WithCancelCause(ctx)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.m[f] = struct{}{}
+	return ctx, f
+}
+
+func (q *queryList) done(f *runningFragment) {
+	f.end(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.m, f)
+}
+
+// Cancel cancels the running fragments of a query and reports whether there were any.
+func (s *Service) Cancel(queryID string) (found bool) {
+	s.queries.mu.Lock()
+	defer s.queries.mu.Unlock()
+	for f := range s.queries.m {
+		if f.query == queryID {
+			f.end(errCancelled)
+			found = true
+		}
+	}
+	return found
+}
+
+// Running returns the number of running fragments.
+func (s *Service) Running() int {
+	q := s.queries
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.m)
+}

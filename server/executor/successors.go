@@ -1,0 +1,79 @@
+package executor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// acquireWithSuccessors retains a fragment's segments. If a segment that the broker believes to be
+// consuming has ended here, its successors are included, because the query would otherwise miss
+// rows that earlier queries saw. If a segment that the broker knows as ended is still consuming
+// here, the call waits for it.
+func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
+	names, open := f.Segments, f.Consuming
+	if f.Version == 2 {
+		open = names // version 2 does not list consuming segments
+	}
+	for {
+		segs, err := s.acquire(ctx, names, open)
+		if err != nil {
+			return nil, err
+		}
+		more := s.missingSuccessors(f.Consuming, names)
+		if more == nil {
+			return segs, nil
+		}
+		segstore.ReleaseAll(segs) // a consuming snapshot may overlap its successors
+		names, open = append(slices.Clip(names), more...), append(slices.Clip(open), more...)
+	}
+}
+
+// missingSuccessors returns the successors of the consuming segments that are not in names.
+func (s *Service) missingSuccessors(consuming, names []string) (more []string) {
+	for _, name := range consuming {
+		for next := s.successorName(name); next != ""; next = s.successorName(next) {
+			if !slices.Contains(names, next) {
+				more = append(more, next)
+			}
+		}
+	}
+	return more
+}
+
+// successorName returns the segment after an ended one, or "" if the segment is still consuming or
+// is the last. It also returns a successor on another server, so that the broker learns that this
+// replica is incomplete.
+func (s *Service) successorName(name string) string {
+	h := s.segments.Get(name)
+	if h == nil {
+		return ""
+	}
+	sealed, next := h.Successor()
+	if !sealed || next != "" {
+		return next
+	}
+	if seg := s.env.View.State().Segment(h.TableID, name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		return s.nextKnownSegment(seg)
+	}
+	return ""
+}
+
+// nextKnownSegment returns the first segment after seg in this server's view, which omits some
+// segments of other servers.
+func (s *Service) nextKnownSegment(seg *pb.Segment) string {
+	t := s.env.View.State().Tables[seg.TableId]
+	if t == nil {
+		return ""
+	}
+	for x := range t.From(seg.Partition, seg.Sequence+1) {
+		if x.Load == seg.Load {
+			return x.Name
+		}
+	}
+	return ""
+}

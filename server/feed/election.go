@@ -1,0 +1,76 @@
+package feed
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// isFeeder reports whether this server should feed the table, and whether the table is paused. A
+// server that cannot reach the stream defers to one that can.
+func (fd *Feed) isFeeder() (feeds, paused bool) {
+	s := fd.svc
+	st := s.env.View.State()
+	t := st.Tables[fd.Def().ID]
+	seg := t.WriteSegment()
+	if seg == nil || s.env.Draining.Load() || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
+		return false, false
+	}
+	order := feedOrder(seg)
+	before := slices.Index(order, s.env.Instance.Id)
+	takes := func(id string) bool { return fd.Ctx.Err() != nil || s.PeerCanFeed(st.Instances[id], seg) }
+	if slices.ContainsFunc(order[:before], takes) || fd.Unreachable() && slices.ContainsFunc(order[before+1:], takes) {
+		return false, false
+	}
+	return true, t.Pause() != nil
+}
+
+// feedOrder returns a segment's replicas in order of priority as feeders: serving replicas first.
+func feedOrder(seg *pb.Segment) []string {
+	serves := func(id string) bool { return slices.Contains(seg.Serving, id) }
+	first := slices.DeleteFunc(slices.Clone(seg.Replicas), func(id string) bool { return !serves(id) })
+	return append(first, slices.DeleteFunc(slices.Clone(seg.Replicas), serves)...)
+}
+
+// recheckStream periodically tests whether an unreachable stream has recovered.
+func (fd *Feed) recheckStream(def *schema.Table) {
+	if !fd.status.recheckDue(fd.svc.RecheckInterval) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(fd.Ctx, streams.CheckTimeout)
+	defer cancel()
+	src, _, err := fd.OpenStream(ctx, def, nil)
+	if err == nil {
+		defer src.Close()
+		err = streams.CheckSource(ctx, src, def.Config.Stream)
+	}
+	fd.status.recordContact(err)
+}
+
+// PeerCanFeed reports whether another server is reachable and has not lost contact with the table's
+// stream.
+func (s *Service) PeerCanFeed(in *pb.Instance, seg *pb.Segment) bool {
+	if in == nil || in.GrpcAddr == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.env.Ctx, probeTimeout)
+	defer cancel()
+	r := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true, Feeds: true}
+	err := s.peers.CopyFrom(ctx, in, r, func(r *peer.CopyReader) error {
+		_, err := r.Next()
+		return err
+	})
+	switch status.Code(err) {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
+		return false
+	}
+	return ctx.Err() == nil
+}

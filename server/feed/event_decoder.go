@@ -1,0 +1,187 @@
+package feed
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+// eventRules defines how stream records become events of a temporal table, and which events are
+// invalid. A record supplies the operation and the valid time. A retraction needs only its key and
+// time. For other tables, only the decoder validates.
+type eventRules struct {
+	table  *schema.Table
+	schema *schema.Schema // as the decoder sees it
+	opt    decode.Options
+	from   int   // column index of the valid-time start
+	to, op int   // column indexes of the valid-time end and the operation, or -1
+	needed []int // columns that a PUT must not leave NULL
+}
+
+func newEventRules(t *schema.Table) (*eventRules, error) {
+	x, full := t.Config.Temporal, t.Schema
+	if x == nil {
+		r := &eventRules{table: t, schema: full, to: -1, op: -1}
+		r.opt = decode.Options{Runs: true, TimeColumn: t.Config.TimeColumn, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: t.FillsDefault}
+		_, err := r.decoder()
+		return r, err
+	}
+	own := *full
+	own.Fields = slices.Clone(full.Fields)
+	r := &eventRules{table: t, schema: &own, from: full.Index(x.ValidFrom), to: -1, op: len(full.Fields) - 1}
+	if !x.Forward {
+		r.to = full.Index(x.ValidTo)
+	}
+	for i := range own.Fields {
+		f := &own.Fields[i]
+		switch {
+		case f.ID == schema.OpColumnID:
+			f.Path = t.Config.Stream.Commits.Op
+			if f.Path == "" {
+				f.Path = "op"
+			}
+		case i == r.from || x.InKey(f.Name):
+			f.NotNull = true
+		case f.NotNull || f.Name == t.Config.TimeColumn:
+			f.NotNull = false
+			if i != r.to {
+				r.needed = append(r.needed, i)
+			}
+		}
+	}
+	r.opt = decode.Options{Runs: true, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: func(f *schema.Field) bool {
+		return t.FillsDefault(&full.Fields[full.Index(f.Name)])
+	}}
+	_, err := r.decoder()
+	return r, err
+}
+
+func (r *eventRules) decoder() (*eventDecoder, error) {
+	dec, err := transform.NewDecoder(r.table.Config, r.schema, r.opt)
+	return &eventDecoder{rules: r, dec: dec}, err
+}
+
+// validate returns why row i is invalid, or "".
+func (r *eventRules) validate(rows []column.Encoded, i int) string {
+	name := func(col int) string { return r.schema.Fields[col].Name }
+	switch op := rows[r.op].Values.Int32s[i]; {
+	case op == schema.OpClose && r.to >= 0:
+		return "CLOSE applies only to tables without a valid-time end column: use DELETE with a period instead"
+	case op == schema.OpPut:
+		for _, col := range r.needed {
+			if rows[col].IDs == nil && rows[col].Values.IsNull(i) {
+				return name(col) + ": missing value (the field is NOT NULL)"
+			}
+		}
+	}
+	if r.to >= 0 && rows[r.from].Values.Value(i).I >= rows[r.to].Values.Value(i).I {
+		return fmt.Sprintf("the end of valid time (%s) is not after its start (%s)", name(r.to), name(r.from))
+	}
+	return ""
+}
+
+// allValid is the fast path of validation. If it returns false, each row must be checked.
+func (r *eventRules) allValid(rows []column.Encoded, n int) bool {
+	if r.op < 0 {
+		return true
+	}
+	ops := rows[r.op].Values.Int32s[:n]
+	if r.to >= 0 && slices.Contains(ops, schema.OpClose) {
+		return false
+	}
+	for _, col := range r.needed {
+		if rows[col].IDs == nil && rows[col].Values.HasNulls() { // dictionary-encoded columns have no NULLs here
+			return false
+		}
+	}
+	if r.to < 0 {
+		return true
+	}
+	from, to := rows[r.from].Values, rows[r.to].Values
+	if from.Kind() == schema.KindInt32 {
+		return allBefore(from.Int32s[:n], to.Int32s)
+	}
+	return allBefore(from.Int64s[:n], to.Int64s)
+}
+
+func allBefore[T int32 | int64](a, b []T) bool {
+	for i, x := range a {
+		if x >= b[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// eventDecoder decodes and validates records.
+type eventDecoder struct {
+	rules *eventRules
+	dec   ingest.Decoder
+	out   ingest.Decoded
+}
+
+// decode returns the rows, which are valid until the next call, and the rejected records. A record
+// is accepted or rejected as a whole. If the input is too large, decode returns nothing and sets
+// d.out.TooLarge.
+func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, refused []ingest.Rejected) {
+	if d.read(records); d.out.TooLarge {
+		return nil, 0, nil
+	}
+	rows, n = d.out.Runs, d.out.Rows.N
+	if n == 0 || d.rules.allValid(rows, n) {
+		return rows, n, d.out.Rejected
+	}
+	refused = slices.Clone(d.out.Rejected)
+	row := 0
+	for i := range records {
+		n := 1
+		if d.out.RecordRows != nil {
+			n = int(d.out.RecordRows[i])
+		}
+		for end := row + n; row < end; row++ {
+			if reason := d.rules.validate(rows, row); reason != "" {
+				refused = append(refused, ingest.Rejected{Record: i, Reason: reason})
+				row = end
+				break
+			}
+		}
+	}
+	if len(refused) == len(d.out.Rejected) { // the NULLs were all in retractions
+		return rows, n, refused
+	}
+	good := slices.Clone(records)
+	for _, x := range refused {
+		good[x.Record] = ingest.Record{} // an empty record produces no row
+	}
+	d.read(good)
+	slices.SortFunc(refused, func(a, b ingest.Rejected) int { return a.Record - b.Record })
+	return d.out.Runs, d.out.Rows.N, refused
+}
+
+// read decodes records and replaces a NULL valid-time end with infinity.
+func (d *eventDecoder) read(records []ingest.Record) {
+	d.dec.Decode(records, &d.out)
+	if d.rules.to < 0 || d.out.TooLarge {
+		return
+	}
+	v := d.out.Runs[d.rules.to].Values
+	if !v.HasNulls() {
+		return
+	}
+	for i := range v.N {
+		switch {
+		case !v.Nulls.Get(i):
+		case v.Kind() == schema.KindInt32:
+			v.Int32s[i] = math.MaxInt32
+		default:
+			v.Int64s[i] = math.MaxInt64
+		}
+	}
+	v.Nulls = nil
+}

@@ -1,0 +1,35 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// A reader must stop after a failed send, or its next part would claim the lost part's offsets.
+func TestNothingFollowsLostPart(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	at := &pb.FedPartition{OffsetText: "1"}
+	r := &partitionReader{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
+	if err := r.send(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
+		t.Errorf("error %v, at %v", err, r.at)
+	}
+}
+
+// All rejected records are counted, but only a bounded number are retained.
+func TestRejectedRecordsAreBounded(t *testing.T) {
+	var s feedStatus
+	batch := writelog.RejectedRecords{Count: 700, List: make([]segment.RowError, 700)}
+	for range 5 {
+		s.setRejected(s.pendingRejected(batch))
+	}
+	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
+		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
+	}
+}

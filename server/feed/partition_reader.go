@@ -1,0 +1,325 @@
+package feed
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// partitionReader reads one stream partition for a feeder.
+type partitionReader struct {
+	f       *feeder
+	part    ingest.Partition
+	at      *pb.FedPartition // position after the last part sent
+	dec     *eventDecoder
+	marker  *markerDetector
+	limiter streams.RateLimiter
+	report  *partitionStatus
+	// other is a different stream that the source has reported since otherSince.
+	other      string
+	otherSince time.Time
+	ended      atomic.Bool // the partition has no more records
+	unmatched  int         // fields of the decoder that the table's fieldUsage has seen
+}
+
+// feedPart holds the rows decoded from consecutive records of one partition.
+type feedPart struct {
+	from, to *pb.FedPartition
+	// A small part holds rows, to be coalesced with others. A large part holds encoded blocks.
+	rows     *column.Batch
+	blocks   []*encodedBlock
+	n        int // rows
+	records  int
+	rejected writelog.RejectedRecords
+	gaps     []*pb.Gap
+	ends     bool // a marker follows the records
+	message  string
+	arrival  int64 // timestamp of the newest record, µs
+	behind   bool
+	// The lag and the high watermark when the records were fetched.
+	lag, lagMillis int64
+	high           string
+}
+
+// size returns the memory used by the rows, in bytes.
+func (p *feedPart) size() (n int64) {
+	if p.rows != nil {
+		for _, v := range p.rows.Cols {
+			n += v.MemoryBytes()
+		}
+	}
+	for _, b := range p.blocks {
+		n += int64(len(b.data))
+	}
+	return n
+}
+
+func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.FedPartition) (*partitionReader, error) {
+	dec, err := f.rules.decoder()
+	if err != nil {
+		return nil, err
+	}
+	m, err := newMarkerDetector(f.table.Config.Stream.Commits.Marker)
+	return &partitionReader{f: f, part: p, at: at, dec: dec, marker: m, report: f.feed.status.partition(f.feed, p.ID, at)}, err
+}
+
+// run reads the partition to its end, or until the session ends.
+func (r *partitionReader) run() {
+	var wait instance.Backoff
+	for r.f.ctx.Err() == nil {
+		before := r.at
+		err := r.read()
+		if errors.Is(err, ingest.ErrEndOfPartition) {
+			done := r.position(ingest.Offset(r.at.Offset), r.at.Mark)
+			done.Done = true
+			if r.send(&feedPart{from: r.at, to: done}) == nil {
+				r.report.set(streams.ConsumerEnded, nil)
+				r.ended.Store(true)
+			}
+			return
+		}
+		if r.f.ctx.Err() != nil || err == nil {
+			continue
+		}
+		if r.at != before {
+			wait.Reset()
+		}
+		r.f.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
+		instance.Sleep(r.f.ctx, wait.Next())
+	}
+}
+
+// position returns the commit position for an offset in the current stream.
+func (r *partitionReader) position(at ingest.Offset, mark string) *pb.FedPartition {
+	return &pb.FedPartition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
+}
+
+func (r *partitionReader) read() error {
+	f := r.f
+	reader, err := f.src.Open(f.ctx, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
+	if err != nil {
+		return r.handleReadError(err)
+	}
+	defer reader.Close()
+	for {
+		ctx, cancel := context.WithTimeout(f.ctx, f.svc.ElectionInterval)
+		b, err := reader.Fetch(ctx)
+		ended := ctx.Err()
+		cancel()
+		switch {
+		case err == nil:
+		case ended != nil && f.ctx.Err() == nil && errors.Is(err, ended):
+			r.report.idle(reader)
+			continue
+		default:
+			return r.handleReadError(err)
+		}
+		r.other = ""
+		if err := r.processBatch(b); err != nil {
+			return err
+		}
+		r.limiter.Add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.feed.status.count(), 1)))
+		if rest := time.Until(r.limiter.Next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
+			instance.Sleep(f.ctx, rest)
+		}
+	}
+}
+
+// decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its
+// size.
+const decodeBytes = 2 << 20
+
+// processBatch splits a batch at commit markers and at decodeBytes, and decodes each piece.
+func (r *partitionReader) processBatch(b *ingest.RawBatch) error {
+	from, size := 0, 0
+	for i := range b.Records {
+		message, ok := r.marker.match(&b.Records[i])
+		size += len(b.Records[i].Value)
+		if !ok && size >= decodeBytes && i+1 < len(b.Records) {
+			if err := r.decode(b, from, i+1, b.Offset(i+1), false, ""); err != nil {
+				return err
+			}
+			from, size = i+1, 0
+		}
+		if !ok {
+			continue
+		}
+		next := b.Next
+		if i+1 < len(b.Records) {
+			next = b.Offset(i + 1)
+		}
+		if err := r.decode(b, from, i, next, true, message); err != nil {
+			return err
+		}
+		from, size = i+1, 0
+	}
+	if from == len(b.Records) && from > 0 {
+		return nil
+	}
+	return r.decode(b, from, len(b.Records), b.Next, false, "")
+}
+
+// decode decodes the records [from, to) and sends them to the feeder.
+func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.Offset, ends bool, message string) error {
+	if to == from && !ends && string(next) == string(r.at.Offset) {
+		return nil
+	}
+	p := &feedPart{from: r.at, records: to - from, ends: ends, message: message, behind: streams.IsBacklog(b)}
+	mark := b.Mark
+	if mark == "" || next != b.Next {
+		mark = r.at.Mark
+	}
+	p.to = r.position(next, mark)
+	work := func() error {
+		begun := time.Now()
+		rows, n, refused := r.dec.decode(b.Records[from:to])
+		if r.dec.out.TooLarge {
+			return nil
+		}
+		for i, x := range refused {
+			rec := &b.Records[from+x.Record]
+			p.rejected.Count++
+			if i < mutable.MaxErrors {
+				p.rejected.List = append(p.rejected.List, segment.RowError{Partition: r.part.ID, Offset: r.f.src.FormatOffset(b.Offset(from + x.Record)),
+					Time: rec.Timestamp, Reason: b.Reason(x), Sample: streams.SampleOf(r.f.table, rec)})
+			}
+		}
+		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.env.Now())
+		err := p.setRows(rows, n)
+		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
+		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended
+		return err
+	}
+	if to > from {
+		p.arrival = b.Records[to-1].Timestamp
+	}
+	var err error
+	if p.behind {
+		w := resource.Worker{Effort: &r.f.feed.Effort}
+		w.Begin()
+		err = work()
+		w.End()
+		w.Leave()
+	} else {
+		err = work()
+	}
+	if half := (from + to) / 2; r.dec.out.TooLarge {
+		if err := r.decode(b, from, half, b.Offset(half), false, ""); err != nil {
+			return err
+		}
+		return r.decode(b, half, to, next, ends, message)
+	}
+	if err != nil {
+		r.report.set(streams.ConsumerRetrying, err)
+		return fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
+	}
+	r.report.recordFetch(r.f, p, b)
+	return r.send(p)
+}
+
+// send passes a part to the feeder. It fails once the session has ended, and the reader must then
+// stop: a later part would claim this part's offsets.
+func (r *partitionReader) send(p *feedPart) error {
+	select {
+	case r.f.parts <- p:
+		r.at = p.to
+		return nil
+	case <-r.f.ctx.Done():
+		return r.f.ctx.Err()
+	}
+}
+
+// handleReadError handles a recreated stream or an out-of-range offset, and reports other errors.
+func (r *partitionReader) handleReadError(err error) error {
+	f := r.f
+	if f.ctx.Err() != nil || errors.Is(err, ingest.ErrEndOfPartition) {
+		return err
+	}
+	var out *ingest.OutOfRangeError
+	var other *ingest.ReplacedError
+	resumes := f.table.Config.OnGap == schema.GapResume
+	switch {
+	case errors.As(err, &other):
+		if r.other != other.Is || r.otherSince.IsZero() {
+			r.other, r.otherSince = other.Is, time.Now()
+		}
+		if time.Since(r.otherSince) < streams.SwitchDelay { // stale Kafka brokers may still report a deleted topic
+			break
+		}
+		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
+	case errors.As(err, &out) && out.Earliest > out.Wanted && resumes:
+		return r.skipTo(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
+	case errors.As(err, &out):
+		why := fmt.Errorf(`%w: requested offset %s, but the stream has offsets %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
+			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
+		r.report.set(streams.ConsumerStoppedGap, why)
+		instance.Sleep(f.ctx, streams.GapRecheck)
+		return why
+	case errors.Is(err, ingest.ErrUnknownPartition):
+		r.report.set(streams.ConsumerNoPartition, err)
+		return err
+	}
+	r.report.set(streams.ConsumerRetrying, err)
+	return err
+}
+
+// skipTo continues at another position and records the gap.
+func (r *partitionReader) skipTo(to ingest.Offset, stream string, g *pb.Gap) error {
+	next := r.position(to, "")
+	next.Stream = stream
+	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
+	r.f.env.Log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
+}
+
+// markerDetector recognizes the records that end a commit.
+type markerDetector struct {
+	quoted []byte // the marker key in JSON quotes
+	dec    ingest.Decoder
+	out    ingest.Decoded
+}
+
+// newMarkerDetector returns a detector of records that have the given JSON key, or nil if key is
+// empty.
+func newMarkerDetector(key string) (*markerDetector, error) {
+	if key == "" {
+		return nil, nil
+	}
+	s := &schema.Schema{Name: "marker", Fields: []schema.Field{{Name: key, Type: schema.JSON}}}
+	dec, err := decode.NewJSON(s, decode.Options{})
+	return &markerDetector{quoted: []byte(`"` + key + `"`), dec: dec}, err
+}
+
+// match reports whether a record is a marker, and returns its commit message.
+func (m *markerDetector) match(r *ingest.Record) (message string, ok bool) {
+	if m == nil || !bytes.Contains(r.Value, m.quoted) {
+		return "", false
+	}
+	m.dec.Decode([]ingest.Record{*r}, &m.out)
+	if m.out.Rows.N != 1 || m.out.Rows.Cols[0].IsNull(0) {
+		return "", false
+	}
+	if text := m.out.Rows.Cols[0].Bytes(0); text[0] == '"' {
+		if err := json.Unmarshal(text, &message); err != nil {
+			return "", false // unreachable: the decoder has validated the JSON
+		}
+	}
+	return message, true
+}

@@ -1,0 +1,64 @@
+package feed
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// Service holds what the feeders of all tables on a server share.
+type Service struct {
+	// These default to the constants of the same names. Tests lower them before the start.
+	MaxBufferedBytes                                 int64
+	ElectionInterval, FailoverAfter, RecheckInterval time.Duration
+
+	// Sessions is the number of running sessions, which a draining server waits for.
+	Sessions atomic.Int32
+
+	env               *instance.Env
+	peers             *peer.Pool
+	writes            *writelog.Store
+	discoveryInterval time.Duration
+}
+
+// New returns a service whose feeders list partitions every discoveryInterval.
+func New(env *instance.Env, pool *peer.Pool, writes *writelog.Store, discoveryInterval time.Duration) *Service {
+	return &Service{
+		MaxBufferedBytes: maxBufferedBytes, ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
+		env: env, peers: pool, writes: writes, discoveryInterval: discoveryInterval,
+	}
+}
+
+// Feed is the feed of one table. It outlives feeder sessions and is safe for concurrent use.
+type Feed struct {
+	*streams.Table
+	env      *instance.Env
+	svc      *Service
+	events   ingest.Events
+	appended func(table uint32) uint64
+	status   feedStatus
+}
+
+// NewFeed returns a feed that is idle until Run. events receives the notifications of its source.
+// appended provides backpressure: it returns how far the local consumer of the write partition has
+// read, or 0 if there is none.
+func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(table uint32) uint64) *Feed {
+	return &Feed{Table: t, env: s.env, svc: s, events: events, appended: appended}
+}
+
+// Unreachable reports whether the stream has been unresponsive for long enough to fail over.
+func (fd *Feed) Unreachable() bool { return fd.status.unreachable(fd.svc.FailoverAfter) }
+
+// PendingErrors returns the rejected records that are not stored in any segment yet.
+func (fd *Feed) PendingErrors() []segment.RowError {
+	return fd.status.pendingRejected(writelog.RejectedRecords{}).List
+}
+
+// StartError returns why no partition has been read and since when (Unix µs), or "" if one has.
+func (fd *Feed) StartError() (why string, since int64) { return fd.status.startError() }

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// missingSegments counts the assigned segments that are not ready for queries.
+func (s *Server) missingSegments(st *clusterview.State) int {
+	n := 0
+	for _, t := range st.Tables {
+		for _, seg := range t.Segments {
+			if !seg.Staged && s.env.Assigned(seg) && s.isMissing(t, seg) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
+	h := s.segments.Get(seg.Name)
+	switch {
+	case instance.TableLocked(t): // it cannot be queried, and must not block readiness
+		return false
+	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
+		return h == nil || !h.IsSealed() || !h.Indexed(seg)
+	case h != nil:
+		return h.Behind.Load() || h.Refilling.Load() || !h.Indexed(seg)
+	}
+	// The consumer is about to start, unless it failed or the server is draining.
+	return t.Def != nil && !s.env.Draining.Load() && !s.env.Tasks.Failed(seg.Name)
+}
+
+// Health returns the status of each component. The server is ready once it has registered, has the
+// cluster state, and can serve its assigned segments. A stream or deep-store outage alone does not
+// make it unready.
+func (s *Server) Health() (components map[string]string, ready bool) {
+	st := s.env.View.State()
+	missing := s.missingSegments(st)
+	registered := st.Instances[s.env.Instance.Id] != nil
+	return s.components(st, missing), st.Synced && registered && missing == 0
+}
+
+// diskError returns why the data directory cannot be written, or nil if it can.
+func (s *Server) diskError() error {
+	if s.cfg.CheckDisk == nil {
+		return nil
+	}
+	return s.cfg.CheckDisk()
+}
+
+// components describes the state of the server's components by name.
+func (s *Server) components(st *clusterview.State, missing int) map[string]string {
+	h := s.env.Health.Snapshot()
+	h["segments"] = "ok"
+	if missing > 0 {
+		h["segments"] = fmt.Sprintf("%d not yet ready for queries", missing)
+	}
+	for name, err := range s.failures() {
+		h["segments"] = fmt.Sprintf("%s: %v", name, err)
+		// A problem with the durable copy is also reported for the table.
+		if step, held := instance.StepOf(err), s.segments.Get(name); held != nil && (step == metrics.StepUpload || step == metrics.StepScrub) {
+			if t := st.Tables[held.TableID]; t != nil {
+				h["copies "+t.Name] = h["segments"]
+			}
+		}
+	}
+	s.cfg.Keys.Health(h)
+	if err := s.diskError(); err != nil {
+		h["disk"] = err.Error()
+	}
+	if r := s.env.View.Refused(); r != "" {
+		h["cluster"] = r
+	}
+	for _, t := range st.Tables {
+		if t.Err != nil {
+			h["table "+t.Name] = t.Err.Error()
+		}
+	}
+	return h
+}
+
+// failures returns the last error of each failing segment task or deletion, by task name.
+func (s *Server) failures() map[string]error {
+	st := s.env.View.State()
+	var tables []*clusterview.Table
+	for _, t := range st.Tables {
+		tables = append(tables, t)
+	}
+	return s.env.Tasks.Failures(func(name string) bool {
+		return strings.HasPrefix(name, "delete ") || slices.ContainsFunc(tables, func(t *clusterview.Table) bool { return t.Segment(name) != nil })
+	})
+}

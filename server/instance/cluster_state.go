@@ -1,0 +1,93 @@
+package instance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// TableLocked reports whether a table is disabled because its encryption key is unavailable.
+func TableLocked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
+
+// Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
+// an idle partition from being reported as unresponsive.
+const (
+	tablesPerPollStep = 2000
+	maxPollMultiplier = 5
+)
+
+// PollMultiplier returns the factor by which to stretch polling intervals.
+func PollMultiplier(st *clusterview.State) time.Duration {
+	return time.Duration(min(1+len(st.Tables)/tablesPerPollStep, maxPollMultiplier))
+}
+
+// Serves reports whether the cluster state lists this server as serving seg.
+func (e *Env) Serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
+
+// OthersServe reports whether the cluster state lists another server as serving seg.
+func (e *Env) OthersServe(seg *pb.Segment) bool {
+	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
+}
+
+// ViewLag limits the wait for the view to reflect this server's own proposal.
+const ViewLag = 5 * time.Second
+
+// AwaitStatus waits until the view shows that a segment has reached status or was deleted, so that
+// the finished step is not scheduled again.
+func (e *Env) AwaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
+	if !e.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
+		return fmt.Errorf("timed out waiting for segment %s to reach status %s in the cluster state", seg.Name, status)
+	}
+	return nil
+}
+
+// awaitSegment reports whether the view's version of a segment, which is nil once the segment is
+// deleted, satisfies done within ViewLag.
+func (e *Env) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.Segment) bool) bool {
+	wctx, cancel := context.WithTimeout(ctx, ViewLag)
+	defer cancel()
+	changed, stop := e.View.Subscribe()
+	defer stop()
+	for !done(e.View.State().Segment(seg.TableId, seg.Name)) {
+		select {
+		case <-changed:
+		case <-wctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// ProposeTimeout limits one proposal to the controller.
+const ProposeTimeout = 3 * time.Second
+
+func (e *Env) Assigned(seg *pb.Segment) bool {
+	return slices.Contains(seg.Replicas, e.Instance.Id)
+}
+
+// SegmentFormat returns the format version for new segment files. Replicas can disagree during a
+// rolling upgrade; they then adopt the file that was committed first.
+func (e *Env) SegmentFormat() uint32 {
+	return api.SegmentFormat(maps.Values(e.View.State().Instances))
+}
+
+// latestStateTimeout limits the wait for the view to catch up with the controllers.
+const latestStateTimeout = time.Second
+
+// LatestState returns a state with every commit so far. If the controllers do not respond in time,
+// it returns the latest state that this server has seen, and current is false.
+func (e *Env) LatestState(ctx context.Context) (st *clusterview.State, current bool) {
+	ctx, cancel := context.WithTimeout(ctx, latestStateTimeout)
+	defer cancel()
+	index, err := e.Controller.LatestIndex(ctx)
+	if err == nil {
+		_, err = e.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+	}
+	return e.View.State(), err == nil
+}

@@ -1,0 +1,90 @@
+package instance
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/metering"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// Config holds the identity and the external dependencies of a server.
+type Config struct {
+	Instance   *pb.Instance
+	DataDir    string
+	FS         vfs.FS // encrypts if the server has keys
+	Controller api.Controller
+	DeepStore  objstore.Store
+	Meter      *metering.Meter // may be nil
+	Now        func() time.Time
+	View       *clusterview.View
+	Log        *slog.Logger
+}
+
+// Env is the environment that all components of one server share. It refers to none of
+// them. It is safe for concurrent use; its plain fields do not change once the server has started.
+type Env struct {
+	Config
+	Metrics *metrics.Metrics
+	Health  HealthBoard
+	Tasks   *TaskSet
+
+	// Ctx is canceled when the server closes, which then waits for the goroutines in WG.
+	Ctx context.Context
+	WG  sync.WaitGroup
+	// ReconcileRequests and HeartbeatRequests carry requests to the reconcile loop and the heartbeat loop.
+	ReconcileRequests, HeartbeatRequests chan struct{}
+
+	// Starting is true until the server again serves the segments that it served before it started.
+	Starting atomic.Bool
+	// Draining is true once the server has stopped consuming in order to shut down.
+	Draining atomic.Bool
+	// RunningLeaves is the number of running leaf fragments, to which segment builds yield.
+	RunningLeaves atomic.Int64
+	// EmptyAtStart is true if the data directory was new when this process started.
+	EmptyAtStart bool
+	// WaitForSegments is how long a fragment waits for segments or cluster state that its broker
+	// already knows.
+	WaitForSegments time.Duration
+}
+
+// NewEnv returns the environment of a starting server that runs until ctx is canceled.
+func NewEnv(ctx context.Context, cfg Config, m *metrics.Metrics) *Env {
+	e := &Env{
+		Config: cfg, Metrics: m, Tasks: newTaskSet(), Ctx: ctx, WaitForSegments: defaultWait,
+		ReconcileRequests: make(chan struct{}, 1), HeartbeatRequests: make(chan struct{}, 1),
+	}
+	e.Starting.Store(true)
+	return e
+}
+
+// RequestHeartbeat triggers a heartbeat without blocking.
+func (e *Env) RequestHeartbeat() {
+	select {
+	case e.HeartbeatRequests <- struct{}{}:
+	default:
+	}
+}
+
+// Since returns the time elapsed since a timestamp in Unix µs.
+func (e *Env) Since(micros int64) time.Duration { return e.Now().Sub(time.UnixMicro(micros)) }
+
+// RequestReconcile triggers a reconcile pass without blocking.
+func (e *Env) RequestReconcile() {
+	select {
+	case e.ReconcileRequests <- struct{}{}:
+	default:
+	}
+}
+
+// defaultWait is how long a fragment waits for this server to catch up with the broker's cluster
+// state.
+const defaultWait = time.Second

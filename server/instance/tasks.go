@@ -1,0 +1,206 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// TaskSet allows one background task per name, usually a segment's, at a time. It remembers
+// failures for backoff and reporting. It is safe for concurrent use.
+type TaskSet struct {
+	mu sync.Mutex
+	m  map[string]*task
+}
+
+// task is a running or failed task. Success removes it.
+type task struct {
+	running bool
+	fails   int
+	retryAt time.Time
+	err     error
+}
+
+func newTaskSet() *TaskSet { return &TaskSet{m: map[string]*task{}} }
+
+// Begin claims a name. It returns false if a task is running or backing off.
+func (t *TaskSet) Begin(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x := t.m[name]
+	if x == nil {
+		x = &task{}
+		t.m[name] = x
+	}
+	if x.running || time.Now().Before(x.retryAt) {
+		return false
+	}
+	x.running = true
+	return true
+}
+
+// The backoff doubles from firstRetry to lastRetry, with jitter.
+const (
+	firstRetry = 250 * time.Millisecond
+	lastRetry  = 15 * time.Second
+)
+
+func (t *TaskSet) End(name string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil {
+		delete(t.m, name)
+		return
+	}
+	x := t.m[name]
+	pause := min(firstRetry<<min(x.fails, 10), lastRetry)
+	x.running, x.err = false, err
+	x.fails++
+	x.retryAt = time.Now().Add(pause/2 + rand.N(pause))
+}
+
+// Clear discards the failure and backoff of a task that is not running.
+func (t *TaskSet) Clear(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if x := t.m[name]; x != nil && !x.running {
+		delete(t.m, name)
+	}
+}
+
+// Failed reports whether the last attempt of a task failed.
+func (t *TaskSet) Failed(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.m[name] != nil && t.m[name].err != nil
+}
+
+// ClearStep discards a failure of the given step, which is no longer needed, and reports whether
+// there was one.
+func (t *TaskSet) ClearStep(name, step string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if x := t.m[name]; x == nil || x.running || StepOf(x.err) != step {
+		return false
+	}
+	delete(t.m, name)
+	return true
+}
+
+func (t *TaskSet) Busy(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.m[name] != nil && t.m[name].running
+}
+
+// Failures returns the last error of each failed task that keep accepts, and discards the other
+// failures.
+func (t *TaskSet) Failures(keep func(name string) bool) map[string]error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := map[string]error{}
+	for name, x := range t.m {
+		switch {
+		case x.err == nil:
+		case keep(name):
+			out[name] = x.err
+		case !x.running:
+			delete(t.m, name)
+		}
+	}
+	return out
+}
+
+// stepError is a failed step of a segment's work.
+type stepError struct {
+	step string
+	err  error
+}
+
+func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
+
+func (e *stepError) Unwrap() error { return e.err }
+
+// StepOf returns the step that err is labeled with, or "task".
+func StepOf(err error) string {
+	var e *stepError
+	if errors.As(err, &e) {
+		return e.step
+	}
+	return "task"
+}
+
+// StepFailed labels err with a step. It returns nil and already labeled errors unchanged.
+func StepFailed(step string, err error) error {
+	if err == nil {
+		return nil
+	}
+	var already *stepError
+	if errors.As(err, &already) {
+		return err
+	}
+	return &stepError{step, err}
+}
+
+// StartTask runs f in the background, unless a task with that name is running or backing off.
+// Success triggers a reconcile pass.
+func (e *Env) StartTask(name string, f func(context.Context) error) {
+	if !e.Tasks.Begin(name) {
+		return
+	}
+	work := func() error { return segment.Guard(func() error { return f(e.Ctx) }) }
+	safego.Go(&e.WG, work, func(err error) {
+		e.Tasks.End(name, err)
+		if e.Ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			e.TaskFailed(name, err)
+			return
+		}
+		e.RequestReconcile()
+	})
+}
+
+// StartSegmentTask is StartTask for work that is only needed while the segment exists. DROP TABLE,
+// TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
+// not a failure.
+func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
+	e.StartTask(seg.Name, func(ctx context.Context) error {
+		err := f(ctx)
+		if err == nil || StepOf(err) == metrics.StepDelete {
+			return err
+		}
+		deleted := func(now *pb.Segment) bool { return now == nil }
+		// The controller can know of the deletion before this server's view does.
+		st, _ := e.LatestState(ctx)
+		if deleted(st.Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && e.awaitSegment(ctx, seg, deleted) {
+			return nil
+		}
+		return err
+	})
+}
+
+func (e *Env) TaskFailed(name string, err error) {
+	step := StepOf(err)
+	e.Metrics.StepErrors.WithLabelValues(step).Inc()
+	e.Log.Error("segment operation failed; retrying", "segment", name, "step", step, "err", err)
+}
+
+// AcquireSlot acquires a slot of a semaphore. It fails only if ctx is done.
+func AcquireSlot(ctx context.Context, pool chan struct{}) (release func(), err error) {
+	select {
+	case pool <- struct{}{}:
+		return func() { <-pool }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,63 @@
+package instance
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+func TestTaskBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := newTaskSet()
+		if !ts.Begin("a") || ts.Begin("a") || !ts.Busy("a") {
+			t.Fatal("two tasks of one segment")
+		}
+		boom := errors.New("boom")
+		var last time.Duration
+		for range 12 {
+			ts.End("a", boom)
+			start := time.Now()
+			for !ts.Begin("a") {
+				time.Sleep(10 * time.Millisecond)
+			}
+			last = time.Since(start)
+		}
+		if last < lastRetry/2 || last > 2*lastRetry {
+			t.Errorf("the last pause was %v", last)
+		}
+		ts.End("a", boom)
+		keep := func(string) bool { return true }
+		if f := ts.Failures(keep); !errors.Is(f["a"], boom) {
+			t.Errorf("failures %v", f)
+		}
+		ts.Clear("a")
+		if !ts.Begin("a") {
+			t.Error("a forgotten task rests")
+		}
+		ts.End("a", boom)
+		if ts.Failures(func(string) bool { return false }); len(ts.m) != 0 {
+			t.Error("the failure of a segment that is gone is kept")
+		}
+		ts.Begin("a")
+		ts.End("a", nil)
+		if len(ts.m) != 0 {
+			t.Error("a finished task is kept")
+		}
+	})
+}
+
+func TestStepErrors(t *testing.T) {
+	inner := StepFailed(metrics.StepBuild, io.ErrUnexpectedEOF)
+	outer := StepFailed(metrics.StepCommit, inner)
+	var e *stepError
+	if !errors.As(outer, &e) || e.step != metrics.StepBuild || !errors.Is(outer, io.ErrUnexpectedEOF) || outer.Error() != "build: unexpected EOF" {
+		t.Errorf("error %v", outer)
+	}
+	if StepFailed(metrics.StepBuild, nil) != nil {
+		t.Error("success became a failure")
+	}
+}

@@ -1,0 +1,267 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// flushJournals flushes the journals without waiting for the next interval.
+func (c *cluster) flushJournals() {
+	c.t.Helper()
+	for _, x := range c.srv.consumers.All() {
+		if err := x.FlushJournal(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// A clean restart needs no records that were already consumed.
+func TestStopCostsNoRows(t *testing.T) { testutil.VirtualTime(t, testStopCostsNoRows) }
+
+func testStopCostsNoRows(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 150)
+	c.stream.Add(0, `not json`)
+	c.awaitEvents(150)
+	for n := 150; n <= 350; n += 100 {
+		c.srv.Close()
+		c.stream.Trim(0, n+1)
+		c.start()
+		c.awaitEvents(n)
+		c.add(0, n, 100)
+		c.awaitEvents(n + 100)
+	}
+	c.add(0, 450, 700)
+	c.awaitDurable(1)
+	c.awaitEvents(1150)
+	if s := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]; s.Records != s.Rows+1 || s.Rejected != 1 {
+		t.Errorf("%d records, %d refused, %d rows", s.Records, s.Rejected, s.Rows)
+	}
+	eventually(t, "the rows of the built segment are gone from the folder of consuming ones", func() bool {
+		names, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*"))
+		return err == nil && len(names) == 1
+	})
+}
+
+// A killed server rereads only the rows that it had not journaled.
+func TestKillCostsTheLastRows(t *testing.T) { testutil.VirtualTime(t, testKillCostsTheLastRows) }
+
+func testKillCostsTheLastRows(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 150)
+	c.awaitEvents(150)
+	c.flushJournals()
+	c.add(0, 150, 50)
+	c.awaitEvents(200)
+	c.kill()
+	c.stream.Trim(0, 150)
+	c.start()
+	c.awaitEvents(200)
+}
+
+// noSegments is a disk that fails to create segment files while it is down.
+type noSegments struct{ brokenDisk }
+
+func (d *noSegments) Create(name string) (vfs.File, error) {
+	if strings.Contains(name, ".seg") {
+		return d.brokenDisk.Create(name)
+	}
+	return d.FS.Create(name)
+}
+
+// An ended segment that was never built is built from its journal.
+func TestEndedRowsOutliveTheStream(t *testing.T) {
+	testutil.VirtualTime(t, testEndedRowsOutliveTheStream)
+}
+
+func testEndedRowsOutliveTheStream(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.srv.Close()
+	full := &noSegments{brokenDisk{FS: vfs.OS}}
+	full.down.Store(true)
+	c.fs = full
+	c.start()
+	c.add(0, 0, 130)
+	c.awaitEvents(130)
+	eventually(t, "the segment ended", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_ENDED)) == 1 })
+	c.srv.Close()
+	c.stream.Trim(0, 130)
+	full.down.Store(false)
+	c.start()
+	c.awaitEvents(130)
+	c.awaitDurable(1)
+	c.awaitEvents(130)
+}
+
+// A delayed proposal wins after the consumer has journaled later rows. The journal is truncated to
+// the end, and the later rows move to the next segment.
+func TestLateEndTruncatesJournal(t *testing.T) {
+	testutil.VirtualTime(t, testLateEndTruncatesJournal)
+}
+
+func testLateEndTruncatesJournal(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.srv.Close()
+	full := &noSegments{brokenDisk{FS: vfs.OS}}
+	full.down.Store(true)
+	c.fs = full
+	c.link.down.Store(true)
+	c.start()
+	c.add(0, 0, 100)
+	eventually(t, "an end is proposed", func() bool { return c.link.proposed.Load() != nil })
+	c.add(0, 100, 50)
+	c.awaitEvents(150)
+	c.flushJournals()
+	if _, err := c.ctl.EndSegment(t.Context(), c.link.proposed.Load()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the consumer has ended", func() bool {
+		ended := c.segments(pb.SegmentStatus_SEGMENT_ENDED)
+		return len(ended) == 1 && ended[0].Rows == 100 && c.srv.consumers.Consumer(ended[0].Name) == nil
+	})
+	c.awaitEvents(150)
+	c.kill()
+	c.stream.Trim(0, 100)
+	full.down.Store(false)
+	c.link.down.Store(false)
+	c.start()
+	c.awaitEvents(150)
+	c.awaitDurable(1)
+	c.awaitEvents(150)
+	c.checkContiguous()
+}
+
+// A segment can start and end before the view shows it. It must not be dropped, because its records
+// may have expired.
+func TestSegmentEndsBeforeItIsShown(t *testing.T) {
+	testutil.VirtualTime(t, testSegmentEndsBeforeItIsShown)
+}
+
+func testSegmentEndsBeforeItIsShown(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.add(0, 0, 50)
+	c.awaitEvents(50)
+	release := c.link.lag.hold(t)
+	c.add(0, 50, 300)
+	eventually(t, "all is read", func() bool {
+		for _, x := range c.srv.consumers.All() {
+			if x.Describe().OffsetText == "350" {
+				return true
+			}
+		}
+		return false
+	})
+	for range 3 { // the second request is received only after a complete pass
+		c.srv.env.RequestReconcile()
+		eventually(t, "reconcile looks", func() bool { return len(c.srv.env.ReconcileRequests) == 0 })
+	}
+	c.stream.Trim(0, 350)
+	release()
+	c.awaitEvents(350)
+	c.awaitDurable(3)
+	c.awaitEvents(350)
+}
+
+// A replay with different batch boundaries produces a file with the committed checksum.
+func TestReplayBuildsSameFile(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testReplayBuildsSameFile)
+}
+
+func testReplayBuildsSameFile(t *testing.T) {
+	const rows = segment.BlockRows + 300
+	c := newCluster(t, 1, rows, "")
+	c.add(0, 0, 7)
+	c.awaitEvents(7)
+	c.add(0, 7, rows+50)
+	c.awaitDurable(1)
+	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+	c.srv.Close()
+	if err := os.Remove(c.srv.env.SegmentPath(seg.TableId, seg.Name)); err != nil {
+		t.Fatal(err)
+	}
+	key, err := c.deep.Key(seg.Uri)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.deep.Delete(context.Background(), key); err != nil {
+		t.Fatal(err)
+	}
+	c.start()
+	c.awaitEvents(rows + 57)
+	eventually(t, "the file is there", func() bool { h := c.srv.segments.Get(seg.Name); return h != nil && h.HasFile() })
+	if err := c.srv.sealed.CheckFile(seg); err != nil {
+		t.Error(err)
+	}
+}
+
+// A truncated journal block fails one query and is then reread from the stream.
+func TestTruncatedJournalBlockIsReread(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testTruncatedJournalBlockIsReread)
+}
+
+func testTruncatedJournalBlockIsReread(t *testing.T) {
+	const rows = segment.BlockRows + 100
+	c := newCluster(t, 1, 10*rows, "")
+	c.add(0, 0, rows)
+	c.awaitEvents(rows)
+	c.flushJournals()
+	c.add(0, rows, 10) // makes the consumer adopt the written block
+	c.awaitEvents(rows + 10)
+	files, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*", "*.block"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("block files %v, %v", files, err)
+	}
+	if err := os.Truncate(files[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := c.total(); !errors.Is(err, segment.ErrCorrupt) {
+		t.Errorf("a query over a file that was cut short: %v", err)
+	}
+	c.awaitEvents(rows + 10)
+}
+
+// Rows read past an end whose response was lost survive the loss of the stream.
+func TestCarryOverSurvivesStreamLoss(t *testing.T) {
+	testutil.VirtualTime(t, testCarryOverSurvivesStreamLoss)
+}
+
+func testCarryOverSurvivesStreamLoss(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.add(0, 0, 50)
+	c.awaitEvents(50)
+	release := c.link.lag.hold(t)
+	c.link.lose.Store(1 << 20)
+	c.add(0, 50, 50)
+	eventually(t, "an end is fixed", func() bool {
+		for seg := range c.ctl.State().Segments() {
+			if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
+				return true
+			}
+		}
+		return false
+	})
+	c.add(0, 100, 30)
+	c.awaitEvents(130)
+	c.stream.Remake(1)
+	c.add(0, 130, 20)
+	c.link.lose.Store(0)
+	release()
+	c.awaitEvents(150)
+	if g := c.gaps(1)[0]; g.FromText != "130" {
+		t.Errorf("gap %v", g)
+	}
+	c.checkLedger()
+	c.restart()
+	c.awaitEvents(150)
+}

@@ -1,0 +1,161 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// buildAndPublish builds the file of an ended segment, swaps it in for the in-memory rows, and
+// commits it.
+func (s *Service) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	release, err := instance.AcquireSlot(ctx, s.buildSlots)
+	if err != nil {
+		return err
+	}
+	err = s.build(ctx, t, seg, h)
+	release()
+	if err != nil {
+		if ctx.Err() == nil {
+			h.SetState(segstore.StateError, err)
+		}
+		return instance.StepFailed(metrics.StepBuild, err)
+	}
+	return s.publish(ctx, t, seg, h)
+}
+
+func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	start := time.Now()
+	src, ok := h.Acquire()
+	if !ok {
+		return errors.New("the segment has no rows on this server")
+	}
+	defer src.Release()
+	path := s.env.SegmentPath(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	table, err := t.At(seg.SchemaVersion)
+	if err != nil {
+		return err
+	}
+	// All replicas must build identical bytes, so the timestamps come from the Raft entries.
+	meta := *src.Metadata()
+	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
+	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
+	polite := s.newBuildThrottle()
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.SegmentFormat(), Yield: polite.yield}
+	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
+		return err
+	}
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
+	if err != nil {
+		return err
+	}
+	if !h.SetFile(file) {
+		file.Release()
+		return nil
+	}
+	if h.Journal != nil {
+		if err := h.Journal.Remove(); err != nil {
+			s.env.Log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the sweep retries
+		}
+	}
+	took := time.Since(start)
+	s.env.Metrics.Steps.WithLabelValues(metrics.StepBuild).Observe(took.Seconds())
+	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - polite.waited).Seconds()})
+	s.env.Log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
+	return nil
+}
+
+// publish commits the checksum and statistics of a built file for all replicas. It does nothing if
+// identical bytes are already committed. If different bytes are, the controller records a conflict
+// and this replica fetches the committed file.
+func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	start := time.Now()
+	crc, size, err := s.checksum(s.env.SegmentPath(seg.TableId, seg.Name))
+	if err != nil {
+		return instance.StepFailed(metrics.StepCommit, err)
+	}
+	if now := s.env.View.State().Segment(seg.TableId, seg.Name); now != nil && now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
+		h.Verified.Store(true)
+		return nil
+	}
+	info := h.Info()
+	if info.Meta == nil {
+		return nil
+	}
+	req := &pb.PublishSegmentRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Crc: crc, Bytes: size,
+		RowSum: info.Meta.RowSum, HasTime: info.Meta.HasTime, MinTime: info.Meta.MinTime, MaxTime: info.Meta.MaxTime,
+		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: s.env.Now().UnixMicro(),
+	}
+	if seg.Rereads != "" {
+		req.Rows, req.Records, req.Rejected = uint64(info.Meta.NumDocs), info.Meta.Records, info.Meta.Rejected
+	}
+	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
+		return instance.StepFailed(metrics.StepCommit, s.handlePublishError(seg, err))
+	}
+	h.Verified.Store(true)
+	s.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(start).Seconds())
+	s.env.Log.Info("segment committed", "table", t.Name, "segment", seg.Name, "crc", fmt.Sprintf("%08x", crc), "bytes", size)
+	return instance.StepFailed(metrics.StepCommit, s.env.AwaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
+}
+
+// handlePublishError quarantines a file that differs from the committed one, provided that the deep
+// store or another replica can supply the committed file. It returns err.
+func (s *Service) handlePublishError(seg *pb.Segment, err error) error {
+	now := s.env.View.State().Segment(seg.TableId, seg.Name)
+	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.OthersServe(now)) {
+		s.Quarantine(seg.Name, err)
+	}
+	return err
+}
+
+// checksum returns the CRC32C and size of a file.
+func (s *Service) checksum(path string) (uint32, uint64, error) {
+	f, err := s.env.FS.Open(path)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return 0, 0, err
+	}
+	crc, err := crcOf(io.NewSectionReader(f, 0, size))
+	return crc, uint64(size), err
+}
+
+// partitions returns the partitions that a built segment's values belong to, which brokers use for
+// pruning. A failure only makes pruning less effective.
+func (s *Service) partitions(t *schema.Table, h *segstore.Handle) map[uint32]*segment.Partitions {
+	if t == nil {
+		return nil
+	}
+	seg, ok := h.Acquire()
+	if !ok {
+		return nil
+	}
+	defer seg.Release()
+	out, err := segment.PartitionsOf(seg, t)
+	if err != nil {
+		s.env.Log.Warn("could not determine segment partitions", "segment", h.Name, "err", err)
+	}
+	return out
+}

@@ -1,0 +1,251 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// RemoveFile deletes the local file of a dropped segment.
+func (s *Service) RemoveFile(tableID uint32, name string) error {
+	s.removeDerived(tableID, name)
+	if err := s.env.RemoveJournal(tableID, name); err != nil {
+		return instance.StepFailed(metrics.StepDelete, err)
+	}
+	if err := s.env.FS.Remove(s.env.SegmentPath(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return instance.StepFailed(metrics.StepDelete, err)
+	}
+	return nil
+}
+
+// deletionQueue holds deleted segments whose deep-store object may still have to be deleted. The
+// cluster view adds entries, and the reconcile loop removes them.
+type deletionQueue struct {
+	mu   sync.Mutex
+	m    map[string]*pb.Segment
+	done uint64 // state index up to which all deletions are complete
+}
+
+// applied returns the state index to report as applied, given the index of the current view. It
+// does not advance while a deletion is pending. Controllers retain deletions until all servers are
+// past them, so a restart loses none.
+func (d *deletionQueue) applied(seen uint64) uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.m) == 0 {
+		d.done = max(d.done, seen)
+	}
+	return d.done
+}
+
+func (d *deletionQueue) add(seg *pb.Segment) {
+	if seg.Uri == "" {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.m == nil {
+		d.m = map[string]*pb.Segment{}
+	}
+	d.m[seg.Name] = seg
+}
+
+func (d *deletionQueue) drop(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.m, name)
+}
+
+func (d *deletionQueue) all() []*pb.Segment {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := make([]*pb.Segment, 0, len(d.m))
+	for _, seg := range d.m {
+		out = append(out, seg)
+	}
+	return out
+}
+
+// deleter returns the server that deletes the object of a deleted segment: its
+// first replica that is still registered, else the first of all servers.
+func deleter(st *clusterview.State, seg *pb.Segment) string {
+	for _, id := range seg.Replicas {
+		if st.Instances[id] != nil {
+			return id
+		}
+	}
+	best := ""
+	for id, inst := range st.Instances {
+		if inst.Role == pb.Role_ROLE_SERVER && (best == "" || id < best) {
+			best = id
+		}
+	}
+	return best
+}
+
+// DeleteObjects removes the objects of deleted segments from the deep store.
+func (s *Service) DeleteObjects(st *clusterview.State) {
+	for _, seg := range s.deletions.all() {
+		if st.Segment(seg.TableId, seg.Name) != nil {
+			continue // st is older than the deletion
+		}
+		s.removeUnopenedFiles(seg)
+		if deleter(st, seg) != s.env.Instance.Id {
+			s.deletions.drop(seg.Name)
+			continue
+		}
+		s.env.StartTask("delete "+seg.Name, func(ctx context.Context) error {
+			err := s.deleteObject(ctx, seg)
+			if err == nil {
+				s.deletions.drop(seg.Name)
+			}
+			return instance.StepFailed(metrics.StepDelete, err)
+		})
+	}
+}
+
+// removeUnopenedFiles removes the files of a deleted segment that has no handle, as after a crash.
+func (s *Service) removeUnopenedFiles(seg *pb.Segment) {
+	if s.segments.Get(seg.Name) != nil || s.env.Tasks.Busy(seg.Name) {
+		return // dropping the handle removes the files
+	}
+	if err := s.RemoveFile(seg.TableId, seg.Name); err != nil {
+		s.env.Log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
+	}
+}
+
+func (s *Service) deleteObject(ctx context.Context, seg *pb.Segment) error {
+	key, err := s.env.DeepStore.Key(seg.Uri)
+	if err != nil {
+		// The object is in a store that this server is not configured for.
+		s.env.Log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		return nil
+	}
+	err = s.env.DeepStore.Delete(ctx, key)
+	s.env.RecordDeepStoreResult(ctx, err)
+	return err
+}
+
+const (
+	// sweepInterval is how often the data directory is scanned for orphaned files.
+	sweepInterval = 10 * time.Minute
+	// sweepAge is the minimum age of an orphaned file, since this server's view may be stale.
+	sweepAge = time.Hour
+)
+
+// Sweep removes files orphaned by crashes or missed deletions, on its first call and then every
+// sweepInterval. The file of a known segment is removed only if the segment is durable and assigned
+// elsewhere. Only the reconcile loop calls it.
+func (s *Service) Sweep(st *clusterview.State) {
+	if now := time.Now(); now.Sub(s.swept) > sweepInterval {
+		first := s.swept.IsZero()
+		s.swept = now
+		s.sweepSegmentFiles(st, first)
+		s.sweepJournals(st)
+		s.sweepCache(st)
+	}
+}
+
+func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
+	tables, err := s.env.FS.List(s.env.SegmentDir())
+	if err != nil {
+		s.env.Log.Warn("could not list data directory", "err", err)
+		return
+	}
+	for _, dir := range tables {
+		id, err := strconv.ParseUint(dir, 10, 32)
+		if err != nil {
+			continue // not ours
+		}
+		folder := filepath.Join(s.env.SegmentDir(), dir)
+		names, err := s.env.FS.List(folder)
+		if err != nil {
+			continue
+		}
+		for _, name := range names {
+			path := filepath.Join(folder, name)
+			if s.isOrphan(st, uint32(id), path, name, first) {
+				s.env.Log.Info("removing orphaned file", "file", path)
+				s.env.FS.Remove(path) // the next sweep retries on failure
+			}
+		}
+	}
+}
+
+// isOrphan reports whether a file in a table's directory may be removed. Temporary files qualify
+// only in the first sweep, when no task is writing yet.
+func (s *Service) isOrphan(st *clusterview.State, tableID uint32, path, name string, first bool) bool {
+	if strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".fetch") {
+		return first
+	}
+	base, ok := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(name, ".corrupt"), derivedSuffix), ".seg")
+	if !ok || s.segments.Get(base) != nil || s.env.Tasks.Busy(base) {
+		return false
+	}
+	if seg := st.Segment(tableID, base); seg != nil {
+		return !s.env.Assigned(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.old(path)
+	}
+	return s.old(path)
+}
+
+func (s *Service) old(path string) bool {
+	info, err := s.env.FS.Stat(path)
+	return err == nil && (time.Since(info.ModTime) > sweepAge || info.ModTime.Before(s.wipedBefore))
+}
+
+// SweepBefore immediately removes the orphaned files from before a wipe job's creation time. Only
+// the reconcile loop calls it.
+func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
+	if created.After(s.wipedBefore) {
+		s.wipedBefore = created
+		s.sweepSegmentFiles(st, false)
+		s.sweepJournals(st)
+		s.sweepCache(st)
+	}
+}
+
+// AppliedIndex returns the state index to report in heartbeats, given the index of the view. It
+// stays behind while a deletion is pending.
+func (s *Service) AppliedIndex(seen uint64) uint64 { return s.deletions.applied(seen) }
+
+// sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.
+func (s *Service) sweepJournals(st *clusterview.State) {
+	tables, err := s.env.FS.List(s.env.ConsumingDir())
+	if err != nil {
+		return // no journal has been created yet
+	}
+	for _, dir := range tables {
+		id, err := strconv.ParseUint(dir, 10, 32)
+		if err != nil {
+			continue // not ours
+		}
+		names, err := s.env.FS.List(filepath.Join(s.env.ConsumingDir(), dir))
+		if err != nil {
+			continue
+		}
+		for _, name := range names {
+			if s.isOrphanJournal(st, uint32(id), name) {
+				s.env.Log.Info("removing journal of segment that is not consuming", "segment", name)
+				s.env.RemoveJournal(uint32(id), name) // the next sweep retries on failure
+			}
+		}
+	}
+}
+
+func (s *Service) isOrphanJournal(st *clusterview.State, tableID uint32, name string) bool {
+	if h := s.segments.Get(name); h != nil {
+		return h.HasFile()
+	}
+	seg := st.Segment(tableID, name)
+	return (seg == nil || !s.env.Assigned(seg)) && !s.env.Tasks.Busy(name) && s.old(s.env.JournalDir(tableID, name))
+}

@@ -1,0 +1,128 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// Columns of an encrypted file are decrypted into memory on first use. The operating system cannot
+// reclaim that memory, so the server bounds it:
+//
+//   - A fragment whose columns do not fit reads the file through the block cache, like a remote
+//     segment. A large scan therefore evicts no decrypted columns.
+//   - When memory runs low, idle segments are reopened, which frees their decrypted columns.
+
+// decryptedIdle is how long a segment must be unused to count as idle.
+const decryptedIdle = time.Minute
+
+// decryptedMemory accounts for the memory of decrypted columns.
+type decryptedMemory struct {
+	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
+	tight atomic.Bool
+	// held is the last measured usage plus what fragments have decrypted since. promised is
+	// reserved by running fragments. Both are in bytes.
+	held, promised atomic.Int64
+	passed         atomic.Int64 // segments that were read through the block cache
+}
+
+func (d *decryptedMemory) register(r prometheus.Registerer) {
+	r.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory holding decrypted parts of encrypted segment files, in bytes."},
+			func() float64 { return float64(d.held.Load()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "alluvium_server_decrypted_misses_total", Help: "Total number of times a query read an encrypted segment in parts because decryption memory was full."},
+			func() float64 { return float64(d.passed.Load()) }))
+}
+
+// ReserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
+// elements of segs that do not fit with block-cache views. Call done after releasing the segments.
+func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
+	var promised int64
+	var viewed []segment.Segment
+	var session *blockcache.Session
+	d, now, t := &s.decrypted, s.env.Now().Unix(), s.env.View.State().Tables[f.Leaf.Table.ID]
+	for i, seg := range segs {
+		file, ok := seg.(*immutable.Segment)
+		h := s.segments.Get(seg.Metadata().Name)
+		if !ok || !file.Sparse() || h == nil || t == nil || t.Def == nil {
+			continue
+		}
+		h.Encrypted.Used.Store(now)
+		var need int64
+		for c := range f.Leaf.Cols {
+			need += file.Lacking(f.Leaf.Cols[c].ID)
+		}
+		// Primary-key and temporal indexes can only read local files.
+		if d.promised.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Together() {
+			promised += need
+			continue
+		}
+		d.promised.Add(-need)
+		if session == nil {
+			session = s.cache.Session(ctx)
+		}
+		if pieces := h.Encrypted.ViaBlockCache(session, file); pieces != nil { // otherwise reading the file reports the error
+			segs[i], viewed = pieces.View(session), append(viewed, file)
+			d.passed.Add(1)
+		}
+	}
+	return func() {
+		segstore.ReleaseAll(viewed)
+		d.held.Add(promised)
+		d.promised.Add(-promised)
+	}
+}
+
+// EvictDecrypted measures the decrypted memory and, near the limit, reopens the least recently used
+// segments. Only the reconcile loop calls it.
+func (s *Service) EvictDecrypted(st *clusterview.State) {
+	if s.cfg.Keys == nil {
+		return
+	}
+	type use struct {
+		h          *segstore.Handle
+		held, used int64
+	}
+	var uses []use
+	var held, size int64
+	for _, h := range s.segments.All() {
+		if n, total, ok := h.DecryptedSize(); ok {
+			uses = append(uses, use{h, n, h.Encrypted.Used.Load()})
+			held, size = held+n, size+total
+		}
+	}
+	limit, idle := s.cfg.DecryptedBytes, s.env.Now().Add(-decryptedIdle).Unix()
+	s.decrypted.held.Store(held)
+	s.decrypted.tight.Store(size > limit)
+	if size <= limit || held <= limit/8*7 {
+		return
+	}
+	slices.SortFunc(uses, func(a, b use) int { return cmp.Compare(a.used, b.used) })
+	for _, u := range uses {
+		if held <= limit/4*3 || held <= limit && u.used > idle {
+			return
+		}
+		t, seg := st.Tables[u.h.TableID], st.Segment(u.h.TableID, u.h.Name)
+		if seg == nil || t.Def == nil || u.held <= u.h.Encrypted.Opened.Load() {
+			continue
+		}
+		held -= u.held
+		s.env.StartTask(seg.Name, func(context.Context) error { return instance.StepFailed(metrics.StepLoad, s.reopen(t, seg, u.h)) })
+	}
+}
+
+// DecryptionLimited reports whether fragments must call ReserveDecrypted.
+func (s *Service) DecryptionLimited() bool { return s.decrypted.tight.Load() }

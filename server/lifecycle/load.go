@@ -1,0 +1,290 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func crcOf(r io.Reader) (uint32, error) {
+	h := crc32.New(castagnoli)
+	_, err := io.Copy(h, r)
+	return h.Sum32(), err
+}
+
+// load opens a committed segment. It tries the local file, the deep store, other servers, and
+// finally a replay of the stream.
+func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	release, err := instance.AcquireSlot(ctx, s.loadSlots)
+	if err != nil {
+		return err
+	}
+	if s.overflowsDisk(t, seg) && s.serveRemote(ctx, t, seg) == nil {
+		release()
+		return nil
+	}
+	file, err := s.openOrFetch(ctx, t, seg)
+	release()
+	streamed := t.Def.Config.Stream != nil && seg.Partition != api.LoadPartition
+	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
+	// output of a task is not rebuilt either: serving it would let the controller replace intact
+	// segments by one that has no good copy in the deep store. The task is retried instead.
+	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
+	if rebuildable && isLost(err) {
+		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
+		return s.rebuild(ctx, t, seg)
+	}
+	if err != nil {
+		return instance.StepFailed(metrics.StepLoad, err)
+	}
+	h := s.newHandle(t, seg, segstore.StateLoading)
+	h.SetFile(s.preferDerived(t, seg, file))
+	h.Cold.Store(true)
+	s.segments.Add(h)
+	if seg.Staged {
+		s.env.RequestHeartbeat() // the batch load cannot commit until this is reported
+	}
+	s.warm(ctx, seg, h)
+	return nil
+}
+
+func (s *Service) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
+	start := time.Now()
+	file, err := s.openVerified(seg)
+	if err != nil {
+		switch {
+		case errors.Is(err, segment.ErrCorrupt):
+			s.quarantineFile(seg, err)
+		case errors.Is(err, vfs.ErrLocked) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
+			// The object may have a later key than the file, which stays until a good copy is here.
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, err // the file may be good, and is tried again
+		}
+		if err := s.download(ctx, t, seg); err != nil {
+			return nil, err
+		}
+		if file, err = s.openLocal(seg); err != nil {
+			return nil, err
+		}
+	}
+	s.suspects.Delete(seg.Name)
+	s.env.Metrics.Steps.WithLabelValues(metrics.StepLoad).Observe(time.Since(start).Seconds())
+	return file, nil
+}
+
+// openVerified is like openLocal, but first verifies the checksum of a quarantined segment, since
+// only its derived file may have been corrupt.
+func (s *Service) openVerified(seg *pb.Segment) (*immutable.Segment, error) {
+	if _, suspect := s.suspects.Load(seg.Name); suspect {
+		if err := s.CheckFile(seg); err != nil {
+			return nil, err
+		}
+	}
+	return s.openLocal(seg)
+}
+
+// CheckFile reads a committed segment's local file. It returns segment.ErrCorrupt on a size or
+// checksum mismatch, or on EIO.
+func (s *Service) CheckFile(seg *pb.Segment) error {
+	crc, size, err := s.checksum(s.env.SegmentPath(seg.TableId, seg.Name))
+	switch {
+	case errors.Is(err, syscall.EIO):
+		return segment.Corruptf("%v", err)
+	case err != nil:
+		return err
+	case seg.Bytes != 0 && size != seg.Bytes:
+		return segment.Corruptf("file has %d bytes, expected %d", size, seg.Bytes)
+	case crc != seg.Crc:
+		return segment.Corruptf("file has checksum %08x, expected %08x", crc, seg.Crc)
+	}
+	return nil
+}
+
+// openLocal opens a committed segment's local file and checks its size and footer. Each column is
+// verified on first use.
+func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
+	path := s.env.SegmentPath(seg.TableId, seg.Name)
+	info, err := s.env.FS.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if seg.Bytes != 0 && uint64(info.Size) != seg.Bytes {
+		return nil, segment.Corruptf("file has %d bytes, expected %d", info.Size, seg.Bytes)
+	}
+	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
+	if err != nil {
+		return nil, err
+	}
+	if err := checkIdentity(file.Metadata(), seg); err != nil {
+		file.Release()
+		return nil, err
+	}
+	return file, nil
+}
+
+// checkIdentity verifies that a footer belongs to seg. For a shared file, it first renames m to
+// seg.
+func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
+	clusterview.NameShared(m, seg)
+	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
+		return segment.Corruptf("file does not match the expected segment: it holds segment %s with %d rows", m.Name, m.NumDocs)
+	}
+	return nil
+}
+
+// download fetches the committed file from the deep store or, failing that, from another server.
+func (s *Service) download(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	err := s.fetchObject(ctx, t, seg)
+	s.env.RecordDeepStoreResult(ctx, err)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	peer := s.fetchPeer(ctx, seg)
+	if peer == nil {
+		return nil
+	}
+	return fmt.Errorf("could not fetch the segment from the deep store (%w) or from another server (%w)", err, peer)
+}
+
+// fetchObject downloads a segment from the deep store and verifies its checksum.
+func (s *Service) fetchObject(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	key := objectKey(t.Name, seg.Name, seg.Crc)
+	if seg.Uri != "" {
+		k, err := s.env.DeepStore.Key(seg.Uri)
+		if err != nil {
+			return err
+		}
+		key = k
+	}
+	r, err := s.getObject(ctx, seg, key)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	path := s.env.SegmentPath(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return s.store(path, r, seg)
+}
+
+// getObject opens a segment's deep-store object and meters a full read.
+func (s *Service) getObject(ctx context.Context, seg *pb.Segment, key string) (io.ReadCloser, error) {
+	r, err := s.env.DeepStore.Get(ctx, key)
+	if t := s.env.View.State().Tables[seg.TableId]; t != nil && err == nil {
+		s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: seg.Bytes})
+	}
+	return r, err
+}
+
+func (s *Service) store(path string, r io.Reader, seg *pb.Segment) error {
+	tmp := path + ".fetch"
+	f, err := s.env.FS.Create(tmp)
+	if err != nil {
+		return err
+	}
+	h := crc32.New(castagnoli)
+	_, err = io.Copy(io.MultiWriter(f, h), r)
+	if err == nil && h.Sum32() != seg.Crc {
+		err = segment.Corruptf("the copy has checksum %08x, expected %08x", h.Sum32(), seg.Crc)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		s.env.FS.Remove(tmp)
+		return err
+	}
+	if err := s.env.FS.Rename(tmp, path); err != nil {
+		return err
+	}
+	return s.env.FS.SyncDir(filepath.Dir(path))
+}
+
+// recoverEnded recovers a segment that ended but was never committed, from its built file or by
+// replay.
+func (s *Service) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	file, err := s.openBuilt(seg)
+	if err != nil {
+		return s.rebuild(ctx, t, seg)
+	}
+	h := s.newHandle(t, seg, segstore.StateLoading)
+	h.SetFile(file)
+	s.segments.Add(h)
+	return s.publish(ctx, t, seg, h)
+}
+
+// openBuilt opens a file that was built before a crash, checking all of it.
+func (s *Service) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
+	file, err := immutable.Open(s.env.FS, s.env.SegmentPath(seg.TableId, seg.Name), immutable.Options{VerifyAll: true})
+	if err != nil {
+		return nil, err
+	}
+	m := file.Metadata()
+	if m.Name != seg.Name || m.EndOffset != string(seg.EndOffset) || uint64(m.NumDocs) != seg.Rows || m.SealedMicros != seg.EndedMicros {
+		file.Release()
+		return nil, fmt.Errorf("file does not match the committed name, end offset, row count or seal time of segment %s", seg.Name)
+	}
+	return file, nil
+}
+
+// rebuild replays a segment's offset range and builds its file. The rows become queryable when the
+// replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
+func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	replay := s.consumers.Replayer(t)
+	if replay == nil {
+		return instance.StepFailed(metrics.StepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
+	}
+	release, err := instance.AcquireSlot(ctx, s.rebuildSlots)
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	live, j, err := replay(ctx, seg)
+	release()
+	if err != nil {
+		return instance.StepFailed(metrics.StepRebuild, err)
+	}
+	h := s.newHandle(t, seg, segstore.StateBuilding)
+	h.Journal = j
+	h.Account(live.Bytes())
+	h.Seal(live.Snapshot(), "")
+	s.segments.Add(h)
+	s.env.Metrics.Steps.WithLabelValues(metrics.StepRebuild).Observe(time.Since(start).Seconds())
+	s.env.Log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+	return s.buildAndPublish(ctx, t, seg, h)
+}
+
+// fetchPeer downloads a committed file from another server and verifies its checksum.
+func (s *Service) fetchPeer(ctx context.Context, seg *pb.Segment) error {
+	path := s.env.SegmentPath(seg.TableId, seg.Name)
+	if err := s.env.FS.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name}
+	return s.peers.CopyFromAny(ctx, r, s.peers.Candidates(s.env.View.State(), seg), func(r *peer.CopyReader) error {
+		if _, err := r.Next(); err != nil {
+			return err
+		}
+		return s.store(path, r, seg)
+	})
+}

@@ -1,0 +1,215 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// remoteReads counts the reads of remote segments by table. It is safe for concurrent use.
+type remoteReads struct {
+	mu     sync.Mutex
+	tables map[uint32]*tableReads
+}
+
+// tableReads counts one table's remote reads since the server started.
+type tableReads struct {
+	blockcache.Counters
+	failure atomic.Pointer[string] // the last read error of a query
+}
+
+func (r *remoteReads) of(tableID uint32) *tableReads {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tables[tableID] == nil {
+		if r.tables == nil {
+			r.tables = map[uint32]*tableReads{}
+		}
+		r.tables[tableID] = &tableReads{}
+	}
+	return r.tables[tableID]
+}
+
+// cacheName returns a segment's key in the block cache.
+func cacheName(seg *pb.Segment) string {
+	return fmt.Sprintf("%d.%s.%08x", seg.TableId, seg.Name, seg.Crc)
+}
+
+// OpenRemote reads the footer of a segment from the block cache or the deep store, and checks that it
+// is that of the committed file.
+func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.Remote, error) {
+	key, err := s.env.DeepStore.Key(seg.Uri)
+	if err != nil {
+		return nil, err
+	}
+	read := func(ctx context.Context, off int64, p []byte) error {
+		err := s.env.DeepStore.GetRange(ctx, key, off, p)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the request's own timeout; query deadlines do not reach here
+			ctx = context.WithoutCancel(ctx)
+		}
+		s.env.RecordDeepStoreResult(ctx, err)
+		if t := s.env.View.State().Tables[seg.TableId]; t != nil && t.Def != nil && err == nil {
+			s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: uint64(len(p))})
+		}
+		return err
+	}
+	object := &blockcache.Object{Name: cacheName(seg), Read: read, Counters: &s.reads.of(seg.TableId).Counters}
+	r, err := immutable.OpenRemote(s.cache.Session(ctx), object, seg.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
+	}
+	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
+		err = segment.Corruptf("%s does not contain the committed rows", seg.Uri)
+	} else {
+		err = checkIdentity(m, seg)
+	}
+	if err != nil {
+		s.cache.Forget(object) // the correct object may be restored later
+		return nil, err
+	}
+	return r, nil
+}
+
+// RemoteQuery tracks one fragment's reads of remote segments.
+type RemoteQuery struct {
+	session  *blockcache.Session // nil if the fragment has no remote segment
+	segments int64
+}
+
+// ViewRemote replaces the remote segments in segs with views that read under ctx.
+func (s *Service) ViewRemote(ctx context.Context, segs []segment.Segment) (q RemoteQuery) {
+	for i, seg := range segs {
+		if r, ok := seg.(*immutable.Remote); ok {
+			if q.session == nil {
+				q.session = s.cache.Session(ctx)
+			}
+			segs[i] = r.View(q.session)
+			q.segments++
+		}
+	}
+	return q
+}
+
+// Used reports whether the fragment has any remote segment.
+func (q RemoteQuery) Used() bool { return q.session != nil }
+
+// Stats returns the statistics of the reads so far.
+func (q RemoteQuery) Stats() stats.Remote {
+	if q.session == nil {
+		return stats.Remote{}
+	}
+	c := &q.session.Counters
+	return stats.Remote{
+		Segments: q.segments, Requests: c.Requests.Load(), Bytes: c.Fetched.Load(), DiskBytes: c.FromDisk.Load(), MemoryBytes: c.FromMemory.Load(),
+	}
+}
+
+// RemoteFailure converts a failed remote read to a SQL error, and returns nil for other errors. The
+// SQLSTATE makes the broker retry on another replica, or reroute in case the segment was just
+// deleted.
+func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) error {
+	var failed *blockcache.SourceError
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
+		return instance.CancellationError(ctx)
+	case !errors.As(err, &failed):
+		return nil
+	}
+	text := err.Error()
+	s.reads.of(tableID).failure.Store(&text)
+	const only = "The segment is in a tier that is read from the deep store, and servers have no other copy of it."
+	switch {
+	case errors.Is(err, segment.ErrCorrupt):
+		return sqlerr.New(sqlerr.DataCorrupted, "the deep store has a damaged object: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")
+	case errors.Is(err, objstore.ErrNotFound):
+		return sqlerr.New(sqlerr.IOError, "could not read from the deep store: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")
+	}
+	return sqlerr.New(sqlerr.IOError, "could not read from the deep store: %s", text).WithHint("%s", only)
+}
+
+// sweepCache evicts segments that are no longer remote from the block cache, and drops the counters
+// of deleted tables.
+func (s *Service) sweepCache(st *clusterview.State) {
+	placed, now := map[string]bool{}, s.env.Now().UnixMicro()
+	for _, t := range st.Tables {
+		for _, seg := range t.Segments {
+			if !s.env.Assigned(seg) {
+				continue
+			}
+			// A segment that does not fit on the disk is remote too.
+			if h := s.segments.Get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
+				placed[cacheName(seg)] = true
+			}
+		}
+	}
+	s.cache.Retain(func(object string) bool { return placed[object] })
+	s.reads.mu.Lock()
+	defer s.reads.mu.Unlock()
+	maps.DeleteFunc(s.reads.tables, func(id uint32, _ *tableReads) bool { return st.Tables[id] == nil })
+}
+
+// remoteTable summarizes a table's remote segments on this server.
+type remoteTable struct {
+	*tableReads
+	table                         *clusterview.Table
+	segments, bytes, memory, disk int64
+}
+
+// remoteTables summarizes the tables that have or had remote segments here.
+func (s *Service) remoteTables() []*remoteTable {
+	st, byID := s.env.View.State(), map[uint32]*remoteTable{}
+	s.reads.mu.Lock()
+	for id, reads := range s.reads.tables {
+		if t := st.Tables[id]; t != nil && t.Def != nil {
+			byID[id] = &remoteTable{tableReads: reads, table: t}
+		}
+	}
+	s.reads.mu.Unlock()
+	if len(byID) == 0 {
+		return nil
+	}
+	for _, h := range s.segments.All() {
+		if r, t := h.RemoteForm(), byID[h.TableID]; r != nil && t != nil {
+			memory, disk := s.cache.Kept(r.Object())
+			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(r.SizeBytes()), t.memory+memory, t.disk+disk
+		}
+	}
+	out := make([]*remoteTable, 0, len(byID))
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		out = append(out, byID[id])
+	}
+	return out
+}
+
+// RemoteRows returns this server's rows of api.SystemRemoteReads.
+func (s *Service) RemoteRows() *column.Batch {
+	b := instance.NewRows(slices.Concat([]schema.Type{schema.Text}, slices.Repeat([]schema.Type{schema.Int64}, 9), []schema.Type{schema.Text})...)
+	for _, t := range s.remoteTables() {
+		failure := ""
+		if text := t.failure.Load(); text != nil {
+			failure = *text
+		}
+		instance.AppendRow(b, t.table.Def.NameWithType(), t.segments, t.bytes, t.memory, t.disk,
+			t.Requests.Load(), t.Failures.Load(), t.Fetched.Load(), t.FromDisk.Load(), t.FromMemory.Load(), failure)
+	}
+	return b
+}

@@ -1,0 +1,138 @@
+package lifecycle
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// Config configures the handling of sealed segments. The fields are described in server.Config.
+type Config struct {
+	Keys           *keyring.Ring
+	DecryptedBytes int64
+	DiskBytes      func(dir string) (used, total uint64)
+	ScrubInterval  time.Duration
+	ScrubBytes     int64
+}
+
+// Consumers recovers segments that have no usable file. Package consume implements it.
+type Consumers interface {
+	// Replayer returns a function that restores the rows of an ended segment of t, or nil if this
+	// server does not consume t.
+	Replayer(t *clusterview.Table) func(context.Context, *pb.Segment) (*mutable.Segment, *journal.Journal, error)
+	// StopConsumer stops the consumer of a segment, if any, and waits for it.
+	StopConsumer(name string)
+}
+
+// Service manages the files and objects of a server's sealed segments. It is safe for
+// concurrent use, except where a method is reserved for the reconcile loop.
+type Service struct {
+	// UploadTurn is how long each replica has for an upload. Tests lower it before the start.
+	UploadTurn time.Duration
+	// Hot holds the columns to warm up.
+	Hot HotColumns
+
+	cfg       Config
+	env       *instance.Env
+	segments  *segstore.Set
+	peers     *peer.Pool
+	keys      *pkindex.Set
+	consumers Consumers
+	cache     *blockcache.Cache
+
+	// These semaphores limit background work, which leaves CPU for queries and consumers.
+	buildSlots, rebuildSlots, reindexSlots, uploadSlots chan struct{}
+	loadSlots, warmSlots, footerSlots, TierSlots        chan struct{}
+
+	reads     remoteReads
+	decrypted decryptedMemory
+	deletions deletionQueue
+	started   time.Time
+	// suspects holds the names of quarantined segments, whose committed file must be verified
+	// before it is served again.
+	suspects sync.Map
+
+	// The fields below are owned by the reconcile loop.
+	swept time.Time
+	// wipedBefore is when the last wipe began. The view knows the segments of all older files.
+	wipedBefore time.Time
+}
+
+// New returns a service that reads remote segments through cache, which the caller owns.
+func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, consumers Consumers, cache *blockcache.Cache, cfg Config) *Service {
+	slots := func(n int) chan struct{} { return make(chan struct{}, n) }
+	return &Service{
+		UploadTurn: uploadTurn, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, consumers: consumers, cache: cache,
+		buildSlots: slots(1), rebuildSlots: slots(1), reindexSlots: slots(1), uploadSlots: slots(2),
+		loadSlots: slots(4), warmSlots: slots(2), footerSlots: slots(16), TierSlots: slots(2),
+	}
+}
+
+// Init loads the hot columns and subscribes to segment deletions. Call it before the view runs.
+func (s *Service) Init() {
+	s.started = time.Now()
+	s.Hot.load(s.env.FS, s.env.DataDir)
+	s.env.View.OnDeleted(s.deletions.add)
+}
+
+// RegisterMetrics registers the metrics of remote and encrypted segments.
+func (s *Service) RegisterMetrics(r prometheus.Registerer) {
+	r.MustRegister(newRemoteMetrics(s))
+	if s.cfg.Keys != nil {
+		s.decrypted.register(r)
+	}
+}
+
+func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string) *segstore.Handle {
+	h := s.segments.NewHandle(t, seg, state, s.env.Now())
+	s.keys.Attach(h, t.Def)
+	return h
+}
+
+// NextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
+// on this server.
+func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
+	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
+	remote := h != nil && h.RemoteForm() != nil
+	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.HasFile()) {
+		if work := s.tierStep(t, seg, h); work != nil || remote {
+			return work
+		}
+	}
+	switch {
+	case h == nil && ended && s.env.OthersServe(seg) && s.env.Since(seg.EndedMicros) < peerBuildWait:
+		return nil // another replica is building the file
+	case h == nil && ended:
+		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
+	case h == nil:
+		return func(ctx context.Context) error { return s.load(ctx, t, seg) }
+	case !h.HasFile():
+		return func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
+	case ended:
+		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h) }
+	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
+		return func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
+	case s.needsKeyCheck(t, h):
+		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
+	case h.NeedsReindex(t):
+		return func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
+	}
+	return nil
+}
+
+// peerBuildWait is how long a replica that lacks an ended segment waits for another replica to
+// build it.
+const peerBuildWait = 10 * time.Second

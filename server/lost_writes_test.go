@@ -1,0 +1,208 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// createSQLTable creates a table that is written with SQL.
+func (c *cluster) createSQLTable(name string) {
+	c.t.Helper()
+	c.makeReplicated(name, 1)
+}
+
+// makeReplicated is createSQLTable with a number of replicas.
+func (c *cluster) makeReplicated(name string, replicas int) {
+	c.t.Helper()
+	schema := fmt.Sprintf(`{"schemaName":%q,"metricFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"INT"}]}`, name)
+	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"%d"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name, replicas)
+	if _, err := c.ctl.EnsureTable(context.Background(), []byte(schema), []byte(table)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// TestLostWrites wipes the only replica of committed rows. Queries fail until an operator abandons
+// those rows. Inline rows survive.
+func TestLostWrites(t *testing.T) { testutil.VirtualTime(t, testLostWrites) }
+
+func testLostWrites(t *testing.T) {
+	c := newController(t, 1)
+	c.fs = vfs.NewMem()
+	c.start()
+	c.createSQLTable("one")
+	w := &writeSteps{Controller: c.ctl, c: c}
+	conn := connectBroker(t, w)
+	ask := func(sql string) (n int, err error) {
+		err = conn.QueryRow(context.Background(), sql).Scan(&n)
+		return n, err
+	}
+	has := func(want int) {
+		t.Helper()
+		eventually(t, fmt.Sprint(want, " rows"), func() bool {
+			n, err := ask("SELECT count(*) FROM one")
+			return err == nil && n == want
+		})
+	}
+	const copied = 10_001
+	for range 2 {
+		if _, err := conn.PgConn().CopyFrom(context.Background(), strings.NewReader(copyLines(1, copied)), "COPY one FROM STDIN"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	has(2 * copied)
+	seg := c.ctl.State().TableByName("one").GetId()
+	name := ""
+	for s := range c.ctl.State().TableSegments(seg) {
+		name = s.Name
+	}
+	give := "/segments/one/" + name + "?lost=true"
+	if code := c.status("DELETE", give, nil); code != 409 {
+		t.Errorf("rows that are there are given up: %d", code)
+	}
+	w.mu.Lock()
+	c.srv.Close()
+	c.fs = vfs.NewMem()
+	c.start()
+	w.mu.Unlock()
+	if _, err := conn.Exec(context.Background(), "INSERT INTO one VALUES (1, 1), (2, 2), (3, 3)"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "queries tell of the loss", func() bool {
+		_, err := ask("SELECT count(*) FROM one")
+		return err != nil && strings.Contains(err.Error(), give)
+	})
+	if code := c.status("DELETE", give, nil); code != 200 {
+		t.Errorf("rows that are lost are not given up: %d", code)
+	}
+	has(3)
+	if n, err := ask("SELECT sum(rows_lost)::int FROM system.ingestion_gaps"); err != nil || n != 2*copied {
+		t.Errorf("%d rows are told to be lost, %v", n, err)
+	}
+	if _, err := conn.Exec(context.Background(), "DELETE FROM one WHERE id = 2; INSERT INTO one VALUES (4, 4)"); err != nil {
+		t.Fatal(err)
+	}
+	has(3)
+	w.mu.Lock()
+	c.restart()
+	w.mu.Unlock()
+	has(3)
+}
+
+// A block is lost if its server was removed, but not if the server is only unreachable.
+func TestUnreachableBlockIsNotLost(t *testing.T) {
+	testutil.VirtualTime(t, testUnreachableBlockIsNotLost)
+}
+
+func testUnreachableBlockIsNotLost(t *testing.T) {
+	c := newController(t, 1)
+	c.start()
+	away := &pb.Instance{Id: "Server_away", Role: pb.Role_ROLE_SERVER, Host: "away", Port: 1, GrpcAddr: "127.0.0.1:1"}
+	if _, err := c.ctl.Propose(t.Context(), &pb.Command{Key: "away", Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: away}}}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the other server is known", func() bool { return c.srv.View().State().Instances[away.Id] != nil })
+	for server, lost := range map[string]bool{away.Id: false, "Server_removed": true, c.id: true} {
+		if _, err := c.srv.writes.Block(t.Context(), "a block", []string{c.id, server}, 0); err == nil || errors.Is(err, writelog.ErrBlockLost) != lost {
+			t.Errorf("a block of %s: %v", server, err)
+		}
+	}
+}
+
+// A replica's view skips a write: when it catches up, the segment is in the deep store and the block
+// is gone. The rows are not lost.
+func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		var logged strings.Builder
+		w := newReplicatedWrites(t, 2)
+		lagging := w.servers[1]
+		lagging.tune = logErrorsTo(&logged)
+		w.stop(lagging)
+		w.start(lagging)
+		eventually(t, "the server is ready", lagging.isReady)
+		w.awaitServing(2)
+
+		resumeView := lagging.link.lag.hold(t)
+		for range 3 {
+			if _, err := w.conn.Exec(t.Context(), "INSERT INTO w VALUES (1, 1)"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if code := w.servers[0].status("POST", "/tables/w/forceCommit", nil); code != 200 {
+			t.Fatalf("forceCommit returns status %d", code)
+		}
+		eventually(t, "the segment is durable", func() bool { return w.segment().Status == pb.SegmentStatus_SEGMENT_DURABLE })
+		resumeView()
+		w.stop(w.servers[0])
+		eventually(t, "the lagging replica has all rows", func() bool {
+			var rows int
+			return w.conn.QueryRow(t.Context(), "SELECT count(*) FROM w").Scan(&rows) == nil && rows == rowsPerCopy+3
+		})
+		w.stop(lagging)
+		if logged.Len() > 0 {
+			t.Errorf("the server has logged:\n%s", &logged)
+		}
+	})
+}
+
+// gatedListing is a deep store whose listings wait while the gate is held.
+type gatedListing struct {
+	objstore.Store
+	gate gate
+}
+
+func (s *gatedListing) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
+	s.gate.RLock()
+	defer s.gate.RUnlock()
+	return s.Store.List(ctx, prefix, f)
+}
+
+// A table is dropped while a server with a stale view searches for its blocks. No rows are lost.
+func TestStaleViewReportsNoLoss(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		store := &gatedListing{Store: c.deep.Store}
+		c.fs, c.deep.Store = vfs.NewMem(), store
+		c.start()
+		c.createSQLTable("one")
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY one FROM STDIN"); err != nil {
+			t.Fatal(err)
+		}
+		c.srv.Close()
+
+		var logged strings.Builder
+		c.fs, c.tune = vfs.NewMem(), logErrorsTo(&logged)
+		resumeListing := store.gate.hold(t)
+		c.start()
+		time.Sleep(2 * time.Second)
+		resumeView := c.link.lag.hold(t)
+		c.call("DELETE", "/tables/one", nil)
+		resumeListing()
+		time.Sleep(5 * time.Second)
+		resumeView()
+		time.Sleep(5 * time.Second)
+		c.srv.Close()
+		if logged.Len() > 0 {
+			t.Errorf("the server has logged:\n%s", &logged)
+		}
+	})
+}
+
+// logErrorsTo returns a value for cluster.tune that records the server's error log.
+func logErrorsTo(w io.Writer) func(*Server) {
+	return func(s *Server) {
+		s.env.Log = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+	}
+}

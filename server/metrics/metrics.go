@@ -1,0 +1,127 @@
+package metrics
+
+import (
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Metrics holds the Prometheus collectors that a server's components share.
+type Metrics struct {
+	Records, Rows, Rejected, Retries *prometheus.CounterVec   // by table
+	LateRows                         *prometheus.CounterVec   // by table
+	Steps                            *prometheus.HistogramVec // by step
+	StepErrors                       *prometheus.CounterVec   // by step
+	Freshness                        *prometheus.HistogramVec // by table
+	lagSeconds                       *prometheus.GaugeVec     // by table and partition
+	lag, lossHorizon, Memory         *prometheus.GaugeVec     // by table and partition
+	Sealed                           *prometheus.CounterVec   // by reason
+	Queries                          *prometheus.CounterVec   // by result
+	QueryTime                        prometheus.Observer      // the step histogram for queries
+	QueriesOK                        prometheus.Counter       // the query counter for successes
+	Quarantined                      prometheus.Counter
+	// By location of the copy: file or object.
+	ScrubBytes, ScrubDamaged, ScrubRepaired *prometheus.CounterVec
+	DiskBytes                               prometheus.Gauge
+	PendingUploads                          prometheus.Gauge
+	MemoryHeld, KeysHeld                    prometheus.Gauge
+	MemoryWaits, Restarts                   prometheus.Counter
+}
+
+// Values of the "step" label.
+const (
+	StepFetch   = "fetch"
+	StepDecode  = "decode"
+	StepAppend  = "append"
+	StepSeal    = "seal"
+	StepBuild   = "build"
+	StepCommit  = "commit"
+	StepUpload  = "upload"
+	StepLoad    = "load"
+	StepRebuild = "rebuild"
+	StepReindex = "reindex"
+	StepQuery   = "query"
+	StepDelete  = "delete"
+	StepOpen    = "open"
+	StepPersist = "keep"
+	StepScrub   = "scrub"
+	StepLeave   = "leave"
+	StepTier    = "tier"
+)
+
+// PublishLag sets the lag gauges of a partition from its report.
+func (m *Metrics) PublishLag(table string, r *pb.ConsumerReport) {
+	seconds := func(millis int64) float64 {
+		if millis < 0 {
+			return -1
+		}
+		return float64(millis) / 1000
+	}
+	part := strconv.Itoa(int(r.Partition))
+	m.lag.WithLabelValues(table, part).Set(float64(r.LagRecords))
+	m.lagSeconds.WithLabelValues(table, part).Set(seconds(r.LagMillis))
+	m.lossHorizon.WithLabelValues(table, part).Set(seconds(r.LossHorizonMillis))
+}
+
+// DeletePartition removes the gauges of a partition that is no longer consumed here.
+func (m *Metrics) DeletePartition(table string, partition uint32) {
+	part := strconv.Itoa(int(partition))
+	for _, g := range []*prometheus.GaugeVec{m.lag, m.lagSeconds, m.lossHorizon, m.Memory} {
+		g.DeleteLabelValues(table, part)
+	}
+}
+
+// DeleteTable removes all series of a dropped table.
+func (m *Metrics) DeleteTable(table string) {
+	labels := prometheus.Labels{"table": table}
+	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
+		m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Freshness, m.lag, m.lagSeconds, m.lossHorizon, m.Memory,
+	} {
+		v.DeletePartialMatch(labels)
+	}
+}
+
+func New(reg prometheus.Registerer) *Metrics {
+	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_server_" + name, Help: help}, labels)
+	}
+	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
+		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "alluvium_server_" + name, Help: help}, labels)
+	}
+	m := &Metrics{
+		Records:  counter("records_consumed_total", "Total number of stream records consumed.", "table"),
+		Rows:     counter("rows_ingested_total", "Total number of ingested rows made visible to queries.", "table"),
+		Rejected: counter("records_rejected_total", "Total number of stream records rejected.", "table", "partition"),
+		LateRows: counter("late_rows_total", "Total number of rows that arrived with a time at or before the time boundary of a hybrid table.", "table"),
+		Retries:  counter("fetch_retries_total", "Total number of stream fetches retried after an error.", "table"),
+		Steps: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "alluvium_server_step_seconds",
+			Help: "Duration of ingestion, sealing, loading and query steps, in seconds.", Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16)}, []string{"step"}),
+		StepErrors: counter("step_errors_total", "Total number of failed ingestion, sealing, loading and query steps.", "step"),
+		Freshness: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "alluvium_server_freshness_seconds",
+			Help: "Time from the stream timestamp of a batch's newest record until it became visible, in seconds.", Buckets: prometheus.ExponentialBuckets(1e-3, 2, 20)}, []string{"table"}),
+		lag:            gauge("consumer_lag_records", "Consumer lag in records, or -1 if unknown.", "table", "partition"),
+		lossHorizon:    gauge("consumer_loss_horizon_seconds", "Time until unconsumed records expire from the stream, in seconds, or -1 if unknown.", "table", "partition"),
+		lagSeconds:     gauge("consumer_lag_seconds", "Age of the consumer's position in the partition, in seconds: 0 at the end of the partition, -1 if unknown.", "table", "partition"),
+		Memory:         gauge("consuming_memory_bytes", "Memory used by the consuming segment, in bytes.", "table", "partition"),
+		Sealed:         counter("segments_sealed_total", "Total number of consuming segments sealed, by reason.", "reason"),
+		Queries:        counter("fragments_total", "Total number of query fragments executed, by result.", "result"),
+		Quarantined:    prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_segments_quarantined_total", Help: "Total number of corrupt segment files quarantined."}),
+		ScrubBytes:     counter("scrub_bytes_total", "Total bytes of segment copies read to verify their checksums.", "copy"),
+		ScrubDamaged:   counter("scrub_damaged_total", "Total number of segment copies found missing, modified or corrupt.", "copy"),
+		ScrubRepaired:  counter("scrub_repaired_total", "Total number of damaged segment copies that were restored.", "copy"),
+		DiskBytes:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_segment_disk_bytes", Help: "Size of the local segment files in use, in bytes."}),
+		PendingUploads: prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_uploads_pending", Help: "Number of sealed segments not yet uploaded to the deep store."}),
+		MemoryHeld:     prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_consuming_memory_total_bytes", Help: "Memory used by consuming segments and sealed segments that are not yet built, in bytes."}),
+		KeysHeld:       prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_keys_memory_total_bytes", Help: "Memory used by primary key indexes, in bytes; it counts against the limit for consuming segments."}),
+		MemoryWaits:    prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_memory_waits_total", Help: "Total number of times a consumer paused because of the memory limit."}),
+		Restarts:       prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_stream_restarts_total", Help: "Total number of times a stream was reopened because its consumer stalled."}),
+	}
+	m.QueryTime, m.QueriesOK = m.Steps.WithLabelValues(StepQuery), m.Queries.WithLabelValues("ok")
+	if reg != nil {
+		reg.MustRegister(m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
+			m.lossHorizon, m.Memory, m.Sealed, m.Queries, m.Quarantined, m.ScrubBytes, m.ScrubDamaged, m.ScrubRepaired, m.DiskBytes, m.PendingUploads, m.MemoryHeld, m.KeysHeld, m.MemoryWaits, m.Restarts)
+	}
+	return m
+}

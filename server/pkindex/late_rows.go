@@ -1,0 +1,138 @@
+package pkindex
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/google/uuid"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// When the oldest segments of an upsert or dedup partition are deleted, a primary-key index that is
+// rebuilt from the remaining rows can no longer tell which of them lost to a deleted row. Servers
+// therefore record these late rows as deleted rows in the cluster state. Every later index skips
+// them, on any replica, and merges drop them.
+//
+// A deleted segment stays readable for the table's snapshot retention, so a server that restarts
+// before it has recorded the rows still finds them.
+
+const (
+	// lateRowsPerCommit bounds the size of one log entry.
+	lateRowsPerCommit = 1 << 20
+	// lateRowsInterval limits the commit rate while new rows keep losing to a deleted segment.
+	lateRowsInterval = 5 * time.Second
+)
+
+// Apply adds the rows of a segment to x, except recorded late rows.
+func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
+	sets := k.env.View.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
+	if len(sets) == 0 {
+		return x.Take(seg, at)
+	}
+	late, err := api.UnionOfDead(sets)
+	if err != nil {
+		return fmt.Errorf("late rows of segment %s: %w", seg.Metadata().Name, err)
+	}
+	return x.TakeExcept(seg, at, late)
+}
+
+// reconcileLateRows starts recording the rows that lost to a deleted segment, if there are any.
+func (k *Partition) reconcileLateRows(t *clusterview.Table) {
+	first := firstVisibleRow(t, k.id.partition)
+	if first == 0 || k.env.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {
+		return
+	}
+	k.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+		x := k.Index()
+		rows := x.Late(first, lateRowsPerCommit)
+		if err := k.recordLateRows(ctx, rows); err != nil {
+			return fmt.Errorf("could not record late rows: %w", err)
+		}
+		if x.ForgetLate(rows); len(rows) < lateRowsPerCommit {
+			k.lateRowsDue.Store(k.env.Now().Add(lateRowsInterval).UnixMicro())
+		}
+		return nil
+	})
+}
+
+// firstVisibleRow returns the first row of a partition that has not been deleted with its segment.
+func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
+	for seg := range t.From(partition, 0) {
+		if api.Visible(seg) {
+			return seg.FirstSeq
+		}
+	}
+	return 0
+}
+
+// recordLateRows commits the ascending rows as deleted, unless another replica has done so.
+func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
+	st := k.env.View.State()
+	t := st.Tables[k.id.table]
+	if t == nil {
+		return nil
+	}
+	writes := &pb.TableWrites{TableId: k.id.table, KnownIndex: st.Index}
+	for seg := range t.From(k.id.partition, 0) {
+		from, _ := slices.BinarySearch(rows, seg.FirstSeq)
+		to := len(rows)
+		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			to, _ = slices.BinarySearch(rows, seg.FirstSeq+api.Numbers(seg))
+		}
+		if from == to || !api.Visible(seg) {
+			continue
+		}
+		late, err := k.unrecorded(seg, rows[from:to])
+		if err != nil {
+			return fmt.Errorf("segment %s: %w", seg.Name, err)
+		}
+		if late.IsEmpty() {
+			continue
+		}
+		raw, err := late.ToBytes()
+		if err != nil {
+			return err
+		}
+		writes.Dead = append(writes.Dead, &pb.DeadRows{Segment: seg.Name, Version: st.Index, Rows: raw})
+	}
+	if len(writes.Dead) == 0 {
+		return nil
+	}
+	commit := &pb.CommitWrites{Tables: []*pb.TableWrites{writes}}
+	_, err := k.env.Controller.Propose(ctx, &pb.Command{Key: uuid.NewString(), Body: &pb.Command_CommitWrites{CommitWrites: commit}})
+	return err
+}
+
+// unrecorded returns the rows that a segment still stores and that are not yet recorded as deleted,
+// relative to its first row.
+func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
+	if seg.Purged > 0 {
+		files, _, err := k.owner.segments.Acquire([]string{seg.Name}, nil)
+		if err != nil {
+			return nil, err
+		}
+		defer segstore.ReleaseAll(files)
+		if rows, err = upsert.Stored(files[0], rows); err != nil {
+			return nil, err
+		}
+	}
+	recorded, err := api.UnionOfDead(seg.Dead)
+	if err != nil {
+		return nil, err
+	}
+	late := roaring.New()
+	for _, row := range rows {
+		late.Add(uint32(row - seg.FirstSeq))
+	}
+	late.AndNot(recorded)
+	return late, nil
+}

@@ -1,0 +1,307 @@
+package pkindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+type partitionID struct{ table, partition uint32 }
+
+// Partition maintains the primary-key index of one partition. It is safe for concurrent use.
+type Partition struct {
+	env   *instance.Env
+	owner *Set
+	id    partitionID
+	def   *schema.Table
+	// purged is the log index of the last purge that the index and its checkpoint reflect.
+	purged atomic.Uint64
+	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
+	lateRowsDue atomic.Int64
+
+	work sync.Mutex // serializes advancing and replacing the index
+	// begin is the first row of the partition, as the state shows it; guarded by work.
+	begin  uint64
+	closed bool               // the partition is no longer assigned here; guarded by work
+	seen   *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
+
+	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock
+	x     *upsert.Index
+	parts []keyPart // sorted by first row
+	file  CheckpointInfo
+}
+
+// keyPart is a local segment of the partition.
+type keyPart struct {
+	first uint64
+	h     *segstore.Handle
+}
+
+// Index returns the current index. A rebuild can replace and close it at any time.
+func (k *Partition) Index() *upsert.Index {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.x
+}
+
+// LockIndex returns the current index and prevents other goroutines from advancing or replacing it
+// until UnlockIndex.
+func (k *Partition) LockIndex() *upsert.Index {
+	k.work.Lock()
+	return k.Index()
+}
+
+// UnlockIndex releases the lock of LockIndex.
+func (k *Partition) UnlockIndex() { k.work.Unlock() }
+
+// reset replaces the index with an empty one. The caller holds k.work.
+func (k *Partition) reset() {
+	if k.closed {
+		return
+	}
+	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.Memory.Arena)
+	k.mu.Lock()
+	old := k.x
+	k.x, k.file.pending = next, k.file.End > 0
+	k.mu.Unlock()
+	old.Close() // outside mu, because the index calls find under its own lock
+}
+
+// Covers reports whether the index has all rows of an ended segment, or all rows before a consuming
+// one.
+func (k *Partition) Covers(seg *pb.Segment) bool {
+	end := seg.FirstSeq
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		end += api.Numbers(seg)
+	}
+	return k.Index().Next() >= end
+}
+
+// find is the upsert.Find of the partition.
+func (k *Partition) find(row uint64) segment.Segment {
+	for range 2 {
+		k.mu.Lock()
+		parts := k.parts
+		k.mu.Unlock()
+		t := k.env.View.State().Tables[k.id.table]
+		for i := upperPart(parts, row); i >= 0; i-- {
+			seg, ok := parts[i].h.Acquire()
+			if !ok {
+				continue
+			}
+			m := seg.Metadata()
+			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && indexable(t, parts[i].h, m) {
+				return seg
+			}
+			seg.Release()
+		}
+		k.refreshParts()
+	}
+	return nil
+}
+
+// upperPart returns the index of the last part that starts at or before row, or -1.
+func upperPart(parts []keyPart, row uint64) int {
+	i, _ := slices.BinarySearchFunc(parts, row, func(p keyPart, row uint64) int {
+		if p.first <= row {
+			return -1
+		}
+		return 1
+	})
+	return i - 1
+}
+
+// refreshParts lists the partition's local segments. It may run under the index's lock.
+func (k *Partition) refreshParts() {
+	var parts []keyPart
+	for _, h := range k.owner.segments.All() {
+		if h.TableID != k.id.table || h.Partition != k.id.partition {
+			continue
+		}
+		if seg, ok := h.Acquire(); ok {
+			parts = append(parts, keyPart{seg.Metadata().FirstSeq, h})
+			seg.Release()
+		}
+	}
+	slices.SortStableFunc(parts, func(a, b keyPart) int { return cmp.Compare(a.first, b.first) })
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.parts = parts
+}
+
+// evictDropped evicts the index's cached data for segments that are no longer local.
+func (k *Partition) evictDropped() {
+	k.refreshParts()
+	k.mu.Lock()
+	x, parts := k.x, k.parts
+	k.mu.Unlock()
+	x.Keep(func(name string) bool {
+		return slices.ContainsFunc(parts, func(p keyPart) bool { return p.h.Name == name })
+	})
+}
+
+// CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
+// other than cancellation resets the index.
+func (k *Partition) CatchUp(ctx context.Context, end uint64) error {
+	k.work.Lock()
+	defer k.work.Unlock()
+	err := k.advance(ctx, k.Index(), end)
+	if err != nil && ctx.Err() == nil {
+		k.dropCheckpoint()
+		k.reset() // the failed segment may be partly applied
+		return fmt.Errorf("primary key index of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
+	}
+	return err
+}
+
+// advance applies the local rows before end to x.
+func (k *Partition) advance(ctx context.Context, x *upsert.Index, end uint64) error {
+	for next := x.Next(); next < end; next = x.Next() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		seg := k.find(next)
+		if seg == nil {
+			if after := k.skipGap(next); after > next {
+				x.Skip(after)
+				continue
+			}
+			return nil // the segment is not loaded yet
+		}
+		err := segment.Guard(func() error { return k.Apply(x, seg, k.arrivalTime(seg)) })
+		if errors.Is(err, segment.ErrCorrupt) {
+			k.owner.onCorrupt([]segment.Segment{seg}, err)
+		}
+		behind := purgedEnd(k.env.View.State().Tables[k.id.table], seg.Metadata())
+		seg.Release()
+		if err != nil {
+			return err
+		}
+		x.Skip(behind)
+	}
+	return nil
+}
+
+// skipGap returns the first row at or after row that exists or may still arrive. A partition has a
+// gap where an operator abandoned a lost segment.
+func (k *Partition) skipGap(row uint64) uint64 {
+	t := k.env.View.State().Tables[k.id.table]
+	if t == nil {
+		return row
+	}
+	after := uint64(math.MaxUint64)
+	for seg := range t.From(k.id.partition, 0) {
+		switch {
+		case seg.Staged:
+		case seg.FirstSeq > row:
+			after = min(after, seg.FirstSeq)
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+api.Numbers(seg):
+			return row
+		}
+	}
+	if after == math.MaxUint64 {
+		return row
+	}
+	return after
+}
+
+// arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
+// window. Within the window it also expires older history.
+func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
+	now, keep := k.env.Now(), upsert.Moments(k.def)
+	at := now
+	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
+		at = time.UnixMicro(sealed)
+	}
+	if now.Sub(at) > keep {
+		return time.Time{}
+	}
+	k.Index().Forget(now.Add(-keep))
+	return at
+}
+
+// TryAdvance indexes the rows that a consumer has just published. It does nothing if k is nil, or
+// the index is busy or lacks earlier segments.
+func (k *Partition) TryAdvance(live *mutable.Segment) {
+	if k == nil || !k.work.TryLock() {
+		return
+	}
+	defer k.work.Unlock()
+	view := live.Snapshot()
+	defer view.Release()
+	x := k.Index()
+	if x.Next() < view.Metadata().FirstSeq {
+		return
+	}
+	if err := k.Apply(x, view, k.arrivalTime(view)); err != nil && !k.closed {
+		k.env.Log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
+		k.dropCheckpoint()
+		k.reset()
+	}
+}
+
+// RewindTo resets the index if it is past row, where a consumer is about to append: the reread rows
+// may differ. k may be nil.
+func (k *Partition) RewindTo(row uint64) {
+	if k == nil || k.Index().Next() <= row {
+		return
+	}
+	k.work.Lock()
+	defer k.work.Unlock()
+	if k.Index().Next() > row {
+		k.reset()
+	}
+}
+
+// setFirstRow updates the partition's first row. It advances when rows expire. It moves back when
+// older segments arrive on this server, which resets the index.
+func (k *Partition) setFirstRow(row uint64) {
+	if !k.work.TryLock() {
+		return // the next reconcile pass retries
+	}
+	defer k.work.Unlock()
+	earlier := row < k.begin
+	if k.begin = row; earlier {
+		k.reset()
+	}
+	k.Index().Begin(row)
+}
+
+var ErrBehind = errors.New("cannot apply partial upserts until the primary key index has caught up")
+
+// IndexBefore builds a separate index of exactly the rows before row. The caller must close it.
+func (k *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Index, error) {
+	k.work.Lock()
+	defer k.work.Unlock()
+	x := k.baseIndex(row)
+	err := k.advance(ctx, x, row)
+	if err == nil && x.Next() != row {
+		err = fmt.Errorf("%w: indexed up to row %d of %d", ErrBehind, x.Next(), row)
+	}
+	if err != nil {
+		x.Close()
+		return nil, err
+	}
+	return x, nil
+}
+
+// NotReadyError returns the error for a fragment that needs rows that are not indexed yet.
+func (k *Partition) NotReadyError(segments []string) error {
+	return &segstore.MissingError{Segments: segments, Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
+}

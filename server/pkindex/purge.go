@@ -1,0 +1,109 @@
+package pkindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// A purge removes rows that the index has already seen. From the purge's log entry on, only the
+// replacement segments are read. The old index keeps serving queries while a new one is built, so
+// every replica ends up with the index that a restart would produce.
+
+// purgedIndex returns the log index of a partition's last purge, or 0.
+func purgedIndex(t *clusterview.Table, partition uint32) uint64 {
+	if t == nil {
+		return 0
+	}
+	return t.Partitions[partition].GetPurgedIndex()
+}
+
+// purgedEnd returns the end of a purged segment's original row range, or 0 if no rows were purged.
+// The file does not record rows purged from its end.
+func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
+	if t == nil {
+		return 0
+	}
+	if seg := t.Segment(m.Name); seg.GetPurged() > 0 {
+		return seg.FirstSeq + api.Numbers(seg)
+	}
+	return 0
+}
+
+// indexable reports whether the index may read a segment, which must be neither staged nor replaced
+// by a purge.
+func indexable(t *clusterview.Table, h *segstore.Handle, m *segment.Metadata) bool {
+	return t == nil || !t.Segment(h.Name).GetStaged() && !(h.HasFile() && ReplacedByPurge(t, m))
+}
+
+// ReplacedByPurge reports whether a sealed segment may contain rows that were purged from its
+// replacement.
+func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
+	purged := purgedIndex(t, m.Partition)
+	if purged == 0 {
+		return false
+	}
+	if seg := t.Segment(m.Name); seg != nil && (seg.RetiredIndex == 0 || seg.RetiredIndex > purged) {
+		return false
+	}
+	for seg := range t.From(m.Partition, 0) {
+		if api.Visible(seg) && seg.FirstSeq <= m.FirstSeq && m.FirstSeq < seg.FirstSeq+api.Numbers(seg) {
+			return true
+		}
+	}
+	return false // it has expired, or is newer than the state
+}
+
+// rebuildAfterPurge replaces the index with one that lacks the purged rows. Rows before sealed are
+// immutable, so they are indexed without blocking consumers and queries.
+func (k *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
+	k.work.Lock()
+	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.Memory.Arena)
+	k.work.Unlock()
+	defer func() { x.Close() }() // closes the old index after a successful swap
+	if err := k.advance(ctx, x, sealed); err != nil {
+		return err
+	}
+	k.work.Lock()
+	defer k.work.Unlock()
+	if k.closed {
+		return nil
+	}
+	old := k.Index()
+	x.Begin(k.begin)
+	if err := k.advance(ctx, x, old.Next()); err != nil {
+		return err
+	}
+	if x.Next() < old.Next() || x.First() > k.begin {
+		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", k.def.Name, k.id.partition)
+	}
+	for _, path := range []string{k.CheckpointPath(), k.CheckpointPath() + ".tmp"} {
+		if err := k.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return instance.StepFailed(metrics.StepDelete, err)
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.x, k.file, x = x, CheckpointInfo{known: true}, old
+	k.purged.Store(purged)
+	return nil
+}
+
+// PurgesApplied reports whether every index reflects the latest purge of its partition.
+func (s *Set) PurgesApplied(st *clusterview.State) bool {
+	for _, k := range s.All() {
+		if k.purged.Load() < purgedIndex(st.Tables[k.id.table], k.id.partition) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,220 @@
+package pkindex
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// AccountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
+// also adjusts the garbage collector's limit. Only the reconcile loop calls it.
+func (s *Set) AccountMemory() {
+	m, filed := &s.segments.Memory, s.segments.Memory.Arena.Filed()
+	n := max(s.bytes()-filed, 0)
+	m.Keys.Store(n)
+	s.env.Metrics.KeysHeld.Set(float64(n))
+	resource.Yield()
+	if crowded := filed > 0 || n > m.Limit.Load()/4*3; crowded != s.crowded {
+		if s.crowded = crowded; crowded {
+			s.env.Log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
+				"bytes", n, "filed", filed, "limit", m.Limit.Load())
+		}
+	}
+}
+
+// Set holds the primary-key indexes of a server. It is safe for concurrent use.
+type Set struct {
+	// MaxIndexLagRows is the most rows that a query indexes itself. Tests lower it before the start.
+	MaxIndexLagRows uint64
+
+	env       *instance.Env
+	segments  *segstore.Set
+	onCorrupt func([]segment.Segment, error)
+	keySlots  chan struct{} // limits concurrent index tasks
+	crowded   bool          // the indexes use most of the memory limit; owned by the reconcile loop
+
+	mu    sync.Mutex
+	m     map[partitionID]*Partition
+	swept bool // stale checkpoints were removed; owned by the reconcile loop
+}
+
+// NewSet returns an empty set of indexes over the segments in set. It calls onCorrupt, possibly
+// with a partition's work lock held, when reading a segment fails with segment.ErrCorrupt.
+func NewSet(env *instance.Env, set *segstore.Set, onCorrupt func([]segment.Segment, error)) *Set {
+	return &Set{MaxIndexLagRows: maxIndexLagRows, env: env, segments: set, onCorrupt: onCorrupt, keySlots: make(chan struct{}, resource.Cores())}
+}
+
+// Attach links a new handle to its partition's index and returns that index, or nil if table t has
+// none.
+func (s *Set) Attach(h *segstore.Handle, t *schema.Table) *Partition {
+	k := s.ForPartition(t, h.Partition)
+	if k != nil {
+		h.Keys = k
+	}
+	return k
+}
+
+// ForPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
+// upsert or dedup table.
+func (s *Set) ForPartition(t *schema.Table, partition uint32) *Partition {
+	if t == nil {
+		return nil
+	}
+	rule := upsert.RuleOf(t)
+	if rule == nil {
+		return nil
+	}
+	id := partitionID{t.ID, partition}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k := s.m[id]
+	if k == nil {
+		k = &Partition{env: s.env, owner: s, id: id, def: t}
+		k.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
+		k.x = upsert.New(*rule, 0, k.find, k.owner.segments.Memory.Arena)
+		if s.m == nil {
+			s.m = map[partitionID]*Partition{}
+		}
+		s.m[id] = k
+	}
+	return k
+}
+
+// Reconcile schedules the indexing of local sealed rows and closes the indexes of unassigned
+// partitions. Only the reconcile loop calls it.
+func (s *Set) Reconcile(st *clusterview.State) {
+	wanted := map[partitionID]*Partition{}
+	for _, t := range st.Tables {
+		if t.Def == nil || !t.Def.Config.Replaces() {
+			continue
+		}
+		for partition, span := range s.spans(t) {
+			k := s.ForPartition(t.Def, partition)
+			if k == nil {
+				continue
+			}
+			wanted[k.id] = k
+			if k.setFirstRow(span.first); k.seen != t {
+				k.seen = t
+				k.evictDropped()
+			}
+			s.scheduleWork(st, k, span, purgedIndex(t, partition))
+			k.reconcileLateRows(t)
+		}
+	}
+	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
+		s.swept = true
+		s.sweepCheckpoints(wanted)
+	}
+}
+
+// scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
+func (s *Set) scheduleWork(st *clusterview.State, k *Partition, span keySpan, purged uint64) {
+	var do func(ctx context.Context) error
+	switch {
+	case k.Index().Next() < span.end && k.canReplay(st, span):
+		do = func(ctx context.Context) error {
+			k.loadCheckpoint()
+			return k.CatchUp(ctx, span.end)
+		}
+	case k.purged.Load() < purged:
+		if span.end < span.exist { // segments are still loading
+			return
+		}
+		do = func(ctx context.Context) error { return k.rebuildAfterPurge(ctx, span.end, purged) }
+	case k.checkpointDue(span.end):
+		do = func(ctx context.Context) error {
+			return instance.StepFailed(metrics.StepPersist, k.writeCheckpoint(ctx, span.end))
+		}
+	default:
+		return
+	}
+	s.env.StartTask(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+		release, err := instance.AcquireSlot(ctx, s.keySlots)
+		if err != nil {
+			return err
+		}
+		defer release()
+		return do(ctx)
+	})
+}
+
+// keySpan is the range [first, end) of a partition's rows that are sealed locally. exist is the end
+// of the rows that are sealed on any server.
+type keySpan struct{ first, end, exist uint64 }
+
+// spans returns the contiguous prefix of locally sealed rows for each partition that has a segment
+// assigned here.
+func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
+	all, here := map[uint32]keySpan{}, map[uint32]bool{}
+	for _, seg := range t.Sorted() {
+		if seg.Staged {
+			continue
+		}
+		span, known := all[seg.Partition]
+		if !known {
+			span = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}
+		} else if seg.FirstSeq > span.exist && span.end == span.exist {
+			span.end = seg.FirstSeq // the rows in between were abandoned
+		}
+		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			span.exist = max(span.exist, seg.FirstSeq+api.Numbers(seg))
+		}
+		if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
+			span.end = max(span.end, seg.FirstSeq+api.Numbers(seg))
+		}
+		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.Assigned(seg)
+	}
+	maps.DeleteFunc(all, func(partition uint32, _ keySpan) bool { return !here[partition] })
+	return all
+}
+
+// retain closes the idle indexes that are not in wanted, and reports whether it closed any.
+func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, k := range s.m {
+		if wanted[id] == nil && k.work.TryLock() {
+			k.closed, gone = true, true
+			k.Index().Close()
+			k.work.Unlock()
+			delete(s.m, id)
+		}
+	}
+	return gone
+}
+
+func (s *Set) Close() { s.retain(nil) }
+
+// bytes returns the memory that the indexes of this server hold.
+func (s *Set) bytes() (n int64) {
+	for _, k := range s.All() {
+		n += k.Index().Stats().Bytes
+	}
+	return n
+}
+
+// All returns the indexes of this server.
+func (s *Set) All() (out []*Partition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.m {
+		out = append(out, k)
+	}
+	return out
+}
+
+// maxIndexLagRows is the default limit on the rows that a query indexes itself.
+const maxIndexLagRows = 1 << 20

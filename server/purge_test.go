@@ -1,0 +1,99 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/minion"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// post calls the controller's HTTP API, and expects a status.
+func (c *cluster) post(path, body string, want int) {
+	c.t.Helper()
+	r, w := httptest.NewRequest("POST", path, strings.NewReader(body)), httptest.NewRecorder()
+	r.SetBasicAuth("admin", "x")
+	r.Header.Set("Content-Type", "application/json")
+	if c.ctl.Handler().ServeHTTP(w, r); w.Code != want {
+		c.t.Fatalf("%s: %d %s", path, w.Code, w.Body)
+	}
+}
+
+func (c *cluster) startMinion() {
+	c.t.Helper()
+	m, err := minion.New(minion.Config{Instance: &pb.Instance{Id: "Minion_test_1", Role: pb.Role_ROLE_MINION, CommandVersion: state.CommandVersion},
+		Controller: c.ctl, DeepStore: c.deep, Dir: c.t.TempDir(), Poll: 20 * time.Millisecond, Secret: testSecret, Logger: quiet()})
+	if err == nil {
+		err = m.Start()
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { m.Close() })
+}
+
+// TestPurgedKeys purges the rows with n = 1000 on two replicas with checkpoints. A row that had
+// lost to a purged row becomes visible on both, also after a restart.
+func TestPurgedKeys(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testPurgedKeys)
+}
+
+func testPurgedKeys(t *testing.T) {
+	servers := startKeyed(t, 2, 4, keyedFull)
+	c := servers[0]
+	add := func(count, sum int64, rows ...string) {
+		t.Helper()
+		for _, row := range rows {
+			f := strings.Fields(row)
+			c.stream.Add(0, fmt.Sprintf(`{"user":%q,"n":%s,"at":%s}`, f[0], f[1], f[2]))
+		}
+		for _, c := range servers {
+			c.shows(count, sum)
+		}
+	}
+	add(3, 1003, "a 1 1", "b 1000 1", "c 2 1", "a 1 2")
+	add(4, 2006, "b 4 2", "d 8 1", "a 1000 5", "d 1000 5") // the last rows of a segment
+	add(4, 2006, "a 1000 6")                               // a whole segment
+	c.post("/v1/tables/events/purge", `{"where":"n = 1000"}`, http.StatusOK)
+	eventually(t, "the task waits for a minion", func() bool { return len(c.srv.View().State().Jobs) == 2 })
+	add(5, 2038, "a 16 3", "e 32 1")
+	before, keys := c.srv.View().State(), c.srv.keys.All()[0]
+	eventually(t, "keys are kept", func() bool { return keys.Checkpoint().End > 0 })
+	old := keys.CheckpointPath()
+
+	c.startMinion()
+	add(4, 2+4+16+32)
+	var missing *segstore.MissingError
+	if count, _, err := c.totalOf(before); !errors.As(err, &missing) {
+		t.Errorf("the segments of before show %d rows: %v", count, err)
+	}
+	if _, err := os.Stat(old); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the keys of before are still in their file: %v", err)
+	}
+	servers[1].kill()
+	servers[1].start()
+	add(5, 2+4+16+32+64, "d 64 0", "b 128 1")
+}
+
+// A partial upsert would copy purged values into new rows.
+func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
+	testutil.VirtualTime(t, testPurgeOfPartialRowsNeedsAPause)
+}
+
+func testPurgeOfPartialRowsNeedsAPause(t *testing.T) {
+	c := startKeyed(t, 1, 100, keyedSums)[0]
+	c.post("/v1/tables/events/purge", `{"where":"n = 1","keptOut":true}`, http.StatusConflict)
+	c.post("/tables/events/pauseConsumption", "", http.StatusOK)
+	c.post("/v1/tables/events/purge", `{"where":"n = 1"}`, http.StatusOK)
+}

@@ -1,0 +1,330 @@
+package segstore
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+)
+
+// Segment states, as reported in heartbeats.
+const (
+	StateConsuming = "CONSUMING"
+	StateBuilding  = "BUILDING"
+	StateOnline    = "ONLINE"
+	StateLoading   = "LOADING"
+	StateError     = "ERROR"
+)
+
+// Handle is one segment on this server, like Pinot's SegmentDataManager. The segment is consuming,
+// sealed in memory, a local file, or a remote object. It is safe for concurrent use.
+//
+// INVARIANT: the last three forms have the same rows, and each change of form is atomic, so a query
+// may read whichever form it acquires.
+type Handle struct {
+	Name      string
+	Table     string
+	TableID   uint32
+	Partition uint32
+	memory    *Memory
+	// Behind is true while queries may have seen more rows than this replica has. The segment then
+	// counts as missing.
+	Behind atomic.Bool
+	// Cold is true until the replica has warmed up or caught up. It can be queried, but is not yet
+	// reported as serving.
+	Cold atomic.Bool
+	// Refilling is true while a new replica of a write partition lacks committed rows.
+	Refilling atomic.Bool
+	// Saved and SaveFailed report the outcome of the latest write of the journal. A new replica
+	// starts with neither.
+	Saved, SaveFailed atomic.Bool
+	// HandedOver is true once another server has confirmed its copy of this unassigned segment.
+	HandedOver atomic.Bool
+	// Keys is the partition's primary-key index, or nil. It is set before the handle is shared.
+	Keys KeyIndex
+	// Superseded counts the rows that keys hides from queries. supersededCount is the result that it
+	// was taken from; only countSupersededRows uses it.
+	Superseded      atomic.Uint64
+	supersededCount upsert.SupersededCount
+	// Journal is set if the segment was consumed or replayed on this server.
+	Journal *journal.Journal
+	// Opened is when the handle was created. SeenInState is true once the cluster state has listed
+	// the segment, so that its later absence means deletion. The reconcile loop owns it.
+	Opened      time.Time
+	SeenInState bool
+	// Verified is true once the file has matched the committed checksum.
+	Verified  atomic.Bool
+	Encrypted EncryptedFile
+
+	mu      sync.Mutex // guards the fields below
+	live    *mutable.Segment
+	view    segment.Segment
+	file    *immutable.Segment
+	remote  *immutable.Remote
+	class   string // known storage class of the object
+	bytes   int64  // charged to memory
+	state   string
+	err     error
+	dropped bool
+	next    string  // name of the local successor, or ""
+	masks   []*mask // cached delete masks
+	// layoutChecked is the definition that the layout was last compared with.
+	layoutChecked *schema.Table
+	// otherLayout is true if the remote segment's layout differed from that definition.
+	otherLayout bool
+}
+
+// KeyIndex is the primary-key index of a segment's partition. Package pkindex implements it.
+type KeyIndex interface {
+	Covers(*pb.Segment) bool
+	Index() *upsert.Index
+}
+
+// SetConsuming gives a new handle its consuming segment. The handle must not be shared yet.
+func (h *Handle) SetConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.Journal = live, j }
+
+// Indexed reports whether the primary-key index, if the table has one, covers seg.
+func (h *Handle) Indexed(seg *pb.Segment) bool { return h.Keys == nil || h.Keys.Covers(seg) }
+
+// SetStorageClass records the storage class of the segment's object.
+func (h *Handle) SetStorageClass(class string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.class = class
+}
+
+// Account sets the number of bytes charged for the segment's in-memory rows.
+func (h *Handle) Account(bytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.setBytes(bytes)
+}
+
+func (h *Handle) setBytes(bytes int64) {
+	if h.dropped || h.file != nil {
+		bytes = 0
+	}
+	h.memory.Held.Add(bytes - h.bytes)
+	if h.view != nil {
+		h.memory.Pending.Add(bytes - h.bytes)
+	}
+	h.bytes = bytes
+}
+
+// Acquire returns the segment's current rows, or false if it has none. The caller must release
+// them.
+func (h *Handle) Acquire() (segment.Segment, bool) {
+	seg, _, ok := h.retain()
+	return seg, ok
+}
+
+// retain is like Acquire, and also reports whether the segment is consuming.
+func (h *Handle) retain() (seg segment.Segment, live, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.dropped:
+		return nil, false, false
+	case h.file != nil:
+		return h.file, false, h.file.Retain()
+	case h.remote != nil:
+		return h.remote, false, true
+	case h.view != nil:
+		return h.view, false, h.view.Retain()
+	case h.live != nil:
+		return h.live.Snapshot(), true, true
+	}
+	return nil, false, false
+}
+
+// ConsumingRows returns the current row count. ok is false unless the segment is consuming.
+func (h *Handle) ConsumingRows() (rows uint32, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.live == nil {
+		return 0, false
+	}
+	return h.live.Rows(), true
+}
+
+// Seal replaces the consuming segment with its final rows. next names the successor, or is "" if
+// that is not on this server.
+func (h *Handle) Seal(view segment.Segment, next string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.view, h.live, h.state, h.next = view, nil, StateBuilding, next
+	h.memory.Pending.Add(h.bytes)
+}
+
+// SetFile atomically replaces the in-memory or remote form with file. If the segment was dropped,
+// it returns false and the caller must release file.
+func (h *Handle) SetFile(file *immutable.Segment) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped {
+		return false
+	}
+	h.setBytes(0)
+	if h.view != nil {
+		h.view.Release()
+	}
+	h.file, h.view, h.live, h.state, h.err, h.masks = file, nil, nil, StateOnline, nil, nil
+	h.remote, h.layoutChecked = nil, nil
+	return true
+}
+
+func (h *Handle) SetState(state string, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.state, h.err = state, err
+}
+
+// Drop releases the handle's references. Running queries keep their own.
+func (h *Handle) Drop() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped {
+		return
+	}
+	h.setBytes(0)
+	h.dropped = true
+	if h.view != nil {
+		h.view.Release()
+	}
+	if h.file != nil {
+		h.file.Release()
+	}
+	h.live, h.view, h.file, h.remote = nil, nil, nil, nil
+}
+
+// Info returns a snapshot of the handle for reports.
+func (h *Handle) Info() HandleInfo {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	info := HandleInfo{Name: h.Name, Table: h.Table, TableID: h.TableID, Partition: h.Partition, State: h.state, Err: h.err}
+	switch {
+	case h.file != nil:
+		info.Meta, info.Bytes, info.Sealed = h.file.Metadata(), h.file.SizeBytes(), true
+	case h.remote != nil:
+		info.Meta, info.Bytes, info.Remote = h.remote.Metadata(), h.remote.SizeBytes(), true
+	case h.view != nil:
+		info.Meta = h.view.Metadata()
+	case h.live != nil:
+		info.Meta, info.Bytes = h.live.Metadata(), uint64(h.live.Bytes())
+	}
+	return info
+}
+
+// HandleInfo describes a segment. Meta is nil if the handle has no rows.
+type HandleInfo struct {
+	Name, Table, State string
+	TableID, Partition uint32
+	Err                error
+	Meta               *segment.Metadata
+	Bytes              uint64
+	// Sealed is true for a local file, and Remote for a segment that is read from the deep store.
+	Sealed, Remote bool
+}
+
+// HasFile reports whether the segment is served from a local file.
+func (h *Handle) HasFile() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.file != nil
+}
+
+// IsSealed reports whether the segment has its final rows.
+func (h *Handle) IsSealed() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.file != nil || h.remote != nil || h.view != nil
+}
+
+// ReportedState returns the state of a copy for heartbeats. Controllers and system tables count a
+// CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
+func (h *Handle) ReportedState(state string) string {
+	switch {
+	case state != StateConsuming && state != StateBuilding:
+		return state
+	case h.SaveFailed.Load():
+		return StateError
+	case h.Behind.Load() || h.Refilling.Load():
+		return StateLoading
+	}
+	return state
+}
+
+func (h *Handle) CountSuperseded() {
+	seg, ok := h.Acquire()
+	if !ok {
+		return
+	}
+	defer seg.Release()
+	// After an error the previous count stays, and the next pass tries again.
+	if count, err := h.Keys.Index().CountSuperseded(seg, h.supersededCount); err == nil {
+		h.Superseded.Store(count.Rows)
+		h.supersededCount = count
+	}
+}
+
+// BehindMessage returns the error message for a partition that is still catching up.
+func (h *Handle) BehindMessage() string {
+	return fmt.Sprintf("partition %d of table %q is still catching up after replaying its rows", h.Partition, h.Table)
+}
+
+// ReplaceFile replaces the open file with one that has the same rows. If the handle has no file any
+// more, it returns false and the caller must release file.
+func (h *Handle) ReplaceFile(file *immutable.Segment) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped || h.file == nil {
+		return false
+	}
+	h.file.Release()
+	h.file = file
+	return true
+}
+
+// SetRemote atomically switches the segment to its remote form. It returns false if the segment was
+// dropped.
+func (h *Handle) SetRemote(r *immutable.Remote) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped {
+		return false
+	}
+	if h.file != nil {
+		h.file.Release()
+	}
+	h.remote, h.file, h.state, h.err, h.masks, h.layoutChecked = r, nil, StateOnline, nil, nil, nil
+	return true
+}
+
+// RemoteForm returns nil unless the segment is read from the deep store.
+func (h *Handle) RemoteForm() *immutable.Remote {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.remote
+}
+
+func (h *Handle) StorageClass() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.class
+}
+
+// Successor reports whether the segment is sealed, and returns the name of its local successor if
+// known.
+func (h *Handle) Successor() (sealed bool, next string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.file != nil || h.remote != nil || h.view != nil, h.next
+}

@@ -1,0 +1,36 @@
+package segstore
+
+import (
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// Memory accounts for consuming segments and ended segments that are not built yet, in bytes. Above
+// the budget, the largest consuming segment is sealed early. Above the hard limit, consumers pause
+// until a build frees memory.
+//
+// Primary-key indexes count against the same limit. Sealing does not shrink them, so a quarter of
+// the limit is reserved for segments, and keys beyond the rest spill to disk.
+type Memory struct {
+	Arena   *vfs.Arena // allocates the primary-key maps
+	Limit   atomic.Int64
+	Held    atomic.Int64 // by all segments
+	Pending atomic.Int64 // by ended segments that wait for their build
+	Keys    atomic.Int64 // by primary-key indexes
+
+}
+
+// Budget returns the bytes available to segments.
+func (m *Memory) Budget() int64 { return max(m.Limit.Load()-m.Keys.Load(), m.Limit.Load()/4) }
+
+// hardLimit is 25% above the budget, which leaves time to seal before consumers must pause.
+func (m *Memory) hardLimit() int64 { return m.Budget() + m.Budget()/4 }
+
+// ShouldSeal reports whether memory is over budget and pending builds will free at most half of it.
+func (m *Memory) ShouldSeal() bool {
+	held := m.Held.Load()
+	return held > m.Budget() && m.Pending.Load() <= held/2
+}
+
+func (m *Memory) OverHardLimit() bool { return m.Held.Load() > m.hardLimit() }

@@ -1,0 +1,221 @@
+package server
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/streams"
+)
+
+// gaps waits until n gaps are recorded, and returns them.
+func (c *cluster) gaps(n int) []*pb.Gap {
+	c.t.Helper()
+	eventually(c.t, fmt.Sprintf("%d gaps", n), func() bool { return len(c.srv.View().State().Gaps) >= n })
+	gaps := c.srv.View().State().Gaps
+	if len(gaps) != n {
+		c.t.Fatalf("%d gaps, want %d: %v", len(gaps), n, gaps)
+	}
+	return gaps
+}
+
+// checkLedger requires the offset ledger of every partition to be consistent.
+func (c *cluster) checkLedger() []ledger.Partition {
+	c.t.Helper()
+	st := c.ctl.State()
+	parts := ledger.Check(slices.Collect(st.Segments()), slices.Collect(st.Gaps()))
+	for _, p := range parts {
+		if len(p.Faults) > 0 {
+			c.t.Errorf("partition %d: %v", p.Partition, p.Faults)
+		}
+	}
+	return parts
+}
+
+// Rows of the old stream stay. The recreated stream is read from its start, whether it is shorter
+// or longer.
+func TestStreamRecreatedWhileConsuming(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testStreamRecreatedWhileConsuming)
+}
+
+func testStreamRecreatedWhileConsuming(t *testing.T) {
+	for _, n := range []int{30, 100, 400} {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 100)
+		c.awaitEvents(100)
+		c.stream.Remake(1)
+		c.add(0, 100, n)
+		c.awaitEvents(100 + n)
+		g := c.gaps(1)[0]
+		if g.FromText != "100" || g.ToText != "0" || g.Missing != -1 || !strings.Contains(g.Reason, "recreated") {
+			t.Errorf("gap %v", g)
+		}
+		p := c.checkLedger()[0]
+		if len(p.Generations) != 2 || p.Generations[0].Rows != 100 || p.Generations[0].Stream == p.Generations[1].Stream {
+			t.Errorf("generations %+v", p.Generations)
+		}
+		c.awaitDurable(1)
+		c.restart()
+		c.awaitEvents(100 + n)
+	}
+}
+
+func TestStreamRecreatedWhileDown(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedWhileDown)
+}
+
+func testStreamRecreatedWhileDown(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.add(0, 0, 100)
+	c.awaitDurable(1)
+	c.srv.Close()
+	c.stream.Remake(1)
+	c.add(0, 100, 300)
+	c.start()
+	c.awaitEvents(400)
+	c.gaps(1)
+	c.checkLedger()
+}
+
+func TestStreamRecreatedBeforeFirstSeal(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedBeforeFirstSeal)
+}
+
+func testStreamRecreatedBeforeFirstSeal(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 300)
+	c.awaitEvents(300)
+	c.srv.Close()
+	c.stream.Remake(1)
+	c.add(0, 300, 20)
+	c.start()
+	c.awaitEvents(320)
+	c.gaps(1)
+	c.checkLedger()
+}
+
+// A deleted stream may come back later with different partitions.
+func TestStreamDeletedAndMadeLater(t *testing.T) {
+	testutil.VirtualTime(t, testStreamDeletedAndMadeLater)
+}
+
+func testStreamDeletedAndMadeLater(t *testing.T) {
+	c := newCluster(t, 3, 1000, "")
+	for p := range uint32(3) {
+		c.add(p, int(p)*10, 10)
+	}
+	c.awaitEvents(30)
+	c.stream.Delete()
+	eventually(t, "the fault is visible", func() bool {
+		h, _ := c.srv.Health()
+		return strings.Contains(h["stream events"], "does not exist")
+	})
+	c.awaitEvents(30)
+	c.stream.Remake(1)
+	c.add(0, 30, 10)
+	c.awaitEvents(40)
+	eventually(t, "no fault is told of partitions that are gone", func() bool {
+		states := map[uint32]string{}
+		for _, x := range c.srv.consumers.All() {
+			r := x.Describe()
+			states[r.Partition] = r.State
+		}
+		h, _ := c.srv.Health()
+		return states[0] == streams.ConsumerConsuming && states[1] == streams.ConsumerNoPartition && states[2] == streams.ConsumerNoPartition && h["stream events"] == "ok"
+	})
+	// The missing partitions return, plus a fourth.
+	c.stream.AddPartition(1)
+	c.stream.AddPartition(2)
+	c.stream.AddPartition(3)
+	for p := range uint32(4) {
+		c.add(p, 40+int(p)*10, 10)
+	}
+	c.awaitEvents(80)
+	c.gaps(3)
+	c.checkLedger()
+}
+
+func TestStreamRecreatedTwice(t *testing.T) {
+	testutil.VirtualTime(t, testStreamRecreatedTwice)
+}
+
+func testStreamRecreatedTwice(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 10)
+	c.awaitEvents(10)
+	c.stream.Remake(1)
+	c.add(0, 500, 5)
+	c.stream.Remake(1)
+	c.add(0, 10, 10)
+	eventually(t, "the rows of the last stream", func() bool { n, _, err := c.total(); return err == nil && n >= 20 })
+	c.checkLedger()
+}
+
+// A replay must not read the same offsets from a recreated stream.
+func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
+	testutil.VirtualTime(t, testOldGenerationIsNotReadFromTheNewStream)
+}
+
+func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.add(0, 0, 100)
+	c.awaitDurable(1)
+	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+	c.stream.Remake(1)
+	c.add(0, 5000, 150)
+	c.awaitDurable(2)
+	c.srv.Close()
+	mustRemove(t, c.srv.env.SegmentPath(seg.TableId, seg.Name), c.dir+"/deep")
+	c.start()
+	eventually(t, "the reason", func() bool {
+		h, _ := c.srv.Health()
+		return strings.Contains(h["segments"], "cannot re-ingest the 100 records of segment "+seg.Name) &&
+			strings.Contains(h["segments"], "DELETE /segments/events/"+seg.Name+"?lost=true")
+	})
+	c.call("DELETE", "/segments/events/"+seg.Name+"?lost=true", nil)
+	eventually(t, "answers without it", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
+	if p := c.checkLedger()[0]; p.Missing != -1 || p.Gaps != 2 {
+		t.Errorf("account %+v", p)
+	}
+}
+
+// Random stream recreations and restarts neither duplicate rows nor lose them without a recorded
+// gap.
+func TestRandomLifeOfAStream(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testRandomLifeOfAStream)
+}
+
+func testRandomLifeOfAStream(t *testing.T) {
+	for seed := range uint64(4) {
+		rng := rand.New(rand.NewPCG(seed, 7))
+		c := newCluster(t, 2, 60, "")
+		next := 0
+		for range 8 {
+			for p := range uint32(2) {
+				n := rng.IntN(100)
+				c.add(p, next, n)
+				next += n
+			}
+			c.awaitEvents(next) // consume everything before the stream is deleted
+			switch rng.IntN(4) {
+			case 0:
+				c.stream.Remake(2)
+			case 1:
+				c.stream.Delete()
+				c.stream.Remake(2)
+			case 2:
+				eventually(t, "all built", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_ENDED)) == 0 })
+				c.restart()
+			}
+		}
+		c.awaitEvents(next)
+		c.checkLedger()
+	}
+}

@@ -1,0 +1,125 @@
+package streams
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// LagProbe measures the lag of partitions that are not being read, for example because the table
+// is paused. A consumer learns its lag from the batches that it fetches, so without the probe the
+// lag would be unknown exactly when it grows.
+//
+// Measurements appear only in reports. They never decide whether a replica has reached the end of
+// its partition (see AtEnd).
+type LagProbe struct {
+	mu       sync.Mutex
+	measured map[uint32]measuredLag // by partition; replaced, never modified
+}
+
+// measuredLag is the distance from a consumer's position to the end of its partition.
+type measuredLag struct {
+	offset, end string    // as the source prints them
+	records     int64     // -1 if the source cannot count records
+	oldest      time.Time // timestamp of the first unread record; zero if there is none or it is unknown
+	expires     time.Time
+}
+
+// Fetching reports whether a consumer in this state learns its lag from its own reads.
+func Fetching(state string) bool {
+	return state == ConsumerConsuming || state == ConsumerCatchingUp || state == ConsumerEnded
+}
+
+// Measure updates the lag of the partitions in offsets and forgets all others. A partition that
+// cannot be measured keeps its previous measurement until that expires.
+func (p *LagProbe) Measure(ctx context.Context, src ingest.Source, offsets map[uint32]string, expires time.Time) {
+	p.mu.Lock()
+	previous := maps.Clone(p.measured)
+	p.mu.Unlock()
+	measured := make(map[uint32]measuredLag, len(offsets))
+	for partition, offset := range offsets {
+		lag, err := measureLag(ctx, src, partition, offset, previous[partition])
+		if err != nil {
+			measured[partition] = previous[partition]
+			continue
+		}
+		lag.expires = expires
+		measured[partition] = lag
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.measured = measured
+}
+
+func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset string, previous measuredLag) (measuredLag, error) {
+	at, err := src.ParseOffset(offset)
+	if err != nil {
+		return measuredLag{}, err
+	}
+	_, end, err := src.Bounds(ctx, partition)
+	if err != nil {
+		return measuredLag{}, err
+	}
+	lag := measuredLag{offset: offset, end: src.FormatOffset(end), records: max(src.Distance(at, end), -1)}
+	switch {
+	case lag.records <= 0:
+	case previous.offset == offset && !previous.oldest.IsZero():
+		lag.oldest = previous.oldest
+	default:
+		lag.oldest = firstTimestamp(ctx, src, partition, at)
+	}
+	return lag, nil
+}
+
+// firstTimestamp returns the timestamp of the first record at or after an offset, or the zero time
+// if that record cannot be read promptly.
+func firstTimestamp(ctx context.Context, src ingest.Source, partition uint32, at ingest.Offset) time.Time {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	reader, err := src.Open(ctx, partition, ingest.Position{Offset: at})
+	if err != nil {
+		return time.Time{}
+	}
+	defer reader.Close()
+	for {
+		b, err := reader.Fetch(ctx)
+		if err != nil {
+			return time.Time{}
+		}
+		switch {
+		case len(b.Records) == 0: // a batch of transaction markers
+		case b.Records[0].Timestamp <= 0: // the producer set no timestamp
+			return time.Time{}
+		default:
+			return time.UnixMicro(b.Records[0].Timestamp)
+		}
+	}
+}
+
+// Apply replaces the lag in r with the latest measurement if the partition is not being read, and
+// reports whether it did.
+func (p *LagProbe) Apply(r *pb.ConsumerReport, now time.Time) bool {
+	p.mu.Lock()
+	lag := p.measured[r.Partition]
+	p.mu.Unlock()
+	if Fetching(r.State) || lag.offset != r.OffsetText || !now.Before(lag.expires) {
+		return false
+	}
+	r.LagRecords, r.HighWatermarkText = lag.records, lag.end
+	switch {
+	case lag.records == 0:
+		r.LagMillis = 0
+	case !lag.oldest.IsZero():
+		r.LagMillis = max(now.Sub(lag.oldest).Milliseconds(), 0)
+	case lag.records < 0 && r.State == ConsumerPaused:
+		// Kinesis and S3 cannot count unread records, so the lag is the duration of the pause.
+		r.LagMillis = max(now.Sub(time.UnixMicro(r.SinceMicros)).Milliseconds(), 0)
+	default:
+		r.LagMillis = -1
+	}
+	return true
+}

@@ -1,0 +1,77 @@
+package streams
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/privacy"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Consumer states, as reported in heartbeats and system.consumers.
+const (
+	ConsumerCatchingUp = "CATCHING_UP"
+	ConsumerConsuming  = "CONSUMING"
+	ConsumerRetrying   = "RETRYING"
+	ConsumerStoppedGap = "STOPPED_GAP"
+	ConsumerEnded      = "ENDED"
+	ConsumerPaused     = "PAUSED"
+	ConsumerStuck      = "STUCK"     // stalled despite available records, or panicked
+	ConsumerNoStream   = "NO_STREAM" // the table's stream has never been read
+	// ConsumerNoPartition is not a failure: the stream was recreated with fewer partitions and may
+	// gain more.
+	ConsumerNoPartition = "NO_PARTITION"
+)
+
+// sampleBytes limits the stored sample of a rejected record.
+const sampleBytes = 2048
+
+// SampleOf returns the sample to store for a rejected record, or a placeholder if privacy settings
+// forbid one.
+func SampleOf(t *schema.Table, rec *ingest.Record) string {
+	if privacy.Withholds(t.Config) {
+		return privacy.Withheld
+	}
+	return string(rec.Value[:min(len(rec.Value), sampleBytes)])
+}
+
+// IsBacklog reports whether a batch is far from the end of its partition.
+func IsBacklog(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
+
+func Latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// SilenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
+// streams respond within seconds, even when idle.
+const SilenceTimeout = 15 * time.Second
+
+// AssumeCaughtUp sets the lag of a consumer that has not fetched a batch yet to zero. Such a
+// consumer reaches the CONSUMING state only after the stream has responded without records.
+func AssumeCaughtUp(r *pb.ConsumerReport) {
+	if r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0 {
+		r.LagRecords, r.LagMillis = 0, 0
+	}
+}
+
+// LossHorizon estimates the milliseconds until unread records expire, or returns -1 if unknown. The
+// estimate is the retention (ms) minus the lag and the age of the lag measurement.
+func LossHorizon(retention int64, r *pb.ConsumerReport, since time.Duration) int64 {
+	behind := r.LagMillis
+	switch {
+	case r.State == ConsumerStoppedGap:
+		return 0
+	case r.LagRecords == 0:
+		behind = 0
+	case behind < 0:
+		return -1
+	}
+	if retention < 0 {
+		return -1
+	}
+	return max(retention-behind-max(since.Milliseconds(), 0), 0)
+}

@@ -1,0 +1,66 @@
+package streams
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/bucket"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// Table is the ingestion state that a table's consumers and its feeder share. It is safe for
+// concurrent use.
+type Table struct {
+	// Ctx is canceled when the table is dropped or the server closes.
+	Ctx context.Context
+	// Effort is the CPU time spent on backlogs, by which the scheduler ranks tables.
+	Effort resource.Effort
+	Fields FieldUsage
+	Lag    LagProbe
+
+	env        *instance.Env
+	connect    OpenSource
+	definition atomic.Pointer[schema.Table]
+}
+
+// NewTable returns the state of a table that is ingested until ctx is canceled.
+func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, open OpenSource, scheduler *resource.Turns) *Table {
+	t := &Table{Ctx: ctx, env: env, connect: open}
+	t.Effort.Turns, t.Effort.Done, t.Effort.Backlog = scheduler, ctx.Done(), true
+	t.definition.Store(def)
+	return t
+}
+
+// Def returns the latest definition of the table.
+func (t *Table) Def() *schema.Table { return t.definition.Load() }
+
+// SetDef replaces the definition of the table.
+func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
+
+// OpenSource opens the stream of a table.
+type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
+
+// SwitchDelay is how long a source must keep reporting a suspect stream identity before ingestion
+// switches to it. Stale Kafka brokers can report a deleted topic for a while.
+const SwitchDelay = 30 * time.Second
+
+// GapRecheck is how often a partition that stopped at a gap retries.
+const GapRecheck = 10 * time.Second
+
+// OpenStream opens a new connection to the external stream in def. For an S3 source, a table shares
+// its file ledger with its branches, because they start at its offsets.
+func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
+	if def.Config.Stream.Kind == "s3" {
+		table := t.env.View.State().Tables[def.ID]
+		if table == nil {
+			return nil, nil, instance.ErrNoTable
+		}
+		ctx = bucket.WithLedger(ctx, t.env.DeepStore, api.LedgerPrefix+table.Lineage()+"/")
+	}
+	return t.connect(ctx, def.Config.Stream, ev)
+}

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// SystemTable returns this server's rows of a system table; the columns are
+// those that api documents for it.
+func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, error) {
+	switch name {
+	case api.SystemIngestionErrors:
+		return s.consumers.IngestionErrors(), nil
+	case api.SystemIngestionFields:
+		return s.consumers.IngestionFields(), nil
+	case api.SystemConsumers:
+		return s.consumers.ConsumerRows(), nil
+	case api.SystemStreamReads:
+		return s.streamReads(), nil
+	case api.SystemRemoteReads:
+		return s.sealed.RemoteRows(), nil
+	}
+	return nil, fmt.Errorf("system table %q does not exist on servers", name)
+}
+
+// streamReads returns this server's rows of api.SystemStreamReads.
+func (s *Server) streamReads() *column.Batch {
+	text, number, fraction := schema.Text, schema.Int64, schema.Float64
+	b := instance.NewRows(text, text, text, number, number, number, number, number, number, number, fraction, fraction, text)
+	for _, u := range s.cfg.StreamUsage() {
+		instance.AppendRow(b, u.Stream, u.Billing, u.Consumer, u.Since.UnixMicro(), u.PushedShards, u.PolledShards, u.Calls, u.Throttled,
+			u.PushedBytes, u.PolledBytes, u.ShardHours, u.Dollars, u.Note)
+	}
+	return b
+}

@@ -1,0 +1,184 @@
+package visibility
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// deletedFilter applies delete bitmaps.
+type deletedFilter struct {
+	env      *instance.Env
+	segments *segstore.Set
+}
+
+func (s *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = s.maskDeleted(in.Fragment, in.Segments)
+	return in, err
+}
+
+// maskDeleted hides the rows that were deleted as of the fragment's planning state or by its own
+// transaction. A query therefore sees an UPDATE in all segments or in none.
+func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
+		return segs, nil
+	}
+	st, out := s.env.View.State(), slices.Clone(segs)
+	t := st.Tables[f.Leaf.Table.ID]
+	if t != nil && t.Def != nil && t.Def.Config.Replaces() {
+		return segs, nil // its only dead rows are late rows, which the primary-key index hides
+	}
+	for i, seg := range segs {
+		name := seg.Metadata().Name
+		recorded := st.Segment(f.Leaf.Table.ID, name)
+		sets, err := deadSetsAt(recorded, f.Fence.Index)
+		if err != nil {
+			return nil, err
+		}
+		extra := slices.DeleteFunc(slices.Clone(f.Dead), func(d plan.DeadRows) bool { return d.Segment != name })
+		if f.Fence.Dead > 0 && crossesBoundary(seg, recorded) {
+			rows, err := deadInNeighbors(t, seg, f.Fence.Index)
+			if err != nil {
+				return nil, err
+			}
+			extra = append(extra, plan.DeadRows{Segment: name, Rows: rows})
+		}
+		switch {
+		case len(extra) > 0:
+			out[i], err = maskUncached(seg, sets, extra)
+		case len(sets) > 0:
+			out[i], err = s.maskCached(seg, name, sets)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
+		}
+	}
+	return out, nil
+}
+
+// deadSetsAt returns the dead rows of a segment as of a log index.
+func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
+	sets := seg.GetDead()
+	for len(sets) > 0 && sets[len(sets)-1].Index > index {
+		if sets[len(sets)-1].United {
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the delete bitmap of segment %s at that snapshot is no longer available", seg.Name)
+		}
+		sets = sets[:len(sets)-1]
+	}
+	return sets, nil
+}
+
+// crossesBoundary reports whether seg has rows that the cluster state does not assign to it. recorded
+// is the segment in that state, or nil.
+//
+// A segment can end before the last row that its consumer has appended. The state then moves the dead
+// rows after the end to the next segment, and the consumer moves the rows themselves. Either can
+// happen first: the state may have ended a segment that still holds the rows, or the next segment may
+// hold them before the state has arrived.
+func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
+	if recorded == nil {
+		return !isUncommitted(seg)
+	}
+	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
+		uint64(seg.NumDocs()) > api.Numbers(recorded)
+}
+
+// deadInNeighbors returns the dead rows of seg that the state records with other segments, encoded
+// like plan.DeadRows. It returns a *MissingError unless the state accounts for every row of seg.
+func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
+	m, dead := seg.Metadata(), roaring.New()
+	missing := &segstore.MissingError{Segments: []string{m.Name}}
+	if t == nil || m.Partition != api.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
+		return nil, missing
+	}
+	next, end := m.FirstSeq, m.FirstSeq+uint64(seg.NumDocs())
+	for other := range t.From(m.Partition, 0) {
+		otherEnd := other.FirstSeq + api.Numbers(other)
+		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			otherEnd = end
+		}
+		// A merged segment has dropped its dead rows and no longer lists them.
+		if other.Staged || other.Purged > 0 || other.FirstSeq > next || otherEnd <= next {
+			continue
+		}
+		sets, err := deadSetsAt(other, index)
+		if err != nil {
+			return nil, err
+		}
+		rows, err := api.UnionOfDead(sets)
+		if err != nil {
+			return nil, fmt.Errorf("deleted rows of segment %s: %w", other.Name, err)
+		}
+		dead.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
+		next = otherEnd
+	}
+	if next < end {
+		return nil, missing
+	}
+	return dead.ToBytes()
+}
+
+// maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
+func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
+	dead, err := api.UnionOfDead(sets)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range own {
+		rows, bad := api.ParseDead(d.Rows)
+		if bad != nil {
+			return nil, bad
+		}
+		dead.Or(rows)
+	}
+	docs, err := segment.DocsOfRows(seg, dead)
+	if err != nil {
+		return nil, err
+	}
+	return segment.MaskDead(seg, docs, nil), nil
+}
+
+// maskCached hides the rows in sets. Masks of sealed segments are cached in the segment's handle.
+func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
+	index := sets[len(sets)-1].Index
+	h, file := s.segments.Get(name), seg
+	if v, ok := seg.(*immutable.View); ok { // views are per query, so cache by the underlying segment
+		file = v.Remote
+	}
+	over := func(m *segment.Masked) segment.Segment {
+		if file == seg {
+			return m
+		}
+		return segment.Mask(seg, segment.VisibleDocs(m), m.Identity())
+	}
+	if h != nil {
+		if m := h.CachedMask(file, index); m != nil {
+			return over(m), nil
+		}
+	}
+	dead, err := api.UnionOfDead(sets)
+	if err != nil {
+		return nil, fmt.Errorf("segment %s: %w", name, err)
+	}
+	docs, err := segment.DocsOfRows(seg, dead)
+	if err != nil {
+		return nil, err
+	}
+	m := segment.MaskDead(file, docs, new(segment.Identity))
+	if h != nil {
+		h.CacheMask(file, index, m)
+	}
+	return over(m), nil
+}

@@ -1,0 +1,70 @@
+package visibility
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// Scan is the input of one leaf, as it passes through the filters.
+type Scan struct {
+	Fragment *plan.Fragment
+	// Leaf is the fragment's leaf with this server's table definition.
+	Leaf     *plan.Leaf
+	Segments []segment.Segment
+	// Eval evaluates expressions and accounts for memory. Only late filters use it.
+	Eval *fn.Context
+}
+
+// Filter restricts a scan to the rows that its fragment may see.
+type Filter interface {
+	// Apply returns in with its segments, and possibly its leaf, replaced. It does not modify the
+	// originals. The result borrows the input segments, which the caller retains and releases.
+	// Apply is safe for concurrent use. A *segstore.MissingError means that another replica may
+	// be able to serve the fragment.
+	Apply(ctx context.Context, in Scan) (Scan, error)
+}
+
+// Filters holds the filters of a server and selects those that a leaf needs.
+type Filters struct {
+	rows, events, temporal, none Filter
+}
+
+// NewFilters returns the filters over a server's segments. temporalCache holds the key indexes of
+// temporal tables.
+func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, temporalCache *cache.Cache) *Filters {
+	superseded, deleted := &supersededFilter{env, keys}, &deletedFilter{env, set}
+	return &Filters{
+		rows:     chain{superseded, deleted, snapshotFilter{}},
+		events:   chain{superseded, deleted}, // the requested commits take the place of a snapshot
+		temporal: &temporalFilter{env: env, cache: temporalCache},
+		none:     chain{},
+	}
+}
+
+// For returns the filters of a leaf. Apply early before the fragment exchanges any rows, and late
+// once the leaf's joins have their hash tables, which an as-of join needs to resolve versions.
+func (f *Filters) For(leaf *plan.Leaf) (early, late Filter) {
+	if leaf.Temporal != nil {
+		return f.events, f.temporal
+	}
+	return f.rows, f.none
+}
+
+// chain applies filters in order and stops at the first error.
+type chain []Filter
+
+func (c chain) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
+	for _, f := range c {
+		if in, err = f.Apply(ctx, in); err != nil {
+			break
+		}
+	}
+	return in, err
+}

@@ -1,0 +1,116 @@
+package visibility
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// supersededFilter leaves one row per primary key in upsert and dedup tables.
+type supersededFilter struct {
+	env  *instance.Env
+	keys *pkindex.Set
+}
+
+func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = s.maskSuperseded(ctx, in.Fragment, in.Segments)
+	return in, err
+}
+
+// maskSuperseded hides the upsert rows that a later version has replaced. Each partition is
+// evaluated at a fixed sequence number (see readPoints), so the query sees at most one row per key
+// regardless of concurrent ingestion.
+//
+// If the primary-key index lags slightly, the query catches it up. Otherwise the result is a
+// *segstore.MissingError, and the broker retries on another replica.
+func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+	t := s.env.View.State().Tables[f.Leaf.Table.ID]
+	if t == nil || t.Def == nil || !t.Def.Config.Replaces() {
+		return segs, nil
+	}
+	ends, err := readPoints(t, f, segs)
+	if err != nil {
+		return nil, err
+	}
+	out := slices.Clone(segs)
+	for i, seg := range segs {
+		m := seg.Metadata()
+		k, end := s.keys.ForPartition(t.Def, m.Partition), ends[m.Partition]
+		if lacks := end - min(k.Index().Next(), end); lacks > 0 && lacks <= s.keys.MaxIndexLagRows {
+			if err := k.CatchUp(ctx, end); err != nil {
+				return nil, err
+			}
+		}
+		if k.Index().Next() < end {
+			return nil, k.NotReadyError(f.Segments)
+		}
+		seen, err := k.Index().Visible(seg, end)
+		if errors.Is(err, upsert.ErrClosed) && k.Index().Next() >= end { // the index was just replaced
+			seen, err = k.Index().Visible(seg, end)
+		}
+		switch {
+		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
+			return nil, &segstore.MissingError{Segments: []string{m.Name}}
+		case errors.Is(err, upsert.ErrForgotten):
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
+		case errors.Is(err, upsert.ErrClosed):
+			return nil, k.NotReadyError(f.Segments)
+		case err != nil:
+			return nil, err
+		}
+		out[i] = seen
+	}
+	return out, nil
+}
+
+// readPoints returns, by partition, the sequence number after the last row that a fragment sees.
+func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (map[uint32]uint64, error) {
+	ends, open := map[uint32]uint64{}, map[uint32]bool{}
+	for _, seg := range segs {
+		m := seg.Metadata()
+		end, err := upsert.End(seg)
+		if err != nil {
+			return nil, err
+		}
+		ends[m.Partition] = max(ends[m.Partition], end)
+		open[m.Partition] = open[m.Partition] || slices.Contains(f.Consuming, m.Name)
+	}
+	for partition := range ends {
+		if !open[partition] { // the filter may have pruned the segments with the newest rows
+			ends[partition] = max(ends[partition], lastRow(t, partition))
+		}
+	}
+	marks := f.Snapshot
+	if len(marks) == 0 { // later SQL writes are hidden, so they must not supersede rows
+		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != api.WritePartition })
+	}
+	for _, mark := range marks {
+		if open[mark.Partition] {
+			ends[mark.Partition] = min(ends[mark.Partition], mark.Seq)
+		} else { // the filter may have pruned the segments with the newest rows of the snapshot
+			ends[mark.Partition] = mark.Seq
+		}
+	}
+	return ends, nil
+}
+
+// lastRow returns the number after the last row of a partition's ended segments.
+func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
+	for seg := range t.From(partition, 0) {
+		if api.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			end = max(end, seg.FirstSeq+api.Numbers(seg))
+		}
+	}
+	return end
+}

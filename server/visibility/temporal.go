@@ -1,0 +1,340 @@
+package visibility
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal"
+	"github.com/alluviumdb/alluvium/server/expiry"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// temporalFilter resolves the events of temporal tables. It caches a key index per table, which may
+// be evicted at any time and is then rebuilt.
+type temporalFilter struct {
+	env   *instance.Env
+	cache *cache.Cache
+	// warned is the Unix time of the last warning that a table does not fit in the cache.
+	warned atomic.Int64
+
+	mu sync.Mutex
+	m  map[uint32]*temporalTable
+}
+
+type temporalTable struct {
+	*temporal.Table
+	cols temporal.Columns
+	item *cache.Item
+}
+
+// find returns a table's index, creating it if necessary.
+func (s *temporalFilter) find(def *schema.Table) *temporalTable {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.m[def.ID]
+	if x == nil {
+		cols := temporal.ColumnsOf(def)
+		x = &temporalTable{Table: temporal.NewTable(cols), cols: cols}
+		x.item = cache.NewItem(cache.Events, func() { s.drop(def.ID, x) })
+		if s.m == nil {
+			s.m = map[uint32]*temporalTable{}
+		}
+		s.m[def.ID] = x
+	}
+	return x
+}
+
+func (s *temporalFilter) drop(id uint32, x *temporalTable) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.m[id] == x {
+		delete(s.m, id)
+	}
+}
+
+// updateCache records a use of a table's index and its current size.
+func (s *temporalFilter) updateCache(t *temporalTable, name string) {
+	room, bytes := s.cache, t.Bytes()
+	room.Put(t.item, bytes)
+	room.Hit(t.item)
+	if limit := room.Room(); limit > 0 && bytes > limit {
+		if now, last := s.env.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
+			s.env.Log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
+				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
+		}
+	}
+}
+
+// extraColumns maps the names of temporal pseudo-columns, which are computed, to their kinds.
+var extraColumns = map[string]temporal.ExtraKind{
+	"_valid_from": temporal.ValidFrom, "_valid_to": temporal.ValidTo, "_sys_from": temporal.SystemFrom, "_sys_to": temporal.SystemTo,
+	"_asserted_at": temporal.AssertedAt, "_commit": temporal.Commit,
+}
+
+func (s *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Leaf, in.Segments, err = s.resolveTimes(in.Eval, in.Leaf, in.Segments)
+	return in, err
+}
+
+// resolveTimes turns a temporal table's event segments into segments with the row versions at the
+// requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
+// them.
+func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	table, err := s.awaitCommits(fctx, leaf)
+	if err != nil {
+		return nil, nil, err
+	}
+	if leaf.Temporal.System.Forgotten {
+		return s.expirableRows(fctx, leaf, table, segs)
+	}
+	t := s.find(leaf.Table)
+	defer s.updateCache(t, leaf.Table.Name)
+	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Take}
+	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
+		q.Known = temporal.Span{From: k.From, To: k.To}
+	}
+	s.setSystemTime(q, table, leaf.Temporal.System, leaf.Temporal.Base)
+	for _, seg := range segs {
+		if isUncommitted(seg) {
+			q.Seen = append(q.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
+			break
+		}
+	}
+	out := *leaf
+	out.Temporal, out.Cols = nil, t.bindColumns(q, leaf.Cols)
+	if len(q.Extra) > 0 || q.System != nil {
+		q.Commits = newCommitTimes(s.env.View.State(), table, fctx.NowMicros)
+	}
+	if leaf.Filter != nil {
+		if err := t.Index(segs, q); err != nil {
+			return nil, nil, err
+		}
+		if q.Keys, err = matchingKeys(fctx, &out, t); err != nil {
+			return nil, nil, err
+		}
+	}
+	if sys := leaf.Temporal.System; sys.Changes || sys.AsOf && sys.To > 0 {
+		first := q.Seen
+		if sys.Changes {
+			first = rowsOf(table.VisibleAt(uint64(sys.From)))
+		}
+		other := rowsOf(table.VisibleAt(uint64(sys.To - 1)))
+		changed, parts, err := t.Changed(segs, uncommittedSeq, first, other)
+		if err != nil {
+			return nil, nil, err
+		}
+		if sys.AsOf {
+			q.Unlike = other
+		}
+		q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
+	}
+	if q.Keys == nil && len(leaf.Joins) > 0 {
+		if own, seen, err := t.resolveAsOfJoin(fctx, s.env.View.State(), q, leaf, segs); err != nil || own != nil {
+			return own, seen, err
+		}
+		if err := t.Index(segs, q); err != nil {
+			return nil, nil, err
+		}
+		if err := t.restrictToProbes(q, leaf, rowsIn(segs)); err != nil {
+			return nil, nil, err
+		}
+	}
+	seen, err := t.Resolve(segs, q)
+	if err != nil {
+		return nil, nil, fmt.Errorf("table %s: %w", leaf.Table.Name, err)
+	}
+	return &out, seen, nil
+}
+
+func rowsIn(segs []segment.Segment) (n int) {
+	for _, seg := range segs {
+		n += int(seg.NumDocs())
+	}
+	return n
+}
+
+// intersectKeys filters keys, and the corresponding parts, in place by the sorted list wanted. A
+// nil wanted keeps all.
+func intersectKeys(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [][]temporal.Span) {
+	if wanted == nil {
+		return keys, parts
+	}
+	n := 0
+	for i, k := range keys {
+		if _, ok := slices.BinarySearch(wanted, k); !ok {
+			continue
+		}
+		if keys[n] = k; parts != nil {
+			parts[n] = parts[i]
+		}
+		n++
+	}
+	return keys[:n], parts[:min(n, len(parts))]
+}
+
+// bindColumns adds the pseudo-columns in cols to q, and returns cols with their column IDs. Without
+// pseudo-columns it returns the same slice, which the executor recognizes.
+func (t *temporalTable) bindColumns(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
+	out := cols
+	for i, c := range cols {
+		kind, extra := extraColumns[c.Pseudo]
+		switch {
+		case extra:
+			x := temporal.Extra{Kind: kind, Type: c.Type}
+			q.Extra = append(q.Extra, x)
+			c.ID, c.Pseudo = x.ID(), ""
+		case c.Pseudo == schema.OpColumn:
+			c.ID, c.Pseudo = schema.OpColumnID, ""
+		default:
+			q.Clip = q.Clip || c.ID != 0 && (c.ID == t.cols.From || c.ID == t.cols.To)
+			continue
+		}
+		if &out[0] == &cols[0] {
+			out = slices.Clone(cols)
+		}
+		out[i] = c
+	}
+	return out
+}
+
+func validSpan(r plan.TimeSpan) temporal.Span {
+	if r.AsOf {
+		return temporal.At(r.From)
+	}
+	return temporal.Span{From: r.From, To: r.To}
+}
+
+// expirableRows returns the stored rows that would be removed if the table's history horizon moved
+// to the leaf's times, for EXPIRE ... DRY RUN.
+func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	st, asked := s.env.View.State(), leaf.Temporal
+	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
+	next := api.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
+	if next == nil {
+		next = t.Horizon()
+	}
+	gone, err := expiry.Forgotten(ctx, st, t, next, segs, ctx.Memory.Take)
+	if err != nil {
+		return nil, nil, err
+	}
+	out := *leaf
+	out.Temporal = nil
+	seen := make([]segment.Segment, 0, len(segs))
+	for i, seg := range segs {
+		if !gone[i].IsEmpty() {
+			if m, ok := seg.(*segment.Masked); ok {
+				seg = m.Segment
+			}
+			seen = append(seen, segment.Mask(seg, gone[i], nil))
+		}
+	}
+	return &out, seen, nil
+}
+
+// setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
+// retained commit.
+func (s *temporalFilter) setSystemTime(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
+	if r.AsOf {
+		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
+		return
+	}
+	sys := &temporal.System{From: uint64(r.From), To: uint64(r.To), Shadowed: r.Shadowed, Changes: r.Changes, PerCommit: r.PerCommit}
+	first := temporal.Epoch{Commit: base}
+	if base > 0 {
+		first.Next, first.Seen = t.RowsAt(base), rowsOf(t.VisibleAt(base))
+	}
+	sys.Epochs = []temporal.Epoch{first}
+	for _, back := range t.Rollbacks() {
+		if base < back.Commit && back.Commit < sys.To {
+			sys.Epochs = append(sys.Epochs, temporal.Epoch{Commit: back.Commit, Next: back.FirstSeq, Seen: rowsOf(t.VisibleAt(back.Commit))})
+		}
+	}
+	q.System = sys
+	q.Seen = []temporal.Rows{{To: t.RowsAt(sys.To - 1)}}
+}
+
+func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
+	out := make([]temporal.Rows, len(list))
+	for i, r := range list {
+		out[i] = temporal.Rows(r)
+	}
+	return out
+}
+
+// awaitCommits waits until the view includes the commits that a leaf reads.
+func (s *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
+	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
+	st := s.env.View.State()
+	if st.Head() < want {
+		wait, cancel := context.WithTimeout(ctx, s.env.WaitForSegments)
+		defer cancel()
+		var err error
+		if st, err = s.env.View.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
+			if ctx.Err() != nil {
+				return nil, instance.CancellationError(ctx)
+			}
+			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.env.Instance.Id, st.Head(), leaf.Table.Name, want)
+		}
+	}
+	t := st.Tables[leaf.Table.ID]
+	if t == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q is not known to this server", leaf.Table.Name)
+	}
+	return t, nil
+}
+
+// commitTimes maps rows to their commits and commit times. It is immutable, and shared by the
+// goroutines of one leaf.
+type commitTimes struct {
+	ends    []uint64 // exclusive end row of each commit that wrote rows, ascending
+	commits []uint64
+	micros  []int64
+	st      *clusterview.State
+	now     int64 // the time of the statement, µs
+}
+
+func newCommitTimes(st *clusterview.State, t *clusterview.Table, now int64) *commitTimes {
+	c := &commitTimes{st: st, now: now}
+	for x := range t.CommitRows(0) {
+		c.ends, c.commits, c.micros = append(c.ends, x.Rows.To), append(c.commits, x.Number), append(c.micros, x.Micros)
+	}
+	return c
+}
+
+// CommitOf implements temporal.Commits. Rows of an open transaction are those of the next commit.
+func (c *commitTimes) CommitOf(seq uint64) uint64 {
+	i, found := slices.BinarySearch(c.ends, seq)
+	if found { // ends are exclusive
+		i++
+	}
+	if i == len(c.ends) {
+		return c.st.Head() + 1
+	}
+	return c.commits[i]
+}
+
+// Micros implements temporal.Commits. It uses the statement's time for the pending commit.
+func (c *commitTimes) Micros(commit uint64) int64 {
+	if i, found := slices.BinarySearch(c.commits, commit); found {
+		return c.micros[i]
+	}
+	if at := c.st.CommitMicros(commit); at != 0 { // a commit without rows
+		return at
+	}
+	return c.now
+}

@@ -1,0 +1,290 @@
+package visibility
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal"
+)
+
+// restrictToProbes limits q to the keys and timestamps that an as-of join probes, if there are few.
+// The join still evaluates its conditions.
+func (t *temporalTable) restrictToProbes(q *temporal.Query, leaf *plan.Leaf, rows int) error {
+	if t.cols.Forward() {
+		return nil
+	}
+	for i := range leaf.Joins {
+		j := &leaf.Joins[i]
+		if j.Table == nil || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi || j.Table.Rows().N > rows/fewProbesRatio {
+			continue
+		}
+		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
+		if keys == nil || x.at < 0 {
+			continue
+		}
+		var err error
+		q.Keys, q.Parts, err = t.Moments(keys, j.Table.Rows().Cols[x.at], j.Table.Rows().N)
+		return err
+	}
+	return nil
+}
+
+// fewProbesRatio is the minimum number of table rows per probe row for restrictToProbes.
+const fewProbesRatio = 8
+
+// joinKey returns the build-side columns that are joined to the table's key, or nil unless they
+// cover the whole key.
+func (t *temporalTable) joinKey(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
+	out := make([]*column.Vector, len(t.cols.Key))
+	for n, e := range j.Keys {
+		c, ok := e.(*plan.ColRef)
+		if !ok {
+			continue
+		}
+		v := j.Table.Rows().Cols[j.BuildKeys[n]]
+		for i, id := range t.cols.Key {
+			if leaf.Cols[c.Index].ID == id && scan.SameValues(leaf.Cols[c.Index].Type, v.Type) {
+				out[i] = v
+			}
+		}
+	}
+	for _, v := range out {
+		if v == nil {
+			return nil
+		}
+	}
+	return out
+}
+
+// asOfJoin describes the time conditions of a join with a temporal table.
+type asOfJoin struct {
+	// at and known are the build-side columns that must be within a row's valid time and system
+	// time, or -1.
+	at, known int
+	rest      []plan.Expr // other conditions
+}
+
+// analyzeJoin extracts a join's time conditions. known is -1 if the leaf reads a single system
+// time.
+func (t *temporalTable) analyzeJoin(leaf *plan.Leaf, join int) asOfJoin {
+	out, conds := asOfJoin{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
+	pairs := make([]timeCond, len(conds))
+	for i, e := range conds {
+		pairs[i] = t.timeCond(leaf, join, e)
+	}
+	both := func(a, z timeCond) bool { return slices.Contains(pairs, a) && slices.Contains(pairs, z) }
+	for _, c := range pairs {
+		switch {
+		case c.of == temporal.ValidFrom && both(c, timeCond{temporal.ValidTo, c.col}):
+			out.at = c.col
+		case c.of == temporal.SystemFrom && !leaf.Temporal.System.AsOf && both(c, timeCond{temporal.SystemTo, c.col}):
+			out.known = c.col
+		}
+	}
+	for i, c := range pairs {
+		valid, system := c.of == temporal.ValidFrom || c.of == temporal.ValidTo, c.of == temporal.SystemFrom || c.of == temporal.SystemTo
+		if !(valid && c.col == out.at || system && c.col == out.known) {
+			out.rest = append(out.rest, conds[i])
+		}
+	}
+	return out
+}
+
+// timeCond is a predicate "start <= col" or "end > col" between a period bound and a build-side
+// column.
+type timeCond struct {
+	of  temporal.ExtraKind
+	col int
+}
+
+// noTime stands for any other predicate.
+var noTime = timeCond{temporal.Asker, -1}
+
+func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
+	or, ok := e.(*plan.Or)
+	if !ok {
+		if c := t.comparison(leaf, join, e); c.of != temporal.SystemTo {
+			return c
+		}
+		return noTime // without IS NULL, it excludes current rows
+	}
+	if len(or.Args) != 2 {
+		return noTime
+	}
+	null, ok := or.Args[0].(*plan.IsNull)
+	if !ok || null.Negated {
+		return noTime
+	}
+	end, ok := null.Arg.(*plan.ColRef)
+	if c := t.comparison(leaf, join, or.Args[1]); ok && c.of == temporal.SystemTo && leaf.Cols[end.Index].Pseudo == "_sys_to" {
+		return c
+	}
+	return noTime
+}
+
+// comparison is timeCond for a single comparison.
+func (t *temporalTable) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
+	c, ok := e.(*plan.Call)
+	if !ok || len(c.Args) != 2 {
+		return noTime
+	}
+	own, okOwn := c.Args[0].(*plan.ColRef)
+	other, op := c.Args[1], c.Fn.Name
+	if !okOwn || leaf.Cols[own.Index].Join != 0 {
+		if own, okOwn = c.Args[1].(*plan.ColRef); !okOwn || leaf.Cols[own.Index].Join != 0 {
+			return noTime
+		}
+		other, op = c.Args[0], map[string]string{">=": "<=", "<": ">"}[op]
+	}
+	col := &leaf.Cols[own.Index]
+	system := col.Pseudo == "_sys_from" || col.Pseudo == "_sys_to"
+	if cast, ok := other.(*plan.Cast); ok && system && cast.Typ.IsInteger() && cast.Arg.Type().IsInteger() {
+		other = cast.Arg
+	}
+	with, ok := other.(*plan.ColRef)
+	if !ok || leaf.Cols[with.Index].Join != uint32(join+1) || with.Typ != col.Type && !(system && with.Typ.IsInteger() && col.Type.IsInteger()) {
+		return noTime
+	}
+	at := int(leaf.Cols[with.Index].BuildCol)
+	switch {
+	case op == "<=" && (col.Pseudo == "_valid_from" || col.ID == t.cols.From && col.ID != 0):
+		return timeCond{temporal.ValidFrom, at}
+	case op == ">" && (col.Pseudo == "_valid_to" || col.ID == t.cols.To && col.ID != 0):
+		return timeCond{temporal.ValidTo, at}
+	case op == "<=" && col.Pseudo == "_sys_from":
+		return timeCond{temporal.SystemFrom, at}
+	case op == ">" && col.Pseudo == "_sys_to":
+		return timeCond{temporal.SystemTo, at}
+	}
+	return noTime
+}
+
+// manyProbesRatio is the number of table rows per probe row below which one scan of all events is
+// cheaper than separate lookups.
+const manyProbesRatio = 512
+
+// resolveAsOfJoin finds, for each build-side row, the version of its key at the row's valid time
+// and optional system time. It returns a leaf that joins those versions by row number, or nil if no
+// join qualifies. q is the query of the original leaf.
+func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State, q *temporal.Query, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	sys, rows := leaf.Temporal.System, rowsIn(segs)
+	if t.cols.Forward() || sys.AsOf && sys.To > 0 || !sys.AsOf && (sys.From > 0 || sys.Shadowed || sys.Changes || leaf.Temporal.Base > 0) {
+		return nil, nil, nil
+	}
+	for i := range leaf.Joins {
+		j := &leaf.Joins[i]
+		if j.Table == nil || j.Kind != plan.JoinInner || len(j.Keys) != len(t.cols.Key) || j.Table.Rows().N > rows || j.Table.Rows().N < rows/manyProbesRatio {
+			continue
+		}
+		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
+		if keys == nil || x.at < 0 || (x.known < 0) != sys.AsOf {
+			continue
+		}
+		with := j.Table.Rows()
+		if err := fctx.Memory.Take(join.Need(with.N) + 8*int64(with.N)); err != nil {
+			return nil, nil, err
+		}
+		looks, own := &temporal.Looks{N: with.N, Key: keys, At: with.Cols[x.at]}, *q
+		out := joinByRowNumber(leaf, i, x.rest)
+		own.Extra, own.Clip, own.System = nil, false, nil
+		out.Cols = t.bindColumns(&own, out.Cols)
+		if !sys.AsOf {
+			// Across system time, period bounds depend on all commits, which the lookup does not
+			// compute.
+			times := own.Clip || slices.ContainsFunc(own.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
+			if times || q.Seen[len(q.Seen)-1].From == uncommittedSeq {
+				return nil, nil, nil
+			}
+			looks.Seen, looks.Of = visibleAtTimes(st, st.Tables[leaf.Table.ID], with.Cols[x.known], with.N, uint64(sys.To-1))
+		}
+		own.Extra = append(own.Extra, temporal.Extra{Kind: temporal.Asker, Type: schema.Int32})
+		seen, ok, err := t.LookUp(segs, &own, looks)
+		if err != nil || !ok {
+			return nil, nil, err
+		}
+		return out, seen, nil
+	}
+	return nil, nil, nil
+}
+
+// joinByRowNumber returns a copy of leaf whose join i matches on the build-side row number, with
+// conds as the residual predicate.
+func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
+	out := *leaf
+	out.Temporal, out.Joins = nil, slices.Clone(leaf.Joins)
+	out.Cols = append(slices.Clone(leaf.Cols), plan.LeafCol{ID: temporal.Asker.ID(), Name: "asker", Type: schema.Int32})
+	j := &out.Joins[i]
+	rows := j.Table.Rows()
+	numbers := column.New(schema.Int32, rows.N)
+	numbers.Resize(rows.N)
+	for n := range numbers.Int32s {
+		numbers.Int32s[n] = int32(n)
+	}
+	key := len(rows.Cols)
+	j.Table = join.Build(&column.Batch{N: rows.N, Cols: append(slices.Clone(rows.Cols), numbers)}, []int{key})
+	j.Keys, j.BuildKeys = []plan.Expr{&plan.ColRef{Index: len(leaf.Cols), Name: "asker", Typ: schema.Int32}}, []int{key}
+	switch len(conds) {
+	case 0:
+		j.Residual = nil
+	case 1:
+		j.Residual = conds[0]
+	default:
+		j.Residual = &plan.And{Args: conds}
+	}
+	out.DropUnread()
+	return &out
+}
+
+// visibleAtTimes returns the visible row ranges for each of n system times, given as commit numbers
+// or timestamps: row i sees seen[of[i]]. Commits after last are ignored.
+func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
+	// The commits that change visibility and their times, both ascending.
+	var commits []uint64
+	var micros []int64
+	for c := range table.CommitRows(0) {
+		commits, micros = append(commits, c.Number), append(micros, c.Micros)
+	}
+	for _, back := range table.Rollbacks() {
+		if i, found := slices.BinarySearch(commits, back.Commit); !found {
+			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, st.CommitMicros(back.Commit))
+		}
+	}
+	most := countAtMost(commits, last)
+	when = when.Flatten()
+	seen, of = append(seen, nil), make([]uint32, n) // entry 0 sees nothing
+	known := make([]uint32, most+1)
+	for i := range of {
+		if when.IsNull(i) {
+			continue
+		}
+		v, at := when.Value(i), 0
+		if v.Type.IsInteger() {
+			at = min(countAtMost(commits, uint64(max(v.I, 0))), most)
+		} else {
+			at = min(countAtMost(micros, v.I), most)
+		}
+		if at > 0 && known[at] == 0 {
+			known[at] = uint32(len(seen))
+			seen = append(seen, rowsOf(table.VisibleAt(commits[at-1])))
+		}
+		of[i] = known[at]
+	}
+	return seen, of
+}
+
+// countAtMost returns the number of elements of an ascending list that are at most x.
+func countAtMost[T cmp.Ordered](list []T, x T) int {
+	i, found := slices.BinarySearch(list, x)
+	if found {
+		i++
+	}
+	return i
+}

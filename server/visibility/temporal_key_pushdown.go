@@ -1,0 +1,130 @@
+package visibility
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	// maxEvaluatedKeys is the largest key count for which a predicate is evaluated on all key
+	// values.
+	maxEvaluatedKeys = 100_000
+	// fewKeys limits pushdown to selective predicates: at most this many keys, or one key in this
+	// many.
+	fewKeys = 64
+)
+
+// matchingKeys pushes the leaf's predicates on key columns down to the key index. It returns nil if
+// they are not selective. This is only an optimization: the leaf still applies the predicates.
+func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32, error) {
+	conds := []plan.Expr{leaf.Filter}
+	if and, ok := leaf.Filter.(*plan.And); ok {
+		conds = and.Args
+	}
+	sets, some := make([]column.Bitmap, len(t.cols.Key)), false
+	for _, cond := range conds {
+		at := onlyColumn(cond)
+		if at < 0 {
+			continue
+		}
+		for i, id := range t.cols.Key {
+			if leaf.Cols[at].ID != id {
+				continue
+			}
+			set, err := matchingCodes(ctx, leaf, cond, at, t, i)
+			if err != nil {
+				return nil, err
+			}
+			if set == nil {
+				continue
+			}
+			if some = true; sets[i] != nil {
+				for w := range min(len(set), len(sets[i])) {
+					set[w] &= sets[i][w]
+				}
+				set = set[:min(len(set), len(sets[i]))]
+			}
+			sets[i] = set
+		}
+	}
+	if !some {
+		return nil, nil
+	}
+	keys := t.Keys().Select(sets)
+	if len(keys) > fewKeys && len(keys) > t.Keys().Len()/fewKeys {
+		return nil, nil
+	}
+	return keys, nil
+}
+
+// onlyColumn returns the single column that a predicate's result depends on, or -1.
+func onlyColumn(e plan.Expr) int {
+	at := -1
+	var look func(plan.Expr)
+	look = func(e plan.Expr) {
+		if c, ok := e.(*plan.ColRef); ok && at != -2 {
+			if at >= 0 && at != c.Index {
+				at = -2
+			} else {
+				at = c.Index
+			}
+		}
+		plan.EachChild(e, look)
+	}
+	look(e)
+	if at < 0 || !scan.Steady(e) {
+		return -1
+	}
+	return at
+}
+
+// matchingCodes returns the dictionary codes of a key column that satisfy cond, or nil if it does
+// not evaluate cond.
+func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
+	keys, typ := t.Keys(), leaf.Cols[at].Type
+	if v, ok := equalTo(cond, typ); ok {
+		code, found := keys.Code(key, v)
+		if !found {
+			return column.Bitmap{}, nil
+		}
+		set := column.NewBitmap(int(code) + 1)
+		set.Set(int(code))
+		return set, nil
+	}
+	if keys.Len() > maxEvaluatedKeys {
+		return nil, nil
+	}
+	vals, err := keys.Values(key, typ)
+	if err != nil {
+		return nil, err
+	}
+	prog, err := eval.Compile(cond, nil)
+	if err != nil {
+		return nil, err
+	}
+	in, set := &column.Batch{N: vals.N, Cols: make([]*column.Vector, len(leaf.Cols))}, column.NewBitmap(vals.N)
+	in.Cols[at] = vals
+	if err := prog.Filter(ctx, in, nil, set); err != nil {
+		return nil, nil // other predicates may exclude the failing rows
+	}
+	return set, nil
+}
+
+// equalTo returns the constant of a "column = constant" predicate, if equal values of type t share
+// one code.
+func equalTo(cond plan.Expr, t schema.Type) (column.Value, bool) {
+	c, ok := cond.(*plan.Call)
+	if !ok || c.Fn.Name != "=" || len(c.Args) != 2 {
+		return column.Value{}, false
+	}
+	_, isCol := c.Args[0].(*plan.ColRef)
+	k, isConst := c.Args[1].(*plan.Const)
+	if !isCol || !isConst || k.Value.Null || !scan.SameValues(t, k.Value.Type) || t.ID == schema.TypeChar {
+		return column.Value{}, false
+	}
+	return k.Value, true
+}

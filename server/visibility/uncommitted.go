@@ -1,0 +1,185 @@
+package visibility
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// uncommittedTTL is how long a transaction's rows stay cached after their last use.
+const uncommittedTTL = time.Minute
+
+const uncommittedSeq = schema.PrivateSeq
+
+// Uncommitted caches the writes of open transactions as segments that only the writing transaction
+// reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
+// safe for concurrent use.
+type Uncommitted struct {
+	env    *instance.Env
+	writes *writelog.Store
+
+	mu sync.Mutex
+	m  map[string]*uncommittedRows
+}
+
+// NewUncommitted returns an empty cache that reads staged blocks from writes.
+func NewUncommitted(env *instance.Env, writes *writelog.Store) *Uncommitted {
+	return &Uncommitted{env: env, writes: writes}
+}
+
+type uncommittedRows struct {
+	mu   sync.Mutex // guards the fields below
+	ids  []string
+	ends []uint32 // rows up to the end of each block
+	live *mutable.Segment
+	// fields are the columns of live.
+	fields []schema.Field
+	used   time.Time // guarded by the cache's mutex
+}
+
+// find returns the entry that starts with a block, creating it if necessary, and evicts expired
+// entries.
+func (s *Uncommitted) find(first string, now time.Time) *uncommittedRows {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, r := range s.m {
+		if now.Sub(r.used) > uncommittedTTL {
+			delete(s.m, id)
+		}
+	}
+	r := s.m[first]
+	if r == nil {
+		r = &uncommittedRows{}
+		if s.m == nil {
+			s.m = map[string]*uncommittedRows{}
+		}
+		s.m[first] = r
+	}
+	r.used = now
+	return r
+}
+
+// isUncommitted reports whether a segment holds uncommitted rows of the query's own transaction.
+func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= uncommittedSeq }
+
+// Segments returns the rows that a fragment's transaction has written to the table, as one segment
+// for each schema version. Sequence numbers continue from one segment to the next, because they
+// order the writes to a temporal table and make ctid unique.
+func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+	firstSeq := uint64(uncommittedSeq)
+	for list := f.Private; len(list) > 0; {
+		n := 1
+		for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
+			n++
+		}
+		seg, err := s.buildSegment(ctx, f.Leaf.Table.ID, firstSeq, list[:n], f.Dead)
+		if err != nil {
+			segstore.ReleaseAll(out)
+			return nil, err
+		}
+		out, list = append(out, seg), list[n:]
+		firstSeq += uint64(seg.NumDocs())
+	}
+	return out, nil
+}
+
+func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
+	r := s.find(blocks[0].ID, s.env.Now())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.PrivateBlock) bool { return id == b.ID })
+	if r.live == nil || !known { // after ROLLBACK TO
+		t := s.env.View.State().Tables[table]
+		if t == nil || t.Def == nil {
+			return nil, sqlerr.New(sqlerr.UndefinedTable, "the table is not known to this server")
+		}
+		def, err := uncommittedTable(t, &blocks[0])
+		if err != nil {
+			return nil, err
+		}
+		r.ids, r.ends = nil, nil
+		if r.live, err = mutable.New(mutable.Config{
+			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: s.env.Now().UnixMicro(),
+		}); err != nil {
+			return nil, err
+		}
+		r.fields = def.Schema.Fields
+	}
+	dec := writelog.Decoder{Fields: r.fields}
+	for _, b := range blocks[len(r.ids):] {
+		data, err := b.Data, error(nil)
+		if len(data) == 0 {
+			if data, err = s.writes.Block(ctx, b.ID, b.Servers, b.CRC); err != nil {
+				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
+			}
+		}
+		runs, n, err := dec.DecodeBlock(data)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.live.AppendRuns(n, runs); err != nil {
+			return nil, err
+		}
+		if err := r.live.Commit(mutable.Commit{}); err != nil {
+			return nil, err
+		}
+		r.ids, r.ends = append(r.ids, b.ID), append(r.ends, r.live.Rows())
+	}
+	return r.withoutDeleted(dead)
+}
+
+// uncommittedTable returns the definition that a block was written with, which may include the
+// transaction's own DDL.
+func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, error) {
+	if len(b.Schema) == 0 {
+		return t.At(b.SchemaVersion)
+	}
+	own := &schema.Schema{}
+	if err := json.Unmarshal(b.Schema, own); err != nil {
+		return nil, fmt.Errorf("invalid uncommitted schema of table %q: %w", t.Name, err)
+	}
+	cfg := *t.Def.Config
+	cfg.Indexing = cfg.Indexing.For(own)
+	return schema.NewTable(t.Def.ID, t.Def.Version, t.Def.Name, t.Def.Type, own, &cfg), nil
+}
+
+// withoutDeleted returns the rows that the transaction has not deleted again.
+func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment, error) {
+	all := roaring.New()
+	for _, d := range dead {
+		i := slices.Index(r.ids, d.Segment)
+		if i < 0 {
+			continue
+		}
+		rows, err := api.ParseDead(d.Rows)
+		if err != nil {
+			return nil, fmt.Errorf("could not read the transaction's uncommitted deletes: %w", err)
+		}
+		from := uint32(0)
+		if i > 0 {
+			from = r.ends[i-1]
+		}
+		all.Or(roaring.AddOffset(rows, from))
+	}
+	seg := r.live.Snapshot()
+	if all.IsEmpty() {
+		return seg, nil
+	}
+	return segment.MaskDead(seg, all, nil), nil
+}

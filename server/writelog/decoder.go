@@ -1,0 +1,76 @@
+package writelog
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+)
+
+// Decoder decodes blocks. Their columns match the segment's, because the log accepts only
+// blocks of the current schema and a schema change ends the segment.
+type Decoder struct {
+	Fields []schema.Field
+	// Rejected holds the rejected records attached to the last block, which arrive as the record
+	// key.
+	Rejected RejectedRecords
+}
+
+// Decode implements ingest.Decoder for one block at a time. An unreadable block is rejected, which
+// leaves the segment with fewer rows than the cluster state records.
+func (d *Decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
+	out.Rejected, out.RecordRows, out.Rows.N = out.Rejected[:0], out.RecordRows[:0], 0
+	out.Runs = make([]column.Encoded, len(d.Fields))
+	for i := range d.Fields {
+		out.Runs[i].Values = column.New(d.Fields[i].Type, 0)
+	}
+	if len(records) == 0 {
+		return
+	}
+	d.Rejected = RejectedRecords{}
+	if tail := records[0].Key; len(tail) > 0 {
+		if err := json.Unmarshal(tail, &d.Rejected); err != nil {
+			out.Rejected = append(out.Rejected, ingest.Rejected{Reason: "could not decode the block's rejected records: " + err.Error()})
+		}
+	}
+	runs, n, err := d.DecodeBlock(records[0].Value)
+	if err != nil {
+		out.Rejected = append(out.Rejected, ingest.Rejected{Reason: err.Error()})
+	} else {
+		out.Runs, out.Rows.N = runs, n
+	}
+	out.RecordRows = append(out.RecordRows, uint32(out.Rows.N))
+}
+
+func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
+	runs, n, err := rowblock.Decode(data)
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(runs) != len(d.Fields) {
+		return nil, 0, fmt.Errorf("the block has %d columns, but the segment has %d", len(runs), len(d.Fields))
+	}
+	for i := range runs {
+		if f, t := &d.Fields[i], runs[i].Values.Type; t != f.Type {
+			return nil, 0, fmt.Errorf("column %q of the block has type %s, expected %s", f.Name, t, f.Type)
+		}
+	}
+	return runs, n, nil
+}
+
+// RejectedRecords describes stream records that produced no rows. It is appended to a block as
+// JSON, so that the segment that receives the block reports them.
+type RejectedRecords struct {
+	Count int
+	List  []segment.RowError // at most mutable.MaxErrors
+}
+
+func (r *RejectedRecords) Add(o RejectedRecords) {
+	r.Count += o.Count
+	r.List = append(r.List, o.List[:min(len(o.List), max(mutable.MaxErrors-len(r.List), 0))]...)
+}

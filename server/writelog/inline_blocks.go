@@ -1,0 +1,83 @@
+package writelog
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/blocks"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+)
+
+// Small writes are inlined in their commit, so at first they exist only in the Raft log and the
+// cluster state. flushInline writes them to local files with one sync and reports that, after which
+// the state can drop the data. The work is derived from the state, so it is safe to repeat after a
+// crash.
+
+// inlineFlushInterval is how often inline blocks are flushed. inlineReportTimeout limits the report
+// to the controller.
+const (
+	fileHeldInterval    = time.Second
+	inlineReportTimeout = 10 * time.Second
+)
+
+// RunInlineFlushLoop writes inline blocks to local files until the server closes.
+func (s *Store) RunInlineFlushLoop() {
+	for instance.Sleep(s.env.Ctx, fileHeldInterval) {
+		if err := s.fileHeld(); err != nil && s.env.Ctx.Err() == nil {
+			s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
+			s.env.Log.Warn("could not flush committed rows to files yet", "err", err)
+		}
+	}
+}
+
+func (s *Store) fileHeld() error {
+	var put []blocks.Block
+	told := &pb.KeepWrites{}
+	for id, t := range s.env.View.State().Tables {
+		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.env.Instance.Id) {
+			continue
+		}
+		list, below := inlineBlocks(t)
+		if below <= s.flushedUpTo(t) {
+			continue // only other replicas still have to flush
+		}
+		put = append(put, list...)
+		told.Kept = append(told.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
+	}
+	if len(told.Kept) == 0 {
+		return nil
+	}
+	if err := s.Blocks.Put(put...); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(s.env.Ctx, inlineReportTimeout)
+	defer cancel()
+	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: told}})
+	return err
+}
+
+// inlineBlocks returns a table's inline blocks and the sequence number after the last one.
+func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
+	for b := range t.Blocks(t.Partitions[api.WritePartition].GetHeldFrom()) {
+		if len(b.Data) > 0 {
+			out = append(out, blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: b.Data, Sum: b.Crc})
+			below = b.FirstSeq + b.Rows
+		}
+	}
+	return out, below
+}
+
+// flushedUpTo returns the sequence number up to which the state records this server's flushes.
+func (s *Store) flushedUpTo(t *clusterview.Table) uint64 {
+	for _, k := range t.Partitions[api.WritePartition].GetKept() {
+		if k.Server == s.env.Instance.Id {
+			return k.Below
+		}
+	}
+	return 0
+}

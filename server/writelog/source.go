@@ -1,0 +1,184 @@
+package writelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/blocks"
+	"github.com/alluviumdb/alluvium/server/instance"
+)
+
+// writeSource presents a table's write partition as a stream. Its records are the committed blocks
+// in the cluster state, and its offsets are row sequence numbers.
+type writeSource struct {
+	store *Store
+	table uint32
+}
+
+var _ ingest.Source = (*writeSource)(nil)
+
+// Partitions implements ingest.Source.
+func (w *writeSource) Partitions(context.Context) ([]ingest.Partition, error) {
+	return []ingest.Partition{{ID: api.WritePartition, Name: "writes"}}, nil
+}
+
+// Resolve implements ingest.Source: all starts are the first row.
+func (w *writeSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Offset, error) {
+	return ingest.Offset(api.WriteOffset(0)), nil
+}
+
+// Bounds implements ingest.Source.
+func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
+	t := w.store.env.View.State().Tables[w.table]
+	if t == nil {
+		return "", "", instance.ErrNoTable
+	}
+	first := t.Written()
+	for b := range t.Blocks(0) {
+		first = b.FirstSeq
+		break
+	}
+	return ingest.Offset(api.WriteOffset(first)), ingest.Offset(api.WriteOffset(t.Written())), nil
+}
+
+// Open implements ingest.Source.
+func (w *writeSource) Open(_ context.Context, _ uint32, at ingest.Position) (ingest.Reader, error) {
+	r := &writeReader{w: w, next: api.ParseWriteOffset(string(at.Offset))}
+	r.changed, r.cancel = w.store.env.View.Subscribe()
+	return r, nil
+}
+
+// FormatOffset implements ingest.Source.
+func (w *writeSource) FormatOffset(o ingest.Offset) string {
+	return api.WriteOffsetText(api.ParseWriteOffset(string(o)))
+}
+
+// ParseOffset implements ingest.Source.
+func (w *writeSource) ParseOffset(s string) (ingest.Offset, error) {
+	n, err := strconv.ParseUint(s, 10, 64)
+	return ingest.Offset(api.WriteOffset(n)), err
+}
+
+// Distance implements ingest.Source.
+func (w *writeSource) Distance(from, to ingest.Offset) int64 {
+	return int64(api.ParseWriteOffset(string(to)) - api.ParseWriteOffset(string(from)))
+}
+
+// RetentionMillis implements ingest.Source: blocks stay for as long as they are needed.
+func (w *writeSource) RetentionMillis(context.Context) (int64, error) { return -1, nil }
+
+// Close implements ingest.Source.
+func (w *writeSource) Close() error { return nil }
+
+// writeReader returns one committed block per batch, so the segment is published at every commit
+// boundary.
+type writeReader struct {
+	w       *writeSource
+	next    uint64
+	changed <-chan struct{}
+	cancel  func()
+	archive archiveReader
+}
+
+// Fetch implements ingest.Reader.
+func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
+	for {
+		t := r.w.store.env.View.State().Tables[r.w.table]
+		if t == nil {
+			return nil, instance.ErrNoTable
+		}
+		for b := range t.Blocks(r.next) {
+			return r.read(ctx, t, b)
+		}
+		if t.Written() > r.next {
+			return nil, r.outOfRange(t.Written())
+		}
+		r.archive.reset()
+		select {
+		case <-r.changed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// outOfRange returns the error for rows before from that no longer have blocks, because they are in
+// durable segments or lost.
+func (r *writeReader) outOfRange(from uint64) error {
+	return &ingest.OutOfRangeError{Wanted: ingest.Offset(api.WriteOffset(r.next)), Earliest: ingest.Offset(api.WriteOffset(from)),
+		Latest: ingest.Offset(api.WriteOffset(from)), Missing: int64(from - r.next)}
+}
+
+func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
+	written := t.Written()
+	if b.FirstSeq != r.next {
+		return nil, r.outOfRange(b.FirstSeq)
+	}
+	data, err := b.Data, error(nil)
+	if len(data) == 0 {
+		data, err = r.fetchBlock(ctx, t, b)
+		switch {
+		case errors.Is(err, ErrBlockLost):
+			return nil, r.lostRange(ctx, b)
+		case err != nil:
+			return nil, fmt.Errorf("rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
+		}
+	}
+	r.w.store.Blocks.Committed(b.Id)
+	r.next = b.FirstSeq + b.Rows
+	lag := int64(0)
+	if r.next < written {
+		lag = 1
+	}
+	at := ingest.Offset(api.WriteOffset(b.FirstSeq))
+	rows := max(len(data)-int(b.RefusedBytes), 0)
+	return &ingest.RawBatch{
+		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
+		Next: ingest.Offset(api.WriteOffset(r.next)), HighWatermark: ingest.Offset(api.WriteOffset(written)), Lag: lag,
+	}, nil
+}
+
+// blockSources returns the servers that may have a committed block: those that staged it, and then
+// the current replicas, which store the blocks that they fetch.
+func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
+	sources := slices.Clone(b.Servers)
+	for _, id := range t.WriteSegment().GetReplicas() {
+		if !slices.Contains(sources, id) {
+			sources = append(sources, id)
+		}
+	}
+	return sources
+}
+
+// fetchBlock returns the data of a committed block and makes sure that it is on this server's disk.
+// A replica that cannot store the block falls behind, so that it does not count as a copy. The
+// exception is the only replica that serves the segment, since queries have no other choice.
+func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
+	s := r.w.store
+	data, err := r.committedBlock(ctx, t, b)
+	if err != nil {
+		return nil, err
+	}
+	err = s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
+	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.OthersServe(seg) {
+		return nil, err
+	}
+	return data, nil
+}
+
+// Close implements ingest.Reader.
+func (r *writeReader) Close() error {
+	r.cancel()
+	r.archive.reset()
+	return nil
+}
+
+var _ ingest.Decoder = (*Decoder)(nil)

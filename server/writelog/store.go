@@ -1,0 +1,134 @@
+package writelog
+
+import (
+	"context"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/blocks"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
+)
+
+// sweepBlocksInterval is how often unneeded blocks are deleted.
+const sweepBlocksInterval = 10 * time.Second
+
+// Store holds the write blocks of a server and fetches missing ones. It is safe for
+// concurrent use.
+type Store struct {
+	env   *instance.Env
+	peers *peer.Pool
+	// Blocks holds the blocks on this server's disk. It is nil until the store is opened.
+	Blocks *blocks.Store
+}
+
+// NewStore returns a store that has yet to be opened.
+func NewStore(env *instance.Env, pool *peer.Pool) *Store {
+	return &Store{env: env, peers: pool}
+}
+
+// Source returns a table's write partition as a stream.
+func (s *Store) Source(table uint32) ingest.Source { return &writeSource{s, table} }
+
+// Close closes the block files, if they were opened.
+func (s *Store) Close() error {
+	if s.Blocks == nil {
+		return nil
+	}
+	return s.Blocks.Close()
+}
+
+// Open opens the block files. It must be called before the store is used.
+func (s *Store) Open() (err error) {
+	s.Blocks, err = blocks.Open(s.env.FS, filepath.Join(s.env.DataDir, "blocks"))
+	return err
+}
+
+// StageBlock durably stores a block of rows ahead of its commit. It fails if the checksum is wrong
+// or the server is draining.
+func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
+	if s.env.Draining.Load() {
+		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.env.Instance.Id)
+	}
+	if got := blocks.Sum(data); got != b.GetCrc() {
+		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", b.GetId(), got, b.GetCrc())
+	}
+	return s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
+}
+
+// RunSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,
+// and those that expired uncommitted.
+func (s *Store) RunSweepLoop() {
+	for instance.Sleep(s.env.Ctx, sweepBlocksInterval) {
+		s.sweepBlocks()
+	}
+}
+
+func (s *Store) sweepBlocks() {
+	if s.Blocks.Len() > 0 {
+		// The extra hour allows for clock skew.
+		s.Blocks.Sweep(s.wantedBlocks, s.env.Now().Add(-api.StagedFor-time.Hour))
+	}
+}
+
+// wantedBlocks returns the committed blocks whose segments are not durable yet. known is false if
+// the view is stale.
+func (s *Store) wantedBlocks() (wanted map[string]bool, known bool) {
+	st := s.env.View.State()
+	if !st.Synced || s.env.View.Stale() != 0 {
+		return nil, false
+	}
+	wanted = map[string]bool{}
+	for _, t := range st.Tables {
+		for b := range t.Blocks(0) {
+			wanted[b.Id] = true
+		}
+	}
+	return wanted, true
+}
+
+// Wipe drops all unneeded blocks and compacts the files, so that their bytes leave the disk.
+func (s *Store) Wipe(st *clusterview.State) error {
+	s.sweepBlocks()
+	s.Blocks.DropWhere(neverCommitted(st))
+	return s.Blocks.Compact()
+}
+
+// HasBlocks reports whether this server can rebuild a write segment without other servers.
+func (s *Store) HasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
+	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
+	for b := range t.Blocks(next) {
+		if next >= end || b.FirstSeq != next {
+			break
+		}
+		if len(b.Data) == 0 {
+			if _, err := s.Blocks.Get(b.Id); err != nil {
+				return false
+			}
+		}
+		next += b.Rows
+	}
+	return next >= end || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE
+}
+
+// neverCommitted returns a predicate for blocks that can no longer be committed: those staged
+// before their table's fence, and those of dropped tables. Table IDs increase, so an unknown ID
+// below a known one was dropped.
+func neverCommitted(st *clusterview.State) func(id string, staged time.Time) bool {
+	newest := uint32(0)
+	for id := range st.Tables {
+		newest = max(newest, id)
+	}
+	return func(id string, staged time.Time) bool {
+		table := api.TableOfBlock(id)
+		if t := st.Tables[table]; t != nil {
+			return staged.UnixMicro() < t.Partitions[api.WritePartition].GetStagedFromMicros()
+		}
+		return table != 0 && table < newest
+	}
+}

@@ -87,7 +87,7 @@ type Consumer struct {
 
 	commitRequest commitRequest // see hasRowsBeforeRequest
 
-	unmatched int // fields of the decoder that rt.fields has seen
+	unmatched int // fields of the decoder that rt.Fields has seen
 
 	// other is a previously consumed stream that the source has reported again since otherSince.
 	other      string

@@ -1,3 +1,10 @@
+// Package consume reads stream partitions into consuming segments. It discovers partitions,
+// journals rows, agrees with the other replicas on where each segment ends, and handles offset gaps
+// and operator requests. Package lifecycle takes over once a segment has ended.
+//
+// Lock order: tableRuntime.mu comes first, because a source may deliver events while it is being
+// opened. tableRuntime.healthMu, Service.mu and Consumer.mu may follow it, and are never held
+// together.
 package consume
 
 import (
@@ -174,12 +181,14 @@ func (s *Service) removeConsumer(c *Consumer) {
 	}
 }
 
+// Consumer returns the consumer of a segment, or nil.
 func (s *Service) Consumer(name string) *Consumer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.consumers[name]
 }
 
+// All returns the running consumers in no particular order.
 func (s *Service) All() []*Consumer {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,3 +1,6 @@
+// Package executor runs query fragments on a server. It waits until the server has caught up with
+// the broker, acquires the segments, applies the filters of package visibility, runs the leaf with
+// query/exec, and sends the rows to the broker or to other servers.
 package executor
 
 import (

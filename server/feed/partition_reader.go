@@ -36,7 +36,7 @@ type partitionReader struct {
 	other      string
 	otherSince time.Time
 	ended      atomic.Bool // the partition has no more records
-	unmatched  int         // fields of the decoder that the table's fieldUsage has seen
+	unmatched  int         // fields of the decoder that the table's FieldUsage has seen
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition.

@@ -1,3 +1,14 @@
+// Package feed ingests the stream of a table that SQL also writes to: a temporal table or a
+// writable upsert table. Such a table needs one order over all its rows. One replica, the feeder,
+// therefore reads every partition and commits micro-batches to the table's write partition, just as
+// a broker commits SQL writes.
+//
+// The election of the feeder is best effort, and two feeders at once are safe. Each commit names
+// its offset ranges, and the Raft log accepts it only if they start where the previous commit
+// ended. A feeder whose commit is rejected restarts from the committed offsets.
+//
+// feeder.staging is held during block I/O, and feedStatus.mu only for bookkeeping. They are never
+// held together.
 package feed
 
 import (

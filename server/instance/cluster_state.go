@@ -67,6 +67,7 @@ func (e *Env) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.S
 // ProposeTimeout limits one proposal to the controller.
 const ProposeTimeout = 3 * time.Second
 
+// Assigned reports whether this server is one of the replicas of seg.
 func (e *Env) Assigned(seg *pb.Segment) bool {
 	return slices.Contains(seg.Replicas, e.Instance.Id)
 }

@@ -1,3 +1,7 @@
+// Package instance is the environment that the components of a server share: its identity, its view
+// of the cluster state, the layout of its data directory, its health, and its background tasks. The
+// package knows none of the components. No other server lock is acquired while one of its locks is
+// held.
 package instance
 
 import (

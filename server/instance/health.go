@@ -14,6 +14,7 @@ type HealthBoard struct {
 	m  map[string]string
 }
 
+// Set records the status of a component.
 func (h *HealthBoard) Set(name, state string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -23,12 +24,14 @@ func (h *HealthBoard) Set(name, state string) {
 	h.m[name] = state
 }
 
+// Remove stops reporting a component.
 func (h *HealthBoard) Remove(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.m, name)
 }
 
+// Snapshot returns a copy of all statuses, which the caller may modify.
 func (h *HealthBoard) Snapshot() map[string]string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -7,8 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/journal"
 )
 
+// SegmentDir returns the root directory of segment files.
 func (e *Env) SegmentDir() string { return filepath.Join(e.DataDir, "segments") }
 
+// KeysDir returns the directory of primary-key checkpoints.
 func (e *Env) KeysDir() string { return filepath.Join(e.DataDir, "keys") }
 
 // JournalDir returns the directory of a consuming segment's journal.
@@ -16,6 +18,7 @@ func (e *Env) JournalDir(tableID uint32, name string) string {
 	return filepath.Join(e.ConsumingDir(), strconv.Itoa(int(tableID)), name)
 }
 
+// ConsumingDir returns the root directory of journals.
 func (e *Env) ConsumingDir() string { return filepath.Join(e.DataDir, "consuming") }
 
 // RemoveJournal deletes a segment's journal.

@@ -14,6 +14,7 @@ func NewRows(types ...schema.Type) *column.Batch {
 	return b
 }
 
+// AppendRow appends a row to a system table's batch. Each value is a string, an int64 or a float64.
 func AppendRow(b *column.Batch, values ...any) {
 	for i, v := range values {
 		switch x := v.(type) {

@@ -53,6 +53,7 @@ const (
 	lastRetry  = 15 * time.Second
 )
 
+// End releases a name that Begin claimed. An error starts or extends its backoff.
 func (t *TaskSet) End(name string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,6 +96,7 @@ func (t *TaskSet) ClearStep(name, step string) bool {
 	return true
 }
 
+// Busy reports whether a task is running.
 func (t *TaskSet) Busy(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -189,6 +191,7 @@ func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
 	})
 }
 
+// TaskFailed counts and logs the failure of a task.
 func (e *Env) TaskFailed(name string, err error) {
 	step := StepOf(err)
 	e.Metrics.StepErrors.WithLabelValues(step).Inc()

@@ -122,7 +122,7 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 func (s *Service) handlePublishError(seg *pb.Segment, err error) error {
 	now := s.env.View.State().Segment(seg.TableId, seg.Name)
 	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.OthersServe(now)) {
-		s.Quarantine(seg.Name, err)
+		s.quarantine(seg.Name, err)
 	}
 	return err
 }

@@ -55,7 +55,7 @@ func (s *Service) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.S
 	}
 	switch {
 	case errors.Is(err, segment.ErrCorrupt):
-		s.Quarantine(seg.Name, err)
+		s.quarantine(seg.Name, err)
 	case err != nil && !errors.Is(err, fs.ErrNotExist): // the scrubber restores a missing file
 		return instance.StepFailed(metrics.StepLoad, err)
 	}

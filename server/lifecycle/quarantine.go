@@ -19,7 +19,7 @@ func (s *Service) Recheck(ctx context.Context, seg *pb.Segment) error {
 	defer release()
 	err = s.CheckFile(seg)
 	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-		s.Quarantine(seg.Name, err)
+		s.quarantine(seg.Name, err)
 		return nil
 	}
 	return err
@@ -47,9 +47,9 @@ func (s *Service) quarantineFile(seg *pb.Segment, cause error) {
 	}
 }
 
-// Quarantine takes a segment that appears corrupt out of service. The reconcile loop then reloads
+// quarantine takes a segment that appears corrupt out of service. The reconcile loop then reloads
 // it, from another source if the committed file is damaged.
-func (s *Service) Quarantine(name string, cause error) {
+func (s *Service) quarantine(name string, cause error) {
 	h := s.segments.Get(name)
 	if h == nil || h.RemoteForm() != nil {
 		return
@@ -74,7 +74,7 @@ func (s *Service) Quarantine(name string, cause error) {
 func (s *Service) QuarantineCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
-			s.Quarantine(seg.Metadata().Name, cause)
+			s.quarantine(seg.Metadata().Name, cause)
 		}
 	}
 }

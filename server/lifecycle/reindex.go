@@ -76,7 +76,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	}
 	if _, err := build.Segment(ctx, s.env.FS, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}, Format: s.env.SegmentFormat()}); err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
-			s.Quarantine(seg.Name, err)
+			s.quarantine(seg.Name, err)
 		}
 		return nil, err
 	}

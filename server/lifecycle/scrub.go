@@ -315,7 +315,7 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 // mapping or downloaded. A corrupt file is quarantined and reloaded.
 func (s *Service) repairFile(ctx context.Context, c *scrubTarget, cause error) error {
 	if !c.missing {
-		s.Quarantine(c.seg.Name, cause)
+		s.quarantine(c.seg.Name, cause)
 		return s.load(ctx, c.t, c.seg)
 	}
 	err := s.restoreMapped(c.seg)

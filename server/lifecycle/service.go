@@ -1,3 +1,9 @@
+// Package lifecycle manages a segment from its end to its deletion: it builds, commits, uploads,
+// loads, warms, reindexes, tiers, scrubs and removes segment files.
+//
+// The reconcile loop calls NextStep for each segment and runs the result as a task. Every step is
+// derived from the cluster state and the segment's handle, so a failed or interrupted step is
+// simply run again. The package's mutexes are never held together.
 package lifecycle
 
 import (

@@ -137,7 +137,7 @@ func (s *Service) verify(seg *pb.Segment) error {
 		return err
 	case crc != seg.Crc:
 		err := segment.Corruptf("file of segment %s has checksum %08x, expected %08x", seg.Name, crc, seg.Crc)
-		s.Quarantine(seg.Name, err)
+		s.quarantine(seg.Name, err)
 		return err
 	}
 	h.Verified.Store(true)

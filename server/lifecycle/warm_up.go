@@ -191,7 +191,7 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 			return
 		}
 		if err := touch(held, id); errors.Is(err, segment.ErrCorrupt) {
-			s.Quarantine(h.Name, err)
+			s.quarantine(h.Name, err)
 			return
 		}
 	}

@@ -1,3 +1,5 @@
+// Package metrics defines the Prometheus metrics that several components of a server update. A
+// metric that is computed at scrape time lives with its component.
 package metrics
 
 import (
@@ -83,6 +85,7 @@ func (m *Metrics) DeleteTable(table string) {
 	}
 }
 
+// New creates the collectors and registers them with reg, unless it is nil.
 func New(reg prometheus.Registerer) *Metrics {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_server_" + name, Help: help}, labels)

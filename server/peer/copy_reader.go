@@ -16,6 +16,7 @@ const RowsFile = "rows"
 // ReplicaLag is how far a healthy replica may be behind another.
 const ReplicaLag = 500 * time.Millisecond
 
+// ErrFewerRows is returned when a probed replica lacks rows.
 var ErrFewerRows = errors.New("its copy has fewer rows")
 
 // RequireRows reads a probe response and returns ErrFewerRows if the replica is consuming and has

@@ -1,3 +1,5 @@
+// Package peer connects a server to other servers, and implements the CopySegment file transfer
+// with which they copy segment files and journals and probe each other's replicas.
 package peer
 
 import (
@@ -51,6 +53,7 @@ func (p *Pool) Client(addr string) (pb.ServerClient, error) {
 	return pb.NewServerClient(c), nil
 }
 
+// Close closes all connections.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,6 +109,8 @@ func (p *Pool) CopyFromAny(ctx context.Context, r *pb.CopySegmentRequest, server
 	return errors.Join(errs...)
 }
 
+// CopyFrom sends r to one server and passes the response to fetch. The reader is valid only during
+// that call.
 func (p *Pool) CopyFrom(ctx context.Context, in *pb.Instance, r *pb.CopySegmentRequest, fetch func(*CopyReader) error) error {
 	client, err := p.Client(in.GrpcAddr)
 	if err != nil {
@@ -163,6 +168,8 @@ func (p *Pool) writeJournalFile(path string, r io.Reader) error {
 // chunkBytes is the size of the messages in which files are sent.
 const chunkBytes = 256 << 10
 
+// SendFile sends the local file at path in chunks, under the given name. It returns api.ErrNotFound
+// if the file cannot be opened.
 func (p *Pool) SendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {
 	f, err := p.env.FS.Open(path)
 	if err != nil {

@@ -44,6 +44,7 @@ func (k *Partition) checkpointName() string {
 	return fmt.Sprintf("%d-%d%s", k.id.table, k.id.partition, checkpointSuffix)
 }
 
+// CheckpointPath returns the path of the current checkpoint file.
 func (k *Partition) CheckpointPath() string {
 	return filepath.Join(k.env.KeysDir(), k.checkpointName())
 }

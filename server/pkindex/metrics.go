@@ -12,6 +12,7 @@ type keyMetrics struct {
 	keys, bytes, total *prometheus.Desc
 }
 
+// NewCollector returns a collector of the index sizes in s.
 func NewCollector(s *Set) prometheus.Collector {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_keys"+name, help, []string{"table"}, nil)

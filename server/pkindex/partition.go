@@ -283,6 +283,7 @@ func (k *Partition) setFirstRow(row uint64) {
 	k.Index().Begin(row)
 }
 
+// ErrBehind is returned when a partial upsert needs rows that are not indexed yet.
 var ErrBehind = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
 // IndexBefore builds a separate index of exactly the rows before row. The caller must close it.

@@ -1,3 +1,13 @@
+// Package pkindex maintains the primary-key index (segment/upsert) of each upsert or dedup
+// partition. The index records which row is the current version of each key.
+//
+// An index is derived state. It is built by replaying the partition's rows in order, from consuming
+// and sealed segments alike, and a consumer, a query or a background task may advance it. On
+// startup it is loaded from a checkpoint if there is one. A segment is not served until its rows
+// are indexed.
+//
+// Lock order: Set.mu, Partition.work, the upsert.Index's own lock, and then Partition.mu or the
+// locks of package segstore. Under Set.mu, Partition.work is only ever tried.
 package pkindex
 
 import (
@@ -196,6 +206,7 @@ func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
 	return gone
 }
 
+// Close closes all indexes. Their users must have stopped.
 func (s *Set) Close() { s.retain(nil) }
 
 // bytes returns the memory that the indexes of this server hold.

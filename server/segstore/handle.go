@@ -50,8 +50,8 @@ type Handle struct {
 	HandedOver atomic.Bool
 	// Keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	Keys KeyIndex
-	// Superseded counts the rows that keys hides from queries. supersededCount is the result that it
-	// was taken from; only countSupersededRows uses it.
+	// Superseded counts the rows that Keys hides from queries. supersededCount is the result that it
+	// was taken from; only CountSuperseded uses it.
 	Superseded      atomic.Uint64
 	supersededCount upsert.SupersededCount
 	// Journal is set if the segment was consumed or replayed on this server.
@@ -181,6 +181,7 @@ func (h *Handle) SetFile(file *immutable.Segment) bool {
 	return true
 }
 
+// SetState sets the reported state and error.
 func (h *Handle) SetState(state string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -262,6 +263,7 @@ func (h *Handle) ReportedState(state string) string {
 	return state
 }
 
+// CountSuperseded updates h.Superseded. h.Keys must be set, and only one goroutine may call it.
 func (h *Handle) CountSuperseded() {
 	seg, ok := h.Acquire()
 	if !ok {
@@ -315,6 +317,7 @@ func (h *Handle) RemoteForm() *immutable.Remote {
 	return h.remote
 }
 
+// StorageClass returns the storage class of the segment's object, or "" if unknown.
 func (h *Handle) StorageClass() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

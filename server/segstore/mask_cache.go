@@ -13,6 +13,7 @@ type mask struct {
 	seg   *segment.Masked
 }
 
+// CachedMask returns the cached delete mask of file as of a log index, or nil.
 func (h *Handle) CachedMask(file segment.Segment, index uint64) *segment.Masked {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -26,6 +27,7 @@ func (h *Handle) CachedMask(file segment.Segment, index uint64) *segment.Masked 
 // maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
+// CacheMask caches a delete mask, provided that file is the segment's current file or remote form.
 func (h *Handle) CacheMask(file segment.Segment, index uint64, masked *segment.Masked) {
 	m := &mask{file, index, masked}
 	h.mu.Lock()

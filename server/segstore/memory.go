@@ -33,4 +33,5 @@ func (m *Memory) ShouldSeal() bool {
 	return held > m.Budget() && m.Pending.Load() <= held/2
 }
 
+// OverHardLimit reports whether consumers must pause.
 func (m *Memory) OverHardLimit() bool { return m.Held.Load() > m.hardLimit() }

@@ -1,3 +1,8 @@
+// Package segstore holds the segments that are open on a server. Consumers and lifecycle tasks
+// change the form of a segment through its Handle, and queries acquire reference-counted snapshots
+// from the Set. The package also accounts for the memory of unbuilt segments.
+//
+// Lock order: Handle.mu, then EncryptedFile.mu. Set.mu is never held together with either.
 package segstore
 
 import (
@@ -34,16 +39,19 @@ type Set struct {
 	RowWaiters atomic.Int32
 }
 
+// NewSet returns an empty set.
 func NewSet() *Set {
 	return &Set{m: map[string]*Handle{}, changed: make(chan struct{})}
 }
 
+// Get returns the handle of a segment, or nil.
 func (s *Set) Get(name string) *Handle {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.m[name]
 }
 
+// Add registers a handle and wakes the queries that wait for segments.
 func (s *Set) Add(h *Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,6 +108,7 @@ func (s *Set) All() []*Handle {
 	return out
 }
 
+// Close drops all handles.
 func (s *Set) Close() {
 	for _, h := range s.All() {
 		s.Remove(h.Name)
@@ -171,6 +180,7 @@ func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-cha
 	return segs, grown, nil
 }
 
+// ReleaseAll releases acquired segments.
 func ReleaseAll(segs []segment.Segment) {
 	for _, s := range segs {
 		s.Release()

@@ -32,6 +32,7 @@ type RateMeter struct {
 	n      int64
 }
 
+// Add counts n events.
 func (r *RateMeter) Add(now time.Time, n int64) {
 	r.n += n
 	if r.at.IsZero() {
@@ -44,6 +45,7 @@ func (r *RateMeter) Add(now time.Time, n int64) {
 	}
 }
 
+// PerSecond returns the rate, which decays while no events are added.
 func (r *RateMeter) PerSecond(now time.Time) float64 {
 	if r.weight == 0 {
 		return 0

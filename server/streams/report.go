@@ -39,6 +39,7 @@ func SampleOf(t *schema.Table, rec *ingest.Record) string {
 // IsBacklog reports whether a batch is far from the end of its partition.
 func IsBacklog(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
 
+// Latest returns the later of two times.
 func Latest(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b

@@ -1,3 +1,6 @@
+// Package streams holds what packages consume and feed both need to read a table's stream:
+// connecting, start positions, rate limits, lag measurement, and the consumer states that are
+// reported.
 package streams
 
 import (

@@ -12,6 +12,7 @@ type usageMetrics struct {
 	calls, throttled, dollars, bytes, shards *prometheus.Desc
 }
 
+// NewUsageCollector returns a collector of the billable stream usage that read reports.
 func NewUsageCollector(read func() []ingest.Usage) prometheus.Collector {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_stream_"+name, help, append([]string{"stream"}, labels...), nil)

@@ -1,52 +1,22 @@
 package visibility
 
 import (
-	"context"
 	"errors"
-	"log/slog"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
-	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
-
-// fixedState is a controller whose state never changes.
-type fixedState struct {
-	api.Controller
-	snapshot *pb.WatchEvent
-}
-
-func (c fixedState) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
-	if err := f(c.snapshot); err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func viewOf(t *testing.T, snapshot *pb.WatchEvent) *clusterview.View {
-	t.Helper()
-	view := clusterview.New("server", slog.New(slog.DiscardHandler))
-	var wg sync.WaitGroup
-	wg.Go(func() { view.Run(t.Context(), fixedState{snapshot: snapshot}) })
-	t.Cleanup(wg.Wait)
-	if _, err := view.WaitFor(t.Context(), func(st *clusterview.State) bool { return st.Synced }); err != nil {
-		t.Fatal(err)
-	}
-	return view
-}
 
 // The first segment ends after three of five rows, and rows 1 and 3 are dead. The server's state and
 // its consumer learn of the end at different times.
@@ -88,7 +58,7 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 			for _, seg := range tc.state {
 				changes = append(changes, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 			}
-			s := &deletedFilter{env: &instance.Env{Config: instance.Config{View: viewOf(t, &pb.WatchEvent{Index: 2, Snapshot: true, SnapshotEnd: true, Changes: changes})}}}
+			s := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...)}
 			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, Dead: 1}}
 			segs, err := s.maskDeleted(f, []segment.Segment{tc.seg})
 			var missing *segstore.MissingError

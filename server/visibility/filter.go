@@ -1,3 +1,7 @@
+// Package visibility decides which rows of its segments a fragment sees. Each rule is a Filter:
+// superseded upsert rows, deleted rows, rows newer than the snapshot, and the versions of a
+// temporal table. Uncommitted supplies the additional rows that the fragment's own transaction has
+// written.
 package visibility
 
 import (

@@ -47,6 +47,8 @@ func (d *Decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.RecordRows = append(out.RecordRows, uint32(out.Rows.N))
 }
 
+// DecodeBlock returns the columns and row count of a block. It fails unless the column types match
+// d.Fields.
 func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
 	runs, n, err := rowblock.Decode(data)
 	if err != nil {
@@ -70,6 +72,7 @@ type RejectedRecords struct {
 	List  []segment.RowError // at most mutable.MaxErrors
 }
 
+// Add appends o, keeping the full count but only the first mutable.MaxErrors records.
 func (r *RejectedRecords) Add(o RejectedRecords) {
 	r.Count += o.Count
 	r.List = append(r.List, o.List[:min(len(o.List), max(mutable.MaxErrors-len(r.List), 0))]...)

@@ -21,21 +21,21 @@ import (
 // inlineFlushInterval is how often inline blocks are flushed. inlineReportTimeout limits the report
 // to the controller.
 const (
-	fileHeldInterval    = time.Second
+	inlineFlushInterval = time.Second
 	inlineReportTimeout = 10 * time.Second
 )
 
 // RunInlineFlushLoop writes inline blocks to local files until the server closes.
 func (s *Store) RunInlineFlushLoop() {
-	for instance.Sleep(s.env.Ctx, fileHeldInterval) {
-		if err := s.fileHeld(); err != nil && s.env.Ctx.Err() == nil {
+	for instance.Sleep(s.env.Ctx, inlineFlushInterval) {
+		if err := s.flushInline(); err != nil && s.env.Ctx.Err() == nil {
 			s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
 			s.env.Log.Warn("could not flush committed rows to files yet", "err", err)
 		}
 	}
 }
 
-func (s *Store) fileHeld() error {
+func (s *Store) flushInline() error {
 	var put []blocks.Block
 	told := &pb.KeepWrites{}
 	for id, t := range s.env.View.State().Tables {

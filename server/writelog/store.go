@@ -1,3 +1,9 @@
+// Package writelog stores the blocks of rows that SQL statements and feeders write, and presents a
+// table's committed blocks as a stream.
+//
+// A writer stages blocks on servers and commits them with one Raft entry, which assigns their row
+// numbers. An ordinary consumer then reads the table's write partition, so replication, sealing and
+// merging work as they do for streams. A block is kept until its segment is in the deep store.
 package writelog
 
 import (

@@ -1,0 +1,119 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+	"github.com/alluviumdb/alluvium/segment/journal"
+	"github.com/alluviumdb/alluvium/server/feed"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/peer"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/servertest"
+)
+
+// startReplica starts a consumer on server id and waits until it has read its stream of n records.
+// Server "a" is reachable at addr. It must run in virtual time.
+func startReplica(t *testing.T, id, addr string, n int) *Consumer {
+	t.Helper()
+	stream := servertest.NewStream(1)
+	stream.Add(0, slices.Repeat([]string{`{"n":1}`}, n)...)
+	start, err := stream.ParseOffset("0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	seg := &pb.Segment{
+		Name: "s", TableId: instancetest.TableID, SchemaVersion: 1, Status: pb.SegmentStatus_SEGMENT_CONSUMING,
+		StartOffset: []byte(start), Replicas: []string{"a", "b"}, CreatedMicros: time.Now().UnixMicro(),
+	}
+	env := instancetest.NewEnv(t, id, instancetest.Table(""),
+		&pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: seg.TableId, Stream: "known", Opened: true}}},
+		&pb.Change{Entity: &pb.Change_Segment{Segment: seg}},
+		&pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "a", Role: pb.Role_ROLE_SERVER, GrpcAddr: addr}}})
+	set, pool := segstore.NewSet(), peer.NewPool(env, api.DialOptions("", api.Over(memnet.Dial)))
+	t.Cleanup(pool.Close)
+	set.Memory.Limit.Store(1 << 30)
+	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil, time.Hour), Config{
+		DiscoveryInterval: time.Hour, StuckAfter: time.Hour,
+		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
+			return stream, nil, nil
+		},
+	})
+	table := env.View.State().Tables[seg.TableId]
+	s.EnsureTable(table)
+	s.StartConsumer(table, seg)
+	synctest.Wait()
+	c := s.Consumer(seg.Name)
+	if r := c.Describe(); r.Rows != uint64(n) {
+		t.Fatalf("got the report %v, want %d rows", r, n)
+	}
+	return c
+}
+
+// journalServer serves the journal of a consumer to other replicas.
+type journalServer struct {
+	pb.UnimplementedServerServer
+	c *Consumer
+}
+
+func (s journalServer) CopySegment(r *pb.CopySegmentRequest, out grpc.ServerStreamingServer[pb.CopySegmentChunk]) error {
+	if err := s.c.FlushJournal(); err != nil {
+		return err
+	}
+	dir := s.c.env.JournalDir(r.TableId, r.Segment)
+	names, err := s.c.env.FS.List(dir)
+	for _, name := range names {
+		if journal.IsFile(name) {
+			err = errors.Join(err, s.c.svc.peers.SendFile(filepath.Join(dir, name), name, out.Send))
+		}
+	}
+	return err
+}
+
+// Queries may have seen more rows than a copied journal has, so the next consumer inherits the
+// watermark.
+func TestWatermarkSurvivesJournalCopy(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l, g := memnet.Listen(), grpc.NewServer()
+		pb.RegisterServerServer(g, journalServer{c: startReplica(t, "a", "", 100)})
+		go g.Serve(l)
+		defer g.Stop()
+
+		c := startReplica(t, "b", l.Addr().String(), 40) // its goroutine waits for records
+		c.watermark = &watermark{seq: 200}
+		if !c.copyJournalFromPeer(t.Context()) {
+			t.Fatal("the journal was not copied")
+		}
+		if w := c.rt.watermarks.take(0); w == nil || w.seq != 200 {
+			t.Errorf("the next consumer gets the watermark %v, want 200", w)
+		}
+	})
+}
+
+// A consumer whose segment moves away while it fetches rows from a peer raises no alarm.
+func TestCanceledConsumerReportsNoGap(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startReplica(t, "a", "", 10)
+		c.svc.StopConsumer(c.Name())
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		c.stop(ctx, c.table, errors.New("rows are missing"))
+		if status, ok := c.env.Health.Snapshot()[c.gapKey()]; ok {
+			t.Errorf("health reports %q", status)
+		}
+	})
+}

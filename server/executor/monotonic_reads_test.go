@@ -1,0 +1,60 @@
+package executor
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+type fakeConsumers struct {
+	Consumers
+	atEnd func() bool
+}
+
+func (c fakeConsumers) AtEnd(uint32, uint32, time.Time) bool { return c.atEnd() }
+
+// The replica has 150 rows, and another one has served 170.
+func TestAcquireBelowWatermark(t *testing.T) {
+	for _, tc := range []struct {
+		name     string
+		atEnd    bool
+		arriving int    // rows that arrive while the query checks for the end of the stream
+		want     uint64 // 0 for a MissingError
+	}{
+		{"rows arrive with the end of the stream", true, 20, 170},
+		{"stream has lost the rows", true, 0, 150},
+		{"replica lags", false, 0, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				env, set := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
+				live := instancetest.Consuming(t, env, set, "s", 0)
+				instancetest.Append(t, live, make([]int64, 150)...)
+				consumers := fakeConsumers{atEnd: func() bool {
+					instancetest.Append(t, live, make([]int64, tc.arriving)...)
+					return tc.atEnd
+				}}
+				s := New(env, set, nil, writelog.NewStore(env, nil), consumers, nil, Config{})
+				segs, shown, err := s.acquireMonotonic(t.Context(), &plan.Fragment{
+					Leaf:     &plan.Leaf{Table: &schema.Table{ID: instancetest.TableID}},
+					Segments: []string{"s"}, Consuming: []string{"s"}, Seen: []plan.SnapshotMark{{Seq: 170}},
+				})
+				defer segstore.ReleaseAll(segs)
+				var missing *segstore.MissingError
+				if tc.want == 0 && errors.As(err, &missing) {
+					return
+				}
+				if err != nil || shown[0].Rows != tc.want {
+					t.Errorf("got %+v, %v; want %d rows", shown, err, tc.want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,55 @@
+package pkindex
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+func newPartition(t *testing.T) (*Partition, *mutable.Segment) {
+	env, segments := instancetest.NewEnv(t, "a", instancetest.Table(`,"upsertConfig":{"mode":"FULL"}`)), segstore.NewSet()
+	s := NewSet(env, segments, nil)
+	t.Cleanup(s.Close)
+	instancetest.Append(t, instancetest.Consuming(t, env, segments, "first", 0), 1, 2, 1)
+	live := instancetest.Consuming(t, env, segments, "second", 3)
+	instancetest.Append(t, live, 2, 3)
+	return s.ForPartition(env.View.State().Tables[instancetest.TableID].Def, 0), live
+}
+
+func TestRowsAreIndexedInOrder(t *testing.T) {
+	k, live := newPartition(t)
+	check := func(when string, want uint64) {
+		t.Helper()
+		if got := k.Index().Next(); got != want {
+			t.Fatalf("%s: indexed %d rows, want %d", when, got, want)
+		}
+	}
+	k.TryAdvance(live)
+	check("without the first segment", 0)
+	if err := k.CatchUp(t.Context(), 3); err != nil {
+		t.Fatal(err)
+	}
+	k.LockIndex()
+	k.TryAdvance(live)
+	k.UnlockIndex()
+	check("while locked", 3)
+	k.TryAdvance(live)
+	k.RewindTo(5)
+	check("after a consumer resumed at the end", 5)
+	k.RewindTo(4)
+	check("after a consumer rewound", 0)
+}
+
+// A nil *Partition in Handle.Keys would be a non-nil interface.
+func TestAppendOnlyTableHasNoIndex(t *testing.T) {
+	env, segments := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
+	instancetest.Consuming(t, env, segments, "s", 9)
+	h := segments.Get("s")
+	k := NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
+	if k != nil || !h.Indexed(&pb.Segment{FirstSeq: 9}) {
+		t.Error("the segment waits for a primary-key index")
+	}
+}

@@ -169,8 +169,8 @@ func (s *Server) Close() error {
 	s.sealed.SaveHotColumns(true)
 	s.peers.Close()
 	s.consumers.Close()
+	s.segments.Close() // first, because segments pin the primary-key indexes
 	s.keys.Close()
-	s.segments.Close()
 	s.cache.Close()
 	return s.writes.Close()
 }

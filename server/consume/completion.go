@@ -31,11 +31,12 @@ func (c *Consumer) NotifyEnded(seg *pb.Segment) {
 // completeIfEnded completes the segment if its end offset is known. It returns false if there is no
 // end yet or the consumer still has to reach it.
 func (c *Consumer) completeIfEnded() bool {
-	f := c.endedSeg.Load()
-	if f == nil {
-		f = c.goal
+	if f := c.endedSeg.Load(); f != nil {
+		return c.applyEnd(&pb.EndSegmentResponse{Ended: f}, "observed")
 	}
-	return f != nil && c.applyEnd(&pb.EndSegmentResponse{Ended: f}, "observed")
+	// The cluster view lags behind the controller's response, so only the response names the next
+	// segment. Without that name, queries would take this segment for the end of the partition.
+	return c.goal != nil && c.applyEnd(&pb.EndSegmentResponse{Ended: c.goal, Next: c.goalNext}, "observed")
 }
 
 // observedDurable is completeIfEnded for a segment that the view already shows in the deep store, which
@@ -59,7 +60,7 @@ func (c *Consumer) applyEnd(res *pb.EndSegmentResponse, reason string) bool {
 		if c.goal == nil {
 			c.goalSet = time.Now()
 		}
-		c.goal = end
+		c.goal, c.goalNext = end, res.Next
 		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.svc.CatchUpTime {
 			return false
 		}
@@ -85,7 +86,7 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 	var left *carryOver
 	if err == nil {
 		left = c.carryOver(view.Position(), next)
-		c.h.Seal(view, c.svc.nameIfAssigned(next))
+		c.h.Seal(view, next.GetName())
 	} else {
 		c.env.Log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
 		c.svc.segments.Remove(end.Name)
@@ -171,12 +172,4 @@ func (s *Service) neighbor(seg *pb.Segment, sequence uint64) *pb.Segment {
 		}
 	}
 	return nil
-}
-
-// nameIfAssigned returns the name of seg if it is assigned to this server, and "" otherwise.
-func (s *Service) nameIfAssigned(seg *pb.Segment) string {
-	if seg == nil || !s.env.Assigned(seg) {
-		return ""
-	}
-	return seg.Name
 }

@@ -67,6 +67,7 @@ type Consumer struct {
 	refillTo  uint64      // see beginRefill
 	watermark *watermark  // nil if the segment is queryable
 	goal      *pb.Segment // the ended segment, while the consumer catches up to its end
+	goalNext  *pb.Segment // the successor of goal, if the controller's response named one
 	goalSet   time.Time
 	dueSince  time.Time // when the consumer began deferring to other replicas
 	// proposals are the proposed end offsets, any of which may have won.

@@ -34,6 +34,9 @@ type Partition struct {
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
 	lateRowsDue atomic.Int64
+	// pins counts the segments that refer to this index. A segment can outlive its assignment to
+	// this server and then be assigned again, so the index stays open while it is pinned.
+	pins atomic.Int32
 
 	work sync.Mutex // serializes advancing and replacing the index
 	// begin is the first row of the partition, as the state shows it; guarded by work.
@@ -52,6 +55,9 @@ type keyPart struct {
 	first uint64
 	h     *segstore.Handle
 }
+
+// Unpin releases the pin that Set.Attach took for a handle.
+func (k *Partition) Unpin() { k.pins.Add(-1) }
 
 // Index returns the current index. A rebuild can replace and close it at any time.
 func (k *Partition) Index() *upsert.Index {

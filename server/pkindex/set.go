@@ -67,9 +67,9 @@ func NewSet(env *instance.Env, set *segstore.Set, onCorrupt func([]segment.Segme
 }
 
 // Attach links a new handle to its partition's index and returns that index, or nil if table t has
-// none.
+// none. The index stays open until the handle is dropped.
 func (s *Set) Attach(h *segstore.Handle, t *schema.Table) *Partition {
-	k := s.ForPartition(t, h.Partition)
+	k := s.pin(t, h.Partition)
 	if k != nil {
 		h.Keys = k
 	}
@@ -79,6 +79,15 @@ func (s *Set) Attach(h *segstore.Handle, t *schema.Table) *Partition {
 // ForPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
 // upsert or dedup table.
 func (s *Set) ForPartition(t *schema.Table, partition uint32) *Partition {
+	k := s.pin(t, partition)
+	if k != nil {
+		k.Unpin()
+	}
+	return k
+}
+
+// pin is like ForPartition, but keeps the index open until the caller calls Unpin.
+func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	if t == nil {
 		return nil
 	}
@@ -99,6 +108,7 @@ func (s *Set) ForPartition(t *schema.Table, partition uint32) *Partition {
 		}
 		s.m[id] = k
 	}
+	k.pins.Add(1)
 	return k
 }
 
@@ -191,12 +201,12 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 	return all
 }
 
-// retain closes the idle indexes that are not in wanted, and reports whether it closed any.
+// retain closes the idle, unpinned indexes that are not in wanted, and reports whether it did.
 func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, k := range s.m {
-		if wanted[id] == nil && k.work.TryLock() {
+		if wanted[id] == nil && k.pins.Load() == 0 && k.work.TryLock() {
 			k.closed, gone = true, true
 			k.Index().Close()
 			k.work.Unlock()
@@ -206,7 +216,7 @@ func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
 	return gone
 }
 
-// Close closes all indexes. Their users must have stopped.
+// Close closes all indexes. Their users must have stopped, and all handles must be dropped.
 func (s *Set) Close() { s.retain(nil) }
 
 // bytes returns the memory that the indexes of this server hold.

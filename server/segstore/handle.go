@@ -74,7 +74,7 @@ type Handle struct {
 	state   string
 	err     error
 	dropped bool
-	next    string  // name of the local successor, or ""
+	next    string  // name of the successor, or "" if unknown
 	masks   []*mask // cached delete masks
 	// layoutChecked is the definition that the layout was last compared with.
 	layoutChecked *schema.Table
@@ -86,6 +86,8 @@ type Handle struct {
 type KeyIndex interface {
 	Covers(*pb.Segment) bool
 	Index() *upsert.Index
+	// Unpin is called once, when the handle is dropped. It must not acquire a lock.
+	Unpin()
 }
 
 // SetConsuming gives a new handle its consuming segment. The handle must not be shared yet.
@@ -155,8 +157,8 @@ func (h *Handle) ConsumingRows() (rows uint32, ok bool) {
 	return h.live.Rows(), true
 }
 
-// Seal replaces the consuming segment with its final rows. next names the successor, or is "" if
-// that is not on this server.
+// Seal replaces the consuming segment with its final rows. next names the segment that continues
+// the partition, on any server, or is "" if that is unknown.
 func (h *Handle) Seal(view segment.Segment, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -197,6 +199,9 @@ func (h *Handle) Drop() {
 	}
 	h.setBytes(0)
 	h.dropped = true
+	if h.Keys != nil {
+		h.Keys.Unpin()
+	}
 	if h.view != nil {
 		h.view.Release()
 	}
@@ -324,8 +329,7 @@ func (h *Handle) StorageClass() string {
 	return h.class
 }
 
-// Successor reports whether the segment is sealed, and returns the name of its local successor if
-// known.
+// Successor reports whether the segment is sealed, and returns the name of its successor if known.
 func (h *Handle) Successor() (sealed bool, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

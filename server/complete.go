@@ -32,11 +32,12 @@ func (c *consumer) fix(seg *pb.Segment) {
 // observedEnd takes up an end that is known, from an answer or from the state. false
 // means that there is none yet, or that it is still to be reached.
 func (c *consumer) observedEnd() bool {
-	f := c.fixed.Load()
-	if f == nil {
-		f = c.goal
+	if f := c.fixed.Load(); f != nil {
+		return c.ended(&pb.EndSegmentResponse{Ended: f}, "observed")
 	}
-	return f != nil && c.ended(&pb.EndSegmentResponse{Ended: f}, "observed")
+	// The cluster view lags behind the controller's response, so only the response names the next
+	// segment. Without that name, queries would take this segment for the end of the partition.
+	return c.goal != nil && c.ended(&pb.EndSegmentResponse{Ended: c.goal, Next: c.goalNext}, "observed")
 }
 
 // observedDurable is observedEnd for a segment that the view already shows in the deep store, which
@@ -59,7 +60,7 @@ func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {
 		if c.goal == nil {
 			c.goalSet = time.Now()
 		}
-		c.goal = end
+		c.goal, c.goalNext = end, res.Next
 		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.srv.catchUpTime {
 			return false
 		}
@@ -86,7 +87,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 	var left *leftover
 	if err == nil {
 		left = c.leftover(view.Position(), next)
-		c.h.seal(view, c.srv.nameHere(next))
+		c.h.seal(view, next.GetName())
 	} else {
 		c.srv.log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
 		c.srv.set.remove(end.Name)

@@ -78,6 +78,7 @@ type consumer struct {
 	refillTo uint64      // see beginRefill
 	floor    *floor      // nil: queries see the segment
 	goal     *pb.Segment // the segment with its fixed end while that is not reached, else nil
+	goalNext *pb.Segment // the successor of goal, if the controller's response named one
 	goalSet  time.Time
 	dueSince time.Time // when a threshold was reached that is left to others
 	// proposals are the ends that were proposed without an answer.

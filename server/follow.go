@@ -109,11 +109,3 @@ func (s *Server) neighbour(seg *pb.Segment, sequence uint64) *pb.Segment {
 	}
 	return nil
 }
-
-// nameHere returns the name of a segment that is placed here, else "".
-func (s *Server) nameHere(seg *pb.Segment) string {
-	if seg == nil || !s.placedHere(seg) {
-		return ""
-	}
-	return seg.Name
-}

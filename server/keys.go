@@ -45,6 +45,9 @@ type keySet struct {
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
 	lateRowsDue atomic.Int64
+	// pins counts the segments that refer to this index. A segment can outlive its assignment to
+	// this server and then be assigned again, so the index stays open while it is pinned.
+	pins atomic.Int32
 
 	work sync.Mutex // held by who takes rows up
 	// begin is the first row of the partition, as the state shows it; guarded by work.
@@ -66,6 +69,13 @@ type keyPart struct {
 
 // of returns the index of a partition, nil for tables of which all rows stand.
 func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
+	k := s.pinKeys(t, partition)
+	k.unpin()
+	return k
+}
+
+// pinKeys is like keysOf, but keeps the index open until the caller calls unpin.
+func (s *Server) pinKeys(t *schema.Table, partition uint32) *keySet {
 	if t == nil {
 		return nil
 	}
@@ -86,7 +96,14 @@ func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
 		}
 		s.keys.m[id] = k
 	}
+	k.pins.Add(1)
 	return k
+}
+
+func (k *keySet) unpin() {
+	if k != nil {
+		k.pins.Add(-1)
+	}
 }
 
 // index returns the index as it is now; reset puts another in its place.
@@ -403,7 +420,7 @@ func (ks *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
 	ks.mu.Lock()
 	defer ks.mu.Unlock()
 	for id, k := range ks.m {
-		if wanted[id] == nil && k.work.TryLock() {
+		if wanted[id] == nil && k.pins.Load() == 0 && k.work.TryLock() {
 			k.gone, gone = true, true
 			k.index().Close()
 			k.work.Unlock()

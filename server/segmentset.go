@@ -76,7 +76,7 @@ type holder struct {
 	state  string
 	err    error
 	gone   bool
-	next   string  // the segment that followed an ended one here, "" unknown
+	next   string  // the segment that follows an ended one, "" if unknown
 	masks  []*mask // of file, none while all its rows are alive
 	// laidOut is the definition that the file was last found to agree with.
 	laidOut *schema.Table
@@ -87,7 +87,7 @@ type holder struct {
 func (s *Server) newHolder(t *clusterview.Table, seg *pb.Segment, state string) *holder {
 	return &holder{
 		name: seg.Name, table: t.Name, tableID: seg.TableId, partition: seg.Partition, memory: &s.memory, state: state,
-		opened: s.cfg.Now(), shown: state != stateConsuming, keys: s.keysOf(t.Def, seg.Partition),
+		opened: s.cfg.Now(), shown: state != stateConsuming, keys: s.pinKeys(t.Def, seg.Partition),
 	}
 }
 
@@ -145,7 +145,7 @@ func (h *holder) consumingRows() (rows uint32, ok bool) {
 }
 
 // seal fixes the rows of a consuming segment to view. next names the segment that
-// takes the rows behind them, "" if it is not here.
+// continues the partition, on any server, or is "" if that is unknown.
 func (h *holder) seal(view segment.Segment, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -185,6 +185,7 @@ func (h *holder) drop() {
 	}
 	h.setBytes(0)
 	h.gone = true
+	h.keys.unpin()
 	if h.view != nil {
 		h.view.Release()
 	}

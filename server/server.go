@@ -359,8 +359,8 @@ func (s *Server) Close() error {
 	s.saveHot(true)
 	s.peers.close()
 	s.tables.close()
+	s.set.close() // first, because segments pin the primary-key indexes
 	s.keys.close()
-	s.set.close()
 	s.cache.Close()
 	if s.blocks != nil {
 		return s.blocks.Close()

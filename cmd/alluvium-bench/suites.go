@@ -106,7 +106,7 @@ func addPeerFlags(f *pflag.FlagSet, o *bench.Options) {
 	f.StringVar(&o.Scratch, "scratch", "", "directory for the other engines' databases (default: the system temporary directory)")
 }
 
-// quicken makes a run small, except where flags say otherwise.
+// applyQuickDefaults reduces the data size, rounds and runs, unless their flags were given.
 func quicken(cmd *cobra.Command, o *bench.Options, size sizeFlag) {
 	for name, set := range map[string]func(){
 		size.name: func() { size.quick(o) }, "rounds": func() { o.Rounds = 1 }, "runs": func() { o.Runs = 2 },
@@ -117,7 +117,7 @@ func quicken(cmd *cobra.Command, o *bench.Options, size sizeFlag) {
 	}
 }
 
-// benchCache is the folder of generated files unless one is given.
+// benchCache returns the default directory for generated data.
 func benchCache() string {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -126,7 +126,6 @@ func benchCache() string {
 	return filepath.Join(dir, "alluvium-bench")
 }
 
-// benchLevels compares the levels of vector instructions.
 func benchLevels() *cobra.Command {
 	var o bench.LevelOptions
 	cmd := &cobra.Command{
@@ -178,7 +177,7 @@ func benchQPS() *cobra.Command {
 	return cmd
 }
 
-// benchLoad is the load generator of benchQPS in a process of its own.
+// benchLoad runs the load generator of benchQPS as a separate process.
 func benchLoad() *cobra.Command {
 	return &cobra.Command{
 		Use: "load", Short: "Run the workload described on standard input", Hidden: true, Args: cobra.NoArgs,

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// exitChanged tells scripts that apply changed something, or would.
+// exitChanged is the exit status when apply changed something, or would with --dry-run.
 const exitChanged = 2
 
 func newApply() *cobra.Command {
@@ -68,14 +68,15 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 	return cmd
 }
 
-// document is a JSON document with the place that it comes from.
+// Document is a schema, table config, tenant or set of cluster settings for Apply. Source names the
+// file that it was read from.
 type document struct {
 	Source   string          `json:"source"`
 	Document json.RawMessage `json:"document"`
 }
 
-// readDocuments reads the JSON and YAML files of folders and the files that are
-// named, in order. A file may hold several documents.
+// readDocuments reads the named files, and the JSON and YAML files below the named directories, in
+// order. A file may hold several documents.
 func readDocuments(paths []string) ([]document, error) {
 	var out []document
 	for _, root := range paths {
@@ -102,8 +103,8 @@ func readDocuments(paths []string) ([]document, error) {
 	return out, nil
 }
 
-// splitDocuments reads the documents of a file. JSON is YAML, but for tabs between
-// its parts, so it is read as what it is.
+// splitDocuments parses the documents of a file. JSON files do not go through the YAML parser,
+// which rejects tabs between tokens.
 func splitDocuments(path string, raw []byte) ([]document, error) {
 	var out []document
 	if strings.EqualFold(filepath.Ext(path), ".json") {
@@ -145,7 +146,7 @@ type applier struct {
 	options string
 }
 
-// send applies the documents, or only asks what that would change.
+// send applies the documents or, with dryRun, only computes the changes.
 func (a *applier) send(dryRun bool) (*applied, error) {
 	body, err := json.Marshal(map[string]any{"documents": a.docs})
 	if err != nil {
@@ -155,7 +156,8 @@ func (a *applier) send(dryRun bool) (*applied, error) {
 	return res, a.c.do(a.cmd.Context(), "POST", fmt.Sprintf("/v1/apply?dryRun=%t&%s", dryRun, a.options), body, res)
 }
 
-// applied is the controller's answer.
+// ApplyResult lists the objects that Apply changed or would change. The Action of an object is
+// create, change, delete or none.
 type applied struct {
 	DryRun, Changed bool
 	Things          []struct {

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Folders are read with all their documents, and the exit status tells whether
-// something changed.
+// TestApply checks that all documents below a directory are sent, and that the exit status reports
+// whether anything changed.
 func TestApply(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

@@ -66,7 +66,8 @@ type sqlAnswer[R any] struct {
 	} `json:"exceptions"`
 }
 
-// querySQL runs a statement through the controller.
+// Query runs a statement in Pinot's dialect through the controller and decodes each row into an R.
+// If the statement fails, the error is its first exception.
 func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 	body, err := json.Marshal(map[string]string{"sql": sql})
 	if err != nil {
@@ -113,7 +114,7 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 	return out, nil
 }
 
-// addStopped adds a fault to each partition whose consumer has stopped. The ledger of such a
+// addStopped reports a problem for each partition whose consumer has stopped. The ledger of such a
 // partition is consistent, but its later records are not ingested.
 func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error {
 	rows, err := querySQL[[2]any](cmd, c, fmt.Sprintf(

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// manifestCall is a request about the manifest of a table.
+// manifestRequest holds the flags of the backup, restore, clone and branch commands. Its exported
+// fields are the request body.
 type manifestCall struct {
 	client
 	Name        string          `json:"name,omitempty"`
@@ -48,7 +49,7 @@ func (m *manifestCall) post(cmd *cobra.Command, path string, out any) (err error
 	return m.do(cmd.Context(), "POST", path, body, out)
 }
 
-// makeTable asks for a table of a manifest, and says what it has.
+// createTable creates a table from a manifest and prints a summary.
 func (m *manifestCall) makeTable(cmd *cobra.Command, path string) error {
 	var res struct {
 		Table          string
@@ -70,7 +71,7 @@ func (m *manifestCall) makeTable(cmd *cobra.Command, path string) error {
 	return nil
 }
 
-// backupInfo is a backup as controllers describe it.
+// Backup describes a table backup. CreatedMillis is in Unix milliseconds.
 type backupInfo struct {
 	Name, Table, User     string
 	CreatedMillis         int64

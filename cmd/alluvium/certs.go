@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// certFlags are those of `alluvium certs`.
+// certFlags are the flags of `alluvium certs`.
 type certFlags struct {
 	dir  string
 	days int
@@ -27,7 +27,7 @@ func newCerts() *cobra.Command {
 	return cmd
 }
 
-// target returns the folder and the life of a new certificate.
+// target returns the directory and the validity period of a new certificate.
 func (f *certFlags) target(parent, name string) (string, time.Duration, error) {
 	if f.days < 1 || f.days > 3650 {
 		return "", 0, fmt.Errorf("--days must be between 1 and 3650, not %d", f.days)
@@ -82,7 +82,7 @@ without a restart.`,
 	return cmd
 }
 
-// hostsOf returns the hosts of a certificate that is renewed, none where there is none.
+// hostsOf returns the hosts of the certificate that is being renewed, or nil if there is none.
 func hostsOf(path string) []string {
 	text, _ := os.ReadFile(path)
 	list, err := certs.Parse(text)

@@ -17,21 +17,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// client calls the HTTP API of a controller.
+// Client calls the HTTP API of a controller or broker. Set its fields before the first request. It
+// is not safe for concurrent use unless External is true, because a request may fill in Password.
 type client struct {
 	base, user, password string
 	http                 http.Client
-	// shows is the transport of http; nil means the usual one, and nothing but a password.
+	// Credentials is nil for the default transport and password authentication. Set it with
+	// SetCredentials.
 	shows *credentials
-	// A foreign client calls another system. That gets authorization as its header, and
-	// never a password of this cluster.
+	// External marks a client of another system, such as Pinot. It sends Authorization as the
+	// header of that name and never sends a password of this cluster.
 	foreign       bool
 	authorization string
 }
 
 const clientTimeout = 60 * time.Second
 
-// addClientFlags adds the flags of commands that talk to a controller.
+// AddClientFlags adds the address and authentication flags of a controller to cmd and its
+// subcommands, and binds them to c.
 func addClientFlags(cmd *cobra.Command, c *client) {
 	f := cmd.PersistentFlags()
 	f.StringVar(&c.base, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
@@ -47,7 +50,7 @@ func (c *client) show(x *credentials) {
 	}
 }
 
-// apiError is a refusal by the server.
+// Error is an HTTP error response. Text is the server's message.
 type apiError struct {
 	Status int
 	Text   string
@@ -55,7 +58,8 @@ type apiError struct {
 
 func (e *apiError) Error() string { return e.Text }
 
-// do sends body (nil for none) and decodes the JSON answer into out.
+// Do sends body and decodes the JSON response into out. Either may be nil. The path must be escaped
+// and may include a query. A status of 300 or above is returned as an *Error.
 func (c *client) do(ctx context.Context, method, path string, body []byte, out any) error {
 	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, bytes.NewReader(body))
 	if err != nil {
@@ -89,7 +93,7 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 	return nil
 }
 
-// download writes the answer to a request as it comes.
+// Download streams the response body to out. The client's timeout does not apply.
 func (c *client) download(ctx context.Context, method, path string, out io.Writer) error {
 	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, nil)
 	if err != nil {
@@ -112,7 +116,8 @@ func (c *client) download(ctx context.Context, method, path string, out io.Write
 	return err
 }
 
-// login adds the credentials to a request, if there are any.
+// authenticate adds the credentials, if any, to a request. An explicit password takes precedence
+// over a token or certificate, and those over the admin password in the environment.
 func (c *client) login(req *http.Request) error {
 	if c.foreign {
 		if c.authorization != "" {
@@ -152,7 +157,7 @@ func errorText(status int, raw []byte) string {
 	return fmt.Sprintf("HTTP status %d: %s", status, strings.TrimSpace(string(raw)))
 }
 
-// change is the answer to a creating or deleting call.
+// Status is the response to a request that creates, updates or deletes an object.
 type change struct {
 	Status   string   `json:"status"`
 	Warnings []string `json:"warnings"`

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// comparer sends the same queries to a broker of Pinot and to one of this cluster.
+// comparer runs the same queries on a Pinot broker and on an Alluvium broker.
 type comparer struct {
 	ours, pinot client
 	runs        int
@@ -59,7 +59,8 @@ are those that each system reports. The exit status is 1 if any result differs.`
 
 var emptyLine = regexp.MustCompile(`\n\s*\n`)
 
-// splitQueries does not split at semicolons, which also end Pinot's SET.
+// splitQueries splits at blank lines. It cannot split at semicolons, which also end the SET clauses
+// within a Pinot query.
 func splitQueries(text string) (out []string) {
 	for _, q := range emptyLine.Split(text, -1) {
 		if q = strings.TrimSuffix(strings.TrimSpace(q), ";"); q != "" {
@@ -69,7 +70,7 @@ func splitQueries(text string) (out []string) {
 	return out
 }
 
-// brokerAnswer is what is compared of an answer to POST /query/sql.
+// brokerResponse is the part of a POST /query/sql response that is compared.
 type brokerAnswer struct {
 	ResultTable struct {
 		DataSchema struct{ ColumnNames, ColumnDataTypes []string }
@@ -80,7 +81,7 @@ type brokerAnswer struct {
 	NumEntriesScannedInFilter, NumEntriesScannedPostFilter int64
 }
 
-// side is what one system made of a query.
+// queryRuns holds the latencies of one query on one system, and its last response or first error.
 type side struct {
 	brokerAnswer
 	err   error
@@ -91,7 +92,7 @@ func (s *side) ask(ctx context.Context, c *client, sql string) {
 	if s.err != nil {
 		return
 	}
-	body, _ := json.Marshal(map[string]string{"sql": sql}) // texts always can be
+	body, _ := json.Marshal(map[string]string{"sql": sql}) // a map of strings cannot fail
 	var raw json.RawMessage
 	start := time.Now()
 	s.err = c.do(ctx, http.MethodPost, "/query/sql", body, &raw)
@@ -147,7 +148,7 @@ func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 	return &exitError{1}
 }
 
-// difference says in which way two answers differ first, "" if they do not.
+// difference describes the first difference between two results, or returns "" if they match.
 func (c *comparer) difference(theirs, ours *side) string {
 	a, b := &theirs.ResultTable, &ours.ResultTable
 	switch {
@@ -169,7 +170,7 @@ func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	if len(theirs) != len(ours) {
 		return fmt.Sprintf("Pinot returned %d rows, Alluvium returned %d", len(theirs), len(ours))
 	}
-	// Exact columns are sorted by first, so that rounding does not pair the wrong rows.
+	// Sort by the exact columns first, so that rounding errors do not pair the wrong rows.
 	var exact, rounded []int
 	for i, t := range types {
 		if strings.HasPrefix(t, "FLOAT") || strings.HasPrefix(t, "DOUBLE") {
@@ -207,13 +208,14 @@ func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	return ""
 }
 
-// cellText prints what was decoded from JSON.
+// cellText formats a decoded JSON value.
 func cellText(v any) string {
-	text, _ := json.Marshal(v) // it was JSON
+	text, _ := json.Marshal(v) // cannot fail: v was decoded from JSON
 	return string(text)
 }
 
-// compareFloats orders numbers and arrays of them. NaN and the infinities are texts.
+// compareFloats orders numbers, and arrays of numbers, with a relative tolerance. NaN and the
+// infinities arrive as JSON strings and are compared as such.
 func compareFloats(a, b any, tolerance float64) int {
 	if as, ok := a.([]any); ok {
 		if bs, ok := b.([]any); ok {

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// tablePause, tableResume and tableCommit ask the consumers of a table for something.
 func tablePause(c *client) *cobra.Command {
 	var comment string
 	cmd := &cobra.Command{
@@ -74,7 +73,6 @@ func consumption(cmd *cobra.Command, c *client, table, call string, q url.Values
 	return nil
 }
 
-// tableSeek moves the offsets of a table.
 func tableSeek(c *client) *cobra.Command {
 	var partitions []uint
 	var dryRun bool
@@ -104,7 +102,8 @@ replay has caught up, the new rows replace the old rows atomically.`,
 	return withOutput(destructive("skip or replay stream records of table $1", cmd))
 }
 
-// moved is the controller's answer about a move of offsets.
+// SeekResult describes how Seek moves each partition. If records are replayed, Load is the ID of
+// the load that will replace Rows existing rows.
 type moved struct {
 	DryRun bool
 	Load   uint64

@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addControllerVerbs adds the commands about the controllers of a running cluster.
+// AddControllerCommands adds the subcommands of `alluvium controller` that list and change the Raft
+// membership of a running cluster.
 func addControllerVerbs(parent *cobra.Command) {
 	c := &client{}
 	change := func(use, short string, args int, method string, path func(args []string) string) *cobra.Command {

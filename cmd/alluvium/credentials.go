@@ -14,12 +14,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// credentials are what a command trusts, and what it shows in place of a password. They are the
-// transport of its requests.
+// Credentials holds the paths of the PEM files for TLS, and a bearer token. All are optional. It is
+// an http.RoundTripper that reads the files at the first request, so flags can be bound to its
+// fields before they are parsed.
 type credentials struct {
 	ca, cert, key, token string
 
-	once      sync.Once // sets the fields below, when the flags are known
+	once      sync.Once // initializes the fields below
 	transport *http.Transport
 	err       error
 }
@@ -57,7 +58,8 @@ func (c *credentials) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, withAdvice(err)
 }
 
-// withAdvice adds what to do about a certificate that was not taken.
+// WithTLSHint adds a suggested fix to a certificate verification error. It returns other errors,
+// and nil, unchanged.
 func withAdvice(err error) error {
 	if !errors.As(err, new(*tls.CertificateVerificationError)) {
 		return err

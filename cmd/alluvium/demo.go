@@ -22,7 +22,7 @@ type demoOptions struct {
 	rate, indices          int
 }
 
-// The examples whose records are made by Go, not by a template.
+// These examples generate their records in Go rather than from a template.
 const (
 	webTransactions  = "web-transactions"
 	benchmarkIndices = "benchmark-indices"
@@ -56,7 +56,7 @@ continuously until you stop it.`,
 				if e.Name == args[0] {
 					err := o.run(cmd, e)
 					if cmd.Context().Err() != nil {
-						return nil // somebody ended it
+						return nil // interrupted by the user
 					}
 					return err
 				}
@@ -164,7 +164,6 @@ func (o *demoOptions) benchmarkIndices(cmd *cobra.Command) error {
 	return demo.WriteIndices(cmd.OutOrStdout(), feed)
 }
 
-// indented puts spaces before each line.
 func indented(text string) string {
 	return "    " + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n    ") + "\n"
 }

@@ -23,20 +23,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/pages"
 )
 
-// show is an example that runs: a store of its own, a stream with the records, and the page whose
-// blocks are carried out.
+// runner runs an example: it starts a temporary database and a stream with the example's records,
+// and executes the code blocks of the example's Markdown page.
 type show struct {
 	e    *demo.Example
 	out  io.Writer
-	dir  string // what the example keeps, removed at its end
+	dir  string // temporary directory, removed on exit
 	node *node.Node
 	conn *pgconn.PgConn
 	api  *client
-	page *strings.Replacer // from the addresses that pages name to those of this store
-	left int               // answers that were others than those of the page
+	page *strings.Replacer // replaces the addresses on the page with those of this database
+	left int               // number of results that differ from the page
 }
 
-// patience is how long rows are waited for.
+// waitTimeout bounds each wait for a connection, a response or streamed rows.
 const patience = 30 * time.Second
 
 func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
@@ -86,11 +86,11 @@ func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
 	return nil
 }
 
-// start starts the store beside others of this machine, and the stream. end stops what was
-// started, also after an error.
+// start starts the database and the stream, on other ports if the default ones are in use. The
+// caller must call end to stop them, even after an error.
 func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
 	f := &roleFlags{}
-	f.standalone(&cobra.Command{}) // for the defaults
+	f.standalone(&cobra.Command{}) // registering the flags sets their defaults
 	f.logLevel = "error"
 	cfg := &f.cfg
 	cfg.DataDir, cfg.CopyDir, cfg.Demo = filepath.Join(s.dir, "data"), filepath.Join(s.dir, "files"), true
@@ -136,7 +136,7 @@ func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
 	return end, s.connect(ctx)
 }
 
-// freeAddr returns an address if it is free, else one with any port.
+// freeAddr returns addr if it is not in use, and otherwise an address with an ephemeral port.
 func freeAddr(addr string) string {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -146,7 +146,7 @@ func freeAddr(addr string) string {
 	return addr
 }
 
-// connect waits until the broker takes sessions.
+// connect retries until the broker accepts a connection.
 func (s *show) connect(ctx context.Context) (err error) {
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		s.conn, err = pgconn.Connect(ctx, "postgres://admin@"+s.node.Addr("pg-addr")+"/alluvium?sslmode=disable")
@@ -156,7 +156,8 @@ func (s *show) connect(ctx context.Context) (err error) {
 	}
 }
 
-// shell makes the folder in which commands run, and one that has this program as alluvium.
+// prepareShell creates the working directory for shell blocks, and a directory for PATH in which
+// alluvium links to this binary.
 func (s *show) shell() error {
 	exe, err := os.Executable()
 	if err != nil {
@@ -166,7 +167,7 @@ func (s *show) shell() error {
 		os.Symlink(exe, filepath.Join(s.dir, "bin", "alluvium")))
 }
 
-// sh runs commands as a shell would for somebody who uses this store alone.
+// sh runs a shell script in an environment that points alluvium and psql at this database.
 func (s *show) sh(ctx context.Context, text string) (string, error) {
 	host, port, _ := net.SplitHostPort(s.node.Addr("pg-addr"))
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", text)
@@ -190,7 +191,7 @@ func (s *show) actions() map[string]pages.Action {
 	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, Patience: patience}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, Patience: patience}}
 }
 
-// run carries out the blocks of the page.
+// run executes the code blocks of the page and compares their output with the expected output.
 func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 	actions := s.actions()
 	for i := range blocks {
@@ -208,7 +209,7 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil && !b.Answered:
-			return err // what follows needs it
+			return err // later blocks depend on this one
 		case err != nil && !b.Right(answer):
 			s.left++
 			fmt.Fprintf(s.out, "DIFFERS: %v\n%s", err, b.Want)
@@ -220,8 +221,8 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 	return nil
 }
 
-// again seals all rows that came by streams and asks once more what only reads, unless later blocks of
-// the page have changed the answer.
+// recheckAfterSealing seals all consuming segments and reruns the page's SELECT statements, except
+// those whose result a later block has changed.
 func (s *show) again(ctx context.Context, blocks []pages.Block) error {
 	tables, err := pages.Answers(ctx, s.conn, "SELECT DISTINCT table_name FROM system.consumers")
 	if err != nil {
@@ -252,7 +253,7 @@ func (s *show) again(ctx context.Context, blocks []pages.Block) error {
 	return nil
 }
 
-// dashboard keeps the dashboard of the example and runs each of its queries.
+// createDashboard saves the example's dashboard and runs the query of each panel.
 func (s *show) dashboard(ctx context.Context) error {
 	path := "/v1/dashboards/" + s.e.Name
 	if err := s.api.do(ctx, http.MethodPut, path, s.e.Dashboard, nil); err != nil {

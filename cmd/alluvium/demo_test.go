@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
-// TestDemo runs a small example, whose answers are compared with those of its page, and lists all.
+// TestDemo lists the examples, and runs a small one against its expected output.
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	f := func(want string, args ...string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// localRoles are the usual HTTP addresses of a controller, a broker, a server and a minion.
+// localRoles are the default HTTP addresses of a controller, a broker, a server and a minion.
 var localRoles = []string{"http://127.0.0.1:9000", "http://127.0.0.1:8099", "http://127.0.0.1:8097", "http://127.0.0.1:9514"}
 
 func newHealth() *cobra.Command {
@@ -54,7 +54,8 @@ Without arguments, it checks the default ports on this machine. At least one nod
 	return cmd
 }
 
-// probe asks each URL for a path. Where they are optional, one that listens is enough.
+// probe checks the health endpoint at path on each node. If optional is true, nodes that are not
+// listening are ignored, provided that at least one is.
 func probe(ctx context.Context, c *http.Client, urls []string, path string, optional bool) error {
 	absent := 0
 	for _, url := range urls {
@@ -71,7 +72,8 @@ func probe(ctx context.Context, c *http.Client, urls []string, path string, opti
 	return nil
 }
 
-// askHealth sends no credentials: whatever listens at these ports would get them.
+// CheckHealth returns an error unless the health endpoint at url responds with status 200 within 4
+// seconds. It sends no password or token, because an unrelated process may be listening there.
 func askHealth(ctx context.Context, c *http.Client, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()

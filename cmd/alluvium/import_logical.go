@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// logicalNames returns the logical tables of a cluster. Releases from before these have none.
+// logicalNames returns the sorted names of a cluster's logical tables, or nil if its release does
+// not support them.
 func logicalNames(ctx context.Context, c *client) (names []string, err error) {
 	err = c.do(ctx, http.MethodGet, "/logicalTables", nil, &names)
 	if refusal := (*apiError)(nil); errors.As(err, &refusal) && refusal.Status == http.StatusNotFound {
@@ -23,7 +24,8 @@ func logicalNames(ctx context.Context, c *client) (names []string, err error) {
 	return names, err
 }
 
-// defineLogical checks or makes a logical table, given the tables that are here or would be.
+// createLogical validates a logical table and, with --yes, creates it. existing lists the tables
+// that Alluvium has or would have after the import.
 func (t *importedTable) defineLogical(ctx context.Context, here []string) error {
 	var config, columns json.RawMessage
 	if err := cmp.Or(t.ask(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.ask(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
@@ -42,7 +44,7 @@ func (t *importedTable) defineLogical(ctx context.Context, here []string) error 
 	if !t.yes {
 		return nil
 	}
-	logical.BrokerTenant = "" // it is that of its tables, whichever these have got
+	logical.BrokerTenant = "" // inherit the tenant that the physical tables were given
 	if config, err = json.Marshal(logical); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// importer makes the tables of a running Pinot here. It only reads from Pinot.
+// importer recreates the tables of a running Pinot cluster in Alluvium. It only reads from Pinot.
 type importer struct {
 	ours, pinot              client
 	out, progress            io.Writer
@@ -31,11 +31,12 @@ type importer struct {
 	tempDir, passwords       string
 	segments, oneTenant, yes bool
 
-	instances []taggedInstance // of this cluster, with the tags that they have got or would get
-	leftOut   bool             // rows of segments did not fit
+	instances []taggedInstance // Alluvium's instances, including the tags that the import adds
+	leftOut   bool             // some rows of the copied segments were rejected
 }
 
-// The values of --start that are not passed on as they are.
+// Values of --start that the importer interprets. Other values go into the stream config as they
+// are.
 const (
 	startOfPinot  = "pinot"
 	startOfConfig = "config"
@@ -54,7 +55,8 @@ safe to run again. With --segments, it also copies the rows of Pinot's sealed se
 
 You can pass Pinot's address as an argument instead. --controller then refers to Alluvium, as it
 does in other commands. See docs/migration/from-pinot.md.`,
-		// This runs before the environment fills in the flags, whose ALLUVIUM_CONTROLLER never means Pinot.
+		// Args runs before flags are filled in from the environment, so ALLUVIUM_CONTROLLER is
+		// never taken for Pinot's address.
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
@@ -95,7 +97,7 @@ does in other commands. See docs/migration/from-pinot.md.`,
 	return cmd
 }
 
-// addressOf returns the host and port of a URL, with one spelling for this machine.
+// normalizeAddress returns the host, port and path of a URL, with localhost spelled as 127.0.0.1.
 func addressOf(base string) string {
 	u, err := url.Parse(nodeURL(base, nil))
 	if err != nil {
@@ -104,7 +106,7 @@ func addressOf(base string) string {
 	return strings.Replace(u.Host, "localhost", "127.0.0.1", 1) + strings.TrimSuffix(u.Path, "/")
 }
 
-// addPinotFlags makes c a client of Pinot.
+// addPinotFlags configures c as a client of Pinot and adds its authorization flag.
 func addPinotFlags(cmd *cobra.Command, c *client) {
 	c.foreign, c.http.Timeout = true, clientTimeout
 	settings.SecretVar(cmd.Flags(), &c.authorization, "pinot-authorization", `Authorization header to send to Pinot, such as "Basic …" or "Bearer …"`)
@@ -126,7 +128,7 @@ func (m *importer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // these need the others
+	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables depend on physical ones
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("table %q does not exist in Pinot", name)
@@ -166,7 +168,8 @@ func (m *importer) run(ctx context.Context) error {
 	return nil
 }
 
-// table checks or makes one table, unless it is among those here, copies its segments, and tells what became of it.
+// importTable validates or creates one table unless it exists, copies its segments and prints the
+// outcome.
 func (m *importer) table(ctx context.Context, name string, here []string, logical bool) (ok bool) {
 	t := &importedTable{importer: m, name: name}
 	prepare, verdict := t.define, "can be created"
@@ -202,16 +205,16 @@ func (m *importer) table(ctx context.Context, name string, here []string, logica
 	return err == nil
 }
 
-// importedTable is a table of Pinot on its way, with what was changed about it.
+// tableImport is the state of the import of one table.
 type importedTable struct {
 	*importer
 	name   string
 	notes  []string
 	copies []segmentCopy
-	held   *heldTask // nil if none waits for the copies
+	held   *heldTask // nil unless a task is disabled until the segments are copied
 }
 
-// define has the table checked, and made with its tenants if that is asked for.
+// create validates the table and, with --yes, creates it and its tenants.
 func (t *importedTable) define(ctx context.Context) error {
 	halves, schema, err := t.definition(ctx)
 	if err == nil {
@@ -231,8 +234,8 @@ func (t *importedTable) define(ctx context.Context) error {
 			return err
 		}
 	}
-	// No tenant is made for a table that would be refused, and without its tenants it can only be checked as one of
-	// the default tenant.
+	// Validate first, so that no tenant is created for an invalid table. The missing tenants do not
+	// exist yet, so the validated config uses the default tenant instead.
 	asIs, err := json.Marshal(doc)
 	if err != nil {
 		return err
@@ -258,7 +261,8 @@ func (t *importedTable) define(ctx context.Context) error {
 	return err
 }
 
-// noteWarnings puts the keys without effect on one line: Pinot shows a config with all its defaults, which are dozens.
+// noteWarnings records warnings and merges those about ignored keys into one line, because Pinot
+// returns a config with dozens of defaults filled in.
 func (t *importedTable) noteWarnings(warnings []string) {
 	var keys []string
 	for _, w := range warnings {
@@ -282,7 +286,7 @@ func (t *importedTable) note(format string, args ...any) {
 	}
 }
 
-// ask reads something from Pinot.
+// getFromPinot sends a GET request to Pinot and decodes the response into out.
 func (m *importer) ask(ctx context.Context, path string, out any) error {
 	var raw json.RawMessage
 	err := m.pinot.do(ctx, http.MethodGet, path, nil, &raw)
@@ -295,7 +299,8 @@ func (m *importer) ask(ctx context.Context, path string, out any) error {
 	return nil
 }
 
-// decodeExactly keeps all digits of numbers.
+// decodeExactly decodes JSON with numbers as json.Number, so that large integers keep their
+// precision.
 func decodeExactly(raw json.RawMessage, out any) error {
 	d := json.NewDecoder(strings.NewReader(string(raw)))
 	d.UseNumber()
@@ -304,7 +309,7 @@ func decodeExactly(raw json.RawMessage, out any) error {
 
 func (t *importedTable) path() string { return "/tables/" + url.PathEscape(t.name) }
 
-// definition returns Pinot's configs of the table by their types, and its schema.
+// definition returns the table's configs in Pinot, keyed by OFFLINE or REALTIME, and its schema.
 func (t *importedTable) definition(ctx context.Context) (halves map[string]map[string]any, schema map[string]any, err error) {
 	if err := cmp.Or(t.ask(ctx, t.path(), &halves), t.ask(ctx, t.path()+"/schema", &schema)); err != nil {
 		return nil, nil, err
@@ -321,7 +326,7 @@ func objectAt(doc map[string]any, key string) map[string]any {
 	return p
 }
 
-// replicate gives a config the replicas that are asked for.
+// setReplication applies --replication to a table config and removes its schema name.
 func (t *importedTable) replicate(config map[string]any) {
 	if segments := objectAt(config, "segmentsConfig"); segments != nil {
 		delete(segments, "schemaName")
@@ -332,7 +337,8 @@ func (t *importedTable) replicate(config map[string]any) {
 	}
 }
 
-// streamsOf finds the streams of a config, in either place.
+// streamsOf returns the stream configs of a table config, from ingestionConfig or the older
+// tableIndexConfig.
 func streamsOf(config map[string]any) (out []map[string]any) {
 	list, _ := objectAt(objectAt(config, "ingestionConfig"), "streamIngestionConfig")["streamConfigMaps"].([]any)
 	for _, s := range append(list, objectAt(config, "tableIndexConfig")["streamConfigs"]) {
@@ -349,7 +355,8 @@ func startKey(stream map[string]any) string {
 	return "stream." + kindOf(stream) + ".consumer.prop.auto.offset.reset"
 }
 
-// setStart says where the streams of a half are begun, and which of its segments are copied.
+// setStart sets the start position of the streams in an OFFLINE or REALTIME config, and plans which
+// of its segments to copy.
 func (t *importedTable) setStart(ctx context.Context, typ string, config map[string]any) (err error) {
 	streams, start := streamsOf(config), t.start
 	var at offsets
@@ -378,11 +385,11 @@ func (t *importedTable) setStart(ctx context.Context, typ string, config map[str
 	return nil
 }
 
-// offsets are positions in Kafka by the partitions of a table, which are numbered here as in Pinot: those of its
-// second topic from 10000 on.
+// offsets maps the partitions of a table to Kafka offsets. As in Pinot, the partitions of a table's
+// second topic are numbered from 10000.
 type offsets map[int]int64
 
-// String returns the start of a stream's config.
+// String formats the offsets as the start position in a stream config, such as "offset:0=4,1=7".
 func (o offsets) String() string {
 	var list []string
 	for _, partition := range slices.Sorted(maps.Keys(o)) {
@@ -391,7 +398,7 @@ func (o offsets) String() string {
 	return "offset:" + strings.Join(list, ",")
 }
 
-// parseOffsets reads what String writes, and returns nil for another start.
+// parseOffsets is the inverse of String. It returns nil for any other kind of start position.
 func parseOffsets(start string) offsets {
 	list, ok := strings.CutPrefix(start, "offset:")
 	out := offsets{}
@@ -408,7 +415,8 @@ func parseOffsets(start string) offsets {
 
 var streamedName = regexp.MustCompile(`^.+__(\d+)__\d+__[^_]+$`)
 
-// partitionOf returns the partition in the name of a segment that Pinot made of a stream, false for another name.
+// partitionOf extracts the partition from the name of a segment that Pinot consumed from a stream.
+// It returns false for other names.
 func partitionOf(segment string) (int, bool) {
 	parts := streamedName.FindStringSubmatch(segment)
 	if parts == nil {
@@ -418,7 +426,8 @@ func partitionOf(segment string) (int, bool) {
 	return n, err == nil
 }
 
-// positions returns where Pinot reads each partition. Of replicas the one counts that is furthest behind.
+// currentOffsets returns Pinot's consumer offset for each partition, taking the lowest among the
+// replicas.
 func (t *importedTable) positions(ctx context.Context) (offsets, error) {
 	var info struct {
 		Segments map[string][]struct {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestFromPinot runs the commands of docs/migration/from-pinot.md. Each is followed there by lines of what it prints.
+// TestFromPinot runs the commands in docs/migration/from-pinot.md and checks the output shown after
+// each.
 func TestFromPinot(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -41,7 +42,8 @@ func TestFromPinot(t *testing.T) {
 			t.Logf("%s\n%s", command, out)
 			return nil
 		}
-		// Rows take their time, and so does a new server. A command that changes something runs once.
+		// Rows and servers appear asynchronously, so read-only commands are retried. Other commands
+		// run once.
 		if !strings.Contains(command, "--yes") {
 			testutil.Eventually(t, run)
 		} else if err := run(); err != nil {
@@ -69,7 +71,7 @@ func TestFromPinot(t *testing.T) {
 	f("tenant list", "shop")
 	f("table audit orders", "0 1 0 0 0 0 0 0 0 - 3 ok", "1 1 0 0 0 0 0 0 0 - 3 ok")
 
-	// A copy that failed is taken up, and a hybrid table and one of two topics are copied.
+	// Resume a failed copy, and copy a hybrid table and a table with two topics.
 	pinot.noFiles.Store(true)
 	f(imports+"--table regions --segments --yes", "regions: created", "from offset:0=4,10000=2", "FAILED to copy", "nothing was published")
 	pinot.noFiles.Store(false)
@@ -109,7 +111,7 @@ func TestFromPinot(t *testing.T) {
 	f(imports+"--table orders --yes --users "+passwords, "user admin: already exists", "user some: can read orders", "user everything: can read all tables")
 	sameRights(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
 
-	// Copied rows are those of the table like any others.
+	// Copied rows can be cloned and purged like any others.
 	f("clone orders before")
 	sum("before", 231)
 	f("table purge orders --where id=3 --yes")
@@ -119,7 +121,7 @@ func TestFromPinot(t *testing.T) {
 	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot returned an error")
 }
 
-// startTask requests a task on a table again and again, until the table target has want rows.
+// startTask repeatedly starts a task on a table until the table target has want rows.
 func (in *installation) startTask(kind, table, target string, want int) {
 	in.t.Helper()
 	testutil.EventuallyWithin(in.t, 2*testutil.Timeout, func() error {
@@ -135,7 +137,7 @@ func (in *installation) startTask(kind, table, target string, want int) {
 func (in *installation) rowsOf(table string) int {
 	_, raw := postAs(in.t, "admin", testPassword, "http://"+in.addrs["broker-addr"]+"/query/sql", map[string]string{"sql": "SELECT id FROM " + table})
 	var answer struct{ NumRowsResultSet int }
-	json.Unmarshal(raw, &answer) // no rows, if it is no answer
+	json.Unmarshal(raw, &answer) // an invalid response counts as no rows
 	return answer.NumRowsResultSet
 }
 

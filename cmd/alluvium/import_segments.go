@@ -16,32 +16,33 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// No row is lost or doubled because offsets divide the work: of each partition the sealed segments are copied up to
-// an offset, and the table's config begins the stream at that very offset. So the config also tells a later run
-// which segments belong to the copy.
+// Copying segments must neither lose nor duplicate rows. For each partition, the sealed segments
+// are copied up to an offset, and the new table's config starts the stream at exactly that offset.
+// The config therefore also records, for a rerun, which segments belong to the copy.
 
-// segmentCopy is what is to be loaded into one half of a table.
+// segmentCopy lists the segments to load into one OFFLINE or REALTIME table.
 type segmentCopy struct {
-	table    string // with its type
+	table    string // including the type suffix
 	segments []pinotSegment
 }
 
-// pinotSegment is what Pinot's controller knows of a segment.
+// pinotSegment is a segment's metadata from Pinot's controller.
 type pinotSegment struct {
 	name string
 	meta map[string]string
-	// These are of segments that Pinot made of a stream; one that consumes ends where it starts.
+	// The remaining fields apply to segments consumed from a stream. A consuming segment has end ==
+	// start.
 	streamed, consuming bool
 	partition           int
 	start, end          int64
 }
 
 func (s *pinotSegment) number(key string) int64 {
-	n, _ := strconv.ParseInt(s.meta[key], 10, 64) // 0 for what old releases do not tell
+	n, _ := strconv.ParseInt(s.meta[key], 10, 64) // 0 if an older release omits the key
 	return n
 }
 
-// notCopied says why the segments of a half cannot be copied, "" if they can.
+// whyNotCopyable returns the reason that a table's segments cannot be copied, or "" if they can.
 func notCopied(config map[string]any) string {
 	streams := streamsOf(config)
 	switch mode, _ := objectAt(config, "upsertConfig")["mode"].(string); {
@@ -55,7 +56,7 @@ func notCopied(config map[string]any) string {
 	return ""
 }
 
-// segmentsOf returns the segments of a half that queries of Pinot see.
+// segmentsOf returns the segments of the given table type that are visible to queries in Pinot.
 func (t *importedTable) segmentsOf(ctx context.Context, typ string) ([]pinotSegment, error) {
 	var halves []map[string][]string
 	if err := t.ask(ctx, "/segments/"+url.PathEscape(t.name)+"?excludeReplacedSegments=true&type="+typ, &halves); err != nil {
@@ -94,7 +95,8 @@ func (t *importedTable) describe(ctx context.Context, typ string, s *pinotSegmen
 		return nil
 	}
 	end := s.meta["segment.realtime.endOffset"]
-	// One that is being committed has no file yet, and is read from the stream like those behind it.
+	// A segment that is being committed has no file yet. Its rows, and all later ones, are read
+	// from the stream.
 	if status := s.meta["segment.realtime.status"]; status == "IN_PROGRESS" || status == "COMMITTING" {
 		s.consuming, end = true, start
 	}
@@ -123,7 +125,8 @@ func sealedUpTo(segments []pinotSegment) offsets {
 	return out
 }
 
-// sealedBefore returns the segments that have the rows before some offsets, and fails unless they end just there.
+// sealedBefore returns the segments that hold the rows before the given offsets, and all segments
+// that did not come from a stream. It fails if an offset falls inside a segment.
 func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err error) {
 	for _, s := range segments {
 		limit, begun := at[s.partition]
@@ -137,8 +140,8 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 	return out, nil
 }
 
-// planCopy chooses the segments of a half that are to be copied, and returns where its streams go on. begun is where
-// those of a table that exists were begun, nil for a new table.
+// planCopy selects the segments of a table type to copy and returns the offsets at which ingestion
+// continues. started holds the start offsets of an existing table and is nil for a new one.
 func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets) (offsets, error) {
 	all, err := t.segmentsOf(ctx, typ)
 	if err == nil && typ == "OFFLINE" {
@@ -169,7 +172,7 @@ func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets)
 	return at, nil
 }
 
-// resume plans what is left to copy into a table that exists.
+// resume plans the copies that an earlier run did not complete for an existing table.
 func (t *importedTable) resume(ctx context.Context) error {
 	if !t.segments {
 		return nil
@@ -194,7 +197,9 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 	if err := t.ours.do(ctx, http.MethodGet, tablePath(t.name+"_"+typ)+"/loads", nil, &known); err != nil {
 		return err
 	}
-	// Merges are loads too. They bring no rows to a stream's table, whereas a task may move some to an OFFLINE half.
+	// Segment merges are also recorded as loads. They add no rows to a REALTIME table, so only
+	// appends count there. Any load counts for an OFFLINE table, because a task may have moved rows
+	// into it.
 	if slices.ContainsFunc(known.Loads, func(l load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
 		t.note("the %s table already has loaded rows, so no segments are copied", typ)
 		return nil
@@ -210,7 +215,7 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 	return err
 }
 
-// copy loads segments as alluvium ingest would, straight from Pinot's controller: all of them become visible, or none.
+// copy downloads segments from Pinot's controller and loads them atomically, like alluvium ingest.
 func (t *importedTable) copy(ctx context.Context, c segmentCopy) error {
 	lc, err := newLoadClient(&t.ours)
 	if err != nil {
@@ -231,7 +236,8 @@ func (t *importedTable) copy(ctx context.Context, c segmentCopy) error {
 	return in.tellLeftOut()
 }
 
-// pinotScheme stands before the path of a segment at Pinot's controller, whose address may change.
+// pinotScheme prefixes the path of a segment on Pinot's controller. The controller's address is
+// omitted so that a load can be resumed after the address changes.
 const pinotScheme = "pinot:/"
 
 func (m *importer) fetch(ctx context.Context, in file.Input) (io.ReadCloser, error) {

@@ -13,14 +13,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A tenant is a tag on instances, here as in Pinot.
+// taggedInstance is an instance with its tags. As in Pinot, a tenant is the set of instances that
+// carry its tag.
 
 type taggedInstance struct {
 	ID, Role string
 	Tags     []string
 }
 
-// tenantTag is a tag that a table asks of servers or brokers.
+// tenantTag is a tag that a table requires on servers or brokers.
 type tenantTag struct{ role, tag string }
 
 func (m *importer) readInstances(ctx context.Context) error {
@@ -28,7 +29,8 @@ func (m *importer) readInstances(ctx context.Context) error {
 	if err := m.ours.do(ctx, http.MethodGet, "/v1/instances", nil, &list); err != nil {
 		return err
 	}
-	// One without tags is of the default tenant, unless its tags were taken away.
+	// An instance without tags belongs to the default tenant, unless its tags were explicitly
+	// cleared.
 	var members struct{ ServerInstances, BrokerInstances []string }
 	err := m.ours.do(ctx, http.MethodGet, "/tenants/"+schema.DefaultTenant, nil, &members)
 	if refused := new(apiError); err != nil && (!errors.As(err, &refused) || refused.Status != http.StatusNotFound) {
@@ -43,7 +45,7 @@ func (m *importer) readInstances(ctx context.Context) error {
 	return nil
 }
 
-// carriers returns the instances of this cluster that have a tag.
+// instancesWith returns the Alluvium instances that carry a tag.
 func (m *importer) carriers(t tenantTag) (out []*taggedInstance) {
 	for i := range m.instances {
 		if in := &m.instances[i]; in.Role == t.role && api.Carries(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
@@ -53,7 +55,7 @@ func (m *importer) carriers(t tenantTag) (out []*taggedInstance) {
 	return out
 }
 
-// eachTag calls f for each place of a config that names a tenant or a tag.
+// eachTag calls f for each key of a table config that names a tenant or a tag.
 func eachTag(config map[string]any, f func(in map[string]any, key string, t tenantTag)) {
 	visit := func(in map[string]any, key, role, suffix string) {
 		if name, _ := in[key].(string); name != "" {
@@ -78,7 +80,8 @@ func eachTag(config map[string]any, f func(in map[string]any, key string, t tena
 	}
 }
 
-// lackingTags returns the tags of a config that no instance here has.
+// missingTags returns the tags in a config that no Alluvium instance carries, except those of the
+// default tenant.
 func (m *importer) lackingTags(config map[string]any) (out []tenantTag) {
 	eachTag(config, func(_ map[string]any, _ string, t tenantTag) {
 		if len(m.carriers(t)) == 0 && t != ofDefault(t) {
@@ -88,12 +91,12 @@ func (m *importer) lackingTags(config map[string]any) (out []tenantTag) {
 	return out
 }
 
-// ofDefault returns the same tag of the default tenant.
+// defaultTenantTag returns the default tenant's tag with the same suffix as t.
 func ofDefault(t tenantTag) tenantTag {
 	return tenantTag{t.role, schema.DefaultTenant + t.tag[max(strings.LastIndexByte(t.tag, '_'), 0):]}
 }
 
-// dropTags puts the default tenant in the place of some tags.
+// useDefaultTenant replaces the given tags in a config with the default tenant's.
 func dropTags(config map[string]any, tags []tenantTag) {
 	eachTag(config, func(in map[string]any, key string, t tenantTag) {
 		switch {
@@ -106,7 +109,8 @@ func dropTags(config map[string]any, tags []tenantTag) {
 	})
 }
 
-// makeTenants gives tags to the instances of the default tenant, beside those that they have: no table loses any.
+// createTenants adds tags to the instances of the default tenant. Their existing tags stay, so no
+// table loses an instance.
 func (t *importedTable) makeTenants(ctx context.Context, tags []tenantTag) error {
 	for _, tag := range tags {
 		if t.oneTenant {

@@ -27,18 +27,19 @@ func (u *pinotUser) allTables() bool {
 	return len(u.Tables) == 0 || slices.ContainsFunc(u.Tables, func(name string) bool { return name == "*" || strings.EqualFold(name, "ALL") })
 }
 
-// reads tells whether the user may query a table. Pinot's broker does not look at permissions.
+// canRead reports whether the user may query a table. Pinot's broker ignores Permissions.
 func (u *pinotUser) reads(table string) bool {
 	named := func(name string) bool { raw, _ := schema.SplitTableName(name); return raw == table }
 	mayRead := u.Component == "BROKER" || len(u.Permissions) == 0 || slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
 	return mayRead && (u.allTables() || slices.ContainsFunc(u.Tables, named)) && !slices.ContainsFunc(u.ExcludeTables, named)
 }
 
-// tableParts has for each table those that a user of Pinot must be let at to query it: the physical tables of a
-// logical one, else the table itself.
+// physicalTables maps each table to the tables that a Pinot user needs access to in order to query
+// it: the physical tables of a logical table, and otherwise the table itself.
 type tableParts map[string][]string
 
-// partsOf finds the parts of tables. A logical table that is here has them as it is here.
+// resolvePhysicalTables builds the map for tables. theirs and ours list the logical tables in Pinot
+// and Alluvium. Alluvium's definition takes precedence.
 func (m *importer) partsOf(ctx context.Context, tables, theirs, ours []string) (tableParts, error) {
 	out := tableParts{}
 	for _, name := range tables {
@@ -61,8 +62,9 @@ func (m *importer) partsOf(ctx context.Context, tables, theirs, ours []string) (
 	return out, nil
 }
 
-// roleOf returns the document of /v1/roles for a user of Pinot's components, and what it may do in words. Only who
-// administers all tables at the controller becomes an administrator; others read what the broker let them.
+// roleOf converts a user's entries in Pinot's components to a /v1/roles document and a summary of
+// its privileges. Only a controller administrator of all tables becomes an administrator. Other
+// users can read the tables that Pinot's broker allowed them to.
 func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]any, words string) {
 	doc = map[string]any{"login": true}
 	if u := components["CONTROLLER"]; u != nil && u.Role == "ADMIN" && u.allTables() && len(u.ExcludeTables) == 0 {
@@ -91,8 +93,9 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 	return doc, "can read " + cmp.Or(strings.Join(tables, ", "), "no tables")
 }
 
-// users makes those of Pinot that this cluster lacks, with rights on some of its tables. Pinot tells no password: each gets a new one,
-// which is in the file before it counts.
+// importUsers creates the Pinot users that do not exist in Alluvium, with their table privileges.
+// Pinot does not reveal passwords, so each user gets a random one, which is synced to the password
+// file before the user is created.
 func (m *importer) users(ctx context.Context, tables tableParts) error {
 	var theirs struct{ Users map[string]*pinotUser }
 	if err := m.pinot.do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {

@@ -54,7 +54,8 @@ func postAs(t *testing.T, user, password, url string, doc any) (status int, answ
 	return res.StatusCode, answer
 }
 
-// sameRights checks that the users of a file of passwords may query the tables here that they may query in Pinot, and no others.
+// checkSamePrivileges checks that the users in a password file can query the same tables in
+// Alluvium as in Pinot.
 func sameRights(t *testing.T, pinot, broker, file string) {
 	t.Helper()
 	raw, err := os.ReadFile(file)

@@ -12,14 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Pinot's RealtimeToOfflineSegmentsTask has moved the rows before its watermark. The OFFLINE segments are copied up to
-// that time, and the task here goes on from it. Until all is copied it must not run, or it would pass rows that are
-// yet to come: the table is made with the task turned off, and with the watermark in its config for a later run.
+// Pinot's RealtimeToOfflineSegmentsTask has moved all rows before its watermark. The import copies
+// the OFFLINE segments up to the watermark, and Alluvium's task continues from there. The task must
+// not run until the copy is complete, or it would advance past rows that have not arrived yet. The
+// table is therefore created with the task disabled, and with the watermark in its config so that a
+// rerun can find it.
 
-// heldTask is that task of a table whose segments are copied.
+// suspendedTask is a RealtimeToOfflineSegmentsTask that is disabled while segments are copied.
 type heldTask struct {
-	watermark int64 // in ms, 0 if Pinot has moved nothing
-	earlier   bool  // an earlier run has read it
+	watermark int64 // Unix milliseconds; 0 if Pinot has moved no rows
+	earlier   bool  // the watermark was recorded by an earlier run
 }
 
 func moveTaskOf(config map[string]any) map[string]any {
@@ -40,7 +42,8 @@ func (t *importedTable) markPath() string {
 	return "/tasks/" + schema.TaskRealtimeToOffline + "/" + url.PathEscape(t.name) + "_REALTIME/metadata"
 }
 
-// holdTask reads the watermark, which has to come before the list of segments, and turns the task off in the config.
+// suspendTask reads the watermark and disables the task in the config. It must be called before the
+// segments are listed.
 func (t *importedTable) holdTask(ctx context.Context, halves map[string]map[string]any) (err error) {
 	task := moveTaskOf(halves["REALTIME"])
 	if !t.segments || task == nil || halves["OFFLINE"] == nil || notCopied(halves["OFFLINE"]) != "" {
@@ -62,7 +65,7 @@ func (t *importedTable) holdTask(ctx context.Context, halves map[string]map[stri
 	return nil
 }
 
-// heldIn returns the task that an earlier run has left turned off in a config, nil if there is none.
+// suspendedTaskIn returns the task that an earlier run left disabled in a config, or nil.
 func heldIn(config map[string]any) *heldTask {
 	text, _ := objectAt(objectAt(config, "metadata"), "customConfigs")[schema.KeyImportWatermark].(string)
 	watermark, err := strconv.ParseInt(text, 10, 64)
@@ -72,8 +75,8 @@ func heldIn(config map[string]any) *heldTask {
 	return &heldTask{watermark: watermark, earlier: true}
 }
 
-// beforeWatermark leaves out the OFFLINE segments whose rows the task is going to move here. Pinot has such ones while
-// it moves a bucket, and when it has gone on since an earlier run.
+// beforeWatermark drops the OFFLINE segments whose rows Alluvium's task will move itself. Pinot has
+// such segments while it is moving a time bucket, or if its task has advanced since an earlier run.
 func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSegment, err error) {
 	if t.held == nil || t.held.watermark == 0 {
 		return segments, nil
@@ -91,7 +94,8 @@ func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSeg
 	return out, nil
 }
 
-// millis returns a time of a segment's rows. Older releases of Pinot keep it in the unit of the column.
+// millis returns a time bound of the segment in Unix milliseconds. Older Pinot releases store it in
+// the unit of the time column.
 func (s *pinotSegment) millis(key string) int64 {
 	units := map[string]time.Duration{"DAYS": 24 * time.Hour, "HOURS": time.Hour, "MINUTES": time.Minute, "SECONDS": time.Second, "MICROSECONDS": time.Microsecond, "NANOSECONDS": 1}
 	if unit, ok := units[s.meta["segment.time.unit"]]; ok {
@@ -100,7 +104,7 @@ func (s *pinotSegment) millis(key string) int64 {
 	return s.number(key)
 }
 
-// releaseTask lets the task go on from the watermark.
+// resumeTask sets the task's watermark and enables the task.
 func (t *importedTable) releaseTask(ctx context.Context) error {
 	if t.held.watermark > 0 {
 		if err := t.ours.do(ctx, http.MethodPut, t.markPath(), fmt.Appendf(nil, `{"watermarkMs":%d}`, t.held.watermark), nil); err != nil {

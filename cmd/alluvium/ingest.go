@@ -84,7 +84,7 @@ func (o *ingestOptions) flags(cmd *cobra.Command) {
 	cmd.MarkFlagRequired("table")
 }
 
-// fileFlags are the flags that say how files are read.
+// addFileFlags adds the flags that control how input files are read.
 func (o *ingestOptions) fileFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.format, "format", "", "input format: parquet, csv, json, avro, or pinot for Pinot segments (default: from the file extension)")
@@ -100,7 +100,7 @@ func (o *ingestOptions) fileFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.s3.RequesterPays, "requester-pays", false, "accept the charges for reading a Requester Pays bucket")
 }
 
-// fileOptions says how the inputs are read.
+// fileOptions converts the flags of addFileFlags to reader options.
 func (o *ingestOptions) fileOptions() (file.Options, error) {
 	format, err := file.ParseFormat(o.format)
 	if err != nil {
@@ -117,7 +117,7 @@ func (o *ingestOptions) fileOptions() (file.Options, error) {
 	return opt, nil
 }
 
-// oneByte reads a flag that is one byte, 0 for none.
+// parseByteFlag parses a flag whose value is a single byte or \t. An empty value yields 0.
 func oneByte(flag, text string) (byte, error) {
 	switch {
 	case text == "":
@@ -130,7 +130,7 @@ func oneByte(flag, text string) (byte, error) {
 	return 0, fmt.Errorf("%s must be a single byte, not %q", flag, text)
 }
 
-// request returns what the load does, without its key.
+// request returns a load request with the mode and time range of --replace.
 func (o *ingestOptions) request() (loadRequest, error) {
 	switch o.replace {
 	case "":
@@ -145,7 +145,7 @@ func (o *ingestOptions) request() (loadRequest, error) {
 	return loadRequest{Mode: "replace-range", From: from, To: to}, nil
 }
 
-// check refuses options that contradict each other.
+// check rejects invalid combinations of flags.
 func (o *ingestOptions) check() error {
 	switch {
 	case !o.create && (o.schemaFile != "" || o.tableConfig != ""):
@@ -204,7 +204,7 @@ func runIngest(cmd *cobra.Command, c *client, o *ingestOptions, paths []string) 
 	return in.run(cmd.Context(), paths)
 }
 
-// readDocument reads a JSON document, nil for no name.
+// readDocument returns the contents of a file, or nil if path is empty.
 func readDocument(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil

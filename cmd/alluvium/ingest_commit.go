@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// commitRows loads the inputs into a temporal table. Its rows come by SQL, and are one commit, whose token tells
-// the load: the same files are loaded once.
+// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit's
+// token identifies the load, so the same files are not committed twice.
 func (in *ingestion) commitRows(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
@@ -31,7 +31,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	}
 	start := time.Now()
 	token := in.opt.key
-	if token == "" { // which no other table may have
+	if token == "" { // tokens are unique across tables, so include the table ID
 		token = fmt.Sprintf("%s-%d", in.makeKey(), in.table.ID)
 	}
 	unused, err := transform.Unused(ctx, in.inputs, in.table.Shown(), in.file)
@@ -78,7 +78,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	return nil
 }
 
-// commitOf returns the commit with a token, 0 if there is none.
+// commitOf returns the number of the commit with the given token, or 0 if there is none.
 func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
 	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
 	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token)}, nil, nil, nil).Read()
@@ -88,7 +88,8 @@ func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, er
 	return strconv.ParseInt(string(result.Rows[0][0]), 10, 64)
 }
 
-// sqlAddress returns where a broker takes SQL: as --sql says, else at the host of the controller.
+// sqlAddress returns the connection string of a broker: the one in --sql, or else the one on the
+// controller's host.
 func (in *ingestion) sqlAddress() (string, error) {
 	if in.opt.sql != "" && !isHostPort(in.opt.sql) {
 		return in.opt.sql, nil
@@ -104,7 +105,7 @@ func (in *ingestion) sqlAddress() (string, error) {
 	return f.dsn(nil)
 }
 
-// copyRows sends the rows of all inputs in a transaction that stays open.
+// copyRows begins a transaction and copies the rows of all inputs. The caller commits.
 func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, error) {
 	if err := conn.Exec(ctx, "BEGIN").Close(); err != nil {
 		return 0, err
@@ -125,9 +126,9 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 		to = quoteName(space) + "." + quoteName(name)
 	}
 	tag, err := conn.CopyFrom(ctx, rows, "COPY "+to+" ("+strings.Join(cols, ", ")+") FROM STDIN")
-	rows.CloseWithError(err) // which ends the writer
+	rows.CloseWithError(err) // unblocks the writer
 	if e := <-done; e != nil && !errors.Is(e, io.ErrClosedPipe) && !errors.Is(e, err) {
-		err = e // the cause of the other
+		err = e // the input error is the root cause
 	}
 	return tag.RowsAffected(), err
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// findTable returns the table, created before if it was asked for.
+// findTable returns the target table. With --create, it first creates a table that does not exist.
 func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 	name, err := in.targetName()
 	if err != nil {
@@ -40,7 +40,7 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 		in.created = true
 		return in.c.table(ctx, name)
 	case hasStatus(err, http.StatusConflict):
-		// Another command was first, or the answer to an earlier attempt was lost.
+		// A concurrent command created the table, or the response to an earlier attempt was lost.
 		if def, terr := in.c.table(ctx, name); terr == nil {
 			return def, in.checkDocuments(ctx, def)
 		}
@@ -55,8 +55,8 @@ func hasStatus(err error, status int) bool {
 	return ok && e.Status == status
 }
 
-// targetName returns the name of the table to load into. A table config selects the half of a hybrid
-// table that has its type, so that an existing table of the other type is not mistaken for it.
+// targetName returns the name of the table to load into. With --table-config, the name includes the
+// config's type, so that an existing table of the other type is not mistaken for the target.
 func (in *ingestion) targetName() (string, error) {
 	conf, err := readDocument(in.opt.tableConfig)
 	if conf == nil || err != nil {
@@ -73,7 +73,7 @@ func (in *ingestion) targetName() (string, error) {
 	return name + "_" + string(typ), nil
 }
 
-// checkDocuments fails if a document that was given does not describe the existing table.
+// checkDocuments fails if --table-config or --schema differs from the existing table.
 func (in *ingestion) checkDocuments(ctx context.Context, def *schema.Table) error {
 	conf, err := readDocument(in.opt.tableConfig)
 	if err != nil {
@@ -112,7 +112,7 @@ func (in *ingestion) checkSchema(ctx context.Context, table string) error {
 	return nil
 }
 
-// sameDocument compares the meaning of two documents, not their spelling.
+// sameDocument reports whether two documents are equal after parsing.
 func sameDocument(a, b []byte, parse func([]byte) (any, error)) (bool, error) {
 	x, err := parse(a)
 	if err != nil {
@@ -135,8 +135,8 @@ func comparableConfig(doc []byte) (any, error) {
 	return cfg, err
 }
 
-// leftBehind tells whether a table holds nothing and was proposed from files by
-// a command that did not come to its end.
+// isAbandoned reports whether an earlier ingest inferred the table from files but never committed a
+// load.
 func (in *ingestion) leftBehind(ctx context.Context, def *schema.Table) (bool, error) {
 	if in.opt.schemaFile != "" || in.opt.tableConfig != "" || !file.Proposed(def.Config.Raw) {
 		return false, nil
@@ -150,8 +150,8 @@ func (in *ingestion) leftBehind(ctx context.Context, def *schema.Table) (bool, e
 	return true, err
 }
 
-// createTable makes the table of the given documents; what is not given is
-// taken from the files, and printed.
+// createTable creates the table from --schema and --table-config. A document that was not given is
+// inferred from the files and printed.
 func (in *ingestion) createTable(ctx context.Context) error {
 	sch, err := readDocument(in.opt.schemaFile)
 	if err != nil {
@@ -202,8 +202,8 @@ func (in *ingestion) createOfflineHalf(ctx context.Context, name string, conf js
 	return nil
 }
 
-// suggested returns a document that was given, else prints and returns the one
-// that the files suggest.
+// givenOrInferred returns the given document or, if that is nil, prints and returns the inferred
+// one.
 func (in *ingestion) suggested(what string, given []byte, inferred json.RawMessage) []byte {
 	if given != nil {
 		return given
@@ -216,10 +216,10 @@ func (in *ingestion) suggested(what string, given []byte, inferred json.RawMessa
 	return inferred
 }
 
-// dropTable removes a table that only this command knows, unless another one
-// has begun to load into it.
+// dropTable deletes a table that ingest created. It fails if another load is using the table or the
+// table has segments.
 func (in *ingestion) dropTable(ctx context.Context) error {
-	// The other half of a hybrid table is not this command's, so every request names the type.
+	// Include the type, so that the REALTIME table of a hybrid table is not affected.
 	name := in.table.NameWithType()
 	loads, err := in.c.loads(ctx, name)
 	if err != nil {
@@ -230,7 +230,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 			return fmt.Errorf("load %d is using table %q", l.ID, in.table.Name)
 		}
 	}
-	// Old loads are forgotten, their rows are not.
+	// Records of old loads expire while their rows remain, so check the segments too.
 	var segments []map[string][]string
 	if err := in.c.call(ctx, http.MethodGet, "/segments/"+url.PathEscape(name), nil, &segments); err != nil {
 		return err

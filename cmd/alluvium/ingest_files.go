@@ -7,14 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// fileName names a file and its content to the controllers.
+// fileFingerprint identifies a file and its contents to the controller.
 func fileName(in file.Input) (string, error) {
 	marks, err := in.Marks()
 	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err
 }
 
-// newFiles names the inputs and, where rows are added, leaves out those whose
-// rows are in the table. done tells that nothing is left.
+// skipLoadedFiles fingerprints the inputs and, in append mode, removes those that are already
+// loaded. done is true if no input remains.
 func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 	in.req.Files = make([]string, len(in.inputs))
 	for i := range in.inputs {

@@ -11,14 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// ingestAsProposed is the command for the table orders with what the files
-// suggest.
+// ingestInferred returns an ingest command that infers the table orders from the files.
 func (in *installation) ingestAsProposed(args ...string) *exec.Cmd {
 	return program(in.t.Context(), append([]string{"ingest", "--controller", "http://" + in.addrs["controller-addr"], "--table", "orders",
 		"--create", "--temp-dir", in.dir}, args...)...)
 }
 
-// The same command loads what is new in a folder, and nothing twice.
+// Rerunning a command loads only the new files in a directory.
 func TestIngestOfAGrowingFolder(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -41,8 +40,8 @@ func TestIngestOfAGrowingFolder(t *testing.T) {
 	in.count(6)
 }
 
-// A sample that misleads is no reason to fail, and a first load that fails
-// leaves nothing.
+// If the types inferred from a sample do not fit, they are inferred again from all rows. If the
+// first load fails, its table is removed.
 func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -68,7 +67,7 @@ func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
 	in.run(program(t.Context(), "table", "list", "--controller", "http://"+in.addrs["controller-addr"]), 0, `^(?s:[^_]*)$`)
 }
 
-// What is left out of a load is named and shows in the exit code.
+// Skipped input is reported and reflected in the exit status.
 func TestIngestNamesWhatIsLeftOut(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -81,7 +80,8 @@ func TestIngestNamesWhatIsLeftOut(t *testing.T) {
 	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `skipped: column "discount"`)
 }
 
-// A value that does not fit costs its row, in any format. Files of which no row fits replace nothing.
+// In every format, an invalid value rejects only its row. Files without any valid row replace
+// nothing.
 func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -100,7 +100,8 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	in.count(70)
 }
 
-// --table-config creates the OFFLINE half beside a REALTIME table, and must describe a table that exists.
+// --table-config adds an OFFLINE table to a REALTIME table, and must match the table if it already
+// exists.
 func TestIngestNeverIgnoresItsDocuments(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

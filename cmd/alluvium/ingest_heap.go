@@ -5,14 +5,13 @@ import (
 	"runtime"
 )
 
-// ballastBytes is how much a build may leave behind before memory is collected,
-// on top of what is in use.
+// ballastBytes is how much additional garbage a segment build may produce between collections.
 const ballastBytes = 192 << 20
 
-// ballast makes the collector wait longer, for a command that leaves much behind
-// and is over soon. Its pages are never touched, so they take address space
-// only; a factor in place of it (GOGC) would let large segments take many times
-// their size. Where the user sets the collector up, it stays as it is.
+// ballast allocates a heap ballast to make garbage collection less frequent in a short,
+// allocation-heavy command. Its pages are never touched, so it uses only address space. Raising
+// GOGC instead would multiply the memory that large segments need. It does nothing if the user has
+// tuned the collector.
 func ballast() (release func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return func() {}

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
-// progress shows how far a load has come: a bar that is drawn over on a
-// terminal, a line now and then elsewhere.
+// progress displays the progress of a load: a bar on a terminal, and periodic lines otherwise. It
+// is safe for concurrent use.
 type progress struct {
 	w        io.Writer
 	terminal bool
@@ -22,7 +22,7 @@ type progress struct {
 
 	mu    sync.Mutex // guards the fields below
 	last  time.Time
-	width int // of the bar that stands on the terminal
+	width int // width in runes of the bar that is on screen
 	state load.Progress
 	note  string
 }
@@ -41,12 +41,12 @@ func newProgress(w io.Writer) *progress {
 	if p.terminal {
 		p.every = barPeriod
 	} else {
-		p.last = p.start // a load that is soon done needs no lines
+		p.last = p.start // print nothing for a short load
 	}
 	return p
 }
 
-// update takes in how far the load has come.
+// update records the load's progress and redraws at most once per interval.
 func (p *progress) update(s load.Progress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,10 +57,8 @@ func (p *progress) update(s load.Progress) {
 	}
 }
 
-// committing tells that the servers are being waited for.
 func (p *progress) committing() { p.say("waiting for servers to load the segments") }
 
-// waiting tells that a call failed and is made again.
 func (p *progress) waiting(err error) { p.say("retrying: " + err.Error()) }
 
 func (p *progress) say(note string) {
@@ -73,7 +71,7 @@ func (p *progress) say(note string) {
 	}
 }
 
-// end leaves the terminal on a fresh line.
+// end erases the progress bar.
 func (p *progress) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +96,7 @@ func (p *progress) draw() {
 	p.width = width
 }
 
-// text says how far the load has come after a time.
+// text formats the progress line, given the elapsed time.
 func (p *progress) text(took time.Duration) string {
 	s := &p.state
 	done := share(s)
@@ -119,7 +117,7 @@ func (p *progress) text(took time.Duration) string {
 	return b.String()
 }
 
-// share is the part of the work that is done, from 0 to 1.
+// fractionDone returns the completed fraction of the load, from 0 to 1.
 func share(s *load.Progress) float64 {
 	switch {
 	case s.TotalRows > 0:
@@ -130,7 +128,7 @@ func share(s *load.Progress) float64 {
 	return 0
 }
 
-// grouped prints a number with its thousands apart.
+// FormatCount formats an integer with thousands separators, such as "1,500".
 func grouped(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
@@ -139,7 +137,7 @@ func grouped(n int64) string {
 	return text
 }
 
-// size prints a number of bytes.
+// FormatBytes formats a size in decimal units, such as "2.0 kB".
 func size(n int64) string {
 	const unit = 1000
 	switch {

@@ -37,11 +37,11 @@ type ingestion struct {
 	load   loadState
 	dir    string
 
-	created  bool     // the table was made by this command
-	proposed bool     // the files' proposal is the table's schema, and it holds nothing yet
-	readAll  bool     // types come from all values, as a sample has misled
-	skipped  []string // files whose names tell no format
-	unused   []string // columns that the table has no field for
+	created  bool     // this command created the table
+	proposed bool     // the table is empty and its schema was inferred from the files
+	readAll  bool     // infer types from all rows, because those from a sample did not fit
+	skipped  []string // files with an unrecognized extension
+	unused   []string // input columns that the table does not have
 	rejected load.Rejected
 }
 
@@ -71,7 +71,8 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	return in.tellLeftOut()
 }
 
-// half names the table for the controllers. Of a hybrid table they take the bare name for the OFFLINE half.
+// apiName returns the table's name for API calls. For a hybrid table, a name without a type means
+// the OFFLINE table.
 func (in *ingestion) half() string {
 	if in.table.Type == schema.Realtime {
 		return in.table.NameWithType()
@@ -79,7 +80,7 @@ func (in *ingestion) half() string {
 	return in.table.Name
 }
 
-// attempt loads the inputs.
+// attempt finds or creates the table and loads the inputs once.
 func (in *ingestion) attempt(ctx context.Context) error {
 	start := time.Now()
 	var err error
@@ -121,11 +122,11 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	return nil
 }
 
-// exitLeftOut is the exit code of a load that succeeded without all that the
-// files hold.
+// ExitSkipped is the exit status of a load that succeeded but skipped rows, columns or files.
 const exitLeftOut = 3
 
-// tellLeftOut names what the table does not have of the files.
+// reportSkipped prints the files, columns and rows that were skipped. If there are any, it fails
+// with ExitSkipped unless --lenient is set.
 func (in *ingestion) tellLeftOut() error {
 	leftOut := slices.Concat(in.skipped, in.unused, in.rejected.Sentences())
 	for _, what := range leftOut {
@@ -138,8 +139,8 @@ func (in *ingestion) tellLeftOut() error {
 	return &exitError{exitLeftOut}
 }
 
-// cleanUp removes the table that a first load failed to fill, unless the same
-// command can go on with it.
+// cleanUp deletes the table that this command created after its load failed, unless the load can be
+// resumed.
 func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 	var away *unavailableError
 	if !in.created || ctx.Err() != nil || errors.As(cause, &away) {
@@ -151,9 +152,9 @@ func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 	return fmt.Errorf("%w; the new table was removed", cause)
 }
 
-// begin opens the load, or finds the one of the same key. What was staged of an
-// earlier definition of the table need not divide the rows as it is done now, so
-// that such a load is begun anew.
+// begin opens the load, or finds the existing load with the same key. If the table was altered
+// since that load began, its staged segments may split the rows differently, so it is aborted and
+// restarted.
 func (in *ingestion) begin(ctx context.Context) (loadState, error) {
 	l, err := in.c.begin(ctx, in.half(), in.req)
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
@@ -171,8 +172,8 @@ func (in *ingestion) begin(ctx context.Context) (loadState, error) {
 
 var errTableChanged = errors.New("the table was altered before the load was resumed")
 
-// makeKey names the load by what it loads and how, so that the same command is
-// the same load, also after a change of the table.
+// idempotencyKey hashes the inputs and options, so that rerunning a command refers to the same
+// load, even after the table is altered.
 func (in *ingestion) makeKey() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %q %d\n", in.req.Mode, in.req.From, in.req.To, in.opt.rowsPerSegment)
@@ -189,7 +190,7 @@ func (in *ingestion) makeKey() string {
 	return "ingest-" + hex.EncodeToString(h.Sum(nil)[:12])
 }
 
-// buildAndCommit brings all segments to the controllers and publishes them.
+// buildAndCommit builds and uploads the segments that are not staged yet, and commits the load.
 func (in *ingestion) buildAndCommit(ctx context.Context) (loadState, error) {
 	var err error
 	if in.dir, err = makeTempDir(in.opt.tempDir); err != nil {
@@ -206,7 +207,7 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (loadState, error) {
 	sum, err := load.Build(ctx, load.Options{
 		Table: in.table, Dir: in.dir, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
 		Format: max(in.load.Format, 1), Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
-		Strict: in.proposed && !in.readAll, // a row that does not fit may mean that the sample has misled
+		Strict: in.proposed && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)
 	if err != nil {
 		return loadState{}, err
@@ -219,8 +220,8 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (loadState, error) {
 	return in.c.commit(ctx, in.half(), in.load.ID, len(sum.Names))
 }
 
-// lateColumns collects the columns without a field that the first rows of the
-// first files did not show.
+// lateColumns collects input columns that the table does not have and that the initial sample did
+// not contain.
 type lateColumns struct {
 	known []string
 	mu    sync.Mutex // guards found
@@ -256,8 +257,8 @@ func inputNames(inputs []file.Input) string {
 	return strings.Join(names, ", ")
 }
 
-// giveUp aborts the load. One that was interrupted stays open, so that it can
-// be taken up.
+// abort aborts the load and returns the error to show. After an interrupt or an outage, it leaves
+// the load open so that it can be resumed.
 func (in *ingestion) giveUp(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("interrupted; nothing was published; to resume, run %s", in.sameCommand())
@@ -272,7 +273,7 @@ func (in *ingestion) giveUp(ctx context.Context, cause error) error {
 	return fmt.Errorf("%w; nothing was published", cause)
 }
 
-// sameCommand says which command takes up this load.
+// resumeCommand describes the command that resumes this load.
 func (in *ingestion) sameCommand() string {
 	if in.opt.again {
 		return "the same command with --key " + in.req.Key + " and without --again"
@@ -280,7 +281,6 @@ func (in *ingestion) sameCommand() string {
 	return "the same command"
 }
 
-// summary prints what was loaded.
 func (in *ingestion) summary(done loadState, took time.Duration) {
 	seconds := max(took.Seconds(), 1e-3)
 	replaced := ""
@@ -300,8 +300,8 @@ func segments(n uint64) string {
 
 const tempPrefix = "alluvium-ingest-"
 
-// makeTempDir makes a folder for segments on their way and removes those that
-// killed runs left behind.
+// makeTempDir creates a temporary directory whose name contains the process ID, and removes those
+// of processes that no longer exist.
 func makeTempDir(base string) (string, error) {
 	if base == "" {
 		base = os.TempDir()
@@ -313,13 +313,13 @@ func makeTempDir(base string) (string, error) {
 	for _, dir := range left {
 		text, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(dir), tempPrefix), "-")
 		if pid, err := strconv.Atoi(text); err == nil && !running(pid) {
-			os.RemoveAll(dir) // what stays is tried again next time
+			os.RemoveAll(dir) // best effort; the next run retries
 		}
 	}
 	return os.MkdirTemp(base, fmt.Sprintf("%s%d-", tempPrefix, os.Getpid()))
 }
 
-// running tells whether a process may still run.
+// processExists reports whether a process may still be running.
 func running(pid int) bool {
 	p, err := os.FindProcess(pid)
 	if err != nil {

@@ -33,8 +33,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
-// asProgram makes the test binary the program itself, so that tests can start
-// and kill real processes.
+// asProgram is the environment variable that makes the test binary run main, so that tests can
+// start and kill real processes.
 const asProgram = "ALLUVIUM_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -53,13 +53,13 @@ func TestMain(m *testing.M) {
 // tests kill the process at the other end.
 var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// installation is a standalone process with a folder of Parquet files.
+// installation is a standalone process with a temporary directory for its data and input files.
 type installation struct {
 	t     *testing.T
 	dir   string
 	addrs map[string]string
 	proc  *exec.Cmd
-	log   bytes.Buffer // of all starts; read it only while the process is not running
+	log   bytes.Buffer // output of all runs; read it only while the process is not running
 }
 
 const testPassword = "ingest-test"
@@ -137,7 +137,7 @@ func (in *installation) kill() {
 const ordersConfig = `{"tableName":"orders","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["city"]}}`
 
-// orders makes rows: id counts up from next.
+// orders generates rows with consecutive IDs, starting at next.
 type orders struct{ next int64 }
 
 func (o *orders) Schema() *schema.Schema {
@@ -158,8 +158,8 @@ func (o *orders) Next(n int, b *column.Batch) bool {
 	return true
 }
 
-// files writes Parquet files of so many rows each, with ids from first on, and
-// the documents of the table.
+// files writes n Parquet files of rows rows each, with IDs starting at first, and the table's
+// schema and config.
 func (in *installation) files(folder string, n, rows int, first int64) string {
 	in.t.Helper()
 	dir := filepath.Join(in.dir, folder)
@@ -190,7 +190,7 @@ func (in *installation) write(name string, content []byte) {
 	}
 }
 
-// ingest is the command for the table orders.
+// ingest returns the command that loads files into the table orders.
 func (in *installation) ingest(args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	in.t.Cleanup(cancel)
@@ -199,8 +199,8 @@ func (in *installation) ingest(args ...string) *exec.Cmd {
 		"--temp-dir", in.dir}, args...)...)
 }
 
-// run runs the command to its end, which must have that exit code, and returns
-// what it printed.
+// run runs a command, checks its exit status and that its output matches each pattern, and returns
+// the output.
 func (in *installation) run(cmd *exec.Cmd, code int, want ...string) string {
 	in.t.Helper()
 	out, err := cmd.CombinedOutput()
@@ -215,7 +215,7 @@ func (in *installation) run(cmd *exec.Cmd, code int, want ...string) string {
 	return string(out)
 }
 
-// count checks the number and the sum of the rows.
+// count waits until the table orders has the given number of rows.
 func (in *installation) count(rows int64) {
 	in.t.Helper()
 	testutil.Eventually(in.t, func() error {
@@ -264,11 +264,11 @@ func (in *installation) loads() []testLoad {
 	var doc struct {
 		Loads []testLoad `json:"loads"`
 	}
-	json.Unmarshal(raw, &doc) // the table may not be there yet
+	json.Unmarshal(raw, &doc) // the table may not exist yet
 	return doc.Loads
 }
 
-// awaitStaged waits until a load has so many segments.
+// awaitStaged waits until a load has staged at least n segments.
 func (in *installation) awaitStaged(n int) {
 	in.t.Helper()
 	testutil.Eventually(in.t, func() error {
@@ -318,7 +318,7 @@ func TestIngest(t *testing.T) {
 	second := in.files("second", 2, 500, 10_000)
 	in.run(in.ingest("--replace", "--yes", second), 0, "loaded 1,000 rows in \\d+ segments?, replacing \\d+")
 	in.count(1000)
-	in.run(in.ingest("--replace", "--yes", dir), 0, "loaded 3,000 rows") // its load was replaced, so that it counts again
+	in.run(in.ingest("--replace", "--yes", dir), 0, "loaded 3,000 rows") // the earlier load was replaced, so the files are loaded again
 	in.count(3000)
 
 	table := func(args ...string) *exec.Cmd {
@@ -392,8 +392,8 @@ func TestIngestRefusals(t *testing.T) {
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--table", "nobody", dir), 1, "use --create")
 }
 
-// A file that breaks off in the middle fails the load, and nothing of the other
-// files is seen.
+// A file that is corrupt in the middle fails the load, and no rows of the other files become
+// visible.
 func TestIngestOfACorruptFile(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -405,7 +405,7 @@ func TestIngestOfACorruptFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := len(raw) / 4; i < len(raw)/2; i++ {
-		raw[i] ^= 0xa5 // the footer stays good: the damage shows when rows are read
+		raw[i] ^= 0xa5 // the footer stays intact, so only reading rows fails
 	}
 	if err := os.WriteFile(bad, raw, 0o644); err != nil {
 		t.Fatal(err)
@@ -421,7 +421,7 @@ func TestIngestOfACorruptFile(t *testing.T) {
 	in.count(14_000)
 }
 
-// A command that is killed goes on where it was when it is given again.
+// Rerunning a killed command resumes its load.
 func TestIngestGoesOnAfterKill(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -440,8 +440,8 @@ func TestIngestGoesOnAfterKill(t *testing.T) {
 	}
 }
 
-// A table that changed is no reason to load files twice, and none to mix
-// segments of two definitions.
+// After a table is altered, files are not loaded twice and a load does not mix segments of both
+// definitions.
 func TestIngestOfAChangedTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -466,8 +466,8 @@ func (in *installation) putTable(config string) {
 	}
 }
 
-// Controller, broker and server are killed under a running command, which
-// waits for them and goes on.
+// A running command retries and completes when the controller, broker and server are killed and
+// restarted.
 func TestIngestOutlivesTheCluster(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

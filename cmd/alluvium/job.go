@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// job is long-running work as the controller tells it.
+// Job is a long-running operation of the controller. Created and Finished are in Unix milliseconds,
+// and Finished is 0 until the job ends. The format of Progress depends on Kind.
 type job struct {
 	ID       string          `json:"id"`
 	Kind     string          `json:"kind"`
@@ -27,12 +28,12 @@ type job struct {
 
 var jobColumns = []string{"id", "kind", "target", "status", "done", "total", "created", "error"}
 
-// row returns the job's values for jobColumns.
+// jobRow returns the job's values for jobColumns.
 func (j *job) row() []any {
 	return []any{j.ID, j.Kind, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).UTC(), j.Error}
 }
 
-// line summarizes a job in one line.
+// JobSummary describes a job in one line.
 func (j *job) line() string {
 	s := fmt.Sprintf("job %s (%s): %s, %d of %d done, created %s", j.ID, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).Format(time.DateTime))
 	if j.Error != "" {

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/node"
 )
 
-// keyFlags say by which key a process encrypts, and where keys are.
+// addEncryptionFlags adds the flags that select the cluster key and configure the key providers.
 func keyFlags(cmd *cobra.Command, e *node.Encryption) {
 	fs := cmd.Flags()
 	fs.StringVar(&e.ClusterKey, "cluster-key", "", "key that encrypts all stored data, except for tables with their own key: aws-kms:<ID, ARN or alias/name>, vault:<mount>/<name> or file:<name>; set it on all nodes or on none")

@@ -19,11 +19,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// kubernetes is what a pod knows of its cluster; see "Accessing the Kubernetes API from
-// a Pod" in the documentation of Kubernetes.
+// kubeClient is a minimal client of the Kubernetes API. See "Accessing the Kubernetes API from a
+// Pod" in the Kubernetes documentation.
 type kubernetes struct {
 	api     string
-	account string // folder with token, ca.crt and namespace
+	account string // service account directory with token, ca.crt and namespace
 }
 
 func addKubernetesFlags(cmd *cobra.Command, k *kubernetes) {
@@ -39,7 +39,8 @@ func inCluster() string {
 	return "https://" + net.JoinHostPort(host, port)
 }
 
-// statefulSet is what the hooks need of one. The API fills in all defaults.
+// statefulSet holds the StatefulSet fields that the hooks use. The API server fills in all
+// defaults.
 type statefulSet struct {
 	Metadata struct {
 		Generation        int64
@@ -62,14 +63,15 @@ func (k *kubernetes) statefulSet(ctx context.Context, name string) (set stateful
 	return set, err
 }
 
-// call makes a request about a StatefulSet of the pod's namespace; patch is a merge patch.
+// call sends a request for a StatefulSet in the pod's namespace. patch is a JSON merge patch, or
+// empty.
 func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *statefulSet) error {
 	base := cmp.Or(k.api, inCluster())
 	if base == "" {
 		return errors.New("--kubernetes-api is required outside a Kubernetes pod")
 	}
 	read := func(name string) string {
-		raw, _ := os.ReadFile(filepath.Join(k.account, name)) // the API refuses what lacks
+		raw, _ := os.ReadFile(filepath.Join(k.account, name)) // a missing file makes the request fail
 		return strings.TrimSpace(string(raw))
 	}
 	roots := x509.NewCertPool()

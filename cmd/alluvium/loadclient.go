@@ -20,17 +20,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// loadClient speaks the part of the controllers' API that batch loads use. A
-// call that no controller answers is made again, at the next of them in turn,
-// for as long as patience lasts: every call is idempotent.
+// LoadClient calls the controller's batch load API. Its requests are idempotent, so after a
+// transient error it retries with exponential backoff, rotating through Addresses, until
+// RetryTimeout has passed. It is not safe for concurrent use.
 type loadClient struct {
 	client
 	bases    []string
 	patience time.Duration
-	waiting  func(error) // is told of every failed attempt
+	waiting  func(error) // called before each retry; must not be nil
 }
 
-// newLoadClient splits the comma-separated URLs of c.
+// NewLoadClient returns a client with the credentials of c. c.Address may list several controllers,
+// separated by commas.
 func newLoadClient(c *client) (*loadClient, error) {
 	l := &loadClient{client: client{user: c.user, password: c.password}, patience: firstPatience, waiting: func(error) {}}
 	l.show(c.shows)
@@ -41,11 +42,11 @@ func newLoadClient(c *client) (*loadClient, error) {
 		}
 		l.bases = append(l.bases, strings.TrimSuffix(u.String(), "/"))
 	}
-	return l, nil // without a timeout: an upload takes as long as it takes, calls end with their ctx
+	return l, nil // no HTTP timeout, because uploads can take arbitrarily long
 }
 
-// firstPatience is the patience until a load was begun: a wrong address should
-// not be waited for.
+// initialRetryTimeout is short so that a wrong address fails quickly. Callers raise RetryTimeout
+// once a load has begun.
 const firstPatience = 5 * time.Second
 
 const (
@@ -53,7 +54,7 @@ const (
 	maxLoadPause = 5 * time.Second
 )
 
-// retry calls f until it succeeds, is refused, or patience ends.
+// retry calls f until it succeeds, fails permanently or RetryTimeout has passed.
 func (l *loadClient) retry(ctx context.Context, f func() error) error {
 	end := time.Now().Add(l.patience)
 	for pause := minLoadPause; ; pause = min(2*pause, maxLoadPause) {
@@ -74,7 +75,8 @@ func (l *loadClient) retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// passing tells whether an error may pass: no answer, or one that says so.
+// IsTransient reports whether a retry may succeed: err is a transport error or has status 502 or
+// 503.
 func passing(err error) bool {
 	var refused *apiError
 	if errors.As(err, &refused) {
@@ -85,14 +87,15 @@ func passing(err error) bool {
 	return errors.As(err, &none) || errors.As(err, &broken) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// unavailableError ends the attempts at a call: what it was for may still be done.
+// UnavailableError wraps the last transient error when retries have timed out. The request may
+// still have taken effect.
 type unavailableError struct{ err error }
 
 func (e *unavailableError) Error() string { return e.err.Error() }
 
 func (e *unavailableError) Unwrap() error { return e.err }
 
-// call makes a call with a body of JSON, nil for none.
+// Call is Client.Call with retries.
 func (l *loadClient) call(ctx context.Context, method, path string, body, out any) error {
 	var raw []byte
 	if body != nil {
@@ -109,7 +112,7 @@ func (l *loadClient) call(ctx context.Context, method, path string, body, out an
 
 func tablePath(table string) string { return "/v1/tables/" + url.PathEscape(table) }
 
-// table returns the definition of a table, with its column ids.
+// Table returns the definition of a table, including its column IDs.
 func (l *loadClient) table(ctx context.Context, name string) (*schema.Table, error) {
 	var raw json.RawMessage
 	if err := l.call(ctx, "GET", tablePath(name)+"/definition", nil, &raw); err != nil {
@@ -122,8 +125,7 @@ func (l *loadClient) table(ctx context.Context, name string) (*schema.Table, err
 	return api.DecodeTable(msg)
 }
 
-// createOffline creates a schema with its OFFLINE table and returns the
-// warnings about them.
+// CreateOffline creates a schema and its OFFLINE table, and returns the controller's warnings.
 func (l *loadClient) createOffline(ctx context.Context, name string, schemaJSON, tableJSON json.RawMessage) ([]string, error) {
 	var res change
 	body := map[string]any{"tableName": name, "schema": schemaJSON, "offline": tableJSON}
@@ -131,19 +133,20 @@ func (l *loadClient) createOffline(ctx context.Context, name string, schemaJSON,
 	return res.Warnings, err
 }
 
-// loadRequest begins a load.
+// LoadRequest begins a batch load. Key is its idempotency key. Mode is append, replace or
+// replace-range; the last replaces the time range [From, To).
 type loadRequest struct {
 	Key  string `json:"key"`
 	Mode string `json:"mode"`
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
 
-	Files []string `json:"files"` // see fileName
+	Files []string `json:"files"` // fingerprints of the input files
 	Again bool     `json:"again,omitempty"`
 }
 
-// knownFiles is the controllers' answer about files: new, loaded or changed, and
-// the loads that brought those that are loaded.
+// FileStatuses gives the status of each requested file (new, loaded or changed), and the loads that
+// contain the loaded ones.
 type knownFiles struct {
 	Files []string    `json:"files"`
 	Loads []loadState `json:"loads"`
@@ -167,7 +170,7 @@ func (l *loadClient) loads(ctx context.Context, table string) ([]loadState, erro
 	return out.Loads, err
 }
 
-// loadState is a load as the controller shows it.
+// Load is the state of a batch load. Status is OPEN, COMMITTED or ABORTED.
 type loadState struct {
 	ID       uint64 `json:"id"`
 	Status   string `json:"status"`
@@ -175,8 +178,8 @@ type loadState struct {
 	Rows     uint64 `json:"rows"`
 	Bytes    uint64 `json:"bytes"`
 	Replaced uint64 `json:"replaced"`
-	Version  uint32 `json:"tableVersion"`  // when the load began
-	Format   uint32 `json:"segmentFormat"` // 0 from controllers of the release before
+	Version  uint32 `json:"tableVersion"`  // table version when the load began
+	Format   uint32 `json:"segmentFormat"` // 0 if the controller predates this field
 	Staged   []struct {
 		Name string `json:"name"`
 	} `json:"stagedSegments"`
@@ -192,7 +195,7 @@ func loadPath(table string, id uint64) string {
 	return fmt.Sprintf("%s/loads/%d", tablePath(table), id)
 }
 
-// stage uploads the file of a segment.
+// Stage uploads the segment file at path to an open load.
 func (l *loadClient) stage(ctx context.Context, table string, id uint64, name, path string, crc uint32) error {
 	to := fmt.Sprintf("%s/segments/%s?crc=%08x", loadPath(table, id), url.PathEscape(name), crc)
 	return l.retry(ctx, func() error { return l.put(ctx, l.bases[0]+to, path) })
@@ -228,8 +231,8 @@ func (l *loadClient) put(ctx context.Context, url, path string) error {
 	return err
 }
 
-// commit makes the load visible. The controller waits for the servers a while
-// for each call; patience bounds all of them.
+// Commit makes a load of the given number of segments visible. Each attempt waits up to 20 seconds
+// for the servers to load them, and RetryTimeout bounds the retries.
 func (l *loadClient) commit(ctx context.Context, table string, id uint64, segments int) (loadState, error) {
 	var st loadState
 	path := fmt.Sprintf("%s/commit?segments=%d&timeout=20s", loadPath(table, id), segments)
@@ -237,7 +240,7 @@ func (l *loadClient) commit(ctx context.Context, table string, id uint64, segmen
 	return st, err
 }
 
-// abort drops the load. It is given a moment even when ctx has ended.
+// Abort discards a load and records why. It runs for up to 15 seconds even if ctx is canceled.
 func (l *loadClient) abort(ctx context.Context, table string, id uint64, why error) error {
 	const moment = 15 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moment)

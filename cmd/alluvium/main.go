@@ -1,4 +1,7 @@
-// Command alluvium is every role and tool of the datastore in one binary.
+// Command alluvium runs every role of the database and includes its command-line tools.
+//
+// This package builds the command tree and holds the commands that start or recover a node. The
+// other commands are in its subpackages; see DESIGN.md.
 package main
 
 import (
@@ -33,7 +36,8 @@ func main() {
 	}
 }
 
-// exitError ends the process with a code after the command said why itself.
+// ExitError makes the process exit with Code without printing a message. A command returns it after
+// it has reported the outcome itself.
 type exitError struct{ code int }
 
 func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }

@@ -107,7 +107,7 @@ func (l *listing) writeJSON(w io.Writer) error {
 // cellEscaper keeps a value within its row and column.
 var cellEscaper = strings.NewReplacer("\t", " ", "\n", " ")
 
-// rowCount and byteCount are plain numbers in JSON and are formatted for reading in a table.
+// Cell types that are plain numbers in JSON and are formatted for reading in a table.
 type (
 	rowCount  int64
 	byteCount int64

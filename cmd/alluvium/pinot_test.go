@@ -24,16 +24,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// pinotAnswers were recorded of Apache Pinot 1.5.1. The test does that when ALLUVIUM_TEST_PINOT has the URLs of the
-// controller and the broker, with a comma between them, of an empty Pinot of one server that takes Groovy
-// (controller.disable.ingestion.groovy=false) and whose controller and broker have ZkBasicAuthAccessControlFactory,
-// and ALLUVIUM_TEST_KAFKA the address of an empty Kafka.
+// pinotRecording holds responses recorded from Apache Pinot 1.5.1. To record them again, set:
+//
+//   - ALLUVIUM_TEST_PINOT to the comma-separated controller and broker URLs of an empty Pinot
+//     cluster with one server. It must allow Groovy (controller.disable.ingestion.groovy=false),
+//     and its controller and broker must use ZkBasicAuthAccessControlFactory.
+//   - ALLUVIUM_TEST_KAFKA to the address of an empty Kafka cluster.
 const pinotAnswers = "testdata/pinot.json"
 
-// pinotLogin is that of Pinot's first user. Each has its name as password.
+// pinotLogin authenticates Pinot's initial user. Every user's password equals the user name.
 const pinotLogin = "Basic YWRtaW46YWRtaW4="
 
-// pinotUsers are those of the broker, with their rights.
+// pinotUsers are the users of Pinot's broker, with their privileges.
 var pinotUsers = map[string]string{
 	"everything": `"role":"USER"`,
 	"some":       `"role":"USER","tables":["orders","stock"]`,
@@ -48,7 +50,8 @@ type pinotAnswer struct {
 	File   []byte          `json:"file,omitempty"`
 }
 
-// testPinot gives the answers of Pinot's controller and broker, beside a Kafka with the records that Pinot read.
+// testPinot replays the responses of Pinot's controller and broker, and provides a Kafka cluster
+// with the records that Pinot consumed.
 type testPinot struct {
 	t       *testing.T
 	url     string
@@ -56,7 +59,7 @@ type testPinot struct {
 	brokers string
 	noFiles atomic.Bool // segments cannot be downloaded
 
-	controller, broker string // of the Pinot that is recorded, "" for none
+	controller, broker string // URLs of the real Pinot when recording, else ""
 	mu                 sync.Mutex
 	answers            map[string]pinotAnswer // by path, or by query
 }
@@ -84,7 +87,7 @@ func startPinot(t *testing.T) *testPinot {
 		p.makeTables()
 		t.Cleanup(p.save)
 	}
-	// The stream forgets the first 6 of each partition's 11 orders.
+	// Simulate retention: delete the first 6 of each partition's 11 orders.
 	var forgotten kadm.Offsets
 	forgotten.AddOffset("orders", 0, 6, -1)
 	forgotten.AddOffset("orders", 1, 6, -1)
@@ -114,12 +117,13 @@ func (p *testPinot) fillTopics() {
 	p.produce("visits", 0, 1, 2, 3, 4, 5)
 }
 
-// event returns a record of the day of its id. Some lack the country.
+// event returns a record whose timestamp is id days after a fixed time. Some records have no
+// country.
 func event(id int) []byte { return eventAt(id, 1_700_000_000_000+id*dayMillis) }
 
 const dayMillis = 86_400_000
 
-// dayOf returns when the day of an event begins.
+// dayOf returns the start of an event's day in Unix milliseconds.
 func dayOf(id int) int { return (1_700_000_000_000/dayMillis + id) * dayMillis }
 
 func eventAt(id, ts int) []byte {
@@ -163,7 +167,7 @@ func (p *testPinot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Write(append(a.JSON[:len(a.JSON):len(a.JSON)], a.File...))
 }
 
-// call asks the real Pinot.
+// call sends a request to the real Pinot.
 func (p *testPinot) call(method, path string, header http.Header, body []byte) (a pinotAnswer) {
 	base := p.controller
 	if path == "/query/sql" {
@@ -194,7 +198,7 @@ func (p *testPinot) save() {
 	p.must(os.WriteFile(pinotAnswers, bytes.ReplaceAll(out, []byte(p.brokers), []byte("kafka:9092")), 0o644))
 }
 
-// until repeats a request to the real Pinot until its answer has a text.
+// until repeats a request to the real Pinot until the response contains want.
 func (p *testPinot) until(want, method, path, kind, body string) {
 	p.t.Helper()
 	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) {
@@ -208,7 +212,7 @@ func (p *testPinot) until(want, method, path, kind, body string) {
 	}
 }
 
-// makeTables gives the real Pinot its tables, and waits until it has read all.
+// createTables creates the tables in the real Pinot and waits until it has ingested all records.
 func (p *testPinot) makeTables() {
 	const jsonType = "application/json"
 	var all struct{ Instances []string }
@@ -263,7 +267,8 @@ func (p *testPinot) makeTables() {
 	push("visits", event(0), event(1), event(2))
 	push("archive", event(7), event(8), event(9))
 
-	// As a minion leaves a table when it has moved two days, and has pushed the third but not yet told so.
+	// Simulate a minion that has moved two days, and has pushed the third without advancing the
+	// watermark yet.
 	table("moved", "DefaultTenant", cents, 2, "visits")
 	table("moved", "DefaultTenant", cents, 0)
 	push("moved", eventAt(1, dayOf(1)), eventAt(2, dayOf(2)))

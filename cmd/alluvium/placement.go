@@ -86,7 +86,8 @@ func printPreview(cmd *cobra.Command, c *client, table string, q url.Values) err
 	return nil
 }
 
-// waitForJob prints the progress of a job until it is over.
+// WaitForJob prints the progress of a job until it ends. It returns an error unless the job
+// succeeded.
 func waitForJob(cmd *cobra.Command, c *client, id string) error {
 	last := ""
 	for {
@@ -110,11 +111,12 @@ func waitForJob(cmd *cobra.Command, c *client, id string) error {
 	}
 }
 
-// outage is for how long a command that waits bears that no controller answers: they
-// may be restarted, or elect a leader.
+// maxOutage is how long a waiting command tolerates unavailable controllers, for example during a
+// restart or a leader election.
 const outage = 5 * time.Minute
 
-// patiently makes a call, which may be repeated, until a controller answers.
+// DoWithRetry sends an idempotent request without a body. It prints transient errors and retries
+// every second for up to 5 minutes.
 func patiently(cmd *cobra.Command, c *client, method, path string, out any) error {
 	for began := time.Now(); ; {
 		err := c.do(cmd.Context(), method, path, nil, out)
@@ -184,7 +186,7 @@ func instanceDrain(c *client) *cobra.Command {
 	return cmd
 }
 
-// drain moves everything off a server, and waits for that if asked to.
+// Drain starts a job that moves all segments off a server and, if wait is true, waits for it.
 func drain(cmd *cobra.Command, c *client, instance string, wait bool) error {
 	var j job
 	path := "/v1/instances/" + url.PathEscape(instance) + "/drain"
@@ -202,7 +204,8 @@ func drain(cmd *cobra.Command, c *client, instance string, wait bool) error {
 	return waitForJob(cmd, c, j.ID)
 }
 
-// instanceVerb calls a path made of the instance and, where it takes them, of tags.
+// instanceCommand returns a command that calls one endpoint. path is a format with %s for the
+// instance and, optionally, a second %s for the tags.
 func instanceVerb(c *client, use, short, method, path string, check cobra.PositionalArgs) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: check,

@@ -25,7 +25,7 @@ command drains the server and waits until other servers serve all of its segment
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pod == "" {
-				pod, _ = os.Hostname() // leavesOthers rejects an empty name
+				pod, _ = os.Hostname() // isScaledDown rejects an empty name
 			}
 			leaves, err := leavesOthers(cmd.Context(), k, pod)
 			if err != nil {
@@ -37,7 +37,8 @@ command drains the server and waits until other servers serve all of its segment
 			if err := drain(cmd, c, instance, true); err != nil {
 				return err
 			}
-			// Else the pod that gets this name when the set grows again would be drained from the start.
+			// Unregister the server. Otherwise a pod that reuses its name after a scale-up would
+			// start out drained.
 			return patiently(cmd, c, "DELETE", "/instances/"+url.PathEscape(instance), nil)
 		},
 	}
@@ -49,8 +50,8 @@ command drains the server and waits until other servers serve all of its segment
 	return cmd
 }
 
-// leavesOthers tells whether a pod goes for good while others of its StatefulSet stay,
-// which can take its segments.
+// isScaledDown reports whether a pod is being removed permanently while other pods of its
+// StatefulSet remain to take over its segments.
 func leavesOthers(ctx context.Context, k *kubernetes, pod string) (bool, error) {
 	dash := strings.LastIndexByte(pod, '-')
 	ordinal, err := strconv.Atoi(pod[dash+1:])

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// TestPreStop runs the hook for pods that come back and for one that does not.
+// TestPreStop runs the hook for pods that restart and for one that is scaled down.
 func TestPreStop(t *testing.T) {
 	t.Parallel()
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -27,22 +27,24 @@ func newPrivacy() *cobra.Command {
 	return cmd
 }
 
-// trace is a table that has a column by which a person is known.
+// target is a table with a column that identifies the person.
 type trace struct {
-	name   string // with its type
+	name   string // including the type suffix
 	def    *schema.Table
 	config json.RawMessage
-	// where is the condition of the person's rows, and digests has those of the stored values by column.
+	// where is the predicate that selects the person's rows. digests maps each identifying column
+	// to the digest of its stored value.
 	where string
-	// veiled says the same by hashes of the values, in Pinot's dialect for queries and in PostgreSQL's for
-	// jobs. Only these are sent: the audit trail, the list of jobs and the log keep conditions.
+	// hashed is the same predicate on SHA-256 hashes of the values, in Pinot's dialect for queries
+	// and in PostgreSQL's for jobs. Only these forms are sent, because the audit log, the job list
+	// and the server log retain predicates.
 	veiled  struct{ query, job string }
 	digests map[string]string
 }
 
-// tracesOf returns the tables that have one of the columns of COLUMN=VALUE, and the names of all.
-// unsearched describes the columns that could hold a value but cannot be searched for it. It is an
-// error if there are only such columns.
+// findTargets returns the tables that have a column named in the COLUMN=VALUE pairs, and the names
+// of all tables. unsearched describes the columns that could hold a value but cannot be searched
+// for it. It is an error if there are only such columns.
 func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, tables, unsearched []string, err error) {
 	values := map[string]string{}
 	for _, pair := range pairs {
@@ -82,7 +84,7 @@ func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, t
 	return traces, list.Tables, unsearched, nil
 }
 
-// halvesOf returns a table, or both of a hybrid one.
+// loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist.
 func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err error) {
 	var docs struct{ Schema, Offline, Realtime json.RawMessage }
 	if err := c.do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
@@ -108,8 +110,9 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 func quoteText(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }
 
-// match makes the condition of a table. In a hashed column it also looks for the value itself, which rows
-// have that are older than the rule. It returns an error for each column that it had to leave out.
+// buildPredicates sets the table's predicates and digests. In a hashed column they also match the
+// plaintext value, which rows older than the privacy rule contain. It returns an error for each
+// column that cannot be searched.
 func (t *trace) match(values map[string]string, used map[string]bool) (unsearched []error) {
 	var conditions, ofQuery, ofJob []string
 	t.digests = map[string]string{}
@@ -147,7 +150,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 	return unsearched
 }
 
-// stored returns a value as a column has it.
+// storedValue returns a value as the column stores it after its privacy rule is applied.
 func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 	for _, rule := range t.def.Config.Ingestion.Privacy {
 		switch {
@@ -165,12 +168,12 @@ func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 	return value, nil
 }
 
-// from names the table in a query; a temporal one with all of its past.
+// from returns the table's FROM clause, which covers the entire history of a temporal table.
 func (t *trace) from() string {
 	if t.def.Config.Temporal != nil {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
-	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // SQL knows the table of a materialized view only as that
+	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // the backing table of a materialized view is queried by the view's name
 		return sqlName(view)
 	}
 	return sqlName(t.name)
@@ -183,7 +186,8 @@ func sqlName(name string) string {
 	return quoteName(name)
 }
 
-// asStored has a query of Pinot's endpoint see NULLs, and not the defaults that might equal a value.
+// withNullHandling makes a Pinot query see NULLs instead of default values, which might equal the
+// value searched for.
 const asStored = "SET enableNullHandling=true; "
 
 func (t *trace) count(cmd *cobra.Command, c *client) (int64, error) {

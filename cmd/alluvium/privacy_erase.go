@@ -18,17 +18,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// receipt is what an erasure did and what it found afterwards. It has none of the person's values.
+// Receipt is the JSON output of `privacy erase`: what was erased and what may remain. It contains
+// none of the person's values.
 type receipt struct {
 	Finished time.Time     `json:"finished"`
 	Tables   []erasedTable `json:"tables"`
-	// DeletedBackups had rows of these tables.
+	// DeletedBackups are the backups of the affected tables that were deleted.
 	DeletedBackups []string `json:"deletedBackups"`
-	// RefreshedViews were made of these tables, and have none of the columns.
+	// RefreshedViews depend on the affected tables but have no identifying column.
 	RefreshedViews []string `json:"refreshedViews,omitempty"`
-	// Wipe is the job that took what was left of the rows out of the files that tables share.
+	// Wipe is the ID of the job that removed remnants of the rows from files that tables share.
 	Wipe string `json:"wipe,omitempty"`
-	// Left says where queries, or a restore, may still find rows.
+	// Left lists the places where a query or a restore may still find rows.
 	Left       []string `json:"left"`
 	NotChecked string   `json:"notChecked"`
 }
@@ -40,9 +41,10 @@ type erasedTable struct {
 	Digests map[string]string `json:"digests"`
 	Before  int64             `json:"rowsBefore"`
 	After   int64             `json:"rowsAfter"`
-	// Job wrote the segments anew, and ended when their old files were deleted.
+	// Job is the ID of the job that rewrote the segments and deleted their old files.
 	Job string `json:"job,omitempty"`
-	// KeptOut tells that the table leaves such rows out when it reads its stream or its files, also again.
+	// KeptOut is true if the table now filters out the person's rows during ingestion, including
+	// replays.
 	KeptOut bool `json:"keptOut"`
 }
 
@@ -58,10 +60,10 @@ func privacyErase(c *client) *cobra.Command {
 				return err
 			}
 			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(traces)), DeletedBackups: []string{}, Left: append([]string{}, unsearched...), NotChecked: notChecked}
-			cmd.SetOut(cmd.ErrOrStderr()) // how the jobs go on is not part of the receipt
+			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
 			r.eraseTables(cmd, c, traces)
 			person := anyValue(args)
-			// A backup that was made while rows were still there is among these.
+			// List backups after the purge, to include any that were taken while it ran.
 			if err := errors.Join(r.seeToViews(cmd, c, traces, tables, refreshViews), r.seeToBackups(cmd, c, traces, tables, deleteBackups), r.lookAtRefused(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
@@ -85,7 +87,8 @@ func privacyErase(c *client) *cobra.Command {
 	return cmd
 }
 
-// eraseTables lets the jobs of all tables run side by side. A table that fails keeps no other from being erased.
+// eraseTables runs the jobs of all tables concurrently. A failure in one table does not stop the
+// others.
 func (r *receipt) eraseTables(cmd *cobra.Command, c *client, traces []*trace) {
 	faults := make([]error, len(traces))
 	for i, t := range traces {
@@ -109,7 +112,8 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *client, traces []*trace) {
 	}
 }
 
-// begin begins the job also for a table that shows no such rows: files keep those that were deleted or updated.
+// begin starts the table's purge job, even if no matching row is visible, because files retain
+// deleted and updated rows.
 func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error) {
 	if e.Before, err = t.count(cmd, c); err != nil {
 		return err
@@ -129,7 +133,6 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 	return err
 }
 
-// beginPurge returns the job that purges a table.
 func beginPurge(cmd *cobra.Command, c *client, table, where string, keptOut bool) (string, error) {
 	body, err := json.Marshal(map[string]any{"where": where, "keptOut": keptOut})
 	if err != nil {
@@ -155,8 +158,8 @@ func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
 	return list.Jobs[0].ID, nil // the newest
 }
 
-// keepOut adds the digests to the table's privacyConfigs. The config is read anew, and afterwards once more:
-// another erasure may write it at the same time.
+// addIngestionFilter adds the digests to the table's privacyConfigs. It rereads the config after
+// each write, because a concurrent erasure may have overwritten it.
 func (t *trace) keepOut(cmd *cobra.Command, c *client) error {
 	for range 5 {
 		halves, err := halvesOf(cmd, c, t.def.Name)
@@ -178,7 +181,8 @@ func (t *trace) keepOut(cmd *cobra.Command, c *client) error {
 	return errors.New("the table config was repeatedly modified by another client")
 }
 
-// withErased returns a table config with digests by column, nil if it has them all.
+// withErased returns a table config with the given digests added by column, or nil if it already
+// has them all.
 func withErased(config []byte, digests map[string]string) ([]byte, error) {
 	var doc map[string]any
 	d := json.NewDecoder(bytes.NewReader(config))
@@ -193,7 +197,7 @@ func withErased(config []byte, digests map[string]string) ([]byte, error) {
 	rules, _ := ingestion["privacyConfigs"].([]any)
 	changed := false
 	for _, name := range slices.Sorted(maps.Keys(digests)) {
-		at := slices.IndexFunc(rules, func(rule any) bool { return rule.(map[string]any)["columnName"] == name }) // the config was parsed
+		at := slices.IndexFunc(rules, func(rule any) bool { return rule.(map[string]any)["columnName"] == name }) // loadTables has validated the config
 		if at < 0 {
 			at, rules = len(rules), append(rules, map[string]any{"columnName": name})
 		}
@@ -233,7 +237,7 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 	return nil
 }
 
-// lookAtRefused looks for the values, as words, in the beginnings of records that tables have refused.
+// checkRejectedRecords searches the stored prefixes of rejected records for the person's values.
 func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
 	rows, err := querySQL[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
@@ -245,7 +249,8 @@ func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Re
 	return err
 }
 
-// anyValue matches the values of COLUMN=VALUE as words, with the characters around them.
+// valuePattern matches any value of the COLUMN=VALUE pairs as a whole word, and captures the
+// characters on both sides.
 func anyValue(pairs []string) *regexp.Regexp {
 	var words []string
 	for _, pair := range pairs {
@@ -265,8 +270,8 @@ func privacyWipe(c *client) *cobra.Command {
 	}
 }
 
-// wipe waits until the servers' blocks, the controllers' logs and the archive of the state have nothing
-// of purged rows any more, and returns the job.
+// wipe removes remnants of purged rows from the servers' blocks, the controllers' Raft logs and the
+// state archive. It waits for the job and returns its ID.
 func wipe(cmd *cobra.Command, c *client) (string, error) {
 	var j job
 	err := c.do(cmd.Context(), "POST", "/v1/wipe", nil, &j)

@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// shop is an installation with a topic, whose tables know people by customer and by a hashed email.
+// shop is an installation with a Kafka topic, and tables that identify people by customer ID and by
+// a hashed email address.
 type shop struct {
 	*installation
 	conn  *pgx.Conn
@@ -42,7 +43,7 @@ func (s *shop) exec(statements ...string) {
 	}
 }
 
-// until waits for what a function tells to be the wanted text.
+// until waits until get returns want.
 func (s *shop) until(what, want string, tell func() string) {
 	s.t.Helper()
 	testutil.EventuallyWithin(s.t, 3*testutil.Timeout, func() error {
@@ -72,10 +73,10 @@ func (s *shop) produce(records ...string) {
 	}
 }
 
-// filesWith names the files of the installation that have a text.
+// filesWith lists the installation's files that contain text.
 func (s *shop) filesWith(text string) (names string) {
 	filepath.WalkDir(filepath.Join(s.dir, "data"), func(path string, _ fs.DirEntry, _ error) error {
-		if b, _ := os.ReadFile(path); bytes.Contains(b, []byte(text)) { // files come and go
+		if b, _ := os.ReadFile(path); bytes.Contains(b, []byte(text)) { // files may be deleted concurrently
 			names += path + " "
 		}
 		return nil
@@ -165,7 +166,7 @@ func TestPrivacy(t *testing.T) {
 		t.Errorf("something of hers is in %s", files)
 	}
 
-	// The stream is read again from its beginning, and has one more record of hers.
+	// Replay the stream from the start, with one more record of the erased person.
 	before := s.ask("SELECT _segment FROM clicks")
 	s.produce(`{"customer":6,"email":"ann@example.org","page":"/again"}`)
 	s.must(s.api.do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
@@ -176,7 +177,7 @@ func TestPrivacy(t *testing.T) {
 	s.expect("SELECT string_agg(page, ' ' ORDER BY page) FROM clicks WHERE NOT EXISTS (SELECT FROM clicks WHERE _segment = '"+before+"')", "/ /last")
 }
 
-// Views come behind those that they read, and those of other tables not at all.
+// Views are listed after the views that they read. Unrelated views are omitted.
 func TestViewsOver(t *testing.T) {
 	rows := [][3]string{{"a", "other", "true"}, {"a", "b", "true"}, {"b", "c", "false"}, {"c", "people", "true"}, {"d", "other", "true"}}
 	if got := fmt.Sprint(viewsOver(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {

@@ -10,10 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A materialized view that keeps rows is purged like a table where it has one of the columns. Of one that has
-// none, nobody can tell what it has made of the person's rows: it has to be computed anew.
+// A stored materialized view with an identifying column is purged like a table. In a view without
+// one, the data derived from the person's rows cannot be located, so the view must be refreshed.
 
-// viewsQuery lists what each view reads, by the raw names of tables, and whether it has been given rows.
+// viewsQuery returns a row (view, relation that it reads, whether the view is populated) for each
+// view dependency. Names have no type suffix.
 const viewsQuery = `SELECT CASE vn.nspname WHEN 'public' THEN '' ELSE vn.nspname || '.' END || v.relname,
 	CASE sn.nspname WHEN 'public' THEN '' ELSE sn.nspname || '.' END || s.relname, CAST(v.relispopulated AS text)
 FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_rewrite r ON r.oid = d.objid
@@ -21,13 +22,14 @@ FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_rewrite r ON r.oid = d.objid
 	JOIN pg_catalog.pg_class s ON s.oid = d.refobjid JOIN pg_catalog.pg_namespace sn ON sn.oid = s.relnamespace
 WHERE d.deptype = 'n' ORDER BY 1, 2 LIMIT 2000000000`
 
-// madeView is a view that reads erased tables, by itself or through others.
+// dependentView is a view that reads an erased table, directly or through other views.
 type madeView struct {
 	name      string
 	populated bool
 }
 
-// viewsOver returns the views that the rows of viewsQuery make of some tables, each behind those that it reads.
+// dependentViews returns the views that depend on tables, given the rows of viewsQuery. Each view
+// comes after the views that it reads.
 func viewsOver(rows [][3]string, tables []string) (views []madeView) {
 	reads, seen, made := map[string][][3]string{}, map[string]bool{}, map[string]bool{}
 	for _, row := range rows {
@@ -52,7 +54,8 @@ func viewsOver(rows [][3]string, tables []string) (views []madeView) {
 	return views
 }
 
-// seeToViews refreshes the views with rows of their own that were not purged, or names them.
+// handleViews refreshes the stored views that were not purged or, unless refreshes is true, lists
+// them in the receipt.
 func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tables []string, refreshes bool) error {
 	rows, err := querySQL[[3]string](cmd, c, viewsQuery)
 	if err != nil {
@@ -71,7 +74,7 @@ func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tab
 			r.Left = append(r.Left, fmt.Sprintf("materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
 			if err := v.refresh(cmd, c, tables[store]); err != nil {
-				return fmt.Errorf("materialized view %s: %w", v.name, err) // those behind it may read it
+				return fmt.Errorf("materialized view %s: %w", v.name, err) // stop, because later views may read this one
 			}
 			r.RefreshedViews = append(r.RefreshedViews, v.name)
 		}
@@ -79,7 +82,8 @@ func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tab
 	return nil
 }
 
-// refresh computes a view anew. A purge of no rows then deletes the files that the table of its rows had before.
+// refresh recomputes a view. It then runs a purge that matches no rows, which deletes the old files
+// of the view's backing table.
 func (v madeView) refresh(cmd *cobra.Command, c *client, store string) error {
 	if v.populated {
 		if _, err := querySQL[any](cmd, c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// foundFlags are the flags of commands that make a cluster from the state of
-// another one.
+// addBootstrapFlags adds the flags of the commands that create a cluster from the state of another.
 func foundFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs := cmd.Flags()
 	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")

@@ -89,7 +89,7 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")
 }
 
-// deepStore is needed by servers, and by controllers for batch loads.
+// deepStore adds the deep store flags. Controllers need them for batch loads.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store location, file:///dir or s3://bucket/prefix; must be the same on servers and controllers (default: deep-store in the data directory; a separate controller has no default and rejects batch loads without one)")
@@ -126,7 +126,7 @@ func (f *roleFlags) run(cmd *cobra.Command, start func(context.Context, node.Con
 	return err
 }
 
-// prepare readies this process to run roles.
+// prepare creates the logger and applies the process-wide settings that all roles need.
 func (f *roleFlags) prepare() (err error) {
 	if f.cfg.Logger, err = obs.NewLogger(f.logLevel, f.logFormat); err != nil {
 		return fmt.Errorf("--log-level: %w", err)
@@ -136,7 +136,7 @@ func (f *roleFlags) prepare() (err error) {
 	return nil
 }
 
-// standalone are the flags of a process with all roles.
+// standalone adds the flags of all roles.
 func (f *roleFlags) standalone(cmd *cobra.Command) {
 	f.common(cmd)
 	f.dataDir(cmd)

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// heldPartition is a partition that no pod's number reaches: a StatefulSet that has it
-// keeps its pods, whatever its template says. The chart in deploy/helm sets the same.
+// blockingPartition is a rollingUpdate.partition above every pod ordinal, which keeps a StatefulSet
+// from updating any pod. The chart in deploy/helm sets the same value.
 const heldPartition = 10000
 
 func newRollout() *cobra.Command {
@@ -66,13 +66,14 @@ func rollOut(ctx context.Context, k *kubernetes, name string, period time.Durati
 	return err
 }
 
-// partition lets the pods from a number on follow the template of their set.
+// setPartition allows the pods whose ordinal is at least from to be updated.
 func (k *kubernetes) partition(ctx context.Context, name string, from int) (set statefulSet, err error) {
 	err = k.call(ctx, "PATCH", name, fmt.Sprintf(`{"spec":{"updateStrategy":{"rollingUpdate":{"partition":%d}}}}`, from), &set)
 	return set, err
 }
 
-// rolledOut also waits for the current revision: pods of a set that is held are made from that.
+// rolledOut reports whether all pods are updated and available. The current revision must have
+// advanced too, because a blocked StatefulSet recreates its pods from that revision.
 func (s *statefulSet) rolledOut() bool {
 	st := s.Status
 	return st.ObservedGeneration >= s.Metadata.Generation && st.CurrentRevision == st.UpdateRevision &&

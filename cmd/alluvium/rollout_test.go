@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// TestRollout lets each set go through the states in which it looks done and is not.
+// TestRollout takes each StatefulSet through the states in which a rollout only appears to be
+// complete.
 func TestRollout(t *testing.T) {
 	states := []string{
 		`"observedGeneration":1,"updatedReplicas":2,"availableReplicas":2,"currentRevision":"a","updateRevision":"a"`,

@@ -95,8 +95,8 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 	return nil
 }
 
-// localTable makes a table of documents without a cluster; what is not given is
-// taken from the files, and printed.
+// localTable builds a table definition without a cluster. Without --schema, the missing documents
+// are inferred from the files and printed.
 func localTable(ctx context.Context, out io.Writer, o *ingestOptions, opt file.Options, inputs []file.Input) (*schema.Table, error) {
 	sch, err := readDocument(o.schemaFile)
 	if err != nil {
@@ -126,8 +126,7 @@ func localTable(ctx context.Context, out io.Writer, o *ingestOptions, opt file.O
 	return parseTable(o, sch, conf)
 }
 
-// parseTable reads a schema and a table config, which may be nil, and numbers
-// the columns.
+// parseTable parses a schema and an optional table config, and assigns column IDs.
 func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 	s, _, err := schema.ParsePinotSchema(sch)
 	if err != nil {
@@ -152,7 +151,7 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 	return schema.NewTable(1, 1, name, schema.Offline, s, cfg), nil
 }
 
-// suggestedDocument prints a document that files suggest.
+// printInferred prints an inferred document and returns it.
 func suggestedDocument(out io.Writer, what string, doc json.RawMessage) []byte {
 	var pretty bytes.Buffer
 	if json.Indent(&pretty, doc, "", "  ") == nil {

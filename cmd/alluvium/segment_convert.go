@@ -74,7 +74,7 @@ func (c *conversion) run(ctx context.Context, out io.Writer, path string) error 
 	return writeWhole(c.out, func(w io.Writer) error { return export.Write(ctx, w, format, seg) })
 }
 
-// writeWhole writes a file that is complete or not there.
+// writeFileAtomically writes a temporary file and renames it to path.
 func writeWhole(path string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
 	if err != nil {
@@ -97,7 +97,7 @@ func writeWhole(path string, write func(io.Writer) error) error {
 	return err
 }
 
-// rebuild writes the rows as a segment with the documents' columns and indexes.
+// rebuild writes the rows of seg as a new segment with the requested schema and indexes.
 func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.Segment) error {
 	if c.out == "-" {
 		return errors.New("cannot write a segment to standard output")
@@ -119,7 +119,7 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 	return nil
 }
 
-// table is the table of the new segment: columns keep their ids.
+// table returns the table definition for the new segment. Existing columns keep their IDs.
 func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	sch, err := readDocument(c.schema)
 	if err != nil {
@@ -163,8 +163,8 @@ func columnByID(s *schema.Schema, id uint32) int {
 	return -1
 }
 
-// renumber gives the columns of s the ids that old has for their names, others
-// ids that old has not.
+// renumber gives each column of s the ID of the column with the same name in old, or else an unused
+// ID.
 func renumber(s, old *schema.Schema) {
 	next := uint32(1)
 	for i := range old.Fields {

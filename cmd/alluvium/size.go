@@ -16,33 +16,33 @@ import (
 // Reference rates. docs/operations/sizing.md lists them with the commands that measure them, and a
 // test compares that page with these values.
 const (
-	// Ingestion, from Apache Kafka: rows of demoRecordBytes in a second of processor time.
+	// Rows ingested from Kafka per CPU second, and the size of their records in bytes.
 	ingestedRows, demoRecordBytes = 1_212_121, 180
-	// Loading, the flat table: rows that are built into indexed segments in such a second.
+	// Rows of the denormalized benchmark table built into indexed segments per CPU second.
 	builtRows = 769_000
-	// The flat table of the star schema benchmark, over which queries were measured.
+	// Rows in the denormalized Star Schema Benchmark table on which queries were measured.
 	measuredRows = 12_000_000
 )
 
-// queryKinds have the processor time of a query over measuredRows, in ms.
+// queryKinds gives the CPU time of each kind of query over measuredRows rows, in milliseconds.
 var queryKinds = map[string]struct {
 	what  string
 	ms    float64
-	grows bool // with the rows that it covers
+	grows bool // the time is proportional to the number of rows scanned
 }{
 	"lookup":    {"d01: indexed lookup of one key", 0.176, false},
 	"dashboard": {"d03: daily totals", 1.49, true},
 	"heavy":     {"d02: top 10 customers", 37, true},
 }
 
-// What is assumed, not measured.
+// These values are assumptions, not measurements.
 const (
-	diskFill      = 0.7   // leaves room for merges and for segments that move
-	brokerQueryMs = 0.176 // as if all of a lookup were the work of its broker
+	diskFill      = 0.7   // leaves headroom for merges and rebalancing
+	brokerQueryMs = 0.176 // upper bound: charges a whole lookup to the broker
 	memoryPerCore = 4     // GB
 )
 
-// workload is what alluvium size is told.
+// workload holds the flags of alluvium size.
 type workload struct {
 	rows, recordBytes, storedBytes float64
 	retention                      string
@@ -80,7 +80,7 @@ take the values for --stored-bytes and --query-ms from system.usage.`,
 	return cmd
 }
 
-// spanOf reads a duration, also in days.
+// parseSeconds parses a positive duration. It accepts the suffix d for days.
 func spanOf(flag, text string) (seconds float64, err error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		seconds, err = strconv.ParseFloat(days, 64)
@@ -114,10 +114,11 @@ func (w *workload) check() error {
 	return errors.Join(faults...)
 }
 
-// sheet prints steps of arithmetic below each other.
+// sheet prints the steps of a calculation as aligned rows.
 type sheet struct{ *tabwriter.Writer }
 
-// step prints a result with its unit and how it came about, in which each %s is one of the numbers, and returns it.
+// step prints a result with its unit and formula, and returns the result. Each %s in formula stands
+// for one of numbers.
 func (s sheet) step(name string, result float64, unit, how string, numbers ...float64) float64 {
 	texts := make([]any, len(numbers))
 	for i, n := range numbers {
@@ -127,7 +128,8 @@ func (s sheet) step(name string, result float64, unit, how string, numbers ...fl
 	return result
 }
 
-// rounded writes three digits of a small number, and a large one whole with commas.
+// rounded formats a number below 100 with three significant digits, and a larger one as an integer
+// with thousands separators.
 func rounded(v float64) string {
 	if v < 100 {
 		v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
@@ -164,7 +166,8 @@ func (w *workload) size(out io.Writer) error {
 	return s.Flush()
 }
 
-// processors returns the cores of all servers, for queries that cover so many seconds.
+// totalCores returns the CPU cores needed across all servers, if a query scans a time range of
+// covers seconds.
 func (w *workload) processors(s sheet, covers float64) float64 {
 	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.copies)
@@ -183,7 +186,8 @@ func (w *workload) processors(s sheet, covers float64) float64 {
 	return s.step("total", (ingest+build+queries)/w.busy, "cores", "(%s + %s + %s) / %s utilization", ingest, build, queries, w.busy)
 }
 
-// storage returns the GB of the deep store and of all disks, for rows that are kept for so many seconds.
+// storage returns the size in GB of the deep store and of all server disks, for a retention period
+// in seconds.
 func (w *workload) storage(s sheet, kept float64) (deep, disks float64) {
 	row, copies := w.storedBytes, float64(w.copies)
 	if row == 0 {

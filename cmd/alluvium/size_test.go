@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// sized returns what the command prints.
+// runSize returns the output of the size command.
 func sized(args string) string {
 	cmd := newSize()
 	var out strings.Builder

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// sqlFlags are those of `alluvium sql`.
+// sqlFlags are the flags of `alluvium sql`.
 type sqlFlags struct {
 	host, user, password, database string
 	port                           int
@@ -59,7 +59,7 @@ The exit status is 1 if a statement fails.`,
 }
 
 func (f *sqlFlags) run(cmd *cobra.Command, args []string) error {
-	signal.Reset(os.Interrupt) // Ctrl-C ends statements
+	signal.Reset(os.Interrupt) // Ctrl-C cancels the running statement, not the process
 	ctx := context.WithoutCancel(cmd.Context())
 	width := func() int {
 		if w, _, err := term.GetSize(int(os.Stdout.Fd())); err == nil && w > 20 {
@@ -85,7 +85,7 @@ func (f *sqlFlags) run(cmd *cobra.Command, args []string) error {
 	return f.feed(ctx, cmd, s)
 }
 
-// askPassword asks a person for the password that was not given.
+// promptPassword prompts for a missing password at a terminal, and reports whether one was entered.
 func (f *sqlFlags) askPassword(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
 	if f.password != "" || f.byToken() || !ok || !term.IsTerminal(int(in.Fd())) {
@@ -98,7 +98,7 @@ func (f *sqlFlags) askPassword(cmd *cobra.Command) bool {
 	return err == nil && len(b) > 0
 }
 
-// feed runs what the flags, the input or a person at the terminal ask for.
+// runInput runs the statements from -c, -f or piped input, or else starts the interactive shell.
 func (f *sqlFlags) feed(ctx context.Context, cmd *cobra.Command, s *shell.Shell) error {
 	stdin, isFile := cmd.InOrStdin().(*os.File)
 	switch {
@@ -123,7 +123,7 @@ func (f *sqlFlags) feed(ctx context.Context, cmd *cobra.Command, s *shell.Shell)
 func (f *sqlFlags) script(ctx context.Context, s *shell.Shell, in shell.Lines) error {
 	s.StopOnError = true
 	if err := s.Run(ctx, in); errors.Is(err, shell.ErrScript) {
-		return &exitError{1} // it said why
+		return &exitError{1} // the shell has printed the error
 	} else {
 		return err
 	}
@@ -131,7 +131,8 @@ func (f *sqlFlags) script(ctx context.Context, s *shell.Shell, in shell.Lines) e
 
 func (f *sqlFlags) byToken() bool { return f.shows.token != "" || f.device.Issuer != "" }
 
-// tokens returns what gives a new token for each connection, nil for none.
+// tokens returns a function that obtains an OIDC token for each connection, or nil if OIDC is not
+// used.
 func (f *sqlFlags) tokens(cmd *cobra.Command) func(context.Context) (string, error) {
 	if f.device.Issuer == "" || f.shows.token != "" {
 		return nil
@@ -140,8 +141,8 @@ func (f *sqlFlags) tokens(cmd *cobra.Command) func(context.Context) (string, err
 	return f.device.Token
 }
 
-// dsn returns where and how to connect. With an authority, a certificate or a token the broker must
-// prove who it is: a token goes to it as it is.
+// dsn returns the connection string. With a CA, a client certificate or a token, sslmode defaults
+// to verify-full, because a token is sent as a cleartext password.
 func (f *sqlFlags) dsn(args []string) (string, error) {
 	dsn, err := f.address(args)
 	if err != nil || f.shows.ca+f.shows.cert+f.shows.key == "" && !f.byToken() {
@@ -163,7 +164,7 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 	return u.String(), nil
 }
 
-// address returns where to connect: the URL, or what the flags say.
+// address returns the connection string from the argument or the flags, without TLS settings.
 func (f *sqlFlags) address(args []string) (string, error) {
 	host := f.host + ":" + strconv.Itoa(f.port)
 	if len(args) > 0 && isHostPort(args[0]) {
@@ -171,7 +172,7 @@ func (f *sqlFlags) address(args []string) (string, error) {
 	} else if len(args) > 0 {
 		u, err := url.Parse(args[0])
 		if err != nil || f.password == "" {
-			return args[0], nil // Connect says what is wrong with it
+			return args[0], nil // Connect reports an invalid address
 		}
 		u.User = url.UserPassword(u.User.Username(), f.password)
 		return u.String(), nil

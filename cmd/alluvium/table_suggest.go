@@ -26,9 +26,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// suggestion is what alluvium table suggest shall look at.
+// suggestOptions are the flags of alluvium table suggest.
 type suggestion struct {
-	files    ingestOptions // how files are read
+	files    ingestOptions // only the table name and the file flags are used
 	settings map[string]string
 	sql      bool
 }
@@ -99,10 +99,10 @@ func (o *suggestion) run(cmd *cobra.Command, args []string) error {
 
 var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
 
-// tableNameOf makes a name of the last part of a path or address.
+// tableNameOf derives a table name from the last element of a path or URL.
 func tableNameOf(from string) string {
 	name := path.Base(strings.TrimRight(filepath.ToSlash(from), "/*"))
-	if !strings.HasPrefix(from, "kafka://") { // topics have dots in their names
+	if !strings.HasPrefix(from, "kafka://") { // a dot in a topic name does not start an extension
 		name, _, _ = strings.Cut(name, ".")
 	}
 	name = strings.Trim(notInNames.ReplaceAllString(strings.ToLower(name), "_"), "_")
@@ -112,7 +112,7 @@ func tableNameOf(from string) string {
 	return name
 }
 
-// streamSettings are the streamConfigs of a table for the address of a stream.
+// streamSettings returns the streamConfigs for a stream URL, overridden by more.
 func streamSettings(address string, more map[string]string) (map[string]string, error) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -187,7 +187,7 @@ func printDocument(w io.Writer, ask file.InferOptions, inf *file.Inferred) error
 	return err
 }
 
-// plainConfig takes out of a config what a statement says otherwise, or need not say.
+// plainConfig removes the keys of a table config that are redundant in CREATE TABLE.
 func plainConfig(config []byte) ([]byte, error) {
 	var doc map[string]any
 	if err := json.Unmarshal(config, &doc); err != nil {
@@ -200,7 +200,7 @@ func plainConfig(config []byte) ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-// printSQL prints a statement that makes the table.
+// printSQL prints the CREATE TABLE statement.
 func printSQL(w io.Writer, inf *file.Inferred) error {
 	config, err := plainConfig(inf.TableJSON)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// piece is a part of a task as the controller tells it.
+// Subtask is a unit of work of a background task. Replaces names its input segments. State may be
+// nil.
 type piece struct {
 	Replaces []string `json:"replaces"`
 	Rows     uint64   `json:"rows"`
@@ -114,7 +115,6 @@ func printPieces(cmd *cobra.Command, pieces []piece) error {
 	return l.print(cmd)
 }
 
-// tablePurge deletes rows for good.
 func tablePurge(c *client) *cobra.Command {
 	var where string
 	var dry, wait bool

@@ -58,7 +58,7 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 	return cmd
 }
 
-// namedValues reads the name=value of a flag that is given several times.
+// parsePairs parses the name=value arguments of a repeatable flag.
 func namedValues(flag string, given []string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, pair := range given {

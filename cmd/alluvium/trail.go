@@ -28,7 +28,7 @@ func auditExport(c *client) *cobra.Command {
 		Use: "export", Short: "Export the audit log as JSON Lines", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			err := readTrail(cmd, c, from, &audit.Verifier{}, func(_ *audit.Line, text []byte) { out.Write(text) }) // Flush tells of errors
+			err := readTrail(cmd, c, from, &audit.Verifier{}, func(_ *audit.Line, text []byte) { out.Write(text) }) // Flush returns any write error
 			return cmp.Or(err, out.Flush())
 		},
 	}
@@ -36,7 +36,8 @@ func auditExport(c *client) *cobra.Command {
 	return cmd
 }
 
-// readTrail checks the entries from one on up to the last that there is now, and gives each to f.
+// readAuditLog downloads and verifies the entries from the sequence number from up to the current
+// head of the log, and calls f for each.
 func readTrail(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f func(l *audit.Line, text []byte)) error {
 	var head struct {
 		Last uint64
@@ -67,12 +68,13 @@ func readTrail(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f 
 	return nil
 }
 
-// findings are what verifying learns of the entries beside their chain.
+// findings collects what verification learns from the entries, in addition to checking their hash
+// chain.
 type findings struct {
-	expect  string // a link that must be among them, "" for none
+	expect  string // a link that the log must contain, or ""
 	met     bool
 	from    string // the link before the first entry
-	excused bool   // an entry tells that retention took all up to there
+	excused bool   // a retention entry accounts for all entries up to from
 	dropped int64
 }
 
@@ -132,7 +134,7 @@ func verifyTrail(cmd *cobra.Command, c *client, files []string, v *audit.Verifie
 	return nil
 }
 
-// maxTrailLine is more than any entry has.
+// maxAuditLineBytes exceeds the size of any entry.
 const maxTrailLine = 4 << 20
 
 func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error {

@@ -4,6 +4,6 @@ package main
 
 import "golang.org/x/sys/unix"
 
-// hideFiles keeps other users from files that the process makes; what its group
-// may do is the operator's choice.
+// restrictUmask denies other users access to the files that the process creates. It keeps the group
+// permissions that the operator chose.
 func hideFiles() { unix.Umask(unix.Umask(0o077) | 0o007) }

@@ -26,7 +26,7 @@ func newUser() *cobra.Command {
 	return cmd
 }
 
-// roles are the names of roles here and in the API.
+// roles maps role names on the command line to those of the API.
 var roles = map[string]string{"admin": "ADMIN", "reader": "USER"}
 
 func apiRole(name string) (string, error) {
@@ -135,8 +135,8 @@ func sendUser(cmd *cobra.Command, c *client, method, path string, doc map[string
 	return nil
 }
 
-// newPassword returns the given password, or asks for one: twice and unseen at
-// a terminal, else as the first line of standard input.
+// newPassword returns the given password if there is one. Otherwise it prompts twice without echo
+// at a terminal, or reads the first line of standard input.
 func newPassword(cmd *cobra.Command, given string) (string, error) {
 	if given != "" {
 		return given, nil

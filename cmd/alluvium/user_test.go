@@ -49,8 +49,8 @@ func TestUserCommands(t *testing.T) {
 	checkFolder(t, filepath.Join(in.dir, "data"))
 }
 
-// checkFolder expects that no other user of the machine can read anything of a
-// data folder, and its group no secret.
+// checkPermissions checks that other users cannot access the data directory, and that no
+// group-readable file contains a secret.
 func checkFolder(t *testing.T, dir string) {
 	t.Helper()
 	secret, err := os.ReadFile(filepath.Join(dir, "cluster-secret"))
@@ -70,7 +70,7 @@ func checkFolder(t *testing.T, dir string) {
 			t.Errorf("%s has mode %v", path, info.Mode())
 		}
 		if d.IsDir() && d.Name() == "raft" && info.Mode().Perm()&0o070 == 0 {
-			return fs.SkipDir // users and secrets of streams are in there
+			return fs.SkipDir // holds users and stream secrets, but the group cannot enter it
 		}
 		if d.IsDir() || info.Mode().Perm()&0o040 == 0 {
 			return nil

@@ -27,7 +27,7 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-// printKernels tells which version of each loop was chosen and what it gains.
+// printKernels prints the SIMD level chosen for each kernel and its speedup.
 func printKernels(w io.Writer) {
 	fmt.Fprintf(w, "processor  %s\ninstructions  %s\nkernels  %s\n", simd.Processor(), simd.Highest(), simd.Summary())
 	for _, c := range simd.Choices() {
@@ -39,9 +39,9 @@ func printKernels(w io.Writer) {
 	}
 }
 
-// chooseKernels lets a command time the loops and take the fastest version of each
-// before it does anything else. Only the process itself does so: tests, which run
-// commands beside each other, keep the versions that they began with.
+// chooseKernels makes every command start by timing the SIMD variants of each kernel and selecting
+// the fastest. It is not part of newRoot, because the choice is global and tests run commands
+// concurrently.
 func chooseKernels(root *cobra.Command) {
 	apply := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/node"
 )
 
-// startStandalone starts all roles. With --demo it then starts the demo stream, installs the
-// demo's dashboard and prints where to connect.
+// StartStandalone returns a function that starts all roles. If cfg.Demo is set, that function also
+// starts the demo stream, creates the demo's dashboard and prints to out where to connect.
 func startStandalone(out io.Writer, live demo.LiveOptions) func(context.Context, node.Config) (*node.Node, error) {
 	return func(ctx context.Context, cfg node.Config) (*node.Node, error) {
 		n, err := node.StartStandalone(ctx, cfg)
@@ -53,7 +53,7 @@ Press Ctrl-C to stop. The data is stored in %s.
 	}
 }
 
-// fromHere is the address of a listener for clients of this machine.
+// localAddr returns the address at which local clients reach a listener.
 func fromHere(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
@@ -62,8 +62,8 @@ func fromHere(addr string) string {
 	return addr
 }
 
-// demoDashboard gives the demo its dashboard, unless there is one, which somebody may have changed. A demo with
-// users of its own is left as it is.
+// demoDashboard creates the demo's dashboard. It does nothing if the dashboard exists, because a
+// user may have edited it, or if the admin user is denied access.
 func demoDashboard(ctx context.Context, api *client) error {
 	all, err := demo.Examples()
 	if err != nil {

@@ -8,16 +8,16 @@ import (
 	"github.com/mattn/go-runewidth"
 )
 
-// mostBars is the number of rows that are drawn as bars when nobody says how.
+// maxBars is the largest number of rows for which an automatic chart uses bars instead of columns.
 const mostBars = 40
 
-// chart draws the numbers of rows: bars with a line each, or columns side by side. It
-// returns false where there is nothing to draw.
+// chart draws a numeric column as horizontal bars or vertical columns. It returns false if there is
+// nothing to draw.
 func (r *rows) chart(b *strings.Builder, kind string, width int) bool {
 	value := -1
 	for i, n := range r.numeric {
 		if n && (i > 0 || len(r.names) == 1) {
-			value = i // the last: what comes before may be a key
+			value = i // use the last numeric column; earlier ones may be keys
 		}
 	}
 	if value < 0 || len(r.cells) == 0 {
@@ -39,7 +39,7 @@ func (r *rows) chart(b *strings.Builder, kind string, width int) bool {
 	return true
 }
 
-// label is a row without the value that is drawn.
+// label joins the cells of row i, except for the charted column.
 func (r *rows) label(i, value int) string {
 	var parts []string
 	for k, c := range r.cells[i] {
@@ -50,7 +50,8 @@ func (r *rows) label(i, value int) string {
 	return strings.Join(parts, " ")
 }
 
-// eighths are parts of a block from the left, from below for columns.
+// Block characters that are 0/8 to 8/8 filled: from the left for bars, and from the bottom for
+// columns.
 var (
 	eighths = []rune(" ▏▎▍▌▋▊▉█")
 	steps   = []rune(" ▁▂▃▄▅▆▇█")
@@ -81,13 +82,13 @@ func (r *rows) bars(b *strings.Builder, value int, numbers []float64, width int)
 	}
 }
 
-// chartHeight is the lines of columns.
+// chartHeight is the height of a column chart in lines.
 const chartHeight = 12
 
-// columns draws a column per row, or per group of neighbours with their mean where there
-// are more than fit.
+// columns draws one column per row. If the rows do not fit, each column shows the mean of adjacent
+// rows.
 func (r *rows) columns(b *strings.Builder, value int, numbers []float64, width int) {
-	const scale = 12 // room of the numbers at the left
+	const scale = 12 // width of the axis labels
 	room := max(min(width-scale-1, len(numbers)), 1)
 	means, low, high := make([]float64, room), 0.0, 0.0
 	for i := range means {

@@ -28,7 +28,8 @@ const help = `End statements with a semicolon. Press Ctrl-C to cancel the runnin
   \q                         quit
 `
 
-// command runs a backslash command that stands behind text, which becomes the latest query.
+// command runs a backslash command. text is the pending input before the command and becomes the
+// last query unless it is blank. rest is the input that remains pending.
 func (s *Shell) command(ctx context.Context, text, command string) (rest string, err error) {
 	words := strings.Fields(strings.TrimSuffix(strings.TrimSpace(command), ";"))
 	if len(words) == 0 {
@@ -80,7 +81,7 @@ func (s *Shell) command(ctx context.Context, text, command string) (rest string,
 	return text, nil
 }
 
-// refuse tells why a command is not done.
+// fail prints why a command failed. It returns ErrScript if StopOnError is set.
 func (s *Shell) refuse(why string) error {
 	fmt.Fprintln(s.err, why)
 	if s.failed = true; s.StopOnError {
@@ -114,7 +115,8 @@ func (s *Shell) setFormat(f string) error {
 	return s.refuse("\\format requires table, csv, tsv or json")
 }
 
-// drawn turns charts on or off; without a word it draws the latest query once.
+// chartCommand implements \chart. It sets the chart mode or, without an argument, reruns the last
+// query as a chart.
 func (s *Shell) drawn(ctx context.Context, arg string) error {
 	switch arg {
 	case "off":
@@ -133,7 +135,7 @@ func (s *Shell) drawn(ctx context.Context, arg string) error {
 	return nil
 }
 
-// watch runs the latest query again and again until Ctrl-C, or until it fails.
+// watch reruns the last query at an interval until it fails or the user presses Ctrl-C.
 func (s *Shell) watch(ctx context.Context, arg string) error {
 	pause := 2 * time.Second
 	if arg != "" {
@@ -173,7 +175,8 @@ func (s *Shell) include(ctx context.Context, path string) error {
 	return err
 }
 
-// described returns the query of a \d command.
+// listQuery returns the catalog query of a listing command such as \dt, or false for an unknown
+// command.
 func described(name, arg string) (string, bool) {
 	pattern := "%"
 	if arg != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// copyDirection says where the rows of COPY pass through the client.
+// copyDirection is the direction in which a COPY statement transfers rows through the client.
 type copyDirection uint8
 
 const (
@@ -22,14 +22,14 @@ const (
 	copyOut
 )
 
-// copies tells whether a text is COPY … FROM STDIN or TO STDOUT.
+// copyDirectionOf recognizes COPY … FROM STDIN and COPY … TO STDOUT.
 func copies(text string) copyDirection {
 	if low := strings.ToLower(text); !strings.Contains(low, "copy") || !strings.Contains(low, "std") {
 		return copyNot
 	}
 	list, err := sql.Parse(text, false)
 	if err != nil || len(list) != 1 {
-		return copyNot // the server says what is wrong with it
+		return copyNot // let the server report any syntax error
 	}
 	c := list[0].Node.GetCopyStmt()
 	switch {
@@ -41,8 +41,8 @@ func copies(text string) copyDirection {
 	return copyOut
 }
 
-// copy runs such a statement: rows come from the lines behind it, up to \. alone in a line, and
-// are written where answers are.
+// copy runs a client-side COPY. FROM STDIN reads the following input lines, up to a line with only
+// \. on it. TO STDOUT writes to the shell's output.
 func (s *Shell) copy(ctx context.Context, text string, way copyDirection) error {
 	if way == copyOut {
 		_, err := s.conn.CopyTo(ctx, s.out, text)
@@ -63,10 +63,10 @@ func (s *Shell) copied(tag pgconn.CommandTag, err error) error {
 	return err
 }
 
-// dataLines reads the rows of COPY between statements.
+// copyDataReader reads the data lines of COPY FROM STDIN from the shell's input.
 type dataLines struct {
 	in   Lines
-	rest string // of a line that was read
+	rest string // unread part of the current line
 	done bool
 }
 
@@ -92,13 +92,13 @@ func (d *dataLines) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// skip reads what is left of the rows after an error: it is no SQL.
+// skip discards the remaining data lines after an error, so that they are not run as SQL.
 func (d *dataLines) skip() error {
 	_, err := io.Copy(io.Discard, d)
 	return err
 }
 
-// copyFile is \copy TABLE|(QUERY) FROM|TO 'FILE' OPTIONS: COPY with a file of this machine.
+// copyFile implements \copy TABLE|(QUERY) FROM|TO 'FILE' OPTIONS, which uses a local file.
 func (s *Shell) copyFile(ctx context.Context, arg string) error {
 	text, path, ok := takeFile(arg)
 	way := copies(text)
@@ -123,8 +123,8 @@ func (s *Shell) copyFile(ctx context.Context, arg string) error {
 	})
 }
 
-// takeFile takes the name of the file out of the words of \copy, and returns COPY with STDIN or
-// STDOUT in its place.
+// parseCopyCommand splits the argument of \copy into the file's path and a COPY statement with
+// STDIN or STDOUT in its place.
 func takeFile(arg string) (text, path string, ok bool) {
 	depth, word := 0, 0
 	for i := 0; i < len(arg); i++ {
@@ -152,7 +152,7 @@ func takeFile(arg string) (text, path string, ok bool) {
 	return "", "", false
 }
 
-// firstWord takes a word, which may be quoted, from a text.
+// firstWord splits off the first word of text, which may be quoted.
 func firstWord(text string) (word, rest string) {
 	if text != "" && (text[0] == '\'' || text[0] == '"') {
 		if end := strings.IndexByte(text[1:], text[0]); end >= 0 {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// describe shows the columns of a relation, and below them what else there is to know.
+// describe implements \d NAME. It prints the columns of a relation, followed by the footers.
 func (s *Shell) describe(ctx context.Context, arg string) error {
 	schema, table, qualified := strings.Cut(arg, ".")
 	where := "lower(c.relname) = lower(" + quote(strings.Trim(arg, `"`)) + ") and pg_catalog.pg_table_is_visible(c.oid)"
@@ -41,7 +41,7 @@ func (s *Shell) describe(ctx context.Context, arg string) error {
 	return nil
 }
 
-// footers are what stands below the columns of a relation, each with the query of its lines.
+// footers are the sections that \d prints below the columns. Each query takes the relation's OID.
 var footers = []struct{ title, query string }{
 	{"Comment", `select pg_catalog.obj_description(%s, 'pg_class')`},
 	{"Definition", `select pg_catalog.pg_get_viewdef(oid, true) from pg_catalog.pg_class where oid = %s and relkind in ('v', 'm')`},
@@ -70,7 +70,7 @@ func (s *Shell) footers(ctx context.Context, oid string) error {
 	return nil
 }
 
-// look runs a query of the shell's own and returns its rows; NULL is "".
+// queryCatalog runs an internal query and returns its rows without printing them. NULL becomes "".
 func (s *Shell) look(ctx context.Context, text string) (out [][]string, err error) {
 	results, err := s.conn.Exec(ctx, text).ReadAll()
 	if err != nil {

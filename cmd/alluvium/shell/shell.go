@@ -1,6 +1,6 @@
-// Package shell is `alluvium sql`: an interactive client of the PostgreSQL wire with
-// history, completion, charts in the terminal, and the commands of psql that people use
-// most. It knows the protocol through pgx and nothing of the store.
+// Package shell implements the interactive client behind `alluvium sql`, with history, completion,
+// terminal charts and the most common psql commands. It uses only the PostgreSQL protocol and
+// catalog, so it also works with PostgreSQL.
 package shell
 
 import (
@@ -21,32 +21,33 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Shell is a session at a server. It is used by one goroutine.
+// Shell is a client session. It is not safe for concurrent use.
 type Shell struct {
 	conn     *pgconn.PgConn
 	conf     *pgconn.Config
 	password func(context.Context) (string, error)
 	out      io.Writer
 	err      io.Writer
-	// Format is how rows are shown: table, csv, tsv or json.
+	// Format is the output format: table, csv, tsv or json.
 	Format string
 	// StopOnError ends a script at its first error.
 	StopOnError bool
 
 	expanded bool
 	timing   bool
-	chart    string // bars or columns; "" shows none
+	chart    string // bars, columns or auto; "" disables charts
 	width    func() int
 	last     string // the latest query, for \watch and \g
 	failed   bool   // the latest statement failed
-	// interrupted tells that Ctrl-C was pressed while a statement ran.
+	// interrupted is set if Ctrl-C was pressed while a statement was running.
 	interrupted atomic.Bool
 	names       names
-	in          Lines // where statements come from, and rows of COPY behind them
+	in          Lines // source of statements and of COPY data
 }
 
-// Connect opens a session; dsn is a URL or the words of libpq. Unless it is nil, password
-// gives one for each connection.
+// Connect opens a session. dsn is a URL or a libpq keyword/value string. If password is not nil, it
+// is called for each connection, including reconnects. width returns the terminal's width in
+// columns.
 func Connect(ctx context.Context, dsn string, password func(context.Context) (string, error), out, errOut io.Writer, width func() int) (*Shell, error) {
 	conf, err := pgconn.ParseConfig(dsn)
 	if err != nil {
@@ -67,7 +68,7 @@ func (s *Shell) connect(ctx context.Context) (err error) {
 	return err
 }
 
-// WrongPassword tells that Connect failed for the password.
+// WrongPassword reports whether Connect failed because the password was rejected.
 func WrongPassword(err error) bool {
 	var pe *pgconn.PgError
 	return errors.As(err, &pe) && pe.Code == "28P01"
@@ -87,13 +88,13 @@ var errQuit = errors.New("quit")
 // ErrScript is returned by Run when StopOnError is set and a statement failed.
 var ErrScript = errors.New("the script stopped because of an error")
 
-// Lines gives lines of input. Prompt is "" for a script. It returns io.EOF at the end, and
-// ErrAborted when the user gives a line up.
+// Lines is a source of input lines. Line returns io.EOF at the end of the input, and ErrAborted if
+// the user discards a line. Scripts ignore the prompt.
 type Lines interface {
 	Line(prompt string) (string, error)
 }
 
-// ErrAborted is returned by Lines for a line that the user gave up.
+// ErrAborted is returned by Lines when the user discards a line with Ctrl-C.
 var ErrAborted = errors.New("aborted")
 
 // Run reads and runs statements and commands until the input ends.
@@ -128,8 +129,8 @@ func (s *Shell) Run(ctx context.Context, in Lines) error {
 	}
 }
 
-// word does what newcomers expect of the words quit, exit and help; done tells that there is
-// nothing else to the line. Within a statement they may be names.
+// handleBareWord handles a line that consists of quit, exit or help, and reports whether it
+// consumed the line. Within a statement these words may be identifiers, so it only prints a hint.
 func (s *Shell) word(line string, within bool) (done bool, err error) {
 	word := strings.TrimSuffix(strings.TrimSpace(line), ";")
 	switch {
@@ -156,8 +157,8 @@ func (s *Shell) finish(ctx context.Context, text string) error {
 	return s.query(ctx, text)
 }
 
-// take adds a line to the text that waits for its end, runs what is whole, and returns the
-// rest.
+// addLine appends a line to the pending input, runs the complete statements and returns the
+// remainder.
 func (s *Shell) take(ctx context.Context, text, line string) (rest string, err error) {
 	if i := commandAt(text, line); i >= 0 {
 		return s.command(ctx, text+line[:i], line[i+1:])
@@ -203,8 +204,8 @@ func (s *Shell) prompt(more bool) string {
 	return s.conf.Database + state
 }
 
-// query runs a text and shows what it gives. Errors of statements are shown too; what it
-// returns ends the shell.
+// query runs SQL and prints its results or its error. It returns an error only if the shell must
+// exit.
 func (s *Shell) query(ctx context.Context, text string) error {
 	if strings.Trim(text, " \t\r\n;") == "" {
 		return nil
@@ -213,7 +214,8 @@ func (s *Shell) query(ctx context.Context, text string) error {
 	return s.statement(ctx, text, func(ctx context.Context) error { return s.send(ctx, text) })
 }
 
-// statement has send carry out a text, and shows what went wrong and how long it took.
+// runStatement calls send to execute text, prints any error and the timing, and reconnects if the
+// connection was lost.
 func (s *Shell) statement(ctx context.Context, text string, send func(context.Context) error) error {
 	start := time.Now()
 	err := s.interruptible(ctx, send)
@@ -236,7 +238,8 @@ func (s *Shell) statement(ctx context.Context, text string, send func(context.Co
 	return nil
 }
 
-// interruptible runs f; Ctrl-C ends the statement and not the shell.
+// interruptible runs f. The first Ctrl-C sends a cancel request, and the second cancels f's
+// context.
 func (s *Shell) interruptible(ctx context.Context, f func(context.Context) error) error {
 	ctx, done := context.WithCancel(ctx)
 	defer done()
@@ -252,7 +255,7 @@ func (s *Shell) interruptible(ctx context.Context, f func(context.Context) error
 			case <-hit:
 				s.interrupted.Store(true)
 				if hits > 0 || s.conn.CancelRequest(ctx) != nil {
-					done() // which ends the connection, too
+					done() // also closes the connection
 				}
 			case <-ctx.Done():
 				return
@@ -263,7 +266,7 @@ func (s *Shell) interruptible(ctx context.Context, f func(context.Context) error
 	return f(ctx)
 }
 
-// send runs a text by the simple protocol.
+// send executes SQL with the simple query protocol and prints the results.
 func (s *Shell) send(ctx context.Context, text string) error {
 	if way := copies(text); way != copyNot {
 		return s.copy(ctx, text, way)
@@ -278,7 +281,7 @@ func (s *Shell) send(ctx context.Context, text string) error {
 	return results.Close()
 }
 
-// complain shows an error with the line of the statement that it is about.
+// printError prints an error and marks its position in the statement.
 func (s *Shell) complain(text string, err error) {
 	var pe *pgconn.PgError
 	if !errors.As(err, &pe) {
@@ -304,7 +307,7 @@ func (s *Shell) complain(text string, err error) {
 // script is a file of statements.
 type script struct{ r *bufio.Reader }
 
-// Script returns the lines of a text without prompts.
+// Script returns a source that reads lines from r without prompting.
 func Script(r io.Reader) Lines { return &script{bufio.NewReader(r)} }
 
 // Line implements Lines.

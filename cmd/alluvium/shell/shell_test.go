@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// answer makes rows of lines whose fields are divided by |; ~ is NULL.
+// parseRows builds a result from lines of |-separated fields, the first being the header. ~ is
+// NULL.
 func answer(lines ...string) *rows {
 	r := &rows{names: strings.Split(lines[0], "|")}
 	for _, n := range r.names {

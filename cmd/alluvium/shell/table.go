@@ -11,15 +11,14 @@ import (
 	"github.com/mattn/go-runewidth"
 )
 
-// rows are those of an answer in text form; nil is NULL.
+// rows is a query result in text format. A nil cell is NULL.
 type rows struct {
 	names   []string
 	numeric []bool
 	cells   [][]*string
 }
 
-// numericOIDs are the types whose values stand at the right: int2 to int8, oid, floats,
-// money, numeric.
+// numericOIDs are the types that are right-aligned: integers, oid, floats, money and numeric.
 var numericOIDs = map[uint32]bool{20: true, 21: true, 23: true, 26: true, 700: true, 701: true, 790: true, 1700: true}
 
 // show reads a result and prints it.
@@ -62,7 +61,8 @@ func (s *Shell) show(r *pgconn.ResultReader) error {
 	return end()
 }
 
-// streams returns what prints rows as they come, for programs.
+// rowWriter returns functions that write CSV, TSV or JSON row by row, without collecting the
+// result.
 func (s *Shell) streams(r *rows) (add func([]*string) error, end func() error) {
 	if s.Format == "json" {
 		return func(row []*string) error { return jsonRow(s.out, r, row) }, func() error { return nil }
@@ -71,7 +71,7 @@ func (s *Shell) streams(r *rows) (add func([]*string) error, end func() error) {
 	if s.Format == "tsv" {
 		w.Comma = '\t'
 	}
-	w.Write(r.names) // Error tells at the end
+	w.Write(r.names) // w.Error reports a failure at the end
 	line := make([]string, len(r.names))
 	add = func(row []*string) error {
 		for i, c := range row {
@@ -88,7 +88,7 @@ func jsonRow(w io.Writer, r *rows, row []*string) error {
 	var b strings.Builder
 	for i, c := range row {
 		b.WriteByte("{,"[min(i, 1)])
-		name, _ := json.Marshal(r.names[i]) // a string
+		name, _ := json.Marshal(r.names[i]) // cannot fail for a string
 		b.Write(name)
 		b.WriteByte(':')
 		switch {
@@ -105,7 +105,7 @@ func jsonRow(w io.Writer, r *rows, row []*string) error {
 	return err
 }
 
-// print shows all rows to a person.
+// print prints a complete result as a chart, in expanded form or as a table.
 func (s *Shell) print(r *rows) error {
 	var b strings.Builder
 	switch {
@@ -169,7 +169,8 @@ func line(b *strings.Builder, i int, text string) {
 	b.WriteString(" " + text + " ")
 }
 
-// row prints a row, which takes as many lines as its longest value; + marks those that go on.
+// row prints a row whose values may span several lines. A + marks a value that continues on the
+// next line.
 func (r *rows) row(b *strings.Builder, row []*string, widths []int) {
 	parts, lines := make([][]string, len(row)), 1
 	for i, c := range row {

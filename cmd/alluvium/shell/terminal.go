@@ -14,13 +14,13 @@ import (
 	"github.com/peterh/liner"
 )
 
-// Terminal reads lines from a person, with history and completion.
+// Terminal reads lines interactively, with history and completion.
 type Terminal struct {
 	l    *liner.State
-	path string // of the history; "" keeps none
+	path string // history file, or "" for none
 }
 
-// NewTerminal takes over the terminal until Close. History is kept in the user's folder.
+// NewTerminal takes over the terminal until Close. History is stored in ~/.alluvium_history.
 func NewTerminal(ctx context.Context, s *Shell) *Terminal {
 	t := &Terminal{l: liner.NewLiner()}
 	t.l.SetCtrlCAborts(true)
@@ -31,7 +31,7 @@ func NewTerminal(ctx context.Context, s *Shell) *Terminal {
 	if home, err := os.UserHomeDir(); err == nil {
 		t.path = filepath.Join(home, ".alluvium_history")
 		if f, err := os.Open(t.path); err == nil {
-			t.l.ReadHistory(f) // what can be read of it
+			t.l.ReadHistory(f) // best effort
 			f.Close()
 		}
 	}
@@ -50,7 +50,7 @@ func (t *Terminal) Line(prompt string) (string, error) {
 	return line, err
 }
 
-// Close keeps the history and gives the terminal back.
+// Close restores the terminal and saves the history.
 func (t *Terminal) Close() error {
 	err := t.l.Close()
 	if t.path == "" {
@@ -64,7 +64,7 @@ func (t *Terminal) Close() error {
 	return errors.Join(err, writeErr, f.Close())
 }
 
-// pause waits; false means that the user pressed Ctrl-C.
+// sleep waits for d. It returns false if the user presses Ctrl-C or ctx is canceled.
 func (s *Shell) pause(ctx context.Context, d time.Duration) bool {
 	hit := make(chan os.Signal, 1)
 	signal.Notify(hit, os.Interrupt)
@@ -78,23 +78,22 @@ func (s *Shell) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-// names are what completion knows of the server.
+// nameCache holds the server's table and column names for completion.
 type names struct {
 	list []string
 	read time.Time
 }
 
-// namesTime is how long names are used before they are asked for again.
 const namesTime = 30 * time.Second
 
-// keywords are the words of SQL that are completed.
+// keywords are the SQL keywords that completion offers.
 var keywords = strings.Fields(`select from where group by having order limit offset distinct as on using join left right full inner
 	cross union intersect except with recursive values case when then else end and or not in exists between like ilike is null true false
 	count sum avg min max cast extract interval explain analyze set show begin commit rollback create table insert into delete update copy`)
 
 var commands = []string{`\chart`, `\conninfo`, `\copy`, `\d`, `\df`, `\di`, `\dn`, `\dt`, `\du`, `\dv`, `\format`, `\g`, `\i`, `\l`, `\q`, `\timing`, `\watch`, `\x`, `\?`}
 
-// complete returns what the word before the cursor may become.
+// complete returns the completions of the word before the cursor.
 func (s *Shell) complete(ctx context.Context, line string, pos int) (head string, list []string, tail string) {
 	start := strings.LastIndexFunc(line[:pos], func(r rune) bool { return strings.ContainsRune(" \t(),;=<>+-*/.", r) }) + 1
 	word := strings.ToLower(line[start:pos])
@@ -106,8 +105,8 @@ func (s *Shell) complete(ctx context.Context, line string, pos int) (head string
 	return line[:start], list, line[pos:]
 }
 
-// known returns the names of tables and columns. They are asked for outside of transactions,
-// which an error would end.
+// catalogNames returns the cached table and column names. It refreshes them only outside a
+// transaction, because a failed query would abort the transaction.
 func (s *Shell) known(ctx context.Context) []string {
 	if time.Since(s.names.read) < namesTime || s.conn.TxStatus() != 'I' {
 		return s.names.list

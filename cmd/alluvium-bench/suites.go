@@ -20,17 +20,17 @@ type suiteFunc func(context.Context, io.Writer, bench.Options) error
 func benchSuites() []*cobra.Command {
 	return []*cobra.Command{
 		benchSSB(),
-		benchSuite("dash", "Run 12 dashboard queries on the SSB table and compare with other engines", rowsOf(12_000_000, 240_000), bench.Dash),
-		benchSuite("flat", "Run the ssb and dash queries on a table that is loaded once", rowsOf(12_000_000, 240_000), bench.Flat),
-		benchSuite("hits", "Run 43 ClickBench-style queries on generated data and compare with other engines", rowsOf(5_000_000, 100_000), bench.Hits),
-		benchSuite("tpch", "Run the 22 TPC-H queries and compare with other engines", scaleOf(1, 0.01), bench.TPCH),
+		benchSuite("dash", "Run 12 dashboard queries on the SSB table and compare with other engines", rowsFlag(12_000_000, 240_000), bench.Dash),
+		benchSuite("flat", "Run the ssb and dash queries on a table that is loaded once", rowsFlag(12_000_000, 240_000), bench.Flat),
+		benchSuite("hits", "Run 43 ClickBench-style queries on generated data and compare with other engines", rowsFlag(5_000_000, 100_000), bench.Hits),
+		benchSuite("tpch", "Run the 22 TPC-H queries and compare with other engines", scaleFlag(1, 0.01), bench.TPCH),
 		benchTPCDS(),
 	}
 }
 
 func benchTPCDS() *cobra.Command {
 	var maker string
-	cmd := benchSuite("tpcds", "Run the 99 TPC-DS queries and compare with other engines", scaleOf(0.1, 0.1),
+	cmd := benchSuite("tpcds", "Run the 99 TPC-DS queries and compare with other engines", scaleFlag(0.1, 0.1),
 		func(ctx context.Context, w io.Writer, o bench.Options) error { return bench.TPCDS(ctx, w, maker, o) })
 	cmd.Flags().StringVar(&maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the data (installed by scripts/tpcds.sh)")
 	return cmd
@@ -38,7 +38,7 @@ func benchTPCDS() *cobra.Command {
 
 func benchSSB() *cobra.Command {
 	var joined bool
-	cmd := benchSuite("ssb", "Run the 13 Star Schema Benchmark queries and compare with other engines", rowsOf(12_000_000, 240_000),
+	cmd := benchSuite("ssb", "Run the 13 Star Schema Benchmark queries and compare with other engines", rowsFlag(12_000_000, 240_000),
 		func(ctx context.Context, w io.Writer, o bench.Options) error {
 			if joined {
 				return bench.Joined(ctx, w, o)
@@ -56,7 +56,7 @@ type sizeFlag struct {
 	quick func(o *bench.Options)
 }
 
-func rowsOf(rows, quick int) sizeFlag {
+func rowsFlag(rows, quick int) sizeFlag {
 	return sizeFlag{
 		name: "rows", quick: func(o *bench.Options) { o.Rows = quick },
 		add: func(f *pflag.FlagSet, o *bench.Options) {
@@ -65,7 +65,7 @@ func rowsOf(rows, quick int) sizeFlag {
 	}
 }
 
-func scaleOf(scale, quick float64) sizeFlag {
+func scaleFlag(scale, quick float64) sizeFlag {
 	return sizeFlag{
 		name: "sf", quick: func(o *bench.Options) { o.Scale = quick },
 		add: func(f *pflag.FlagSet, o *bench.Options) {
@@ -81,7 +81,7 @@ func benchSuite(use, short string, size sizeFlag, run suiteFunc) *cobra.Command 
 		Use: use, Short: short, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if quick {
-				quicken(cmd, &o, size)
+				applyQuickDefaults(cmd, &o, size)
 			}
 			return run(cmd.Context(), cmd.OutOrStdout(), o)
 		},
@@ -107,7 +107,7 @@ func addPeerFlags(f *pflag.FlagSet, o *bench.Options) {
 }
 
 // applyQuickDefaults reduces the data size, rounds and runs, unless their flags were given.
-func quicken(cmd *cobra.Command, o *bench.Options, size sizeFlag) {
+func applyQuickDefaults(cmd *cobra.Command, o *bench.Options, size sizeFlag) {
 	for name, set := range map[string]func(){
 		size.name: func() { size.quick(o) }, "rounds": func() { o.Rounds = 1 }, "runs": func() { o.Runs = 2 },
 	} {

@@ -14,7 +14,7 @@ func nodeURL(address string, creds *credentials) string {
 	switch {
 	case strings.Contains(address, "://"):
 		return address
-	case creds != nil && creds.ca+creds.cert != "":
+	case creds != nil && creds.CA+creds.cert != "":
 		return "https://" + address
 	}
 	return "http://" + address

@@ -50,7 +50,7 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 			if err != nil {
 				return err
 			}
-			res.print(cmd.OutOrStdout())
+			printApplyResult(res, cmd.OutOrStdout())
 			if res.Changed {
 				return &exitError{exitChanged}
 			}
@@ -147,18 +147,18 @@ type applier struct {
 }
 
 // send applies the documents or, with dryRun, only computes the changes.
-func (a *applier) send(dryRun bool) (*applied, error) {
+func (a *applier) send(dryRun bool) (*ApplyResult, error) {
 	body, err := json.Marshal(map[string]any{"documents": a.docs})
 	if err != nil {
 		return nil, err
 	}
-	res := &applied{}
+	res := &ApplyResult{}
 	return res, a.c.do(a.cmd.Context(), "POST", fmt.Sprintf("/v1/apply?dryRun=%t&%s", dryRun, a.options), body, res)
 }
 
 // ApplyResult lists the objects that Apply changed or would change. The Action of an object is
 // create, change, delete or none.
-type applied struct {
+type ApplyResult struct {
 	DryRun, Changed bool
 	Things          []struct {
 		Kind, Name, Action, Note string
@@ -170,7 +170,7 @@ type applied struct {
 	}
 }
 
-func (r *applied) deletes() bool {
+func deletesAny(r *ApplyResult) bool {
 	for _, t := range r.Things {
 		if t.Action == "delete" {
 			return true
@@ -179,7 +179,7 @@ func (r *applied) deletes() bool {
 	return false
 }
 
-func (r *applied) print(w io.Writer) {
+func printApplyResult(r *ApplyResult, w io.Writer) {
 	verbs := map[string]string{"create": "created", "change": "changed", "delete": "deleted"}
 	if r.DryRun {
 		verbs = map[string]string{"create": "would be created", "change": "would be changed", "delete": "would be deleted"}
@@ -211,9 +211,9 @@ func (r *applied) print(w io.Writer) {
 // confirm previews the changes and asks for confirmation if any object would be deleted.
 func (a *applier) confirm() error {
 	res, err := a.send(true)
-	if err != nil || !res.deletes() {
+	if err != nil || !deletesAny(res) {
 		return err
 	}
-	res.print(a.cmd.OutOrStdout())
+	printApplyResult(res, a.cmd.OutOrStdout())
 	return confirm(a.cmd, "permanently delete the objects listed above")
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
 
-// tableAudit returns the command "table verify". For each partition, it checks the controller's
+// tableVerify returns the command "table verify". For each partition, it checks the controller's
 // ledger and compares it with the number of rows that queries return.
-func tableAudit(c *client) *cobra.Command {
+func tableVerify(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify TABLE", Short: "Verify that each stream record was ingested exactly once", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// The ledger and the row counts come from different processes. A merge, retention or a
 			// restart between the two requests makes them disagree, so only a lasting result counts.
 			for attempt := 1; ; attempt++ {
-				var doc auditDoc
+				var doc tableLedger
 				if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
 					return err
 				}
@@ -33,12 +33,12 @@ func tableAudit(c *client) *cobra.Command {
 				}
 				lacksRows := slices.ContainsFunc(doc.Partitions, func(p ledger.Partition) bool { return !doc.HidesRows && counted[p.Partition] < p.Rows })
 				switch {
-				case (err != nil || lacksRows) && attempt < auditAttempts && cmd.Context().Err() == nil:
-					time.Sleep(auditRetryDelay)
+				case (err != nil || lacksRows) && attempt < verifyAttempts && cmd.Context().Err() == nil:
+					time.Sleep(verifyRetryDelay)
 				case err != nil:
 					return err
 				default:
-					return printAudit(cmd, doc.Partitions, counted, doc.HidesRows)
+					return printVerification(cmd, doc.Partitions, counted, doc.HidesRows)
 				}
 			}
 		},
@@ -46,18 +46,18 @@ func tableAudit(c *client) *cobra.Command {
 }
 
 const (
-	auditAttempts   = 5
-	auditRetryDelay = time.Second
+	verifyAttempts   = 5
+	verifyRetryDelay = time.Second
 )
 
-// auditDoc is the controller's ledger of a table.
-type auditDoc struct {
+// tableLedger is the controller's ledger of a table.
+type tableLedger struct {
 	Partitions []ledger.Partition `json:"partitions"`
 	HidesRows  bool               `json:"hidesRows"`
 }
 
-// sqlAnswer is the subset of Pinot's query response that the CLI reads, with rows of type R.
-type sqlAnswer[R any] struct {
+// queryResponse is the subset of Pinot's query response that the CLI reads, with rows of type R.
+type queryResponse[R any] struct {
 	ResultTable struct {
 		Rows []R `json:"rows"`
 	} `json:"resultTable"`
@@ -68,12 +68,12 @@ type sqlAnswer[R any] struct {
 
 // Query runs a statement in Pinot's dialect through the controller and decodes each row into an R.
 // If the statement fails, the error is its first exception.
-func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
+func Query[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 	body, err := json.Marshal(map[string]string{"sql": sql})
 	if err != nil {
 		return nil, err
 	}
-	var a sqlAnswer[R]
+	var a queryResponse[R]
 	if err := c.do(cmd.Context(), "POST", "/sql", body, &a); err != nil {
 		return nil, err
 	}
@@ -96,13 +96,13 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 		}
 	}
 	return fmt.Sprintf("not checked: %s rows in consuming segments, and file checksums (run alluvium segment verify)",
-		grouped(int64(consuming)))
+		FormatCount(int64(consuming)))
 }
 
 // countByPartition counts the rows of each partition. Rows loaded from files have no partition
 // and are excluded.
 func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]uint64, error) {
-	rows, err := querySQL[[2]uint64](cmd, c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
+	rows, err := Query[[2]uint64](cmd, c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
 		strings.ReplaceAll(table, `"`, `""`)))
 	if err != nil {
 		return nil, fmt.Errorf("could not count rows: %w", err)
@@ -116,8 +116,8 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 
 // addStopped reports a problem for each partition whose consumer has stopped. The ledger of such a
 // partition is consistent, but its later records are not ingested.
-func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error {
-	rows, err := querySQL[[2]any](cmd, c, fmt.Sprintf(
+func (d *tableLedger) addStopped(cmd *cobra.Command, c *client, table string) error {
+	rows, err := Query[[2]any](cmd, c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
 		strings.ReplaceAll(table, "'", "''")))
 	if err != nil {
@@ -137,10 +137,10 @@ func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error
 	return nil
 }
 
-// printAudit prints the results and fails if a partition has a fault or a gap. The rows
+// printVerification prints the results and fails if a partition has a fault or a gap. The rows
 // of consuming segments are counted but not in the ledger yet, so a partition
 // may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
-func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
+func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
 	l := newListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up", "gaps", "missing", "sealed_to", "counted_rows", "result")
 	bad := 0
 	var faults []string

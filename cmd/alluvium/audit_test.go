@@ -10,26 +10,26 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
 
-func TestAuditAllowsSupersededRows(t *testing.T) {
+func TestVerifyAllowsSupersededRows(t *testing.T) {
 	for _, hidesRows := range []bool{false, true} {
 		var out strings.Builder
 		cmd := &cobra.Command{}
 		cmd.SetOut(&out)
-		err := printAudit(cmd, []ledger.Partition{{Rows: 100, Records: 100}}, map[uint32]uint64{0: 10}, hidesRows)
+		err := printVerification(cmd, []ledger.Partition{{Rows: 100, Records: 100}}, map[uint32]uint64{0: 10}, hidesRows)
 		if (err == nil) != hidesRows || strings.Contains(out.String(), "FAULT") == hidesRows {
 			t.Errorf("hidesRows %t: error %v, output\n%s", hidesRows, err, out.String())
 		}
 	}
 }
 
-func TestAuditReportsGaps(t *testing.T) {
+func TestVerifyReportsGaps(t *testing.T) {
 	segments := []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_CONSUMING}}
 	// Partition 1 has no segments, as in a table that SQL also writes to.
 	for _, partition := range []uint32{0, 1} {
 		var out strings.Builder
 		cmd := &cobra.Command{}
 		cmd.SetOut(&out)
-		err := printAudit(cmd, ledger.Check(segments, []*pb.Gap{{Partition: partition, Missing: 5}}), nil, false)
+		err := printVerification(cmd, ledger.Check(segments, []*pb.Gap{{Partition: partition, Missing: 5}}), nil, false)
 		if err == nil || !strings.Contains(out.String(), "GAP") {
 			t.Errorf("gap in partition %d: error %v, output\n%s", partition, err, out.String())
 		}

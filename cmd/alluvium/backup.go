@@ -12,7 +12,7 @@ import (
 
 // manifestRequest holds the flags of the backup, restore, clone and branch commands. Its exported
 // fields are the request body.
-type manifestCall struct {
+type manifestRequest struct {
 	client
 	Name        string          `json:"name,omitempty"`
 	SealedOnly  bool            `json:"sealedOnly,omitempty"`
@@ -24,7 +24,7 @@ type manifestCall struct {
 	configFile string
 }
 
-func (m *manifestCall) addFlags(cmd *cobra.Command, seals, makesTable bool) {
+func (m *manifestRequest) addFlags(cmd *cobra.Command, seals, makesTable bool) {
 	f := cmd.Flags()
 	f.DurationVar(&m.wait, "wait", 5*time.Minute, "maximum time to wait for the deep store and the servers")
 	if seals {
@@ -35,13 +35,13 @@ func (m *manifestCall) addFlags(cmd *cobra.Command, seals, makesTable bool) {
 	}
 }
 
-func (m *manifestCall) post(cmd *cobra.Command, path string, out any) (err error) {
+func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err error) {
 	if m.configFile != "" {
 		if m.TableConfig, err = os.ReadFile(m.configFile); err != nil {
 			return err
 		}
 	}
-	m.WaitSeconds, m.http.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
+	m.WaitSeconds, m.HTTP.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
 	body, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("%s is not valid JSON: %w", m.configFile, err)
@@ -50,7 +50,7 @@ func (m *manifestCall) post(cmd *cobra.Command, path string, out any) (err error
 }
 
 // createTable creates a table from a manifest and prints a summary.
-func (m *manifestCall) makeTable(cmd *cobra.Command, path string) error {
+func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
 	var res struct {
 		Table          string
 		Segments, Rows int64
@@ -60,19 +60,19 @@ func (m *manifestCall) makeTable(cmd *cobra.Command, path string) error {
 	if err := m.post(cmd, path, &res); err != nil {
 		return err
 	}
-	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, grouped(res.Rows), grouped(res.Segments))
+	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, FormatCount(res.Rows), FormatCount(res.Segments))
 	if res.Paused {
 		status += " Ingestion is paused until you resume it."
 	}
 	if !res.Served {
 		res.Warnings = append(res.Warnings, "servers are still loading the table; see system.segments for progress")
 	}
-	change{status, res.Warnings}.print(cmd.OutOrStdout())
+	Status{status, res.Warnings}.print(cmd.OutOrStdout())
 	return nil
 }
 
 // Backup describes a table backup. CreatedMillis is in Unix milliseconds.
-type backupInfo struct {
+type Backup struct {
 	Name, Table, User     string
 	CreatedMillis         int64
 	Segments, Rows, Bytes int64
@@ -87,12 +87,12 @@ A backup is a manifest in the deep store that records a table's definition, segm
 offsets. No data is copied. The segment files are retained until the backup is deleted, even if
 the table is dropped.`,
 	}
-	m := &manifestCall{}
+	m := &manifestRequest{}
 	addClientFlags(cmd, &m.client)
 	cmd.AddCommand(backupCreate(m), withOutput(backupList(&m.client)), backupRestore(m), destructive("permanently delete backup $1", &cobra.Command{
 		Use: "delete BACKUP", Short: "Delete a backup and the files that only it references", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res change
+			var res Status
 			if err := m.do(cmd.Context(), "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil, &res); err != nil {
 				return err
 			}
@@ -103,18 +103,18 @@ the table is dropped.`,
 	return cmd
 }
 
-func backupCreate(m *manifestCall) *cobra.Command {
+func backupCreate(m *manifestRequest) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create TABLE [BACKUP]", Short: "Create a backup of a table", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				m.Name = args[1]
 			}
-			var b backupInfo
+			var b Backup
 			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, grouped(b.Rows), b.Table, grouped(b.Segments))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, FormatCount(b.Rows), b.Table, FormatCount(b.Segments))
 			return nil
 		},
 	}
@@ -126,7 +126,7 @@ func backupList(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List backups", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var res struct{ Backups []backupInfo }
+			var res struct{ Backups []Backup }
 			if err := c.do(cmd.Context(), "GET", "/v1/backups", nil, &res); err != nil {
 				return err
 			}
@@ -139,14 +139,14 @@ func backupList(c *client) *cobra.Command {
 	}
 }
 
-func backupRestore(m *manifestCall) *cobra.Command {
+func backupRestore(m *manifestRequest) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from its offsets", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				m.Name = args[1]
 			}
-			return m.makeTable(cmd, "/v1/backups/"+url.PathEscape(args[0])+"/restore")
+			return m.createTable(cmd, "/v1/backups/"+url.PathEscape(args[0])+"/restore")
 		},
 	}
 	m.addFlags(cmd, false, true)
@@ -163,12 +163,12 @@ func newBranch() *cobra.Command {
 }
 
 func copyCommand(verb, short string) *cobra.Command {
-	m := &manifestCall{}
+	m := &manifestRequest{}
 	cmd := &cobra.Command{
 		Use: verb + " TABLE NEW", Short: short, Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.Name = args[1]
-			return m.makeTable(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/"+verb)
+			return m.createTable(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/"+verb)
 		},
 	}
 	addClientFlags(cmd, &m.client)

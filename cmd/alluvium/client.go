@@ -20,48 +20,48 @@ import (
 // Client calls the HTTP API of a controller or broker. Set its fields before the first request. It
 // is not safe for concurrent use unless External is true, because a request may fill in Password.
 type client struct {
-	base, user, password string
-	http                 http.Client
+	Address, user, password string
+	HTTP                    http.Client
 	// Credentials is nil for the default transport and password authentication. Set it with
 	// SetCredentials.
-	shows *credentials
+	Credentials *credentials
 	// External marks a client of another system, such as Pinot. It sends Authorization as the
 	// header of that name and never sends a password of this cluster.
-	foreign       bool
+	External      bool
 	authorization string
 }
 
-const clientTimeout = 60 * time.Second
+const DefaultTimeout = 60 * time.Second
 
 // AddClientFlags adds the address and authentication flags of a controller to cmd and its
 // subcommands, and binds them to c.
 func addClientFlags(cmd *cobra.Command, c *client) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&c.base, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
+	f.StringVar(&c.Address, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
 	f.StringVar(&c.user, "user", "admin", "user name")
 	settings.SecretVar(f, &c.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
-	c.http.Timeout = clientTimeout
-	c.show(addCredentialFlags(f))
+	c.HTTP.Timeout = DefaultTimeout
+	c.SetCredentials(addCredentialFlags(f))
 }
 
-func (c *client) show(x *credentials) {
+func (c *client) SetCredentials(x *credentials) {
 	if x != nil {
-		c.shows, c.http.Transport = x, x
+		c.Credentials, c.HTTP.Transport = x, x
 	}
 }
 
 // Error is an HTTP error response. Text is the server's message.
-type apiError struct {
+type Error struct {
 	Status int
 	Text   string
 }
 
-func (e *apiError) Error() string { return e.Text }
+func (e *Error) Error() string { return e.Text }
 
 // Do sends body and decodes the JSON response into out. Either may be nil. The path must be escaped
 // and may include a query. A status of 300 or above is returned as an *Error.
 func (c *client) do(ctx context.Context, method, path string, body []byte, out any) error {
-	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.Address, c.Credentials)+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -69,10 +69,10 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if err := c.login(req); err != nil {
+	if err := c.authenticate(req); err != nil {
 		return err
 	}
-	res, err := c.http.Do(req)
+	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 		return err
 	}
 	if res.StatusCode >= 300 {
-		return &apiError{res.StatusCode, errorText(res.StatusCode, raw)}
+		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
 	}
 	if out == nil {
 		return nil
@@ -95,14 +95,14 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 
 // Download streams the response body to out. The client's timeout does not apply.
 func (c *client) download(ctx context.Context, method, path string, out io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.Address, c.Credentials)+path, nil)
 	if err != nil {
 		return err
 	}
-	if err := c.login(req); err != nil {
+	if err := c.authenticate(req); err != nil {
 		return err
 	}
-	long := http.Client{Transport: c.http.Transport}
+	long := http.Client{Transport: c.HTTP.Transport}
 	res, err := long.Do(req)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (c *client) download(ctx context.Context, method, path string, out io.Write
 	defer res.Body.Close()
 	if res.StatusCode >= 300 {
 		raw, err := io.ReadAll(res.Body)
-		return errors.Join(&apiError{res.StatusCode, errorText(res.StatusCode, raw)}, err)
+		return errors.Join(&Error{res.StatusCode, errorText(res.StatusCode, raw)}, err)
 	}
 	_, err = io.Copy(out, res.Body)
 	return err
@@ -118,16 +118,16 @@ func (c *client) download(ctx context.Context, method, path string, out io.Write
 
 // authenticate adds the credentials, if any, to a request. An explicit password takes precedence
 // over a token or certificate, and those over the admin password in the environment.
-func (c *client) login(req *http.Request) error {
-	if c.foreign {
+func (c *client) authenticate(req *http.Request) error {
+	if c.External {
 		if c.authorization != "" {
 			req.Header.Set("Authorization", c.authorization)
 		}
 		return nil
 	}
-	if c.shows != nil && c.password == "" && c.shows.token+c.shows.cert != "" {
-		if c.shows.token != "" {
-			req.Header.Set("Authorization", "Bearer "+c.shows.token)
+	if c.Credentials != nil && c.password == "" && c.Credentials.token+c.Credentials.cert != "" {
+		if c.Credentials.token != "" {
+			req.Header.Set("Authorization", "Bearer "+c.Credentials.token)
 		}
 		return nil
 	}
@@ -158,12 +158,12 @@ func errorText(status int, raw []byte) string {
 }
 
 // Status is the response to a request that creates, updates or deletes an object.
-type change struct {
+type Status struct {
 	Status   string   `json:"status"`
 	Warnings []string `json:"warnings"`
 }
 
-func (c change) print(w io.Writer) {
+func (c Status) print(w io.Writer) {
 	fmt.Fprintln(w, c.Status)
 	for _, s := range c.Warnings {
 		fmt.Fprintln(w, "warning:", s)

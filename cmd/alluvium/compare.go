@@ -41,17 +41,17 @@ are those that each system reports. The exit status is 1 if any result differs.`
 			if err != nil {
 				return err
 			}
-			c.pinot.base = args[0]
+			c.pinot.Address = args[0]
 			return c.run(cmd, splitQueries(string(text)))
 		},
 	}
 	addPinotFlags(cmd, &c.pinot)
-	c.ours.http.Timeout = clientTimeout
+	c.ours.HTTP.Timeout = DefaultTimeout
 	f := cmd.Flags()
-	f.StringVar(&c.ours.base, "broker", "http://127.0.0.1:8099", "address of an Alluvium broker, as a URL or host:port")
+	f.StringVar(&c.ours.Address, "broker", "http://127.0.0.1:8099", "address of an Alluvium broker, as a URL or host:port")
 	f.StringVar(&c.ours.user, "user", "admin", "user name")
 	settings.SecretVar(f, &c.ours.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
-	c.ours.show(addCredentialFlags(f))
+	c.ours.SetCredentials(addCredentialFlags(f))
 	f.IntVar(&c.runs, "runs", 5, "number of times to run each query")
 	f.Float64Var(&c.tolerance, "tolerance", 1e-6, "maximum relative difference at which floating-point values count as equal")
 	return withOutput(cmd)
@@ -71,7 +71,7 @@ func splitQueries(text string) (out []string) {
 }
 
 // brokerResponse is the part of a POST /query/sql response that is compared.
-type brokerAnswer struct {
+type brokerResponse struct {
 	ResultTable struct {
 		DataSchema struct{ ColumnNames, ColumnDataTypes []string }
 		Rows       [][]any
@@ -82,13 +82,13 @@ type brokerAnswer struct {
 }
 
 // queryRuns holds the latencies of one query on one system, and its last response or first error.
-type side struct {
-	brokerAnswer
+type queryRuns struct {
+	brokerResponse
 	err   error
 	times []time.Duration
 }
 
-func (s *side) ask(ctx context.Context, c *client, sql string) {
+func (s *queryRuns) run(ctx context.Context, c *client, sql string) {
 	if s.err != nil {
 		return
 	}
@@ -96,9 +96,9 @@ func (s *side) ask(ctx context.Context, c *client, sql string) {
 	var raw json.RawMessage
 	start := time.Now()
 	s.err = c.do(ctx, http.MethodPost, "/query/sql", body, &raw)
-	s.times, s.brokerAnswer = append(s.times, time.Since(start)), brokerAnswer{}
+	s.times, s.brokerResponse = append(s.times, time.Since(start)), brokerResponse{}
 	if s.err == nil {
-		s.err = decodeExactly(raw, &s.brokerAnswer)
+		s.err = decodeExactly(raw, &s.brokerResponse)
 	}
 	if s.err == nil && len(s.Exceptions) > 0 {
 		first, _, _ := strings.Cut(s.Exceptions[0].Message, "\n")
@@ -108,7 +108,7 @@ func (s *side) ask(ctx context.Context, c *client, sql string) {
 
 // stats returns the median latency in milliseconds and the number of values scanned. Both are nil
 // if the query failed.
-func (s *side) stats() (millis, scanned any) {
+func (s *queryRuns) stats() (millis, scanned any) {
 	if s.err != nil {
 		return nil, nil
 	}
@@ -124,10 +124,10 @@ func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 	differing := 0
 	l := newListing("query", "result", "pinot_ms", "pinot_scanned", "alluvium_ms", "alluvium_scanned")
 	for i, sql := range queries {
-		var theirs, ours side
+		var theirs, ours queryRuns
 		for range c.runs {
-			theirs.ask(cmd.Context(), &c.pinot, sql)
-			ours.ask(cmd.Context(), &c.ours, sql)
+			theirs.run(cmd.Context(), &c.pinot, sql)
+			ours.run(cmd.Context(), &c.ours, sql)
 		}
 		verdict := "same"
 		if why := c.difference(&theirs, &ours); why != "" {
@@ -149,7 +149,7 @@ func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 }
 
 // difference describes the first difference between two results, or returns "" if they match.
-func (c *comparer) difference(theirs, ours *side) string {
+func (c *comparer) difference(theirs, ours *queryRuns) string {
 	a, b := &theirs.ResultTable, &ours.ResultTable
 	switch {
 	case theirs.err != nil:

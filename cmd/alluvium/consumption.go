@@ -15,7 +15,7 @@ func tablePause(c *client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "pause TABLE", Short: "Pause ingestion and seal the consuming segments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := consumption(cmd, c, args[0], "pauseConsumption", url.Values{"comment": {comment}}); err != nil {
+			if err := postConsumption(cmd, c, args[0], "pauseConsumption", url.Values{"comment": {comment}}); err != nil {
 				return err
 			}
 			return waitUntilPaused(cmd, c, args[0])
@@ -33,14 +33,14 @@ const pauseTimeout = 30 * time.Second
 func waitUntilPaused(cmd *cobra.Command, c *client, table string) error {
 	for deadline := time.Now().Add(pauseTimeout); ; {
 		var status struct{ ConsumingSegments []string }
-		err := patiently(cmd, c, "GET", "/tables/"+url.PathEscape(table)+"/pauseStatus", &status)
+		err := DoWithRetry(cmd, c, "GET", "/tables/"+url.PathEscape(table)+"/pauseStatus", &status)
 		if err != nil || len(status.ConsumingSegments) == 0 {
 			return err
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the pause was recorded, but these segments are still consuming after %v: %s", pauseTimeout, strings.Join(status.ConsumingSegments, ", "))
 		}
-		if err := pause(cmd.Context(), 100*time.Millisecond); err != nil {
+		if err := Sleep(cmd.Context(), 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func tableResume(c *client) *cobra.Command {
 					return err
 				}
 			}
-			return consumption(cmd, c, args[0], "resumeConsumption", url.Values{"consumeFrom": {from}})
+			return postConsumption(cmd, c, args[0], "resumeConsumption", url.Values{"consumeFrom": {from}})
 		},
 	}
 	cmd.Flags().StringVar(&from, "from", "lastConsumed", "where to resume: lastConsumed, smallest, largest, a timestamp or offset:<position>")
@@ -64,7 +64,7 @@ func tableResume(c *client) *cobra.Command {
 	return cmd
 }
 
-func consumption(cmd *cobra.Command, c *client, table, call string, q url.Values) error {
+func postConsumption(cmd *cobra.Command, c *client, table, call string, q url.Values) error {
 	var res struct{ Description string }
 	if err := c.do(cmd.Context(), "POST", "/tables/"+url.PathEscape(table)+"/"+call+"?"+q.Encode(), nil, &res); err != nil {
 		return err
@@ -90,11 +90,11 @@ replay has caught up, the new rows replace the old rows atomically.`,
 			if err != nil {
 				return err
 			}
-			var res moved
+			var res SeekResult
 			if err := c.do(cmd.Context(), "POST", fmt.Sprintf("/v1/tables/%s/offsets?dryRun=%t", url.PathEscape(args[0]), dryRun), body, &res); err != nil {
 				return err
 			}
-			return res.print(cmd)
+			return printSeekResult(&res, cmd)
 		},
 	}
 	cmd.Flags().UintSliceVar(&partitions, "partitions", nil, "partitions to move (default: all)")
@@ -104,7 +104,7 @@ replay has caught up, the new rows replace the old rows atomically.`,
 
 // SeekResult describes how Seek moves each partition. If records are replayed, Load is the ID of
 // the load that will replace Rows existing rows.
-type moved struct {
+type SeekResult struct {
 	DryRun bool
 	Load   uint64
 	Rows   int64
@@ -115,7 +115,7 @@ type moved struct {
 	}
 }
 
-func (m *moved) print(cmd *cobra.Command) error {
+func printSeekResult(m *SeekResult, cmd *cobra.Command) error {
 	l := newListing("partition", "from", "to", "action", "records", "rows_replaced", "segments")
 	var notes []string
 	for _, p := range m.Moves {
@@ -133,7 +133,7 @@ func (m *moved) print(cmd *cobra.Command) error {
 		fmt.Fprintln(noteWriter(cmd), strings.Join(notes, "\n"))
 	}
 	if m.Load > 0 {
-		fmt.Fprintf(noteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, grouped(m.Rows))
+		fmt.Fprintf(noteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, FormatCount(m.Rows))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 // AddControllerCommands adds the subcommands of `alluvium controller` that list and change the Raft
 // membership of a running cluster.
-func addControllerVerbs(parent *cobra.Command) {
+func AddControllerCommands(parent *cobra.Command) {
 	c := &client{}
 	change := func(use, short string, args int, method string, path func(args []string) string) *cobra.Command {
 		cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(args), RunE: func(cmd *cobra.Command, args []string) error {

@@ -193,7 +193,7 @@ func TestHostPortAddresses(t *testing.T) {
 	}
 	for _, c := range [][2]string{
 		{nodeURL("db:9000", nil), "http://db:9000"},
-		{nodeURL("db:9000", &credentials{ca: "ca.crt"}), "https://db:9000"},
+		{nodeURL("db:9000", &credentials{CA: "ca.crt"}), "https://db:9000"},
 		{nodeURL("https://db/", nil), "https://db"},
 		{endpointURL("localhost:4566"), "http://localhost:4566"},
 		{restore.Flag("s3-endpoint").Value.String(), "https://minio:9000"},

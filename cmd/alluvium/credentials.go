@@ -18,20 +18,20 @@ import (
 // an http.RoundTripper that reads the files at the first request, so flags can be bound to its
 // fields before they are parsed.
 type credentials struct {
-	ca, cert, key, token string
+	CA, cert, key, token string
 
 	once      sync.Once // initializes the fields below
 	transport *http.Transport
 	err       error
 }
 
-func (c *credentials) addCAFlag(f *pflag.FlagSet) {
-	f.StringVar(&c.ca, "tls-ca", "", "PEM file of the CA that signed the cluster's certificates (default: the system CAs)")
+func addCAFlag(c *credentials, f *pflag.FlagSet) {
+	f.StringVar(&c.CA, "tls-ca", "", "PEM file of the CA that signed the cluster's certificates (default: the system CAs)")
 }
 
 func addCredentialFlags(f *pflag.FlagSet) *credentials {
 	c := &credentials{}
-	c.addCAFlag(f)
+	addCAFlag(c, f)
 	f.StringVar(&c.cert, "client-cert", "", "PEM client certificate to authenticate with instead of a password")
 	f.StringVar(&c.key, "client-key", "", "PEM private key for --client-cert")
 	settings.SecretVar(f, &c.token, "token", "token from the cluster or its identity provider, used instead of a password")
@@ -42,7 +42,7 @@ func addCredentialFlags(f *pflag.FlagSet) *credentials {
 func (c *credentials) RoundTrip(r *http.Request) (*http.Response, error) {
 	c.once.Do(func() {
 		c.transport = http.DefaultTransport.(*http.Transport).Clone()
-		c.transport.TLSClientConfig, c.err = certs.Client(c.ca, c.cert, c.key)
+		c.transport.TLSClientConfig, c.err = certs.Client(c.CA, c.cert, c.key)
 	})
 	err := c.err
 	if err == nil && c.cert != "" && r.URL.Scheme != "https" {
@@ -55,12 +55,12 @@ func (c *credentials) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	res, err := c.transport.RoundTrip(r)
-	return res, withAdvice(err)
+	return res, WithTLSHint(err)
 }
 
 // WithTLSHint adds a suggested fix to a certificate verification error. It returns other errors,
 // and nil, unchanged.
-func withAdvice(err error) error {
+func WithTLSHint(err error) error {
 	if !errors.As(err, new(*tls.CertificateVerificationError)) {
 		return err
 	}

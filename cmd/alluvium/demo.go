@@ -96,7 +96,7 @@ func listExamples(cmd *cobra.Command, all []*demo.Example) error {
 
 func (o *demoOptions) run(cmd *cobra.Command, e *demo.Example) error {
 	if !o.print && len(o.kafka) == 0 && o.kinesis == "" {
-		return o.show(cmd, e)
+		return o.runExample(cmd, e)
 	}
 	ctx := cmd.Context()
 	switch e.Name {
@@ -164,6 +164,6 @@ func (o *demoOptions) benchmarkIndices(cmd *cobra.Command) error {
 	return demo.WriteIndices(cmd.OutOrStdout(), feed)
 }
 
-func indented(text string) string {
+func indent(text string) string {
 	return "    " + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n    ") + "\n"
 }

@@ -25,28 +25,28 @@ import (
 
 // runner runs an example: it starts a temporary database and a stream with the example's records,
 // and executes the code blocks of the example's Markdown page.
-type show struct {
-	e    *demo.Example
-	out  io.Writer
-	dir  string // temporary directory, removed on exit
-	node *node.Node
-	conn *pgconn.PgConn
-	api  *client
-	page *strings.Replacer // replaces the addresses on the page with those of this database
-	left int               // number of results that differ from the page
+type runner struct {
+	e          *demo.Example
+	out        io.Writer
+	dir        string // temporary directory, removed on exit
+	node       *node.Node
+	conn       *pgconn.PgConn
+	api        *client
+	page       *strings.Replacer // replaces the addresses on the page with those of this database
+	mismatches int               // number of results that differ from the page
 }
 
 // waitTimeout bounds each wait for a connection, a response or streamed rows.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
+func (o *demoOptions) runExample(cmd *cobra.Command, e *demo.Example) error {
 	dir, err := os.MkdirTemp("", "alluvium-demo-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	s := &show{e: e, out: cmd.OutOrStdout(), dir: dir, api: &client{}}
-	s.api.http.Timeout = patience
+	s := &runner{e: e, out: cmd.OutOrStdout(), dir: dir, api: &client{}}
+	s.api.HTTP.Timeout = waitTimeout
 	page := e.Page
 	if o.page != "" {
 		text, err := os.ReadFile(o.page)
@@ -65,22 +65,22 @@ func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
 	if err := s.run(cmd.Context(), blocks); err != nil {
 		return err
 	}
-	if err := s.dashboard(cmd.Context()); err != nil {
+	if err := s.createDashboard(cmd.Context()); err != nil {
 		return err
 	}
 	if o.check && o.page == "" {
-		if err := s.again(cmd.Context(), blocks); err != nil {
+		if err := s.recheckAfterSealing(cmd.Context(), blocks); err != nil {
 			return err
 		}
 	}
-	if s.left > 0 {
-		fmt.Fprintf(s.out, "%d results differ from the expected output.\n", s.left)
+	if s.mismatches > 0 {
+		fmt.Fprintf(s.out, "%d results differ from the expected output.\n", s.mismatches)
 	}
 	if !o.check {
 		s.welcome()
 		return s.node.Wait(cmd.Context())
 	}
-	if s.left > 0 {
+	if s.mismatches > 0 {
 		return &exitError{1}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
 
 // start starts the database and the stream, on other ports if the default ones are in use. The
 // caller must call end to stop them, even after an error.
-func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
+func (s *runner) start(ctx context.Context, rate int) (end func(), err error) {
 	f := &roleFlags{}
 	f.standalone(&cobra.Command{}) // registering the flags sets their defaults
 	f.logLevel = "error"
@@ -125,12 +125,12 @@ func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
 	}
 	others := end
 	end = func() { others(); buckets.Close() }
-	s.api.base = "http://" + s.node.Addr("controller-addr")
+	s.api.Address = "http://" + s.node.Addr("controller-addr")
 	_, port, _ := net.SplitHostPort(s.node.Addr("pg-addr"))
 	s.page = strings.NewReplacer("s3://my-bucket/alluvium", "file://"+filepath.Join(cfg.DataDir, "deep-store"), "http://localhost:4566", stream, "localhost:9092", stream, "127.0.0.1:9092", stream, "s3://", "file://"+cfg.CopyDir+"/",
 		"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
 		"127.0.0.1:9000", s.node.Addr("controller-addr"), "127.0.0.1:8099", s.node.Addr("broker-addr"), "-p 5433", "-p "+port, "127.0.0.1:5433", s.node.Addr("pg-addr"))
-	if err := s.shell(); err != nil {
+	if err := s.prepareShell(); err != nil {
 		return end, err
 	}
 	return end, s.connect(ctx)
@@ -147,8 +147,8 @@ func freeAddr(addr string) string {
 }
 
 // connect retries until the broker accepts a connection.
-func (s *show) connect(ctx context.Context) (err error) {
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+func (s *runner) connect(ctx context.Context) (err error) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(20 * time.Millisecond) {
 		s.conn, err = pgconn.Connect(ctx, "postgres://admin@"+s.node.Addr("pg-addr")+"/alluvium?sslmode=disable")
 		if err == nil || ctx.Err() != nil || time.Now().After(end) {
 			return err
@@ -158,7 +158,7 @@ func (s *show) connect(ctx context.Context) (err error) {
 
 // prepareShell creates the working directory for shell blocks, and a directory for PATH in which
 // alluvium links to this binary.
-func (s *show) shell() error {
+func (s *runner) prepareShell() error {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -168,16 +168,16 @@ func (s *show) shell() error {
 }
 
 // sh runs a shell script in an environment that points alluvium and psql at this database.
-func (s *show) sh(ctx context.Context, text string) (string, error) {
+func (s *runner) sh(ctx context.Context, text string) (string, error) {
 	host, port, _ := net.SplitHostPort(s.node.Addr("pg-addr"))
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", text)
 	cmd.Dir = filepath.Join(s.dir, "work")
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(s.dir, "bin")+":"+os.Getenv("PATH"), "ALLUVIUM_CONTROLLER="+s.api.base,
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(s.dir, "bin")+":"+os.Getenv("PATH"), "ALLUVIUM_CONTROLLER="+s.api.Address,
 		"ALLUVIUM_PORT="+port, "PGHOST="+host, "PGPORT="+port, "PGUSER=admin", "PGDATABASE=alluvium")
-	var out, faults strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &faults
+	var out, stderr strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%w: %s", err, strings.TrimSpace(faults.String()))
+		return out.String(), fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 	}
 	answer := out.String()
 	if answer != "" && !strings.HasSuffix(answer, "\n") {
@@ -186,13 +186,13 @@ func (s *show) sh(ctx context.Context, text string) (string, error) {
 	return answer, nil
 }
 
-func (s *show) actions() map[string]pages.Action {
+func (s *runner) actions() map[string]pages.Action {
 	sql := func(ctx context.Context, text string) (string, error) { return pages.Answers(ctx, s.conn, text) }
-	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, Patience: patience}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, Patience: patience}}
+	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, Patience: waitTimeout}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, Patience: waitTimeout}}
 }
 
 // run executes the code blocks of the page and compares their output with the expected output.
-func (s *show) run(ctx context.Context, blocks []pages.Block) error {
+func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 	actions := s.actions()
 	for i := range blocks {
 		b := &blocks[i]
@@ -200,7 +200,7 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 		if !ok {
 			continue
 		}
-		fmt.Fprint(s.out, indented(b.Text))
+		fmt.Fprint(s.out, indent(b.Text))
 		answer, err := action.Run(ctx, b)
 		if answer != "" {
 			fmt.Fprint(s.out, answer)
@@ -211,7 +211,7 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 		case err != nil && !b.Answered:
 			return err // later blocks depend on this one
 		case err != nil && !b.Right(answer):
-			s.left++
+			s.mismatches++
 			fmt.Fprintf(s.out, "DIFFERS: %v\n%s", err, b.Want)
 		case b.Answered:
 			fmt.Fprintln(s.out, "-- matches the expected output")
@@ -223,7 +223,7 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 
 // recheckAfterSealing seals all consuming segments and reruns the page's SELECT statements, except
 // those whose result a later block has changed.
-func (s *show) again(ctx context.Context, blocks []pages.Block) error {
+func (s *runner) recheckAfterSealing(ctx context.Context, blocks []pages.Block) error {
 	tables, err := pages.Answers(ctx, s.conn, "SELECT DISTINCT table_name FROM system.consumers")
 	if err != nil {
 		return err
@@ -246,15 +246,15 @@ func (s *show) again(ctx context.Context, blocks []pages.Block) error {
 	action := s.actions()["sql stream"]
 	for _, b := range same {
 		if answer, err := action.Run(ctx, b); err != nil && !b.Right(answer) {
-			s.left++
-			fmt.Fprintf(s.out, "%sDIFFERS: %v\n%s\nExpected:\n%s", indented(b.Text), err, answer, b.Want)
+			s.mismatches++
+			fmt.Fprintf(s.out, "%sDIFFERS: %v\n%s\nExpected:\n%s", indent(b.Text), err, answer, b.Want)
 		}
 	}
 	return nil
 }
 
 // createDashboard saves the example's dashboard and runs the query of each panel.
-func (s *show) dashboard(ctx context.Context) error {
+func (s *runner) createDashboard(ctx context.Context) error {
 	path := "/v1/dashboards/" + s.e.Name
 	if err := s.api.do(ctx, http.MethodPut, path, s.e.Dashboard, nil); err != nil {
 		return fmt.Errorf("could not create the dashboard: %w", err)
@@ -272,14 +272,14 @@ func (s *show) dashboard(ctx context.Context) error {
 			err = errors.New(answer.Exceptions[0].Message)
 		}
 		if err != nil {
-			s.left++
+			s.mismatches++
 			fmt.Fprintf(s.out, "DIFFERS: dashboard panel %q: %v\n", p.Title, err)
 		}
 	}
 	return nil
 }
 
-func (s *show) welcome() {
+func (s *runner) welcome() {
 	if s.e.Lacks != "" {
 		fmt.Fprintf(s.out, "Not supported yet: %s\n", s.e.Lacks)
 	}
@@ -288,5 +288,5 @@ func (s *show) welcome() {
   dashboard  %s/ui/dashboards/%s
   SQL        alluvium sql --port %s
 Press Ctrl-C to stop the example and delete its data.
-`, s.api.base, s.e.Name, port)
+`, s.api.Address, s.e.Name, port)
 }

@@ -48,7 +48,7 @@ func TestStandaloneWithDemo(t *testing.T) {
 		if in.rowsOf("(SELECT price AS id FROM web_transactions) t") == 0 {
 			return errors.New("web_transactions has no rows")
 		}
-		api := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+		api := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
 		return api.do(t.Context(), "GET", "/v1/dashboards/"+webTransactions, nil, nil)
 	})
 	if err := errors.Join(in.proc.Process.Signal(syscall.SIGTERM), in.proc.Wait()); err != nil {

@@ -19,7 +19,7 @@ var localRoles = []string{"http://127.0.0.1:9000", "http://127.0.0.1:8099", "htt
 func newHealth() *cobra.Command {
 	var live bool
 	var wait time.Duration
-	trusts := &credentials{}
+	creds := &credentials{}
 	cmd := &cobra.Command{
 		Use:   "health [URL…]",
 		Short: "Check whether nodes are ready",
@@ -34,21 +34,21 @@ Without arguments, it checks the default ports on this machine. At least one nod
 				path = "/health/liveness"
 			}
 			for i := range urls {
-				urls[i] = nodeURL(urls[i], trusts)
+				urls[i] = nodeURL(urls[i], creds)
 			}
 			optional := len(urls) == 0
 			if optional {
 				urls = localRoles
 			}
 			for end := time.Now().Add(wait); ; {
-				err := probe(cmd.Context(), &http.Client{Transport: trusts}, urls, path, optional)
-				if err == nil || time.Now().After(end) || pause(cmd.Context(), 250*time.Millisecond) != nil {
+				err := probe(cmd.Context(), &http.Client{Transport: creds}, urls, path, optional)
+				if err == nil || time.Now().After(end) || Sleep(cmd.Context(), 250*time.Millisecond) != nil {
 					return err
 				}
 			}
 		},
 	}
-	trusts.addCAFlag(cmd.Flags())
+	addCAFlag(creds, cmd.Flags())
 	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to retry until the check succeeds")
 	return cmd
@@ -59,7 +59,7 @@ Without arguments, it checks the default ports on this machine. At least one nod
 func probe(ctx context.Context, c *http.Client, urls []string, path string, optional bool) error {
 	absent := 0
 	for _, url := range urls {
-		err := askHealth(ctx, c, strings.TrimSuffix(url, "/")+path)
+		err := CheckHealth(ctx, c, strings.TrimSuffix(url, "/")+path)
 		if optional && errors.Is(err, syscall.ECONNREFUSED) {
 			absent++
 		} else if err != nil {
@@ -74,7 +74,7 @@ func probe(ctx context.Context, c *http.Client, urls []string, path string, opti
 
 // CheckHealth returns an error unless the health endpoint at url responds with status 200 within 4
 // seconds. It sends no password or token, because an unrelated process may be listening there.
-func askHealth(ctx context.Context, c *http.Client, url string) error {
+func CheckHealth(ctx context.Context, c *http.Client, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, "GET", url, nil)

@@ -17,7 +17,7 @@ import (
 // not support them.
 func logicalNames(ctx context.Context, c *client) (names []string, err error) {
 	err = c.do(ctx, http.MethodGet, "/logicalTables", nil, &names)
-	if refusal := (*apiError)(nil); errors.As(err, &refusal) && refusal.Status == http.StatusNotFound {
+	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Status == http.StatusNotFound {
 		return nil, nil
 	}
 	slices.Sort(names)
@@ -26,9 +26,9 @@ func logicalNames(ctx context.Context, c *client) (names []string, err error) {
 
 // createLogical validates a logical table and, with --yes, creates it. existing lists the tables
 // that Alluvium has or would have after the import.
-func (t *importedTable) defineLogical(ctx context.Context, here []string) error {
+func (t *tableImport) createLogical(ctx context.Context, existing []string) error {
 	var config, columns json.RawMessage
-	if err := cmp.Or(t.ask(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.ask(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
+	if err := cmp.Or(t.getFromPinot(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.getFromPinot(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
 		return err
 	}
 	logical, warnings, err := schema.ParsePinotLogicalTable(config)
@@ -37,7 +37,7 @@ func (t *importedTable) defineLogical(ctx context.Context, here []string) error 
 	}
 	t.noteWarnings(warnings)
 	for _, name := range slices.Concat(logical.Of(schema.Offline), logical.Of(schema.Realtime)) {
-		if raw, _ := schema.SplitTableName(name); !slices.Contains(here, raw) {
+		if raw, _ := schema.SplitTableName(name); !slices.Contains(existing, raw) {
 			return fmt.Errorf("its physical table %q does not exist in Alluvium", raw)
 		}
 	}

@@ -31,8 +31,8 @@ type importer struct {
 	tempDir, passwords       string
 	segments, oneTenant, yes bool
 
-	instances []taggedInstance // Alluvium's instances, including the tags that the import adds
-	leftOut   bool             // some rows of the copied segments were rejected
+	instances   []taggedInstance // Alluvium's instances, including the tags that the import adds
+	skippedRows bool             // some rows of the copied segments were rejected
 }
 
 // Values of --start that the importer interprets. Other values go into the stream config as they
@@ -60,19 +60,19 @@ does in other commands. See docs/migration/from-pinot.md.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
-				m.pinot.base = args[0]
+				m.pinot.Address = args[0]
 				return cobra.ExactArgs(1)(cmd, args)
 			case !cmd.Flags().Changed("controller"):
 				return errors.New("--controller is required: pass the address of the Pinot controller")
 			}
-			m.pinot.base, m.ours.base = m.ours.base, cmp.Or(os.Getenv(settings.EnvName("controller")), cmd.Flag("controller").DefValue)
+			m.pinot.Address, m.ours.Address = m.ours.Address, cmp.Or(os.Getenv(settings.EnvName("controller")), cmd.Flag("controller").DefValue)
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			m.ours.base, m.out, m.progress = cmp.Or(into, m.ours.base), cmd.OutOrStdout(), cmd.ErrOrStderr()
+			m.ours.Address, m.out, m.progress = cmp.Or(into, m.ours.Address), cmd.OutOrStdout(), cmd.ErrOrStderr()
 			switch {
-			case addressOf(m.ours.base) == addressOf(m.pinot.base):
-				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", m.pinot.base)
+			case normalizeAddress(m.ours.Address) == normalizeAddress(m.pinot.Address):
+				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", m.pinot.Address)
 			case m.segments && cmd.Flags().Changed("start"):
 				return errors.New("--start cannot be used with --segments: with --segments, ingestion always starts after Pinot's last sealed segment")
 			}
@@ -98,7 +98,7 @@ does in other commands. See docs/migration/from-pinot.md.`,
 }
 
 // normalizeAddress returns the host, port and path of a URL, with localhost spelled as 127.0.0.1.
-func addressOf(base string) string {
+func normalizeAddress(base string) string {
 	u, err := url.Parse(nodeURL(base, nil))
 	if err != nil {
 		return base
@@ -108,7 +108,7 @@ func addressOf(base string) string {
 
 // addPinotFlags configures c as a client of Pinot and adds its authorization flag.
 func addPinotFlags(cmd *cobra.Command, c *client) {
-	c.foreign, c.http.Timeout = true, clientTimeout
+	c.External, c.HTTP.Timeout = true, DefaultTimeout
 	settings.SecretVar(cmd.Flags(), &c.authorization, "pinot-authorization", `Authorization header to send to Pinot, such as "Basic …" or "Bearer …"`)
 }
 
@@ -137,52 +137,52 @@ func (m *importer) run(ctx context.Context) error {
 	if len(m.only) > 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(m.only, name) })
 	}
-	taken, refused, here := 0, 0, slices.Concat(ours.Tables, logicalHere)
+	created, failed, existing := 0, 0, slices.Concat(ours.Tables, logicalHere)
 	for _, name := range names {
-		if exists := slices.Contains(here, name); !m.table(ctx, name, here, slices.Contains(logical, name)) {
-			refused++
+		if exists := slices.Contains(existing, name); !m.importTable(ctx, name, existing, slices.Contains(logical, name)) {
+			failed++
 		} else if !exists {
-			taken, here = taken+1, append(here, name)
+			created, existing = created+1, append(existing, name)
 		}
 	}
 	if m.passwords != "" {
-		parts, err := m.partsOf(ctx, here, logical, logicalHere)
+		parts, err := m.resolvePhysicalTables(ctx, existing, logical, logicalHere)
 		if err == nil {
-			err = m.users(ctx, parts)
+			err = m.importUsers(ctx, parts)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if m.yes {
-		fmt.Fprintf(m.out, "%d created, %d failed\n", taken, refused)
+		fmt.Fprintf(m.out, "%d created, %d failed\n", created, failed)
 	} else {
-		fmt.Fprintf(m.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", taken, refused)
+		fmt.Fprintf(m.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", created, failed)
 	}
-	if refused > 0 {
+	if failed > 0 {
 		return &exitError{1}
 	}
-	if m.leftOut {
-		return &exitError{exitLeftOut}
+	if m.skippedRows {
+		return &exitError{ExitSkipped}
 	}
 	return nil
 }
 
 // importTable validates or creates one table unless it exists, copies its segments and prints the
 // outcome.
-func (m *importer) table(ctx context.Context, name string, here []string, logical bool) (ok bool) {
-	t := &importedTable{importer: m, name: name}
-	prepare, verdict := t.define, "can be created"
+func (m *importer) importTable(ctx context.Context, name string, existing []string, logical bool) (ok bool) {
+	t := &tableImport{importer: m, name: name}
+	prepare, verdict := t.create, "can be created"
 	if m.yes {
 		verdict = "created"
 	}
-	switch exists := slices.Contains(here, name); {
+	switch exists := slices.Contains(existing, name); {
 	case exists && logical:
 		prepare, verdict = func(context.Context) error { return nil }, "already exists, skipped"
 	case exists:
 		prepare, verdict = t.resume, "already exists, skipped"
 	case logical:
-		prepare = func(ctx context.Context) error { return t.defineLogical(ctx, here) }
+		prepare = func(ctx context.Context) error { return t.createLogical(ctx, existing) }
 	}
 	err := prepare(ctx)
 	if err != nil {
@@ -197,8 +197,8 @@ func (m *importer) table(ctx context.Context, name string, here []string, logica
 			fmt.Fprintf(m.out, "  FAILED to copy the segments of %s: %v\n", t.copies[i].table, err)
 		}
 	}
-	if t.held != nil && m.yes && err == nil {
-		if err = t.releaseTask(ctx); err != nil {
+	if t.suspended != nil && m.yes && err == nil {
+		if err = t.resumeTask(ctx); err != nil {
 			fmt.Fprintf(m.out, "  FAILED to enable the task that moves rows to the OFFLINE table: %v\n", err)
 		}
 	}
@@ -206,19 +206,19 @@ func (m *importer) table(ctx context.Context, name string, here []string, logica
 }
 
 // tableImport is the state of the import of one table.
-type importedTable struct {
+type tableImport struct {
 	*importer
-	name   string
-	notes  []string
-	copies []segmentCopy
-	held   *heldTask // nil unless a task is disabled until the segments are copied
+	name      string
+	notes     []string
+	copies    []segmentCopy
+	suspended *suspendedTask // nil unless a task is disabled until the segments are copied
 }
 
 // create validates the table and, with --yes, creates it and its tenants.
-func (t *importedTable) define(ctx context.Context) error {
-	halves, schema, err := t.definition(ctx)
+func (t *tableImport) create(ctx context.Context) error {
+	configs, schema, err := t.definition(ctx)
 	if err == nil {
-		err = t.holdTask(ctx, halves)
+		err = t.suspendTask(ctx, configs)
 	}
 	if err != nil {
 		return err
@@ -226,11 +226,11 @@ func (t *importedTable) define(ctx context.Context) error {
 	schema["schemaName"] = t.name // older releases of Pinot let tables share a schema
 	doc := map[string]any{"tableName": t.name, "schema": schema}
 	var lacking []tenantTag
-	for _, typ := range slices.Sorted(maps.Keys(halves)) {
-		doc[strings.ToLower(typ)] = halves[typ]
-		t.replicate(halves[typ])
-		lacking = append(lacking, t.lackingTags(halves[typ])...)
-		if err := t.setStart(ctx, typ, halves[typ]); err != nil {
+	for _, typ := range slices.Sorted(maps.Keys(configs)) {
+		doc[strings.ToLower(typ)] = configs[typ]
+		t.setReplication(configs[typ])
+		lacking = append(lacking, t.missingTags(configs[typ])...)
+		if err := t.setStart(ctx, typ, configs[typ]); err != nil {
 			return err
 		}
 	}
@@ -240,21 +240,21 @@ func (t *importedTable) define(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, config := range halves {
-		dropTags(config, lacking)
+	for _, config := range configs {
+		useDefaultTenant(config, lacking)
 	}
 	body, err := json.Marshal(doc)
 	if err != nil {
 		return err
 	}
-	var answer change
+	var answer Status
 	if err := t.ours.do(ctx, http.MethodPost, "/tableConfigs/validate", body, &answer); err != nil {
 		return err
 	}
 	if !t.oneTenant {
 		body = asIs
 	}
-	if err = t.makeTenants(ctx, lacking); err == nil && t.yes {
+	if err = t.createTenants(ctx, lacking); err == nil && t.yes {
 		err = t.ours.do(ctx, http.MethodPost, "/tableConfigs", body, &answer)
 	}
 	t.noteWarnings(answer.Warnings)
@@ -263,11 +263,11 @@ func (t *importedTable) define(ctx context.Context) error {
 
 // noteWarnings records warnings and merges those about ignored keys into one line, because Pinot
 // returns a config with dozens of defaults filled in.
-func (t *importedTable) noteWarnings(warnings []string) {
+func (t *tableImport) noteWarnings(warnings []string) {
 	var keys []string
 	for _, w := range warnings {
-		path, rest, _ := strings.Cut(w, ": ")
-		if rest != "has no effect in Alluvium" && rest != "unknown key has no effect" {
+		path, message, _ := strings.Cut(w, ": ")
+		if message != "has no effect in Alluvium" && message != "unknown key has no effect" {
 			t.note("%s", w)
 		} else if _, key, quoted := strings.Cut(path, `["`); quoted {
 			keys = append(keys, strings.TrimSuffix(key, `"]`))
@@ -280,14 +280,14 @@ func (t *importedTable) noteWarnings(warnings []string) {
 	}
 }
 
-func (t *importedTable) note(format string, args ...any) {
+func (t *tableImport) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(t.notes, text) {
 		t.notes = append(t.notes, text)
 	}
 }
 
 // getFromPinot sends a GET request to Pinot and decodes the response into out.
-func (m *importer) ask(ctx context.Context, path string, out any) error {
+func (m *importer) getFromPinot(ctx context.Context, path string, out any) error {
 	var raw json.RawMessage
 	err := m.pinot.do(ctx, http.MethodGet, path, nil, &raw)
 	if err == nil {
@@ -307,17 +307,17 @@ func decodeExactly(raw json.RawMessage, out any) error {
 	return d.Decode(out)
 }
 
-func (t *importedTable) path() string { return "/tables/" + url.PathEscape(t.name) }
+func (t *tableImport) path() string { return "/tables/" + url.PathEscape(t.name) }
 
 // definition returns the table's configs in Pinot, keyed by OFFLINE or REALTIME, and its schema.
-func (t *importedTable) definition(ctx context.Context) (halves map[string]map[string]any, schema map[string]any, err error) {
-	if err := cmp.Or(t.ask(ctx, t.path(), &halves), t.ask(ctx, t.path()+"/schema", &schema)); err != nil {
+func (t *tableImport) definition(ctx context.Context) (configs map[string]map[string]any, schema map[string]any, err error) {
+	if err := cmp.Or(t.getFromPinot(ctx, t.path(), &configs), t.getFromPinot(ctx, t.path()+"/schema", &schema)); err != nil {
 		return nil, nil, err
 	}
-	if len(halves) == 0 || schema == nil {
+	if len(configs) == 0 || schema == nil {
 		return nil, nil, errors.New("its table config or schema is missing in Pinot")
 	}
-	return halves, schema, nil
+	return configs, schema, nil
 }
 
 // objectAt returns the object under a key, nil if there is none.
@@ -327,7 +327,7 @@ func objectAt(doc map[string]any, key string) map[string]any {
 }
 
 // setReplication applies --replication to a table config and removes its schema name.
-func (t *importedTable) replicate(config map[string]any) {
+func (t *tableImport) setReplication(config map[string]any) {
 	if segments := objectAt(config, "segmentsConfig"); segments != nil {
 		delete(segments, "schemaName")
 		if t.replication > 0 {
@@ -357,10 +357,10 @@ func startKey(stream map[string]any) string {
 
 // setStart sets the start position of the streams in an OFFLINE or REALTIME config, and plans which
 // of its segments to copy.
-func (t *importedTable) setStart(ctx context.Context, typ string, config map[string]any) (err error) {
+func (t *tableImport) setStart(ctx context.Context, typ string, config map[string]any) (err error) {
 	streams, start := streamsOf(config), t.start
 	var at offsets
-	switch why := notCopied(config); {
+	switch why := whyNotCopyable(config); {
 	case t.segments && why == "":
 		at, err = t.planCopy(ctx, typ, nil)
 	case t.segments:
@@ -370,7 +370,7 @@ func (t *importedTable) setStart(ctx context.Context, typ string, config map[str
 	case len(streams) > 0 && start == startOfPinot && kindOf(streams[0]) != "kafka":
 		err = fmt.Errorf("--start pinot is supported only for Kafka, not for %s; specify a timestamp", kindOf(streams[0]))
 	case len(streams) > 0 && start == startOfPinot:
-		at, err = t.positions(ctx)
+		at, err = t.currentOffsets(ctx)
 	}
 	if err != nil || start == startOfConfig {
 		return err
@@ -428,14 +428,14 @@ func partitionOf(segment string) (int, bool) {
 
 // currentOffsets returns Pinot's consumer offset for each partition, taking the lowest among the
 // replicas.
-func (t *importedTable) positions(ctx context.Context) (offsets, error) {
+func (t *tableImport) currentOffsets(ctx context.Context) (offsets, error) {
 	var info struct {
 		Segments map[string][]struct {
 			PartitionOffsetInfo struct{ CurrentOffsetsMap map[string]string }
 		} `json:"_segmentToConsumingInfoMap"`
 		ServersFailingToRespond, ServersUnparsableRespond int
 	}
-	if err := t.ask(ctx, t.path()+"/consumingSegmentsInfo", &info); err != nil {
+	if err := t.getFromPinot(ctx, t.path()+"/consumingSegmentsInfo", &info); err != nil {
 		return nil, err
 	}
 	if n := info.ServersFailingToRespond + info.ServersUnparsableRespond; n > 0 {

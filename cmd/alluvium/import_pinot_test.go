@@ -109,7 +109,7 @@ func TestFromPinot(t *testing.T) {
 	}
 	passwords := filepath.Join(in.dir, "passwords")
 	f(imports+"--table orders --yes --users "+passwords, "user admin: already exists", "user some: can read orders", "user everything: can read all tables")
-	sameRights(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
+	checkSamePrivileges(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
 
 	// Copied rows can be cloned and purged like any others.
 	f("clone orders before")

@@ -43,7 +43,7 @@ func (s *pinotSegment) number(key string) int64 {
 }
 
 // whyNotCopyable returns the reason that a table's segments cannot be copied, or "" if they can.
-func notCopied(config map[string]any) string {
+func whyNotCopyable(config map[string]any) string {
 	streams := streamsOf(config)
 	switch mode, _ := objectAt(config, "upsertConfig")["mode"].(string); {
 	case mode != "" && mode != "NONE", objectAt(config, "dedupConfig")["dedupEnabled"] == true:
@@ -57,9 +57,9 @@ func notCopied(config map[string]any) string {
 }
 
 // segmentsOf returns the segments of the given table type that are visible to queries in Pinot.
-func (t *importedTable) segmentsOf(ctx context.Context, typ string) ([]pinotSegment, error) {
+func (t *tableImport) segmentsOf(ctx context.Context, typ string) ([]pinotSegment, error) {
 	var halves []map[string][]string
-	if err := t.ask(ctx, "/segments/"+url.PathEscape(t.name)+"?excludeReplacedSegments=true&type="+typ, &halves); err != nil {
+	if err := t.getFromPinot(ctx, "/segments/"+url.PathEscape(t.name)+"?excludeReplacedSegments=true&type="+typ, &halves); err != nil {
 		return nil, err
 	}
 	var out []pinotSegment
@@ -68,21 +68,21 @@ func (t *importedTable) segmentsOf(ctx context.Context, typ string) ([]pinotSegm
 			out = append(out, pinotSegment{name: name})
 		}
 	}
-	asking, ctx := errgroup.WithContext(ctx)
-	asking.SetLimit(8)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(8)
 	for i := range out {
-		asking.Go(func() error { return t.describe(ctx, typ, &out[i]) })
+		group.Go(func() error { return t.describe(ctx, typ, &out[i]) })
 	}
-	return out, asking.Wait()
+	return out, group.Wait()
 }
 
 func segmentPath(table, segment string) string {
 	return "/segments/" + url.PathEscape(table) + "/" + url.PathEscape(segment)
 }
 
-func (t *importedTable) describe(ctx context.Context, typ string, s *pinotSegment) (err error) {
+func (t *tableImport) describe(ctx context.Context, typ string, s *pinotSegment) (err error) {
 	var meta map[string]any
-	if err := t.ask(ctx, segmentPath(t.name+"_"+typ, s.name)+"/metadata", &meta); err != nil {
+	if err := t.getFromPinot(ctx, segmentPath(t.name+"_"+typ, s.name)+"/metadata", &meta); err != nil {
 		return err
 	}
 	s.meta = map[string]string{}
@@ -142,7 +142,7 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 
 // planCopy selects the segments of a table type to copy and returns the offsets at which ingestion
 // continues. started holds the start offsets of an existing table and is nil for a new one.
-func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets) (offsets, error) {
+func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets) (offsets, error) {
 	all, err := t.segmentsOf(ctx, typ)
 	if err == nil && typ == "OFFLINE" {
 		all, err = t.beforeWatermark(all)
@@ -150,7 +150,7 @@ func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets)
 	if err != nil {
 		return nil, err
 	}
-	at := begun
+	at := started
 	if at == nil {
 		at = sealedUpTo(all)
 	}
@@ -160,20 +160,20 @@ func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets)
 	}
 	var rows, bytes int64
 	for _, s := range segments {
-		if begun != nil && !s.streamed {
+		if started != nil && !s.streamed {
 			return nil, fmt.Errorf("cannot copy Pinot segment %s: it was merged or uploaded, so it may contain rows that Alluvium already ingested; drop the table in Alluvium and import it again", s.name)
 		}
 		rows, bytes = rows+s.number("segment.total.docs"), bytes+s.number("segment.size.in.bytes")
 	}
 	if len(segments) > 0 {
 		t.copies = append(t.copies, segmentCopy{t.name + "_" + typ, segments})
-		t.note("copies %s rows in %d %s segments, %s", grouped(rows), len(segments), typ, size(bytes))
+		t.note("copies %s rows in %d %s segments, %s", FormatCount(rows), len(segments), typ, FormatBytes(bytes))
 	}
 	return at, nil
 }
 
 // resume plans the copies that an earlier run did not complete for an existing table.
-func (t *importedTable) resume(ctx context.Context) error {
+func (t *tableImport) resume(ctx context.Context) error {
 	if !t.segments {
 		return nil
 	}
@@ -182,16 +182,16 @@ func (t *importedTable) resume(ctx context.Context) error {
 	if err == nil {
 		err = t.ours.do(ctx, http.MethodGet, t.path(), nil, &ours)
 	}
-	t.held = heldIn(ours["REALTIME"])
+	t.suspended = suspendedTaskIn(ours["REALTIME"])
 	for _, typ := range slices.Sorted(maps.Keys(ours)) {
-		if err == nil && theirs[typ] != nil && notCopied(ours[typ]) == "" {
-			err = t.resumeHalf(ctx, typ, streamsOf(ours[typ]))
+		if err == nil && theirs[typ] != nil && whyNotCopyable(ours[typ]) == "" {
+			err = t.resumeType(ctx, typ, streamsOf(ours[typ]))
 		}
 	}
 	return err
 }
 
-func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []map[string]any) error {
+func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[string]any) error {
 	type load struct{ Status, Mode string }
 	var known struct{ Loads []load }
 	if err := t.ours.do(ctx, http.MethodGet, tablePath(t.name+"_"+typ)+"/loads", nil, &known); err != nil {
@@ -216,15 +216,15 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 }
 
 // copy downloads segments from Pinot's controller and loads them atomically, like alluvium ingest.
-func (t *importedTable) copy(ctx context.Context, c segmentCopy) error {
+func (t *tableImport) copy(ctx context.Context, c segmentCopy) error {
 	lc, err := newLoadClient(&t.ours)
 	if err != nil {
 		return err
 	}
-	in := &ingestion{opt: &ingestOptions{table: c.table, tempDir: t.tempDir, patience: 10 * time.Minute, lenient: true},
+	in := &ingestion{opt: &ingestOptions{table: c.table, tempDir: t.tempDir, retryTimeout: 10 * time.Minute, lenient: true},
 		file: file.Options{Format: file.Pinot, TempDir: t.tempDir, Fetch: t.fetch}, req: loadRequest{Mode: "append"},
 		c: lc, out: t.out, progress: newProgress(t.progress)}
-	lc.waiting = in.progress.waiting
+	lc.OnRetry = in.progress.retrying
 	for _, s := range c.segments {
 		in.inputs = append(in.inputs, file.Input{Path: pinotScheme + segmentPath(t.name, s.name), Format: file.Pinot,
 			Bytes: max(s.number("segment.size.in.bytes"), 1), Version: s.meta["segment.crc"], ModifiedMicros: 1000 * s.number("segment.creation.time")})
@@ -232,8 +232,8 @@ func (t *importedTable) copy(ctx context.Context, c segmentCopy) error {
 	if err := in.attempt(ctx); err != nil {
 		return err
 	}
-	t.leftOut = t.leftOut || in.rejected.Rows > 0
-	return in.tellLeftOut()
+	t.skippedRows = t.skippedRows || in.rejected.Rows > 0
+	return in.reportSkipped()
 }
 
 // pinotScheme prefixes the path of a segment on Pinot's controller. The controller's address is

@@ -33,7 +33,7 @@ func (m *importer) readInstances(ctx context.Context) error {
 	// cleared.
 	var members struct{ ServerInstances, BrokerInstances []string }
 	err := m.ours.do(ctx, http.MethodGet, "/tenants/"+schema.DefaultTenant, nil, &members)
-	if refused := new(apiError); err != nil && (!errors.As(err, &refused) || refused.Status != http.StatusNotFound) {
+	if refused := new(Error); err != nil && (!errors.As(err, &refused) || refused.Status != http.StatusNotFound) {
 		return err
 	}
 	m.instances = list.Instances
@@ -46,7 +46,7 @@ func (m *importer) readInstances(ctx context.Context) error {
 }
 
 // instancesWith returns the Alluvium instances that carry a tag.
-func (m *importer) carriers(t tenantTag) (out []*taggedInstance) {
+func (m *importer) instancesWith(t tenantTag) (out []*taggedInstance) {
 	for i := range m.instances {
 		if in := &m.instances[i]; in.Role == t.role && api.Carries(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
 			out = append(out, in)
@@ -82,9 +82,9 @@ func eachTag(config map[string]any, f func(in map[string]any, key string, t tena
 
 // missingTags returns the tags in a config that no Alluvium instance carries, except those of the
 // default tenant.
-func (m *importer) lackingTags(config map[string]any) (out []tenantTag) {
+func (m *importer) missingTags(config map[string]any) (out []tenantTag) {
 	eachTag(config, func(_ map[string]any, _ string, t tenantTag) {
-		if len(m.carriers(t)) == 0 && t != ofDefault(t) {
+		if len(m.instancesWith(t)) == 0 && t != defaultTenantTag(t) {
 			out = append(out, t)
 		}
 	})
@@ -92,36 +92,36 @@ func (m *importer) lackingTags(config map[string]any) (out []tenantTag) {
 }
 
 // defaultTenantTag returns the default tenant's tag with the same suffix as t.
-func ofDefault(t tenantTag) tenantTag {
+func defaultTenantTag(t tenantTag) tenantTag {
 	return tenantTag{t.role, schema.DefaultTenant + t.tag[max(strings.LastIndexByte(t.tag, '_'), 0):]}
 }
 
 // useDefaultTenant replaces the given tags in a config with the default tenant's.
-func dropTags(config map[string]any, tags []tenantTag) {
+func useDefaultTenant(config map[string]any, tags []tenantTag) {
 	eachTag(config, func(in map[string]any, key string, t tenantTag) {
 		switch {
 		case !slices.Contains(tags, t):
 		case key == "broker" || key == "server":
 			in[key] = schema.DefaultTenant
 		default:
-			in[key] = ofDefault(t).tag
+			in[key] = defaultTenantTag(t).tag
 		}
 	})
 }
 
 // createTenants adds tags to the instances of the default tenant. Their existing tags stay, so no
 // table loses an instance.
-func (t *importedTable) makeTenants(ctx context.Context, tags []tenantTag) error {
+func (t *tableImport) createTenants(ctx context.Context, tags []tenantTag) error {
 	for _, tag := range tags {
 		if t.oneTenant {
 			t.note("no instance has the tag %s; using %s instead", tag.tag, schema.DefaultTenant)
 			continue
 		}
-		if len(t.carriers(tag)) > 0 {
+		if len(t.instancesWith(tag)) > 0 {
 			continue
 		}
 		var ids []string
-		for _, in := range t.carriers(ofDefault(tag)) {
+		for _, in := range t.instancesWith(defaultTenantTag(tag)) {
 			in.Tags, ids = append(in.Tags, tag.tag), append(ids, in.ID)
 			if t.yes {
 				path := "/instances/" + url.PathEscape(in.ID) + "/updateTags?tags=" + url.QueryEscape(strings.Join(in.Tags, ","))

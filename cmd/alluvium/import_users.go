@@ -28,7 +28,7 @@ func (u *pinotUser) allTables() bool {
 }
 
 // canRead reports whether the user may query a table. Pinot's broker ignores Permissions.
-func (u *pinotUser) reads(table string) bool {
+func (u *pinotUser) canRead(table string) bool {
 	named := func(name string) bool { raw, _ := schema.SplitTableName(name); return raw == table }
 	mayRead := u.Component == "BROKER" || len(u.Permissions) == 0 || slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
 	return mayRead && (u.allTables() || slices.ContainsFunc(u.Tables, named)) && !slices.ContainsFunc(u.ExcludeTables, named)
@@ -36,12 +36,12 @@ func (u *pinotUser) reads(table string) bool {
 
 // physicalTables maps each table to the tables that a Pinot user needs access to in order to query
 // it: the physical tables of a logical table, and otherwise the table itself.
-type tableParts map[string][]string
+type physicalTables map[string][]string
 
 // resolvePhysicalTables builds the map for tables. theirs and ours list the logical tables in Pinot
 // and Alluvium. Alluvium's definition takes precedence.
-func (m *importer) partsOf(ctx context.Context, tables, theirs, ours []string) (tableParts, error) {
-	out := tableParts{}
+func (m *importer) resolvePhysicalTables(ctx context.Context, tables, theirs, ours []string) (physicalTables, error) {
+	out := physicalTables{}
 	for _, name := range tables {
 		from := &m.ours
 		if !slices.Contains(ours, name) {
@@ -65,7 +65,7 @@ func (m *importer) partsOf(ctx context.Context, tables, theirs, ours []string) (
 // roleOf converts a user's entries in Pinot's components to a /v1/roles document and a summary of
 // its privileges. Only a controller administrator of all tables becomes an administrator. Other
 // users can read the tables that Pinot's broker allowed them to.
-func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]any, words string) {
+func roleOf(components map[string]*pinotUser, parts physicalTables) (doc map[string]any, words string) {
 	doc = map[string]any{"login": true}
 	if u := components["CONTROLLER"]; u != nil && u.Role == "ADMIN" && u.allTables() && len(u.ExcludeTables) == 0 {
 		doc["admin"] = true
@@ -75,13 +75,13 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 	if u == nil {
 		return doc, "can read no tables"
 	}
-	if len(u.ExcludeTables) == 0 && u.reads("") {
+	if len(u.ExcludeTables) == 0 && u.canRead("") {
 		doc["memberOf"] = []string{access.Analyst}
 		return doc, "can read all tables"
 	}
 	var grants []map[string]any
 	tables := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), func(name string) bool {
-		return slices.ContainsFunc(parts[name], func(part string) bool { return !u.reads(part) })
+		return slices.ContainsFunc(parts[name], func(part string) bool { return !u.canRead(part) })
 	})
 	for _, name := range tables {
 		grants = append(grants, map[string]any{"on": access.Table, "name": name, "privileges": access.Select.Names()})
@@ -96,7 +96,7 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 // importUsers creates the Pinot users that do not exist in Alluvium, with their table privileges.
 // Pinot does not reveal passwords, so each user gets a random one, which is synced to the password
 // file before the user is created.
-func (m *importer) users(ctx context.Context, tables tableParts) error {
+func (m *importer) importUsers(ctx context.Context, tables physicalTables) error {
 	var theirs struct{ Users map[string]*pinotUser }
 	if err := m.pinot.do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {
 		return fmt.Errorf("could not list Pinot's users: %w", err)
@@ -118,7 +118,7 @@ func (m *importer) users(ctx context.Context, tables tableParts) error {
 		case slices.ContainsFunc(ours.Roles, func(r struct{ RoleName string }) bool { return r.RoleName == name }):
 			words = "already exists, skipped"
 		case m.yes:
-			if err := m.makeUser(ctx, name, doc); err != nil {
+			if err := m.createUser(ctx, name, doc); err != nil {
 				return fmt.Errorf("user %s: %w", name, err)
 			}
 		}
@@ -127,7 +127,7 @@ func (m *importer) users(ctx context.Context, tables tableParts) error {
 	return nil
 }
 
-func (m *importer) makeUser(ctx context.Context, name string, doc map[string]any) error {
+func (m *importer) createUser(ctx context.Context, name string, doc map[string]any) error {
 	f, err := os.OpenFile(m.passwords, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ func TestRolesOfPinotUsers(t *testing.T) {
 		if err := json.Unmarshal([]byte(components), &users); err != nil {
 			t.Fatal(err)
 		}
-		doc, words := roleOf(users, tableParts{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
+		doc, words := roleOf(users, physicalTables{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
 		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "administrator") {
 			t.Errorf("%s: %s, %s; want %s", components, words, text, want)
 		}
@@ -56,7 +56,7 @@ func postAs(t *testing.T, user, password, url string, doc any) (status int, answ
 
 // checkSamePrivileges checks that the users in a password file can query the same tables in
 // Alluvium as in Pinot.
-func sameRights(t *testing.T, pinot, broker, file string) {
+func checkSamePrivileges(t *testing.T, pinot, broker, file string) {
 	t.Helper()
 	raw, err := os.ReadFile(file)
 	if err != nil || len(strings.Fields(string(raw))) != len(pinotUsers) {

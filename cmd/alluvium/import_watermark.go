@@ -19,7 +19,7 @@ import (
 // rerun can find it.
 
 // suspendedTask is a RealtimeToOfflineSegmentsTask that is disabled while segments are copied.
-type heldTask struct {
+type suspendedTask struct {
 	watermark int64 // Unix milliseconds; 0 if Pinot has moved no rows
 	earlier   bool  // the watermark was recorded by an earlier run
 }
@@ -38,54 +38,54 @@ func customOf(config map[string]any) map[string]any {
 	return config
 }
 
-func (t *importedTable) markPath() string {
+func (t *tableImport) watermarkPath() string {
 	return "/tasks/" + schema.TaskRealtimeToOffline + "/" + url.PathEscape(t.name) + "_REALTIME/metadata"
 }
 
 // suspendTask reads the watermark and disables the task in the config. It must be called before the
 // segments are listed.
-func (t *importedTable) holdTask(ctx context.Context, halves map[string]map[string]any) (err error) {
-	task := moveTaskOf(halves["REALTIME"])
-	if !t.segments || task == nil || halves["OFFLINE"] == nil || notCopied(halves["OFFLINE"]) != "" {
+func (t *tableImport) suspendTask(ctx context.Context, configs map[string]map[string]any) (err error) {
+	task := moveTaskOf(configs["REALTIME"])
+	if !t.segments || task == nil || configs["OFFLINE"] == nil || whyNotCopyable(configs["OFFLINE"]) != "" {
 		return nil
 	}
 	var node struct{ SimpleFields struct{ WatermarkMs string } }
-	if err := t.ask(ctx, t.markPath(), &node); err != nil {
+	if err := t.getFromPinot(ctx, t.watermarkPath(), &node); err != nil {
 		return err
 	}
-	t.held = &heldTask{}
+	t.suspended = &suspendedTask{}
 	if text := node.SimpleFields.WatermarkMs; text != "" {
-		if t.held.watermark, err = strconv.ParseInt(text, 10, 64); err != nil {
+		if t.suspended.watermark, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return fmt.Errorf("invalid watermark for %s: %w", schema.TaskRealtimeToOffline, err)
 		}
-		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.held.watermark).UTC().Format(time.RFC3339))
+		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.suspended.watermark).UTC().Format(time.RFC3339))
 	}
 	task[schema.TaskEnabled] = "false"
-	customOf(halves["REALTIME"])[schema.KeyImportWatermark] = strconv.FormatInt(t.held.watermark, 10)
+	customOf(configs["REALTIME"])[schema.KeyImportWatermark] = strconv.FormatInt(t.suspended.watermark, 10)
 	return nil
 }
 
 // suspendedTaskIn returns the task that an earlier run left disabled in a config, or nil.
-func heldIn(config map[string]any) *heldTask {
+func suspendedTaskIn(config map[string]any) *suspendedTask {
 	text, _ := objectAt(objectAt(config, "metadata"), "customConfigs")[schema.KeyImportWatermark].(string)
 	watermark, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return nil
 	}
-	return &heldTask{watermark: watermark, earlier: true}
+	return &suspendedTask{watermark: watermark, earlier: true}
 }
 
 // beforeWatermark drops the OFFLINE segments whose rows Alluvium's task will move itself. Pinot has
 // such segments while it is moving a time bucket, or if its task has advanced since an earlier run.
-func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSegment, err error) {
-	if t.held == nil || t.held.watermark == 0 {
+func (t *tableImport) beforeWatermark(segments []pinotSegment) (out []pinotSegment, err error) {
+	if t.suspended == nil || t.suspended.watermark == 0 {
 		return segments, nil
 	}
 	for _, s := range segments {
 		switch {
-		case s.millis("segment.start.time") >= t.held.watermark:
+		case s.millis("segment.start.time") >= t.suspended.watermark:
 			t.note("segment %s is not copied: it starts after the watermark, so its rows come from the REALTIME table", s.name)
-		case s.millis("segment.end.time") >= t.held.watermark && t.held.earlier:
+		case s.millis("segment.end.time") >= t.suspended.watermark && t.suspended.earlier:
 			return nil, fmt.Errorf("cannot copy segment %s: its time range spans the watermark that an earlier import set between OFFLINE and REALTIME rows; drop the table in Alluvium and import it again", s.name)
 		default:
 			out = append(out, s)
@@ -105,21 +105,21 @@ func (s *pinotSegment) millis(key string) int64 {
 }
 
 // resumeTask sets the task's watermark and enables the task.
-func (t *importedTable) releaseTask(ctx context.Context) error {
-	if t.held.watermark > 0 {
-		if err := t.ours.do(ctx, http.MethodPut, t.markPath(), fmt.Appendf(nil, `{"watermarkMs":%d}`, t.held.watermark), nil); err != nil {
+func (t *tableImport) resumeTask(ctx context.Context) error {
+	if t.suspended.watermark > 0 {
+		if err := t.ours.do(ctx, http.MethodPut, t.watermarkPath(), fmt.Appendf(nil, `{"watermarkMs":%d}`, t.suspended.watermark), nil); err != nil {
 			return err
 		}
 	}
 	var raw json.RawMessage
-	var halves map[string]map[string]any
+	var configs map[string]map[string]any
 	if err := t.ours.do(ctx, http.MethodGet, t.path()+"_REALTIME", nil, &raw); err != nil {
 		return err
 	}
-	if err := decodeExactly(raw, &halves); err != nil {
+	if err := decodeExactly(raw, &configs); err != nil {
 		return err
 	}
-	config := halves["REALTIME"]
+	config := configs["REALTIME"]
 	delete(moveTaskOf(config), schema.TaskEnabled)
 	delete(customOf(config), schema.KeyImportWatermark)
 	body, err := json.Marshal(config)

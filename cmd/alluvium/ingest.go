@@ -27,7 +27,7 @@ type ingestOptions struct {
 	rowsPerSegment, workers int
 	tempDir                 string
 	s3                      objstore.Options
-	patience                time.Duration
+	retryTimeout            time.Duration
 	sql, message            string
 }
 
@@ -57,18 +57,18 @@ files again, so list only the new files.`,
 		RunE: func(cmd *cobra.Command, paths []string) error { return runIngest(cmd, c, o, paths) },
 	}
 	addClientFlags(cmd, c)
-	o.flags(cmd)
+	o.addFlags(cmd)
 	addYesFlag(cmd)
 	return cmd
 }
 
-func (o *ingestOptions) flags(cmd *cobra.Command) {
+func (o *ingestOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.table, "table", "", "table to load into")
 	f.BoolVar(&o.create, "create", false, "create the table if it does not exist")
 	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema file for --create (default: inferred from the data)")
 	f.StringVar(&o.tableConfig, "table-config", "", "Pinot OFFLINE table config file for --create (default: inferred from the data)")
-	o.fileFlags(cmd)
+	o.addFileFlags(cmd)
 	f.StringVar(&o.replace, "replace", "", "replace all rows, or only those in a time range with --replace=FROM..TO (TO is exclusive)")
 	f.Lookup("replace").NoOptDefVal = "all"
 	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows per segment (default: from the table config, or 3000000)")
@@ -77,7 +77,7 @@ func (o *ingestOptions) flags(cmd *cobra.Command) {
 	f.StringVar(&o.key, "key", "", "idempotency key of the load (default: derived from the files and options)")
 	f.BoolVar(&o.again, "again", false, "load files even if they are already loaded")
 	f.BoolVar(&o.lenient, "lenient", false, "exit with status 0 even if rows, columns or files were skipped")
-	f.DurationVar(&o.patience, "retry-timeout", 10*time.Minute, "how long to retry while controllers or servers are unavailable or busy")
+	f.DurationVar(&o.retryTimeout, "retry-timeout", 10*time.Minute, "how long to retry while controllers or servers are unavailable or busy")
 	addFlagAlias(f, "patience", "retry-timeout")
 	f.StringVar(&o.sql, "sql", "", "broker address for temporal tables, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
 	f.StringVar(&o.message, "message", "", "commit message for temporal tables (default: the file names)")
@@ -85,7 +85,7 @@ func (o *ingestOptions) flags(cmd *cobra.Command) {
 }
 
 // addFileFlags adds the flags that control how input files are read.
-func (o *ingestOptions) fileFlags(cmd *cobra.Command) {
+func (o *ingestOptions) addFileFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.format, "format", "", "input format: parquet, csv, json, avro, or pinot for Pinot segments (default: from the file extension)")
 	f.StringVar(&o.delimiter, "csv-delimiter", "", "CSV field delimiter, a single byte (default: detected)")
@@ -107,10 +107,10 @@ func (o *ingestOptions) fileOptions() (file.Options, error) {
 		return file.Options{}, fmt.Errorf("--format: %w", err)
 	}
 	opt := file.Options{Format: format, Null: o.null, Header: o.header, NoQuotes: o.noQuotes, Encoding: o.encoding, TempDir: o.tempDir}
-	if opt.Delimiter, err = oneByte("--csv-delimiter", o.delimiter); err != nil {
+	if opt.Delimiter, err = parseByteFlag("--csv-delimiter", o.delimiter); err != nil {
 		return opt, err
 	}
-	if opt.Escape, err = oneByte("--csv-escape", o.escape); err != nil {
+	if opt.Escape, err = parseByteFlag("--csv-escape", o.escape); err != nil {
 		return opt, err
 	}
 	opt.S3 = o.s3
@@ -118,7 +118,7 @@ func (o *ingestOptions) fileOptions() (file.Options, error) {
 }
 
 // parseByteFlag parses a flag whose value is a single byte or \t. An empty value yields 0.
-func oneByte(flag, text string) (byte, error) {
+func parseByteFlag(flag, text string) (byte, error) {
 	switch {
 	case text == "":
 		return 0, nil
@@ -200,7 +200,7 @@ func runIngest(cmd *cobra.Command, c *client, o *ingestOptions, paths []string) 
 		paths, o.again = []string{path}, o.key == ""
 	}
 	in := &ingestion{opt: o, file: opt, req: req, out: cmd.OutOrStdout(), progress: newProgress(cmd.ErrOrStderr()), c: lc}
-	in.c.waiting = in.progress.waiting
+	in.c.OnRetry = in.progress.retrying
 	return in.run(cmd.Context(), paths)
 }
 

@@ -22,7 +22,7 @@ import (
 
 // loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit's
 // token identifies the load, so the same files are not committed twice.
-func (in *ingestion) commitRows(ctx context.Context) error {
+func (in *ingestion) loadTemporal(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
 		return fmt.Errorf("table %q is temporal: --replace does not apply, because new rows supersede earlier versions", in.opt.table)
@@ -32,7 +32,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	start := time.Now()
 	token := in.opt.key
 	if token == "" { // tokens are unique across tables, so include the table ID
-		token = fmt.Sprintf("%s-%d", in.makeKey(), in.table.ID)
+		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
 	}
 	unused, err := transform.Unused(ctx, in.inputs, in.table.Shown(), in.file)
 	if err != nil {
@@ -66,7 +66,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	if message == "" {
 		message = inputNames(in.inputs)
 	}
-	if err := conn.Exec(ctx, "COMMIT MESSAGE "+quoteText(message)+" TOKEN "+quoteText(token)).Close(); err != nil {
+	if err := conn.Exec(ctx, "COMMIT MESSAGE "+QuoteLiteral(message)+" TOKEN "+QuoteLiteral(token)).Close(); err != nil {
 		return err
 	}
 	commit, err := commitOf(ctx, conn, token)
@@ -74,7 +74,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 		return err
 	}
 	seconds := max(time.Since(start).Seconds(), 1e-3)
-	fmt.Fprintf(in.out, "committed %s rows as commit %d, %.1f s, %s rows/s\n", grouped(n), commit, seconds, grouped(int64(float64(n)/seconds)))
+	fmt.Fprintf(in.out, "committed %s rows as commit %d, %.1f s, %s rows/s\n", FormatCount(n), commit, seconds, FormatCount(int64(float64(n)/seconds)))
 	return nil
 }
 
@@ -94,11 +94,11 @@ func (in *ingestion) sqlAddress() (string, error) {
 	if in.opt.sql != "" && !isHostPort(in.opt.sql) {
 		return in.opt.sql, nil
 	}
-	u, err := url.Parse(in.c.bases[0])
+	u, err := url.Parse(in.c.Addresses[0])
 	if err != nil {
 		return "", err
 	}
-	f := sqlFlags{host: u.Hostname(), port: 5433, user: in.c.user, password: in.c.password, database: "alluvium", shows: cmp.Or(in.c.shows, &credentials{})}
+	f := sqlFlags{host: u.Hostname(), port: 5433, user: in.c.user, password: in.c.password, database: "alluvium", creds: cmp.Or(in.c.Credentials, &credentials{})}
 	if in.opt.sql != "" {
 		return f.dsn([]string{in.opt.sql})
 	}
@@ -112,7 +112,7 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 	}
 	var cols []string
 	for _, f := range in.table.Shown().Schema.Fields {
-		cols = append(cols, quoteName(f.Name))
+		cols = append(cols, QuoteIdentifier(f.Name))
 	}
 	rows, w := io.Pipe()
 	done := make(chan error, 1)
@@ -121,9 +121,9 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 		w.CloseWithError(err)
 		done <- err
 	}()
-	to := quoteName(schema.PublicSchema) + "." + quoteName(in.table.Name)
+	to := QuoteIdentifier(schema.PublicSchema) + "." + QuoteIdentifier(in.table.Name)
 	if space, name := schema.SplitSchema(in.table.Name); space != "" {
-		to = quoteName(space) + "." + quoteName(name)
+		to = QuoteIdentifier(space) + "." + QuoteIdentifier(name)
 	}
 	tag, err := conn.CopyFrom(ctx, rows, "COPY "+to+" ("+strings.Join(cols, ", ")+") FROM STDIN")
 	rows.CloseWithError(err) // unblocks the writer

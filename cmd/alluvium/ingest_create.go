@@ -26,7 +26,7 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 		if err := in.checkDocuments(ctx, def); err != nil {
 			return nil, err
 		}
-		if in.proposed, err = in.leftBehind(ctx, def); err == nil && !in.proposed {
+		if in.inferred, err = in.isAbandoned(ctx, def); err == nil && !in.inferred {
 			fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", def.NameWithType())
 		}
 		return def, err
@@ -51,7 +51,7 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 }
 
 func hasStatus(err error, status int) bool {
-	e, ok := errors.AsType[*apiError](err)
+	e, ok := errors.AsType[*Error](err)
 	return ok && e.Status == status
 }
 
@@ -137,7 +137,7 @@ func comparableConfig(doc []byte) (any, error) {
 
 // isAbandoned reports whether an earlier ingest inferred the table from files but never committed a
 // load.
-func (in *ingestion) leftBehind(ctx context.Context, def *schema.Table) (bool, error) {
+func (in *ingestion) isAbandoned(ctx context.Context, def *schema.Table) (bool, error) {
 	if in.opt.schemaFile != "" || in.opt.tableConfig != "" || !file.Proposed(def.Config.Raw) {
 		return false, nil
 	}
@@ -163,7 +163,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 	}
 	name, _ := schema.SplitTableName(in.opt.table)
 	if _, err := in.c.table(ctx, name+"_"+string(schema.Realtime)); err == nil && conf != nil {
-		return in.createOfflineHalf(ctx, name, conf)
+		return in.addOfflineTable(ctx, name, conf)
 	} else if err != nil && !hasStatus(err, http.StatusNotFound) {
 		return err
 	}
@@ -175,36 +175,36 @@ func (in *ingestion) createTable(ctx context.Context) error {
 		for _, n := range inf.Notes {
 			fmt.Fprintln(in.out, "note:", n)
 		}
-		in.proposed = sch == nil
-		sch, conf = in.suggested("schema", sch, inf.SchemaJSON), in.suggested("table config", conf, inf.TableJSON)
+		in.inferred = sch == nil
+		sch, conf = in.givenOrInferred("schema", sch, inf.SchemaJSON), in.givenOrInferred("table config", conf, inf.TableJSON)
 	}
 	warnings, err := in.c.createOffline(ctx, name, sch, conf)
 	if err != nil {
 		return fmt.Errorf("could not create table %q: %w", name, err)
 	}
-	change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.print(in.out)
+	Status{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.print(in.out)
 	return nil
 }
 
-// createOfflineHalf adds an OFFLINE table to a REALTIME table, whose schema it shares.
-func (in *ingestion) createOfflineHalf(ctx context.Context, name string, conf json.RawMessage) error {
+// addOfflineTable adds an OFFLINE table to a REALTIME table, whose schema it shares.
+func (in *ingestion) addOfflineTable(ctx context.Context, name string, conf json.RawMessage) error {
 	if _, named, _, _, _ := schema.ParsePinotTable(conf); named != name { // targetName has parsed it.
 		return fmt.Errorf("--table-config describes table %q, not %q", named, name)
 	}
 	if err := in.checkSchema(ctx, name); err != nil {
 		return err
 	}
-	var res change
+	var res Status
 	if err := in.c.call(ctx, http.MethodPost, "/tables", conf, &res); err != nil {
 		return fmt.Errorf("could not create table %s_OFFLINE: %w", name, err)
 	}
-	change{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.print(in.out)
+	Status{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.print(in.out)
 	return nil
 }
 
 // givenOrInferred returns the given document or, if that is nil, prints and returns the inferred
 // one.
-func (in *ingestion) suggested(what string, given []byte, inferred json.RawMessage) []byte {
+func (in *ingestion) givenOrInferred(what string, given []byte, inferred json.RawMessage) []byte {
 	if given != nil {
 		return given
 	}

@@ -8,17 +8,17 @@ import (
 )
 
 // fileFingerprint identifies a file and its contents to the controller.
-func fileName(in file.Input) (string, error) {
+func fileFingerprint(in file.Input) (string, error) {
 	marks, err := in.Marks()
 	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err
 }
 
 // skipLoadedFiles fingerprints the inputs and, in append mode, removes those that are already
 // loaded. done is true if no input remains.
-func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
+func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error) {
 	in.req.Files = make([]string, len(in.inputs))
 	for i := range in.inputs {
-		if in.req.Files[i], err = fileName(in.inputs[i]); err != nil {
+		if in.req.Files[i], err = fileFingerprint(in.inputs[i]); err != nil {
 			return false, err
 		}
 	}
@@ -26,7 +26,7 @@ func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 	if in.req.Mode != "append" || in.req.Again {
 		return false, nil
 	}
-	known, err := in.c.loadedFiles(ctx, in.half(), in.req.Files)
+	known, err := in.c.loadedFiles(ctx, in.apiName(), in.req.Files)
 	if err != nil {
 		return false, err
 	}
@@ -46,17 +46,17 @@ func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 		return true, nil
 	}
 	if n := len(in.inputs) - len(inputs); n > 0 {
-		fmt.Fprintf(in.out, "skipping %s of %d files that are already loaded\n", grouped(int64(n)), len(in.inputs))
+		fmt.Fprintf(in.out, "skipping %s of %d files that are already loaded\n", FormatCount(int64(n)), len(in.inputs))
 	}
 	in.inputs, in.req.Files = inputs, names
 	return false, nil
 }
 
-func (in *ingestion) nothingToDo(loads []loadState) {
+func (in *ingestion) nothingToDo(loads []Load) {
 	if len(loads) == 1 {
 		l := loads[0]
 		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s rows in %s); use --again to load them again\n",
-			l.ID, grouped(int64(l.Rows)), segments(l.Segments))
+			l.ID, FormatCount(int64(l.Rows)), formatSegments(l.Segments))
 		return
 	}
 	fmt.Fprintf(in.out, "nothing to do: %d earlier loads already loaded these files; use --again to load them again\n", len(loads))

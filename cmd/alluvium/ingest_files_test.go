@@ -12,13 +12,13 @@ import (
 )
 
 // ingestInferred returns an ingest command that infers the table orders from the files.
-func (in *installation) ingestAsProposed(args ...string) *exec.Cmd {
+func (in *installation) ingestInferred(args ...string) *exec.Cmd {
 	return program(in.t.Context(), append([]string{"ingest", "--controller", "http://" + in.addrs["controller-addr"], "--table", "orders",
 		"--create", "--temp-dir", in.dir}, args...)...)
 }
 
 // Rerunning a command loads only the new files in a directory.
-func TestIngestOfAGrowingFolder(t *testing.T) {
+func TestIngestSkipsLoadedFiles(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
@@ -27,22 +27,22 @@ func TestIngestOfAGrowingFolder(t *testing.T) {
 	}
 	dir := filepath.Join(in.dir, "f")
 	in.write("f/1.csv", []byte("id\n1\n2\n"))
-	in.run(in.ingestAsProposed(dir), 0, "loaded 2 rows")
+	in.run(in.ingestInferred(dir), 0, "loaded 2 rows")
 	in.write("f/2.csv", []byte("id\n3\n"))
-	in.run(in.ingestAsProposed(dir), 0, "1 of 2 files that are already loaded", "loaded 1 rows")
+	in.run(in.ingestInferred(dir), 0, "1 of 2 files that are already loaded", "loaded 1 rows")
 	in.count(3)
 	if err := os.Chtimes(filepath.Join(dir, "1.csv"), time.Now(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	in.run(in.ingestAsProposed(dir), 0, "nothing to do: 2 earlier loads already loaded these files")
+	in.run(in.ingestInferred(dir), 0, "nothing to do: 2 earlier loads already loaded these files")
 	in.write("f/1.csv", []byte("id\n1\n2\n4\n"))
-	in.run(in.ingestAsProposed(dir), 0, "1.csv has changed since it was loaded", "loaded 3 rows")
+	in.run(in.ingestInferred(dir), 0, "1.csv has changed since it was loaded", "loaded 3 rows")
 	in.count(6)
 }
 
 // If the types inferred from a sample do not fit, they are inferred again from all rows. If the
 // first load fails, its table is removed.
-func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
+func TestIngestReinfersTypes(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
@@ -54,35 +54,35 @@ func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
 	b.WriteString("1.5,\n")
 	in.write("a.csv", []byte(b.String()))
 	path := filepath.Join(in.dir, "a.csv")
-	in.run(in.ingestAsProposed(path), 0, "inferred from a sample do not fit", "loaded 25,001 rows")
+	in.run(in.ingestInferred(path), 0, "inferred from a sample do not fit", "loaded 25,001 rows")
 	in.count(25_001)
 
 	in.run(program(t.Context(), "table", "delete", "orders", "--yes", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
 	in.write("c.json", []byte(strings.Repeat(`{"id":1}`, 25_000)+`{"id":2,"late":3}`))
-	in.run(in.ingestAsProposed(filepath.Join(in.dir, "c.json")), 0, `inferred from a sample do not fit .*"late"`, "loaded 25,001 rows")
+	in.run(in.ingestInferred(filepath.Join(in.dir, "c.json")), 0, `inferred from a sample do not fit .*"late"`, "loaded 25,001 rows")
 
 	in.run(program(t.Context(), "table", "delete", "orders", "--yes", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
 	in.write("b.csv", []byte("id\n"+strings.Repeat("1\n", 25_000)+"2,3\n"))
-	in.run(in.ingestAsProposed(filepath.Join(in.dir, "b.csv")), 1, "the new table was removed")
+	in.run(in.ingestInferred(filepath.Join(in.dir, "b.csv")), 1, "the new table was removed")
 	in.run(program(t.Context(), "table", "list", "--controller", "http://"+in.addrs["controller-addr"]), 0, `^(?s:[^_]*)$`)
 }
 
 // Skipped input is reported and reflected in the exit status.
-func TestIngestNamesWhatIsLeftOut(t *testing.T) {
+func TestIngestReportsSkippedInput(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
 	dir := in.files("f", 1, 10, 0)
 	in.write("f/extra.json", []byte(`{"id":11,"city":"x","discount":5}`))
 	in.write("f/notes.txt", []byte("hello"))
-	in.run(in.ingest(dir), exitLeftOut, "loaded 11 rows", `skipped: .*notes.txt`, `skipped: column "discount"`, "--lenient")
+	in.run(in.ingest(dir), ExitSkipped, "loaded 11 rows", `skipped: .*notes.txt`, `skipped: column "discount"`, "--lenient")
 	in.count(11)
 	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `skipped: column "discount"`)
 }
 
 // In every format, an invalid value rejects only its row. Files without any valid row replace
 // nothing.
-func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
+func TestIngestSkipsInvalidRows(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
@@ -91,25 +91,25 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
 	in.write("f/b.csv", []byte("id,price\n4,1e505\n,1\n5,1\n"))
-	in.run(in.ingest(dir), exitLeftOut, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
+	in.run(in.ingest(dir), ExitSkipped, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
 	in.run(in.ingest("--replace", "--yes", beyond), 1, "no row matches the table", "nothing was published")
 	in.count(202)
-	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
+	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), ExitSkipped, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)
 }
 
 // --table-config adds an OFFLINE table to a REALTIME table, and must match the table if it already
 // exists.
-func TestIngestNeverIgnoresItsDocuments(t *testing.T) {
+func TestIngestChecksSchemaAndConfig(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
 	const columns = `{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT"}],
 		"dateTimeFieldSpecs":[{"name":"ts","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`
 	const offline = `{"tableName":"orders","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"}}`
-	c := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	c := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
 	call := func(method, path, body string) error { return c.do(t.Context(), method, path, []byte(body), nil) }
 	if err := call("POST", "/tableConfigs?validationTypesToSkip=ALL", `{"tableName":"orders","schema":`+columns+`,"realtime":{"tableName":"orders",
 		"tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",

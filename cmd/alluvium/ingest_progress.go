@@ -17,7 +17,7 @@ import (
 type progress struct {
 	w        io.Writer
 	terminal bool
-	every    time.Duration
+	interval time.Duration
 	start    time.Time
 
 	mu    sync.Mutex // guards the fields below
@@ -33,13 +33,13 @@ const (
 )
 
 func newProgress(w io.Writer) *progress {
-	p := &progress{w: w, every: linePeriod, start: time.Now()}
+	p := &progress{w: w, interval: linePeriod, start: time.Now()}
 	if f, ok := w.(*os.File); ok {
 		st, err := f.Stat()
 		p.terminal = err == nil && st.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
 	}
 	if p.terminal {
-		p.every = barPeriod
+		p.interval = barPeriod
 	} else {
 		p.last = p.start // print nothing for a short load
 	}
@@ -51,17 +51,17 @@ func (p *progress) update(s load.Progress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state = s
-	if now := time.Now(); now.Sub(p.last) >= p.every {
+	if now := time.Now(); now.Sub(p.last) >= p.interval {
 		p.last = now
 		p.draw()
 	}
 }
 
-func (p *progress) committing() { p.say("waiting for servers to load the segments") }
+func (p *progress) committing() { p.setNote("waiting for servers to load the segments") }
 
-func (p *progress) waiting(err error) { p.say("retrying: " + err.Error()) }
+func (p *progress) retrying(err error) { p.setNote("retrying: " + err.Error()) }
 
-func (p *progress) say(note string) {
+func (p *progress) setNote(note string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	changed := p.note != note
@@ -99,18 +99,18 @@ func (p *progress) draw() {
 // text formats the progress line, given the elapsed time.
 func (p *progress) text(took time.Duration) string {
 	s := &p.state
-	done := share(s)
+	done := fractionDone(s)
 	var b strings.Builder
 	if p.terminal {
 		const width = 24
 		full := int(done * width)
 		fmt.Fprintf(&b, "[%s%s] ", strings.Repeat("=", full), strings.Repeat(" ", width-full))
 	}
-	fmt.Fprintf(&b, "%3.0f%%  %s rows  %s of %s  %d", 100*done, grouped(s.Rows), size(s.Bytes), size(s.TotalBytes), s.Segments)
+	fmt.Fprintf(&b, "%3.0f%%  %s rows  %s of %s  %d", 100*done, FormatCount(s.Rows), FormatBytes(s.Bytes), FormatBytes(s.TotalBytes), s.Segments)
 	if s.TotalSegments > 0 {
 		fmt.Fprintf(&b, "/%d", s.TotalSegments)
 	}
-	fmt.Fprintf(&b, " segments  %s rows/s", grouped(int64(float64(s.Rows)/max(took.Seconds(), 1e-3))))
+	fmt.Fprintf(&b, " segments  %s rows/s", FormatCount(int64(float64(s.Rows)/max(took.Seconds(), 1e-3))))
 	if p.note != "" {
 		b.WriteString("  " + p.note)
 	}
@@ -118,7 +118,7 @@ func (p *progress) text(took time.Duration) string {
 }
 
 // fractionDone returns the completed fraction of the load, from 0 to 1.
-func share(s *load.Progress) float64 {
+func fractionDone(s *load.Progress) float64 {
 	switch {
 	case s.TotalRows > 0:
 		return min(float64(s.Rows)/float64(s.TotalRows), 1)
@@ -129,7 +129,7 @@ func share(s *load.Progress) float64 {
 }
 
 // FormatCount formats an integer with thousands separators, such as "1,500".
-func grouped(n int64) string {
+func FormatCount(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
 		text = text[:i] + "," + text[i:]
@@ -138,7 +138,7 @@ func grouped(n int64) string {
 }
 
 // FormatBytes formats a size in decimal units, such as "2.0 kB".
-func size(n int64) string {
+func FormatBytes(n int64) string {
 	const unit = 1000
 	switch {
 	case n < unit:

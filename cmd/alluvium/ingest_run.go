@@ -34,11 +34,11 @@ type ingestion struct {
 
 	inputs []file.Input
 	table  *schema.Table
-	load   loadState
+	load   Load
 	dir    string
 
 	created  bool     // this command created the table
-	proposed bool     // the table is empty and its schema was inferred from the files
+	inferred bool     // the table is empty and its schema was inferred from the files
 	readAll  bool     // infer types from all rows, because those from a sample did not fit
 	skipped  []string // files with an unrecognized extension
 	unused   []string // input columns that the table does not have
@@ -57,7 +57,7 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	}
 	in.inputs = inputs
 	err = in.attempt(ctx)
-	if errors.Is(err, file.ErrMismatch) && in.proposed && !in.readAll {
+	if errors.Is(err, file.ErrMismatch) && in.inferred && !in.readAll {
 		fmt.Fprintf(in.out, "note: the types inferred from a sample do not fit all rows (%v); inferring them from all rows\n", err)
 		if err := in.dropTable(ctx); err != nil {
 			return err
@@ -68,12 +68,12 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	if err != nil {
 		return in.cleanUp(ctx, err)
 	}
-	return in.tellLeftOut()
+	return in.reportSkipped()
 }
 
 // apiName returns the table's name for API calls. For a hybrid table, a name without a type means
 // the OFFLINE table.
-func (in *ingestion) half() string {
+func (in *ingestion) apiName() string {
 	if in.table.Type == schema.Realtime {
 		return in.table.NameWithType()
 	}
@@ -88,46 +88,46 @@ func (in *ingestion) attempt(ctx context.Context) error {
 		return err
 	}
 	if in.table.Temporal() != nil {
-		return in.commitRows(ctx)
+		return in.loadTemporal(ctx)
 	}
 	if in.opt.sql != "" || in.opt.message != "" {
 		return fmt.Errorf("table %q is not temporal: --sql and --message do not apply", in.opt.table)
 	}
-	if done, err := in.newFiles(ctx); done || err != nil {
+	if done, err := in.skipLoadedFiles(ctx); done || err != nil {
 		return err
 	}
 	if in.req.Key = in.opt.key; in.req.Key == "" {
-		in.req.Key = in.makeKey()
+		in.req.Key = in.idempotencyKey()
 	}
 	if in.load, err = in.begin(ctx); err != nil {
 		return err
 	}
-	in.c.patience = in.opt.patience
+	in.c.RetryTimeout = in.opt.retryTimeout
 	if in.load.Status == "COMMITTED" {
-		in.nothingToDo([]loadState{in.load})
+		in.nothingToDo([]Load{in.load})
 		return nil
 	}
 	if n := len(in.load.Staged); n > 0 {
 		fmt.Fprintf(in.out, "resuming load %d: %d segments are already uploaded\n", in.load.ID, n)
 	}
 	if in.unused, err = transform.Unused(ctx, in.inputs, in.table, in.file); err != nil {
-		return in.giveUp(ctx, err)
+		return in.abort(ctx, err)
 	}
 	done, err := in.buildAndCommit(ctx)
 	in.progress.end()
 	if err != nil {
-		return in.giveUp(ctx, err)
+		return in.abort(ctx, err)
 	}
-	in.summary(done, time.Since(start))
+	in.printSummary(done, time.Since(start))
 	return nil
 }
 
 // ExitSkipped is the exit status of a load that succeeded but skipped rows, columns or files.
-const exitLeftOut = 3
+const ExitSkipped = 3
 
 // reportSkipped prints the files, columns and rows that were skipped. If there are any, it fails
 // with ExitSkipped unless --lenient is set.
-func (in *ingestion) tellLeftOut() error {
+func (in *ingestion) reportSkipped() error {
 	leftOut := slices.Concat(in.skipped, in.unused, in.rejected.Sentences())
 	for _, what := range leftOut {
 		fmt.Fprintln(in.out, "skipped:", what)
@@ -135,15 +135,15 @@ func (in *ingestion) tellLeftOut() error {
 	if len(leftOut) == 0 || in.opt.lenient {
 		return nil
 	}
-	fmt.Fprintf(in.out, "exiting with status %d because some input was skipped; use --lenient to exit with status 0\n", exitLeftOut)
-	return &exitError{exitLeftOut}
+	fmt.Fprintf(in.out, "exiting with status %d because some input was skipped; use --lenient to exit with status 0\n", ExitSkipped)
+	return &exitError{ExitSkipped}
 }
 
 // cleanUp deletes the table that this command created after its load failed, unless the load can be
 // resumed.
 func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
-	var away *unavailableError
-	if !in.created || ctx.Err() != nil || errors.As(cause, &away) {
+	var unavailable *unavailableError
+	if !in.created || ctx.Err() != nil || errors.As(cause, &unavailable) {
 		return cause
 	}
 	if err := in.dropTable(ctx); err != nil {
@@ -155,26 +155,26 @@ func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 // begin opens the load, or finds the existing load with the same key. If the table was altered
 // since that load began, its staged segments may split the rows differently, so it is aborted and
 // restarted.
-func (in *ingestion) begin(ctx context.Context) (loadState, error) {
-	l, err := in.c.begin(ctx, in.half(), in.req)
+func (in *ingestion) begin(ctx context.Context) (Load, error) {
+	l, err := in.c.begin(ctx, in.apiName(), in.req)
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
 		return l, err
 	}
-	if err := in.c.abort(ctx, in.half(), l.ID, errTableChanged); err != nil {
+	if err := in.c.abort(ctx, in.apiName(), l.ID, errTableChanged); err != nil {
 		return l, err
 	}
 	if l.Version > in.table.Version { // The segments could lack a column that ALTER TABLE has just filled.
 		return l, fmt.Errorf("table %q was changed while the load was starting: run the command again", in.table.Name)
 	}
 	fmt.Fprintf(in.out, "table %s was altered after load %d started; rebuilding all segments\n", in.table.Name, l.ID)
-	return in.c.begin(ctx, in.half(), in.req)
+	return in.c.begin(ctx, in.apiName(), in.req)
 }
 
 var errTableChanged = errors.New("the table was altered before the load was resumed")
 
 // idempotencyKey hashes the inputs and options, so that rerunning a command refers to the same
 // load, even after the table is altered.
-func (in *ingestion) makeKey() string {
+func (in *ingestion) idempotencyKey() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %q %d\n", in.req.Mode, in.req.From, in.req.To, in.opt.rowsPerSegment)
 	fmt.Fprintf(h, "%q %d %d %q %q %q\n", in.file.Format, in.file.Delimiter, in.file.Escape, in.file.Encoding, in.file.Null, in.file.Header)
@@ -191,10 +191,10 @@ func (in *ingestion) makeKey() string {
 }
 
 // buildAndCommit builds and uploads the segments that are not staged yet, and commits the load.
-func (in *ingestion) buildAndCommit(ctx context.Context) (loadState, error) {
+func (in *ingestion) buildAndCommit(ctx context.Context) (Load, error) {
 	var err error
 	if in.dir, err = makeTempDir(in.opt.tempDir); err != nil {
-		return loadState{}, err
+		return Load{}, err
 	}
 	defer os.RemoveAll(in.dir)
 	defer ballast()()
@@ -207,17 +207,17 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (loadState, error) {
 	sum, err := load.Build(ctx, load.Options{
 		Table: in.table, Dir: in.dir, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
 		Format: max(in.load.Format, 1), Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
-		Strict: in.proposed && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
+		Strict: in.inferred && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)
 	if err != nil {
-		return loadState{}, err
+		return Load{}, err
 	}
-	if len(late.found) > 0 && in.proposed && !in.readAll {
-		return loadState{}, fmt.Errorf("%w: %s", file.ErrMismatch, late.found[0])
+	if len(late.found) > 0 && in.inferred && !in.readAll {
+		return Load{}, fmt.Errorf("%w: %s", file.ErrMismatch, late.found[0])
 	}
 	in.unused, in.rejected = append(in.unused, late.found...), sum.Rejected
 	in.progress.committing()
-	return in.c.commit(ctx, in.half(), in.load.ID, len(sum.Names))
+	return in.c.commit(ctx, in.apiName(), in.load.ID, len(sum.Names))
 }
 
 // lateColumns collects input columns that the table does not have and that the initial sample did
@@ -238,7 +238,7 @@ func (l *lateColumns) add(what string) {
 
 // stage uploads a segment and removes its file.
 func (in *ingestion) stage(ctx context.Context, b load.Built) error {
-	if err := in.c.stage(ctx, in.half(), in.load.ID, b.Name, b.Path, b.CRC); err != nil {
+	if err := in.c.stage(ctx, in.apiName(), in.load.ID, b.Name, b.Path, b.CRC); err != nil {
 		return fmt.Errorf("%s: %w", inputNames(b.Inputs), err)
 	}
 	return os.Remove(b.Path)
@@ -259,43 +259,43 @@ func inputNames(inputs []file.Input) string {
 
 // abort aborts the load and returns the error to show. After an interrupt or an outage, it leaves
 // the load open so that it can be resumed.
-func (in *ingestion) giveUp(ctx context.Context, cause error) error {
+func (in *ingestion) abort(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("interrupted; nothing was published; to resume, run %s", in.sameCommand())
+		return fmt.Errorf("interrupted; nothing was published; to resume, run %s", in.resumeCommand())
 	}
-	var away *unavailableError
-	if errors.As(cause, &away) {
-		return fmt.Errorf("%w; nothing was published; to resume, run %s", cause, in.sameCommand())
+	var unavailable *unavailableError
+	if errors.As(cause, &unavailable) {
+		return fmt.Errorf("%w; nothing was published; to resume, run %s", cause, in.resumeCommand())
 	}
-	if err := in.c.abort(ctx, in.half(), in.load.ID, cause); err != nil {
+	if err := in.c.abort(ctx, in.apiName(), in.load.ID, cause); err != nil {
 		return fmt.Errorf("%w; nothing was published (and load %d could not be aborted: %w)", cause, in.load.ID, err)
 	}
 	return fmt.Errorf("%w; nothing was published", cause)
 }
 
 // resumeCommand describes the command that resumes this load.
-func (in *ingestion) sameCommand() string {
+func (in *ingestion) resumeCommand() string {
 	if in.opt.again {
 		return "the same command with --key " + in.req.Key + " and without --again"
 	}
 	return "the same command"
 }
 
-func (in *ingestion) summary(done loadState, took time.Duration) {
+func (in *ingestion) printSummary(done Load, took time.Duration) {
 	seconds := max(took.Seconds(), 1e-3)
 	replaced := ""
 	if in.req.Mode != "append" {
 		replaced = fmt.Sprintf(", replacing %d", done.Replaced)
 	}
-	fmt.Fprintf(in.out, "loaded %s rows in %s%s, %s, %.1f s, %s rows/s\n", grouped(int64(done.Rows)), segments(done.Segments),
-		replaced, size(int64(done.Bytes)), seconds, grouped(int64(float64(done.Rows)/seconds)))
+	fmt.Fprintf(in.out, "loaded %s rows in %s%s, %s, %.1f s, %s rows/s\n", FormatCount(int64(done.Rows)), formatSegments(done.Segments),
+		replaced, FormatBytes(int64(done.Bytes)), seconds, FormatCount(int64(float64(done.Rows)/seconds)))
 }
 
-func segments(n uint64) string {
+func formatSegments(n uint64) string {
 	if n == 1 {
 		return "1 segment"
 	}
-	return grouped(int64(n)) + " segments"
+	return FormatCount(int64(n)) + " segments"
 }
 
 const tempPrefix = "alluvium-ingest-"
@@ -312,7 +312,7 @@ func makeTempDir(base string) (string, error) {
 	}
 	for _, dir := range left {
 		text, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(dir), tempPrefix), "-")
-		if pid, err := strconv.Atoi(text); err == nil && !running(pid) {
+		if pid, err := strconv.Atoi(text); err == nil && !processExists(pid) {
 			os.RemoveAll(dir) // best effort; the next run retries
 		}
 	}
@@ -320,7 +320,7 @@ func makeTempDir(base string) (string, error) {
 }
 
 // processExists reports whether a process may still be running.
-func running(pid int) bool {
+func processExists(pid int) bool {
 	p, err := os.FindProcess(pid)
 	if err != nil {
 		return false

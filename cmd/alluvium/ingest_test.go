@@ -114,8 +114,8 @@ func (in *installation) start(flags ...string) {
 		})
 	}
 	// A server is ready before it has registered, and until then no table can be created.
-	api := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
-	api.http.Transport = httpClient.Transport
+	api := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	api.HTTP.Transport = httpClient.Transport
 	testutil.Eventually(in.t, func() error {
 		var list struct{ Instances []string }
 		err := api.do(in.t.Context(), "GET", "/instances", nil, &list)
@@ -219,7 +219,7 @@ func (in *installation) run(cmd *exec.Cmd, code int, want ...string) string {
 func (in *installation) count(rows int64) {
 	in.t.Helper()
 	testutil.Eventually(in.t, func() error {
-		got, distinct, err := in.ask()
+		got, distinct, err := in.queryCounts()
 		if err == nil && got != rows {
 			err = fmt.Errorf("%d rows (%d distinct), want %d", got, distinct, rows)
 		}
@@ -227,7 +227,7 @@ func (in *installation) count(rows int64) {
 	})
 }
 
-func (in *installation) ask() (rows, distinct int64, err error) {
+func (in *installation) queryCounts() (rows, distinct int64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, "postgres://admin:"+testPassword+"@"+in.addrs["pg-addr"]+"/alluvium?sslmode=disable")
@@ -356,7 +356,7 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 			filepath.Join(in.dir, "a.csv"), filepath.Join(in.dir, "b.jsonl")}, args...)...)
 	}
 	in.run(load("--replace", "--yes"), 1, "--replace does not apply")
-	in.run(load("--message", "it's a file"), exitLeftOut, "committed 3 rows as commit 1, ", "skipped: .*other")
+	in.run(load("--message", "it's a file"), ExitSkipped, "committed 3 rows as commit 1, ", "skipped: .*other")
 	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
@@ -371,7 +371,7 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address, "--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
 }
 
-func TestIngestRefusals(t *testing.T) {
+func TestIngestErrors(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
@@ -422,7 +422,7 @@ func TestIngestOfACorruptFile(t *testing.T) {
 }
 
 // Rerunning a killed command resumes its load.
-func TestIngestGoesOnAfterKill(t *testing.T) {
+func TestIngestResumesAfterKill(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
@@ -459,7 +459,7 @@ func TestIngestOfAChangedTable(t *testing.T) {
 // putTable changes the config of the table, and the file that ingest passes as --table-config.
 func (in *installation) putTable(config string) {
 	in.t.Helper()
-	c := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	c := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
 	in.write("table.json", []byte(config))
 	if err := c.do(in.t.Context(), "PUT", "/tables/orders", []byte(config), nil); err != nil {
 		in.t.Fatal(err)
@@ -468,7 +468,7 @@ func (in *installation) putTable(config string) {
 
 // A running command retries and completes when the controller, broker and server are killed and
 // restarted.
-func TestIngestOutlivesTheCluster(t *testing.T) {
+func TestIngestSurvivesClusterRestart(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)

@@ -29,12 +29,12 @@ type job struct {
 var jobColumns = []string{"id", "kind", "target", "status", "done", "total", "created", "error"}
 
 // jobRow returns the job's values for jobColumns.
-func (j *job) row() []any {
+func jobRow(j *job) []any {
 	return []any{j.ID, j.Kind, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).UTC(), j.Error}
 }
 
 // JobSummary describes a job in one line.
-func (j *job) line() string {
+func JobSummary(j *job) string {
 	s := fmt.Sprintf("job %s (%s): %s, %d of %d done, created %s", j.ID, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).Format(time.DateTime))
 	if j.Error != "" {
 		s += ", error: " + j.Error
@@ -57,7 +57,7 @@ func newJob() *cobra.Command {
 			}
 			l := newListing(jobColumns...)
 			for i := range res.Jobs {
-				l.add(res.Jobs[i].row()...)
+				l.add(jobRow(&res.Jobs[i])...)
 			}
 			return l.print(cmd)
 		},
@@ -65,14 +65,14 @@ func newJob() *cobra.Command {
 	list.Flags().StringVar(&table, "table", "", "list only jobs for this table")
 	list.Flags().StringVar(&kind, "kind", "", "list only jobs of this kind, such as rebalance")
 	cmd.AddCommand(withOutput(list),
-		jobVerb(c, "show JOB", "Show a job and its progress", "GET", ""),
-		jobVerb(c, "pause JOB", "Pause a job after its current step", "POST", "/pause"),
-		jobVerb(c, "resume JOB", "Resume a paused job", "POST", "/resume"),
-		jobVerb(c, "cancel JOB", "Cancel a job", "POST", "/cancel"))
+		jobCommand(c, "show JOB", "Show a job and its progress", "GET", ""),
+		jobCommand(c, "pause JOB", "Pause a job after its current step", "POST", "/pause"),
+		jobCommand(c, "resume JOB", "Resume a paused job", "POST", "/resume"),
+		jobCommand(c, "cancel JOB", "Cancel a job", "POST", "/cancel"))
 	return cmd
 }
 
-func jobVerb(c *client, use, short, method, verb string) *cobra.Command {
+func jobCommand(c *client, use, short, method, verb string) *cobra.Command {
 	return withOutput(&cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,7 +81,7 @@ func jobVerb(c *client, use, short, method, verb string) *cobra.Command {
 				return err
 			}
 			l := newListing(slices.Concat(jobColumns, []string{"progress"})...)
-			l.add(append(j.row(), j.Progress)...)
+			l.add(append(jobRow(&j), j.Progress)...)
 			return l.print(cmd)
 		},
 	})

@@ -7,7 +7,7 @@ import (
 )
 
 // addEncryptionFlags adds the flags that select the cluster key and configure the key providers.
-func keyFlags(cmd *cobra.Command, e *node.Encryption) {
+func addEncryptionFlags(cmd *cobra.Command, e *node.Encryption) {
 	fs := cmd.Flags()
 	fs.StringVar(&e.ClusterKey, "cluster-key", "", "key that encrypts all stored data, except for tables with their own key: aws-kms:<ID, ARN or alias/name>, vault:<mount>/<name> or file:<name>; set it on all nodes or on none")
 	fs.StringVar(&e.Dir, "key-dir", "", "directory that contains the file:<name> keys")
@@ -18,6 +18,6 @@ func keyFlags(cmd *cobra.Command, e *node.Encryption) {
 	fs.StringVar(&e.Vault.CAFile, "vault-ca", "", "PEM file of the CA that signed Vault's certificate (default: VAULT_CACERT, or the system CAs)")
 }
 
-func acceptClearFlag(cmd *cobra.Command, e *node.Encryption) {
+func addAcceptClearFlag(cmd *cobra.Command, e *node.Encryption) {
 	cmd.Flags().BoolVar(&e.AcceptClear, "accept-clear", false, "with --cluster-key, also read unencrypted deep store objects written before encryption was enabled")
 }

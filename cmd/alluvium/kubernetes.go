@@ -21,12 +21,12 @@ import (
 
 // kubeClient is a minimal client of the Kubernetes API. See "Accessing the Kubernetes API from a
 // Pod" in the Kubernetes documentation.
-type kubernetes struct {
+type kubeClient struct {
 	api     string
 	account string // service account directory with token, ca.crt and namespace
 }
 
-func addKubernetesFlags(cmd *cobra.Command, k *kubernetes) {
+func addKubernetesFlags(cmd *cobra.Command, k *kubeClient) {
 	cmd.Flags().StringVar(&k.api, "kubernetes-api", "", "address of the Kubernetes API server (default: the in-cluster address)")
 	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount", "directory that contains the pod's service account credentials")
 }
@@ -58,14 +58,14 @@ type statefulSet struct {
 	}
 }
 
-func (k *kubernetes) statefulSet(ctx context.Context, name string) (set statefulSet, err error) {
+func (k *kubeClient) statefulSet(ctx context.Context, name string) (set statefulSet, err error) {
 	err = k.call(ctx, "GET", name, "", &set)
 	return set, err
 }
 
 // call sends a request for a StatefulSet in the pod's namespace. patch is a JSON merge patch, or
 // empty.
-func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *statefulSet) error {
+func (k *kubeClient) call(ctx context.Context, method, name, patch string, out *statefulSet) error {
 	base := cmp.Or(k.api, inCluster())
 	if base == "" {
 		return errors.New("--kubernetes-api is required outside a Kubernetes pod")
@@ -96,7 +96,7 @@ func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *
 		return err
 	}
 	if res.StatusCode != http.StatusOK {
-		return &apiError{res.StatusCode, errorText(res.StatusCode, raw)}
+		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
 	}
 	return json.Unmarshal(raw, out)
 }

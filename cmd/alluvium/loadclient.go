@@ -25,50 +25,50 @@ import (
 // RetryTimeout has passed. It is not safe for concurrent use.
 type loadClient struct {
 	client
-	bases    []string
-	patience time.Duration
-	waiting  func(error) // called before each retry; must not be nil
+	Addresses    []string
+	RetryTimeout time.Duration
+	OnRetry      func(error) // called before each retry; must not be nil
 }
 
 // NewLoadClient returns a client with the credentials of c. c.Address may list several controllers,
 // separated by commas.
 func newLoadClient(c *client) (*loadClient, error) {
-	l := &loadClient{client: client{user: c.user, password: c.password}, patience: firstPatience, waiting: func(error) {}}
-	l.show(c.shows)
-	for _, base := range strings.Split(c.base, ",") {
-		u, err := url.Parse(nodeURL(base, c.shows))
+	l := &loadClient{client: client{user: c.user, password: c.password}, RetryTimeout: initialRetryTimeout, OnRetry: func(error) {}}
+	l.SetCredentials(c.Credentials)
+	for _, base := range strings.Split(c.Address, ",") {
+		u, err := url.Parse(nodeURL(base, c.Credentials))
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 			return nil, fmt.Errorf("--controller: %q is not a valid address; use host:port or a URL such as http://host:9000", base)
 		}
-		l.bases = append(l.bases, strings.TrimSuffix(u.String(), "/"))
+		l.Addresses = append(l.Addresses, strings.TrimSuffix(u.String(), "/"))
 	}
 	return l, nil // no HTTP timeout, because uploads can take arbitrarily long
 }
 
 // initialRetryTimeout is short so that a wrong address fails quickly. Callers raise RetryTimeout
 // once a load has begun.
-const firstPatience = 5 * time.Second
+const initialRetryTimeout = 5 * time.Second
 
 const (
-	minLoadPause = 200 * time.Millisecond
-	maxLoadPause = 5 * time.Second
+	minBackoff = 200 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
 // retry calls f until it succeeds, fails permanently or RetryTimeout has passed.
 func (l *loadClient) retry(ctx context.Context, f func() error) error {
-	end := time.Now().Add(l.patience)
-	for pause := minLoadPause; ; pause = min(2*pause, maxLoadPause) {
+	end := time.Now().Add(l.RetryTimeout)
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := f()
 		switch {
-		case err == nil || ctx.Err() != nil || !passing(err):
+		case err == nil || ctx.Err() != nil || !IsTransient(err):
 			return err
 		case time.Now().After(end):
 			return &unavailableError{err}
 		}
-		l.waiting(err)
-		l.bases = append(l.bases[1:], l.bases[0])
+		l.OnRetry(err)
+		l.Addresses = append(l.Addresses[1:], l.Addresses[0])
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -77,14 +77,14 @@ func (l *loadClient) retry(ctx context.Context, f func() error) error {
 
 // IsTransient reports whether a retry may succeed: err is a transport error or has status 502 or
 // 503.
-func passing(err error) bool {
-	var refused *apiError
-	if errors.As(err, &refused) {
-		return refused.Status == http.StatusServiceUnavailable || refused.Status == http.StatusBadGateway
+func IsTransient(err error) bool {
+	var httpErr *Error
+	if errors.As(err, &httpErr) {
+		return httpErr.Status == http.StatusServiceUnavailable || httpErr.Status == http.StatusBadGateway
 	}
-	var none *url.Error
-	var broken net.Error
-	return errors.As(err, &none) || errors.As(err, &broken) || errors.Is(err, io.ErrUnexpectedEOF)
+	var urlErr *url.Error
+	var netErr net.Error
+	return errors.As(err, &urlErr) || errors.As(err, &netErr) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // UnavailableError wraps the last transient error when retries have timed out. The request may
@@ -105,7 +105,7 @@ func (l *loadClient) call(ctx context.Context, method, path string, body, out an
 		}
 	}
 	return l.retry(ctx, func() error {
-		l.base = l.bases[0]
+		l.Address = l.Addresses[0]
 		return l.do(ctx, method, path, raw, out)
 	})
 }
@@ -127,7 +127,7 @@ func (l *loadClient) table(ctx context.Context, name string) (*schema.Table, err
 
 // CreateOffline creates a schema and its OFFLINE table, and returns the controller's warnings.
 func (l *loadClient) createOffline(ctx context.Context, name string, schemaJSON, tableJSON json.RawMessage) ([]string, error) {
-	var res change
+	var res Status
 	body := map[string]any{"tableName": name, "schema": schemaJSON, "offline": tableJSON}
 	err := l.call(ctx, "POST", "/tableConfigs", body, &res)
 	return res.Warnings, err
@@ -147,13 +147,13 @@ type loadRequest struct {
 
 // FileStatuses gives the status of each requested file (new, loaded or changed), and the loads that
 // contain the loaded ones.
-type knownFiles struct {
-	Files []string    `json:"files"`
-	Loads []loadState `json:"loads"`
+type FileStatuses struct {
+	Files []string `json:"files"`
+	Loads []Load   `json:"loads"`
 }
 
-func (l *loadClient) loadedFiles(ctx context.Context, table string, files []string) (knownFiles, error) {
-	var out knownFiles
+func (l *loadClient) loadedFiles(ctx context.Context, table string, files []string) (FileStatuses, error) {
+	var out FileStatuses
 	err := l.call(ctx, "POST", tablePath(table)+"/loadedFiles", map[string]any{"files": files}, &out)
 	if err == nil && len(out.Files) != len(files) {
 		err = fmt.Errorf("the controller returned the status of only %d of %d files", len(out.Files), len(files))
@@ -162,16 +162,16 @@ func (l *loadClient) loadedFiles(ctx context.Context, table string, files []stri
 }
 
 // loads returns the loads of a table.
-func (l *loadClient) loads(ctx context.Context, table string) ([]loadState, error) {
+func (l *loadClient) loads(ctx context.Context, table string) ([]Load, error) {
 	var out struct {
-		Loads []loadState `json:"loads"`
+		Loads []Load `json:"loads"`
 	}
 	err := l.call(ctx, "GET", tablePath(table)+"/loads", nil, &out)
 	return out.Loads, err
 }
 
 // Load is the state of a batch load. Status is OPEN, COMMITTED or ABORTED.
-type loadState struct {
+type Load struct {
 	ID       uint64 `json:"id"`
 	Status   string `json:"status"`
 	Segments uint64 `json:"segments"`
@@ -185,8 +185,8 @@ type loadState struct {
 	} `json:"stagedSegments"`
 }
 
-func (l *loadClient) begin(ctx context.Context, table string, req loadRequest) (loadState, error) {
-	var st loadState
+func (l *loadClient) begin(ctx context.Context, table string, req loadRequest) (Load, error) {
+	var st Load
 	err := l.call(ctx, "POST", tablePath(table)+"/loads", req, &st)
 	return st, err
 }
@@ -198,7 +198,7 @@ func loadPath(table string, id uint64) string {
 // Stage uploads the segment file at path to an open load.
 func (l *loadClient) stage(ctx context.Context, table string, id uint64, name, path string, crc uint32) error {
 	to := fmt.Sprintf("%s/segments/%s?crc=%08x", loadPath(table, id), url.PathEscape(name), crc)
-	return l.retry(ctx, func() error { return l.put(ctx, l.bases[0]+to, path) })
+	return l.retry(ctx, func() error { return l.put(ctx, l.Addresses[0]+to, path) })
 }
 
 func (l *loadClient) put(ctx context.Context, url, path string) error {
@@ -216,25 +216,25 @@ func (l *loadClient) put(ctx context.Context, url, path string) error {
 		return err
 	}
 	req.ContentLength = st.Size()
-	if err := l.login(req); err != nil {
+	if err := l.authenticate(req); err != nil {
 		return err
 	}
-	res, err := l.http.Do(req)
+	res, err := l.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
 	raw, err := io.ReadAll(res.Body)
 	if err == nil && res.StatusCode >= 300 {
-		return &apiError{res.StatusCode, errorText(res.StatusCode, raw)}
+		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
 	}
 	return err
 }
 
 // Commit makes a load of the given number of segments visible. Each attempt waits up to 20 seconds
 // for the servers to load them, and RetryTimeout bounds the retries.
-func (l *loadClient) commit(ctx context.Context, table string, id uint64, segments int) (loadState, error) {
-	var st loadState
+func (l *loadClient) commit(ctx context.Context, table string, id uint64, segments int) (Load, error) {
+	var st Load
 	path := fmt.Sprintf("%s/commit?segments=%d&timeout=20s", loadPath(table, id), segments)
 	err := l.call(ctx, "POST", path, nil, &st)
 	return st, err
@@ -242,11 +242,11 @@ func (l *loadClient) commit(ctx context.Context, table string, id uint64, segmen
 
 // Abort discards a load and records why. It runs for up to 15 seconds even if ctx is canceled.
 func (l *loadClient) abort(ctx context.Context, table string, id uint64, why error) error {
-	const moment = 15 * time.Second
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moment)
+	const timeout = 15 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	const most = 300
+	const maxReasonBytes = 300
 	reason := why.Error()
-	reason = reason[:min(len(reason), most)]
+	reason = reason[:min(len(reason), maxReasonBytes)]
 	return l.call(ctx, "DELETE", loadPath(table, id)+"?reason="+url.QueryEscape(strings.ToValidUTF8(reason, "")), nil, nil)
 }

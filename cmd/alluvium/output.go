@@ -118,9 +118,9 @@ func formatCell(v any) string {
 	case nil:
 		return ""
 	case rowCount:
-		return grouped(int64(v))
+		return FormatCount(int64(v))
 	case byteCount:
-		return size(int64(v))
+		return FormatBytes(int64(v))
 	case time.Time:
 		return v.Format(time.RFC3339)
 	case []string:

@@ -30,7 +30,7 @@ import (
 //     cluster with one server. It must allow Groovy (controller.disable.ingestion.groovy=false),
 //     and its controller and broker must use ZkBasicAuthAccessControlFactory.
 //   - ALLUVIUM_TEST_KAFKA to the address of an empty Kafka cluster.
-const pinotAnswers = "testdata/pinot.json"
+const pinotRecording = "testdata/pinot.json"
 
 // pinotLogin authenticates Pinot's initial user. Every user's password equals the user name.
 const pinotLogin = "Basic YWRtaW46YWRtaW4="
@@ -44,7 +44,7 @@ var pinotUsers = map[string]string{
 	"keeper":     `"role":"ADMIN","tables":["archive"]`,
 }
 
-type pinotAnswer struct {
+type pinotResponse struct {
 	Status int             `json:"status"`
 	JSON   json.RawMessage `json:"json,omitempty"`
 	File   []byte          `json:"file,omitempty"`
@@ -61,7 +61,7 @@ type testPinot struct {
 
 	controller, broker string // URLs of the real Pinot when recording, else ""
 	mu                 sync.Mutex
-	answers            map[string]pinotAnswer // by path, or by query
+	responses          map[string]pinotResponse // by path, or by query
 }
 
 func (p *testPinot) must(err error) {
@@ -72,19 +72,19 @@ func (p *testPinot) must(err error) {
 }
 
 func startPinot(t *testing.T) *testPinot {
-	p := &testPinot{t: t, answers: map[string]pinotAnswer{}, brokers: os.Getenv("ALLUVIUM_TEST_KAFKA")}
+	p := &testPinot{t: t, responses: map[string]pinotResponse{}, brokers: os.Getenv("ALLUVIUM_TEST_KAFKA")}
 	if p.controller, p.broker, _ = strings.Cut(os.Getenv("ALLUVIUM_TEST_PINOT"), ","); p.controller == "" {
 		kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
 		p.must(err)
 		t.Cleanup(kafka.Close)
 		p.brokers = kafka.ListenAddrs()[0]
-		raw, err := os.ReadFile(pinotAnswers)
+		raw, err := os.ReadFile(pinotRecording)
 		p.must(err)
-		p.must(json.Unmarshal(bytes.ReplaceAll(raw, []byte("kafka:9092"), []byte(p.brokers)), &p.answers))
+		p.must(json.Unmarshal(bytes.ReplaceAll(raw, []byte("kafka:9092"), []byte(p.brokers)), &p.responses))
 	}
 	p.fillTopics()
 	if p.controller != "" {
-		p.makeTables()
+		p.createTables()
 		t.Cleanup(p.save)
 	}
 	// Simulate retention: delete the first 6 of each partition's 11 orders.
@@ -154,21 +154,21 @@ func (p *testPinot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.controller != "" {
-		p.answers[key.SQL] = p.call(r.Method, r.URL.RequestURI(), r.Header, body)
+		p.responses[key.SQL] = p.call(r.Method, r.URL.RequestURI(), r.Header, body)
 	}
-	a, ok := p.answers[key.SQL]
+	a, ok := p.responses[key.SQL]
 	if !ok {
 		p.t.Errorf("no answer of Pinot to %s is recorded", key.SQL)
 	}
 	if !ok || a.File != nil && p.noFiles.Load() {
-		a = pinotAnswer{Status: http.StatusInternalServerError}
+		a = pinotResponse{Status: http.StatusInternalServerError}
 	}
 	w.WriteHeader(a.Status)
 	w.Write(append(a.JSON[:len(a.JSON):len(a.JSON)], a.File...))
 }
 
 // call sends a request to the real Pinot.
-func (p *testPinot) call(method, path string, header http.Header, body []byte) (a pinotAnswer) {
+func (p *testPinot) call(method, path string, header http.Header, body []byte) (a pinotResponse) {
 	base := p.controller
 	if path == "/query/sql" {
 		base = p.broker
@@ -177,7 +177,7 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 	req.Header = http.Header{"Content-Type": header["Content-Type"], "Accept": header["Accept"], "Authorization": {cmp.Or(header.Get("Authorization"), pinotLogin)}}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return pinotAnswer{Status: http.StatusBadGateway, File: []byte(err.Error())}
+		return pinotResponse{Status: http.StatusBadGateway, File: []byte(err.Error())}
 	}
 	defer res.Body.Close()
 	a.Status = res.StatusCode
@@ -189,13 +189,13 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 
 func (p *testPinot) save() {
 	out := []byte("{")
-	for _, key := range slices.Sorted(maps.Keys(p.answers)) {
-		line, err := json.Marshal(map[string]pinotAnswer{key: p.answers[key]})
+	for _, key := range slices.Sorted(maps.Keys(p.responses)) {
+		line, err := json.Marshal(map[string]pinotResponse{key: p.responses[key]})
 		p.must(err)
 		out = fmt.Appendf(out, "\n%s,", line[1:len(line)-1])
 	}
 	out = append(bytes.TrimSuffix(out, []byte(",")), "\n}\n"...)
-	p.must(os.WriteFile(pinotAnswers, bytes.ReplaceAll(out, []byte(p.brokers), []byte("kafka:9092")), 0o644))
+	p.must(os.WriteFile(pinotRecording, bytes.ReplaceAll(out, []byte(p.brokers), []byte("kafka:9092")), 0o644))
 }
 
 // until repeats a request to the real Pinot until the response contains want.
@@ -213,7 +213,7 @@ func (p *testPinot) until(want, method, path, kind, body string) {
 }
 
 // createTables creates the tables in the real Pinot and waits until it has ingested all records.
-func (p *testPinot) makeTables() {
+func (p *testPinot) createTables() {
 	const jsonType = "application/json"
 	var all struct{ Instances []string }
 	p.must(json.Unmarshal(p.call("GET", "/instances", nil, nil).JSON, &all))

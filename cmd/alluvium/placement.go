@@ -34,7 +34,7 @@ func newRebalance() *cobra.Command {
 			if err := c.do(cmd.Context(), "POST", "/tables/"+url.PathEscape(args[0])+"/rebalance?"+q.Encode(), nil, &res); err != nil {
 				return err
 			}
-			change{Status: res.JobID + ": " + res.Status, Warnings: res.Warnings}.print(cmd.OutOrStdout())
+			Status{Status: res.JobID + ": " + res.Status, Warnings: res.Warnings}.print(cmd.OutOrStdout())
 			if !wait {
 				return nil
 			}
@@ -70,7 +70,7 @@ func printPreview(cmd *cobra.Command, c *client, table string, q url.Values) err
 	if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(table)+"/rebalance?"+q.Encode(), nil, &p); err != nil {
 		return err
 	}
-	fmt.Fprintf(noteWriter(cmd), "%d segments would move, %s\n", len(p.Moves), size(p.Bytes))
+	fmt.Fprintf(noteWriter(cmd), "%d segments would move, %s\n", len(p.Moves), FormatBytes(p.Bytes))
 	l := newListing("server", "pool", "segments_before", "segments_after", "incoming_segments", "incoming_size")
 	for _, s := range p.Servers {
 		l.add(s.ID, s.Pool, s.Before, s.After, s.Receives, byteCount(s.Bytes))
@@ -92,7 +92,7 @@ func waitForJob(cmd *cobra.Command, c *client, id string) error {
 	last := ""
 	for {
 		var j job
-		if err := patiently(cmd, c, "GET", "/v1/jobs/"+url.PathEscape(id), &j); err != nil {
+		if err := DoWithRetry(cmd, c, "GET", "/v1/jobs/"+url.PathEscape(id), &j); err != nil {
 			return err
 		}
 		if line := fmt.Sprintf("%s: %d of %d", strings.ToLower(j.Status), j.Done, j.Total); line != last {
@@ -105,7 +105,7 @@ func waitForJob(cmd *cobra.Command, c *client, id string) error {
 			}
 			return nil
 		}
-		if err := pause(cmd.Context(), time.Second); err != nil {
+		if err := Sleep(cmd.Context(), time.Second); err != nil {
 			return err
 		}
 	}
@@ -113,24 +113,24 @@ func waitForJob(cmd *cobra.Command, c *client, id string) error {
 
 // maxOutage is how long a waiting command tolerates unavailable controllers, for example during a
 // restart or a leader election.
-const outage = 5 * time.Minute
+const maxOutage = 5 * time.Minute
 
 // DoWithRetry sends an idempotent request without a body. It prints transient errors and retries
 // every second for up to 5 minutes.
-func patiently(cmd *cobra.Command, c *client, method, path string, out any) error {
+func DoWithRetry(cmd *cobra.Command, c *client, method, path string, out any) error {
 	for began := time.Now(); ; {
 		err := c.do(cmd.Context(), method, path, nil, out)
-		if err == nil || !passing(err) || time.Since(began) > outage {
+		if err == nil || !IsTransient(err) || time.Since(began) > maxOutage {
 			return err
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "retrying:", err)
-		if pause(cmd.Context(), time.Second) != nil {
+		if Sleep(cmd.Context(), time.Second) != nil {
 			return err
 		}
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil
@@ -144,10 +144,10 @@ func newInstance() *cobra.Command {
 	cmd := &cobra.Command{Use: "instance", Short: "List, tag, drain and remove instances"}
 	addClientFlags(cmd, c)
 	cmd.AddCommand(withOutput(instanceList(c)), instanceDrain(c),
-		instanceVerb(c, "undrain INSTANCE", "Return a drained server to service", "DELETE", "/v1/instances/%s/drain", cobra.ExactArgs(1)),
+		instanceCommand(c, "undrain INSTANCE", "Return a drained server to service", "DELETE", "/v1/instances/%s/drain", cobra.ExactArgs(1)),
 		destructive("unregister instance $1",
-			instanceVerb(c, "remove INSTANCE", "Unregister an instance that holds no segments", "DELETE", "/instances/%s", cobra.ExactArgs(1))),
-		instanceVerb(c, "tag INSTANCE [TAG…]", "Replace the tags of an instance, or clear them if none are given", "PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
+			instanceCommand(c, "remove INSTANCE", "Unregister an instance that holds no segments", "DELETE", "/instances/%s", cobra.ExactArgs(1))),
+		instanceCommand(c, "tag INSTANCE [TAG…]", "Replace the tags of an instance, or clear them if none are given", "PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
 	return cmd
 }
 
@@ -193,20 +193,20 @@ func drain(cmd *cobra.Command, c *client, instance string, wait bool) error {
 	if !wait {
 		err := c.do(cmd.Context(), "POST", path, nil, &j)
 		if err == nil {
-			fmt.Fprintln(cmd.OutOrStdout(), j.line())
+			fmt.Fprintln(cmd.OutOrStdout(), JobSummary(&j))
 		}
 		return err
 	}
-	if err := patiently(cmd, c, "POST", path, &j); err != nil {
+	if err := DoWithRetry(cmd, c, "POST", path, &j); err != nil {
 		return err
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), j.line())
+	fmt.Fprintln(cmd.OutOrStdout(), JobSummary(&j))
 	return waitForJob(cmd, c, j.ID)
 }
 
 // instanceCommand returns a command that calls one endpoint. path is a format with %s for the
 // instance and, optionally, a second %s for the tags.
-func instanceVerb(c *client, use, short, method, path string, check cobra.PositionalArgs) *cobra.Command {
+func instanceCommand(c *client, use, short, method, path string, check cobra.PositionalArgs) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: check,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -214,7 +214,7 @@ func instanceVerb(c *client, use, short, method, path string, check cobra.Positi
 			if strings.Count(path, "%s") > 1 {
 				parts = append(parts, url.QueryEscape(strings.Join(args[1:], ",")))
 			}
-			var res change
+			var res Status
 			if err := c.do(cmd.Context(), method, fmt.Sprintf(path, parts...), nil, &res); err != nil {
 				return err
 			}

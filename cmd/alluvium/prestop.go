@@ -12,7 +12,7 @@ import (
 )
 
 func newPreStop() *cobra.Command {
-	c, k := &client{}, &kubernetes{}
+	c, k := &client{}, &kubeClient{}
 	var instance, pod string
 	cmd := &cobra.Command{
 		Use:   "prestop",
@@ -27,7 +27,7 @@ command drains the server and waits until other servers serve all of its segment
 			if pod == "" {
 				pod, _ = os.Hostname() // isScaledDown rejects an empty name
 			}
-			leaves, err := leavesOthers(cmd.Context(), k, pod)
+			leaves, err := isScaledDown(cmd.Context(), k, pod)
 			if err != nil {
 				return fmt.Errorf("could not determine whether pod %s is being removed: %w", pod, err)
 			}
@@ -39,7 +39,7 @@ command drains the server and waits until other servers serve all of its segment
 			}
 			// Unregister the server. Otherwise a pod that reuses its name after a scale-up would
 			// start out drained.
-			return patiently(cmd, c, "DELETE", "/instances/"+url.PathEscape(instance), nil)
+			return DoWithRetry(cmd, c, "DELETE", "/instances/"+url.PathEscape(instance), nil)
 		},
 	}
 	addClientFlags(cmd, c)
@@ -52,7 +52,7 @@ command drains the server and waits until other servers serve all of its segment
 
 // isScaledDown reports whether a pod is being removed permanently while other pods of its
 // StatefulSet remain to take over its segments.
-func leavesOthers(ctx context.Context, k *kubernetes, pod string) (bool, error) {
+func isScaledDown(ctx context.Context, k *kubeClient, pod string) (bool, error) {
 	dash := strings.LastIndexByte(pod, '-')
 	ordinal, err := strconv.Atoi(pod[dash+1:])
 	if dash < 0 || err != nil {

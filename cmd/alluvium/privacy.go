@@ -28,7 +28,7 @@ func newPrivacy() *cobra.Command {
 }
 
 // target is a table with a column that identifies the person.
-type trace struct {
+type target struct {
 	name   string // including the type suffix
 	def    *schema.Table
 	config json.RawMessage
@@ -38,14 +38,14 @@ type trace struct {
 	// hashed is the same predicate on SHA-256 hashes of the values, in Pinot's dialect for queries
 	// and in PostgreSQL's for jobs. Only these forms are sent, because the audit log, the job list
 	// and the server log retain predicates.
-	veiled  struct{ query, job string }
+	hashed  struct{ query, job string }
 	digests map[string]string
 }
 
 // findTargets returns the tables that have a column named in the COLUMN=VALUE pairs, and the names
 // of all tables. unsearched describes the columns that could hold a value but cannot be searched
 // for it. It is an error if there are only such columns.
-func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, tables, unsearched []string, err error) {
+func findTargets(cmd *cobra.Command, c *client, pairs []string) (targets []*target, tables, unsearched []string, err error) {
 	values := map[string]string{}
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
@@ -60,16 +60,16 @@ func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, t
 	}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
-		halves, err := halvesOf(cmd, c, name)
+		halves, err := loadTables(cmd, c, name)
 		if err != nil {
 			return nil, nil, nil, err
 		}
 		for _, t := range halves {
-			for _, err := range t.match(values, used) {
+			for _, err := range t.buildPredicates(values, used) {
 				unsearched = append(unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
 			if t.where != "" {
-				traces = append(traces, t)
+				targets = append(targets, t)
 			}
 		}
 	}
@@ -78,14 +78,14 @@ func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, t
 			return nil, nil, nil, fmt.Errorf("no table has a column %q", name)
 		}
 	}
-	if len(traces) == 0 && len(unsearched) > 0 {
+	if len(targets) == 0 && len(unsearched) > 0 {
 		return nil, nil, nil, errors.New(strings.Join(unsearched, "; "))
 	}
-	return traces, list.Tables, unsearched, nil
+	return targets, list.Tables, unsearched, nil
 }
 
 // loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist.
-func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err error) {
+func loadTables(cmd *cobra.Command, c *client, name string) (tables []*target, err error) {
 	var docs struct{ Schema, Offline, Realtime json.RawMessage }
 	if err := c.do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
 		return nil, err
@@ -102,18 +102,18 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
-		halves = append(halves, &trace{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
 	}
-	return halves, nil
+	return tables, nil
 }
 
-func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-func quoteText(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }
+func QuoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+func QuoteLiteral(text string) string    { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }
 
 // buildPredicates sets the table's predicates and digests. In a hashed column they also match the
 // plaintext value, which rows older than the privacy rule contain. It returns an error for each
 // column that cannot be searched.
-func (t *trace) match(values map[string]string, used map[string]bool) (unsearched []error) {
+func (t *target) buildPredicates(values map[string]string, used map[string]bool) (unsearched []error) {
 	var conditions, ofQuery, ofJob []string
 	t.digests = map[string]string{}
 	for _, f := range t.def.Schema.Fields {
@@ -131,27 +131,27 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 			unsearched = append(unsearched, fmt.Errorf("column %q has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
 			continue
 		}
-		stored, err := t.stored(f.Name, value)
+		stored, err := t.storedValue(f.Name, value)
 		if err != nil {
 			unsearched = append(unsearched, err)
 			continue
 		}
 		var forms, hashes []string
 		for _, form := range slices.Compact([]string{fn.FormatValue(&fn.Context{}, value), fn.FormatValue(&fn.Context{}, stored)}) {
-			forms, hashes = append(forms, quoteText(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
+			forms, hashes = append(forms, QuoteLiteral(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
-		conditions = append(conditions, quoteName(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
-		asText, among := "CAST("+quoteName(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
+		conditions = append(conditions, QuoteIdentifier(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
+		asText, among := "CAST("+QuoteIdentifier(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
 		ofQuery = append(ofQuery, "sha256(toUtf8("+asText+"))"+among)
 		ofJob = append(ofJob, "encode(sha256(convert_to("+asText+", 'UTF8')), 'hex')"+among)
 		t.digests[f.Name] = privacy.Digest(stored)
 	}
-	t.where, t.veiled.query, t.veiled.job = strings.Join(conditions, " OR "), strings.Join(ofQuery, " OR "), strings.Join(ofJob, " OR ")
+	t.where, t.hashed.query, t.hashed.job = strings.Join(conditions, " OR "), strings.Join(ofQuery, " OR "), strings.Join(ofJob, " OR ")
 	return unsearched
 }
 
 // storedValue returns a value as the column stores it after its privacy rule is applied.
-func (t *trace) stored(name string, value column.Value) (column.Value, error) {
+func (t *target) storedValue(name string, value column.Value) (column.Value, error) {
 	for _, rule := range t.def.Config.Ingestion.Privacy {
 		switch {
 		case rule.Column != name || rule.Treatment == "":
@@ -169,7 +169,7 @@ func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 }
 
 // from returns the table's FROM clause, which covers the entire history of a temporal table.
-func (t *trace) from() string {
+func (t *target) from() string {
 	if t.def.Config.Temporal != nil {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
@@ -181,17 +181,17 @@ func (t *trace) from() string {
 
 func sqlName(name string) string {
 	if space, own := schema.SplitSchema(name); space != "" {
-		return quoteName(space) + "." + quoteName(own)
+		return QuoteIdentifier(space) + "." + QuoteIdentifier(own)
 	}
-	return quoteName(name)
+	return QuoteIdentifier(name)
 }
 
 // withNullHandling makes a Pinot query see NULLs instead of default values, which might equal the
 // value searched for.
-const asStored = "SET enableNullHandling=true; "
+const withNullHandling = "SET enableNullHandling=true; "
 
-func (t *trace) count(cmd *cobra.Command, c *client) (int64, error) {
-	rows, err := querySQL[[1]int64](cmd, c, asStored+"SELECT count(*) FROM "+t.from()+" WHERE "+t.veiled.query)
+func (t *target) count(cmd *cobra.Command, c *client) (int64, error) {
+	rows, err := Query[[1]int64](cmd, c, withNullHandling+"SELECT count(*) FROM "+t.from()+" WHERE "+t.hashed.query)
 	if err != nil || len(rows) != 1 {
 		return 0, fmt.Errorf("could not count rows in %s: %w", t.name, cmp.Or(err, errors.New("the query returned no result")))
 	}
@@ -202,12 +202,12 @@ func privacyFind(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "find COLUMN=VALUE...", Short: "Count a person's rows in each table and print the queries that select them", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			traces, _, unsearched, err := tracesOf(cmd, c, args)
+			targets, _, unsearched, err := findTargets(cmd, c, args)
 			if err != nil {
 				return err
 			}
 			l := newListing("table", "rows", "query")
-			for _, t := range traces {
+			for _, t := range targets {
 				n, err := t.count(cmd, c)
 				if err != nil {
 					return err

@@ -55,16 +55,16 @@ func privacyErase(c *client) *cobra.Command {
 		Long: "Permanently erase a person's rows from all tables and their files, and filter them out of\nfuture ingestion. The command prints a JSON receipt.\n\n" +
 			"The command fails if any rows might remain. It is safe to run again.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			traces, tables, unsearched, err := tracesOf(cmd, c, args)
+			targets, tables, unsearched, err := findTargets(cmd, c, args)
 			if err != nil {
 				return err
 			}
-			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(traces)), DeletedBackups: []string{}, Left: append([]string{}, unsearched...), NotChecked: notChecked}
+			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(targets)), DeletedBackups: []string{}, Left: append([]string{}, unsearched...), NotChecked: notChecked}
 			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
-			r.eraseTables(cmd, c, traces)
-			person := anyValue(args)
+			r.eraseTables(cmd, c, targets)
+			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
-			if err := errors.Join(r.seeToViews(cmd, c, traces, tables, refreshViews), r.seeToBackups(cmd, c, traces, tables, deleteBackups), r.lookAtRefused(cmd, c, person)); err != nil {
+			if err := errors.Join(r.handleViews(cmd, c, targets, tables, refreshViews), r.handleBackups(cmd, c, targets, tables, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
 			if r.Wipe, err = wipe(cmd, c); err != nil {
@@ -89,14 +89,14 @@ func privacyErase(c *client) *cobra.Command {
 
 // eraseTables runs the jobs of all tables concurrently. A failure in one table does not stop the
 // others.
-func (r *receipt) eraseTables(cmd *cobra.Command, c *client, traces []*trace) {
-	faults := make([]error, len(traces))
-	for i, t := range traces {
+func (r *receipt) eraseTables(cmd *cobra.Command, c *client, targets []*target) {
+	errs := make([]error, len(targets))
+	for i, t := range targets {
 		r.Tables[i] = erasedTable{Table: t.name, Digests: t.digests}
-		faults[i] = r.Tables[i].begin(cmd, c, t)
+		errs[i] = r.Tables[i].begin(cmd, c, t)
 	}
-	for i, t := range traces {
-		e, err := &r.Tables[i], faults[i]
+	for i, t := range targets {
+		e, err := &r.Tables[i], errs[i]
 		if e.After = e.Before; err == nil {
 			err = waitForJob(cmd, c, e.Job)
 		}
@@ -114,13 +114,13 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *client, traces []*trace) {
 
 // begin starts the table's purge job, even if no matching row is visible, because files retain
 // deleted and updated rows.
-func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error) {
+func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *target) (err error) {
 	if e.Before, err = t.count(cmd, c); err != nil {
 		return err
 	}
 	cfg := t.def.Config
 	if cfg.Stream != nil || cfg.Batch != nil {
-		if err := t.keepOut(cmd, c); err != nil {
+		if err := t.addIngestionFilter(cmd, c); err != nil {
 			return err
 		}
 		e.KeptOut = true
@@ -129,7 +129,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	e.Job, err = beginPurge(cmd, c, t.name, t.veiled.job, e.KeptOut)
+	e.Job, err = beginPurge(cmd, c, t.name, t.hashed.job, e.KeptOut)
 	return err
 }
 
@@ -144,8 +144,8 @@ func beginPurge(cmd *cobra.Command, c *client, table, where string, keptOut bool
 }
 
 // eraseKeys runs ERASE, and returns the job that deletes the files.
-func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
-	if _, err := querySQL[json.RawMessage](cmd, c, "ERASE FROM "+sqlName(t.def.Name)+" WHERE "+t.veiled.job); err != nil {
+func (t *target) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
+	if _, err := Query[json.RawMessage](cmd, c, "ERASE FROM "+sqlName(t.def.Name)+" WHERE "+t.hashed.job); err != nil {
 		return "", err
 	}
 	var list struct{ Jobs []job }
@@ -160,17 +160,17 @@ func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
 
 // addIngestionFilter adds the digests to the table's privacyConfigs. It rereads the config after
 // each write, because a concurrent erasure may have overwritten it.
-func (t *trace) keepOut(cmd *cobra.Command, c *client) error {
+func (t *target) addIngestionFilter(cmd *cobra.Command, c *client) error {
 	for range 5 {
-		halves, err := halvesOf(cmd, c, t.def.Name)
+		tables, err := loadTables(cmd, c, t.def.Name)
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(halves, func(h *trace) bool { return h.name == t.name })
+		at := slices.IndexFunc(tables, func(h *target) bool { return h.name == t.name })
 		if at < 0 {
 			return errors.New("the table no longer exists")
 		}
-		next, err := withErased(halves[at].config, t.digests)
+		next, err := withErased(tables[at].config, t.digests)
 		if next == nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func withErased(config []byte, digests map[string]string) ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, tables []string, deletes bool) error {
+func (r *receipt) handleBackups(cmd *cobra.Command, c *client, targets []*target, tables []string, deletes bool) error {
 	var list struct {
 		Backups []struct{ Name, Table string }
 	}
@@ -222,13 +222,13 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 	}
 	for _, b := range list.Backups {
 		b.Table, _ = schema.SplitTableName(b.Table)
-		switch traced := slices.ContainsFunc(traces, func(t *trace) bool { return t.def.Name == b.Table }); {
-		case traced && deletes:
+		switch affected := slices.ContainsFunc(targets, func(t *target) bool { return t.def.Name == b.Table }); {
+		case affected && deletes:
 			if err := c.do(cmd.Context(), "DELETE", "/v1/backups/"+url.PathEscape(b.Name), nil, nil); err != nil {
 				return err
 			}
 			r.DeletedBackups = append(r.DeletedBackups, b.Name)
-		case traced:
+		case affected:
 			r.Left = append(r.Left, fmt.Sprintf("backup %q of table %q: use --delete-backups to delete it", b.Name, b.Table))
 		case !slices.Contains(tables, b.Table):
 			r.Left = append(r.Left, fmt.Sprintf("backup %q: table %q no longer exists, so its columns are unknown; delete the backup, or restore it and erase again", b.Name, b.Table))
@@ -238,8 +238,8 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 }
 
 // checkRejectedRecords searches the stored prefixes of rejected records for the person's values.
-func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
-	rows, err := querySQL[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
+func (r *receipt) checkRejectedRecords(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
+	rows, err := Query[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
 		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {
@@ -251,7 +251,7 @@ func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Re
 
 // valuePattern matches any value of the COLUMN=VALUE pairs as a whole word, and captures the
 // characters on both sides.
-func anyValue(pairs []string) *regexp.Regexp {
+func valuePattern(pairs []string) *regexp.Regexp {
 	var words []string
 	for _, pair := range pairs {
 		_, value, _ := strings.Cut(pair, "=")

@@ -44,17 +44,17 @@ func (s *shop) exec(statements ...string) {
 }
 
 // until waits until get returns want.
-func (s *shop) until(what, want string, tell func() string) {
+func (s *shop) until(what, want string, get func() string) {
 	s.t.Helper()
 	testutil.EventuallyWithin(s.t, 3*testutil.Timeout, func() error {
-		if got := tell(); got != want {
+		if got := get(); got != want {
 			return fmt.Errorf("%s: %s, want %s", what, got, want)
 		}
 		return nil
 	})
 }
 
-func (s *shop) ask(query string) (answer string) {
+func (s *shop) query(query string) (answer string) {
 	if err := s.conn.QueryRow(s.t.Context(), "SELECT coalesce(("+query+")::text, '')").Scan(&answer); err != nil {
 		return err.Error()
 	}
@@ -63,7 +63,7 @@ func (s *shop) ask(query string) (answer string) {
 
 func (s *shop) expect(query, want string) {
 	s.t.Helper()
-	s.until(query, want, func() string { return s.ask(query) })
+	s.until(query, want, func() string { return s.query(query) })
 }
 
 func (s *shop) produce(records ...string) {
@@ -86,13 +86,13 @@ func (s *shop) filesWith(text string) (names string) {
 
 func (s *shop) privacy(code int, want string, args ...string) string {
 	s.t.Helper()
-	cmd := program(s.t.Context(), append([]string{"privacy", "--controller", s.api.base}, args...)...)
+	cmd := program(s.t.Context(), append([]string{"privacy", "--controller", s.api.Address}, args...)...)
 	return s.run(cmd, code, want)
 }
 
 func openShop(t *testing.T) *shop {
 	s := &shop{installation: install(t)}
-	s.api = &client{base: "http://" + s.addrs["controller-addr"], user: "admin", password: testPassword}
+	s.api = &client{Address: "http://" + s.addrs["controller-addr"], user: "admin", password: testPassword}
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "clicks"))
 	s.must(err)
 	t.Cleanup(kafka.Close)
@@ -167,7 +167,7 @@ func TestPrivacy(t *testing.T) {
 	}
 
 	// Replay the stream from the start, with one more record of the erased person.
-	before := s.ask("SELECT _segment FROM clicks")
+	before := s.query("SELECT _segment FROM clicks")
 	s.produce(`{"customer":6,"email":"ann@example.org","page":"/again"}`)
 	s.must(s.api.do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
 	s.until("rewinding", "<nil>", func() string {
@@ -178,9 +178,9 @@ func TestPrivacy(t *testing.T) {
 }
 
 // Views are listed after the views that they read. Unrelated views are omitted.
-func TestViewsOver(t *testing.T) {
+func TestDependentViews(t *testing.T) {
 	rows := [][3]string{{"a", "other", "true"}, {"a", "b", "true"}, {"b", "c", "false"}, {"c", "people", "true"}, {"d", "other", "true"}}
-	if got := fmt.Sprint(viewsOver(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {
+	if got := fmt.Sprint(dependentViews(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {
 		t.Error(got)
 	}
 }

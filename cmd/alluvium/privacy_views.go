@@ -23,15 +23,15 @@ FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_rewrite r ON r.oid = d.objid
 WHERE d.deptype = 'n' ORDER BY 1, 2 LIMIT 2000000000`
 
 // dependentView is a view that reads an erased table, directly or through other views.
-type madeView struct {
+type dependentView struct {
 	name      string
 	populated bool
 }
 
 // dependentViews returns the views that depend on tables, given the rows of viewsQuery. Each view
 // comes after the views that it reads.
-func viewsOver(rows [][3]string, tables []string) (views []madeView) {
-	reads, seen, made := map[string][][3]string{}, map[string]bool{}, map[string]bool{}
+func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
+	reads, seen, depends := map[string][][3]string{}, map[string]bool{}, map[string]bool{}
 	for _, row := range rows {
 		reads[row[0]] = append(reads[row[0]], row)
 	}
@@ -40,13 +40,13 @@ func viewsOver(rows [][3]string, tables []string) (views []madeView) {
 		if !seen[name] {
 			seen[name] = true
 			for _, row := range reads[name] {
-				made[name] = visit(row[1]) || made[name]
+				depends[name] = visit(row[1]) || depends[name]
 			}
-			if made[name] {
-				views = append(views, madeView{name, reads[name][0][2] == "true"})
+			if depends[name] {
+				views = append(views, dependentView{name, reads[name][0][2] == "true"})
 			}
 		}
-		return made[name] || slices.Contains(tables, name)
+		return depends[name] || slices.Contains(tables, name)
 	}
 	for _, row := range rows {
 		visit(row[0])
@@ -56,17 +56,17 @@ func viewsOver(rows [][3]string, tables []string) (views []madeView) {
 
 // handleViews refreshes the stored views that were not purged or, unless refreshes is true, lists
 // them in the receipt.
-func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tables []string, refreshes bool) error {
-	rows, err := querySQL[[3]string](cmd, c, viewsQuery)
+func (r *receipt) handleViews(cmd *cobra.Command, c *client, targets []*target, tables []string, refreshes bool) error {
+	rows, err := Query[[3]string](cmd, c, viewsQuery)
 	if err != nil {
 		return fmt.Errorf("could not list materialized views: %w", err)
 	}
 	var purged []string
-	for _, t := range traces {
+	for _, t := range targets {
 		name, _, _ := strings.Cut(t.def.Name, "~")
 		purged = append(purged, name)
 	}
-	for _, v := range viewsOver(rows, purged) {
+	for _, v := range dependentViews(rows, purged) {
 		store := slices.IndexFunc(tables, func(table string) bool { return strings.HasPrefix(table, v.name+"~") })
 		switch {
 		case store < 0 || slices.Contains(purged, v.name):
@@ -84,9 +84,9 @@ func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tab
 
 // refresh recomputes a view. It then runs a purge that matches no rows, which deletes the old files
 // of the view's backing table.
-func (v madeView) refresh(cmd *cobra.Command, c *client, store string) error {
+func (v dependentView) refresh(cmd *cobra.Command, c *client, store string) error {
 	if v.populated {
-		if _, err := querySQL[any](cmd, c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
+		if _, err := Query[any](cmd, c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ from the other controllers when it starts.`,
 		},
 	}
 	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "data directory of the stopped process")
-	keyFlags(cmd, &cfg.Encryption)
+	addEncryptionFlags(cmd, &cfg.Encryption)
 	return destructive("discard all changes to the cluster state after the damaged log entry", cmd)
 }
 

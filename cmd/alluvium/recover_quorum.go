@@ -58,8 +58,8 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 	fs.StringVar(&cluster, "cluster", "", "ID of the cluster to recover, if no controller survived and the deep store holds several")
 	fs.BoolVar(&dryRun, "dry-run", false, "print the recovery point without recovering")
 	settings.SecretVar(fs, &cfg.Secret, "cluster-secret", "the cluster secret, which decrypts the credentials in the deep store")
-	keyFlags(cmd, &cfg.Encryption)
-	acceptClearFlag(cmd, &cfg.Encryption)
+	addEncryptionFlags(cmd, &cfg.Encryption)
+	addAcceptClearFlag(cmd, &cfg.Encryption)
 	return destructive("make this the only controller of the cluster and discard all changes after the recovery point", cmd)
 }
 

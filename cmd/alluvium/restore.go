@@ -15,13 +15,13 @@ import (
 )
 
 // addBootstrapFlags adds the flags of the commands that create a cluster from the state of another.
-func foundFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
+func addBootstrapFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs := cmd.Flags()
 	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")
 	fs.StringVar(&cfg.DeepStore, "deep-store", "", "deep store of the old cluster: file:///dir or s3://bucket/prefix")
 	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
-	keyFlags(cmd, &cfg.Encryption)
-	acceptClearFlag(cmd, &cfg.Encryption)
+	addEncryptionFlags(cmd, &cfg.Encryption)
+	addAcceptClearFlag(cmd, &cfg.Encryption)
 	fs.BoolVar(dry, "dry-run", false, "verify and report what would be restored, without writing anything")
 }
 
@@ -52,17 +52,17 @@ Exit status:
 			if err != nil {
 				return err
 			}
-			printFounding(cmd.OutOrStdout(), f, cfg.DataDir, dry)
+			printRestoreReport(cmd.OutOrStdout(), f, cfg.DataDir, dry)
 			return checkComplete(cmd.ErrOrStderr(), f)
 		},
 	}
-	foundFlags(cmd, &cfg, &dry)
+	addBootstrapFlags(cmd, &cfg, &dry)
 	settings.SecretVar(cmd.Flags(), &cfg.Secret, "cluster-secret", "secret of the old cluster, which decrypts its stream credentials and user passwords")
 	cmd.Flags().StringVar(&cluster, "cluster", "", "ID of the cluster to restore, if the deep store holds several")
 	return cmd
 }
 
-func newImport() *cobra.Command {
+func newStateImport() *cobra.Command {
 	var cfg node.Config
 	var dry bool
 	cmd := &cobra.Command{
@@ -77,15 +77,15 @@ func newImport() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			printFounding(cmd.OutOrStdout(), f, cfg.DataDir, dry)
+			printRestoreReport(cmd.OutOrStdout(), f, cfg.DataDir, dry)
 			return checkComplete(cmd.ErrOrStderr(), f)
 		},
 	}
-	foundFlags(cmd, &cfg, &dry)
+	addBootstrapFlags(cmd, &cfg, &dry)
 	return cmd
 }
 
-func newExport() *cobra.Command {
+func newStateExport() *cobra.Command {
 	c := &client{}
 	var secrets bool
 	cmd := &cobra.Command{
@@ -112,14 +112,14 @@ func checkComplete(stderr io.Writer, f *controller.Founding) error {
 	return &exitError{exitRowsMissing}
 }
 
-func printFounding(out io.Writer, f *controller.Founding, dir string, dry bool) {
+func printRestoreReport(out io.Writer, f *controller.Founding, dir string, dry bool) {
 	point := "unknown"
 	if !f.Time.IsZero() {
 		point = f.Time.UTC().Format(time.RFC3339)
 	}
 	fmt.Fprintf(out, "Recovery point: %s (cluster %s, log index %d)\n", point, f.From, f.Index)
 	for _, t := range f.Tables {
-		printFoundedTable(out, t)
+		printRestoredTable(out, t)
 	}
 	if len(f.Users) > 0 {
 		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(f.Users, ", "))
@@ -132,7 +132,7 @@ func printFounding(out io.Writer, f *controller.Founding, dir string, dry bool) 
 	}
 }
 
-func printFoundedTable(out io.Writer, t controller.FoundedTable) {
+func printRestoredTable(out io.Writer, t controller.FoundedTable) {
 	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
 	if t.UnsealedRows > 0 {
 		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))
@@ -163,5 +163,5 @@ func countOf(n uint64, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return grouped(int64(n)) + " " + noun
+	return FormatCount(int64(n)) + " " + noun
 }

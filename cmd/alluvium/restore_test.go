@@ -18,7 +18,7 @@ func TestRestoreReport(t *testing.T) {
 	} {
 		f := &controller.Founding{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []controller.FoundedTable{table}}
 		var out strings.Builder
-		printFounding(&out, f, "data", false)
+		printRestoreReport(&out, f, "data", false)
 		incomplete := name != "complete"
 		if got := out.String(); !strings.Contains(got, "2026-03-01T12:00:05Z") || strings.Contains(got, "MISSING") != incomplete {
 			t.Errorf("%s: got output %q", name, got)

@@ -41,7 +41,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
 	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
 		"directories whose files table configs may reference as ${file:/path}, key stores or privacy keys (default: secrets in the data directory, and /run/secrets)")
-	keyFlags(cmd, &f.cfg.Encryption)
+	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "interval between checks that the encryption keys are accessible")
 }
 
@@ -94,7 +94,7 @@ func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store location, file:///dir or s3://bucket/prefix; must be the same on servers and controllers (default: deep-store in the data directory; a separate controller has no default and rejects batch loads without one)")
 	f.s3(cmd)
-	acceptClearFlag(cmd, &f.cfg.Encryption)
+	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 }
 
 func (f *roleFlags) s3(cmd *cobra.Command) {
@@ -131,7 +131,7 @@ func (f *roleFlags) prepare() (err error) {
 	if f.cfg.Logger, err = obs.NewLogger(f.logLevel, f.logFormat); err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	hideFiles()
+	restrictUmask()
 	resource.SpareProcessor()
 	return nil
 }
@@ -179,8 +179,8 @@ func newController() *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of an existing cluster's controllers; with an empty data directory, this controller waits for alluvium controller add")
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion that holds no data after this long without a heartbeat (default: never)")
 	cmd.AddCommand(newRecover(), newRecoverQuorum())
-	cmd.AddCommand(newImport(), newExport())
-	addControllerVerbs(cmd)
+	cmd.AddCommand(newStateImport(), newStateExport())
+	AddControllerCommands(cmd)
 	return cmd
 }
 

@@ -11,10 +11,10 @@ import (
 
 // blockingPartition is a rollingUpdate.partition above every pod ordinal, which keeps a StatefulSet
 // from updating any pod. The chart in deploy/helm sets the same value.
-const heldPartition = 10000
+const blockingPartition = 10000
 
 func newRollout() *cobra.Command {
-	k := &kubernetes{}
+	k := &kubeClient{}
 	var period time.Duration
 	cmd := &cobra.Command{
 		Use:   "rollout STATEFULSET…",
@@ -43,8 +43,8 @@ to run again.`,
 	return cmd
 }
 
-func rollOut(ctx context.Context, k *kubernetes, name string, period time.Duration, out io.Writer) error {
-	set, err := k.partition(ctx, name, 0)
+func rollOut(ctx context.Context, k *kubeClient, name string, period time.Duration, out io.Writer) error {
+	set, err := k.setPartition(ctx, name, 0)
 	for said := ""; err == nil && !set.rolledOut(); set, err = k.statefulSet(ctx, name) {
 		if p := set.Spec.UpdateStrategy.RollingUpdate.Partition; p != 0 {
 			return fmt.Errorf("its rollingUpdate.partition was changed to %d during the rollout; another upgrade may be running", p)
@@ -54,7 +54,7 @@ func rollOut(ctx context.Context, k *kubernetes, name string, period time.Durati
 			fmt.Fprintln(out, now)
 			said = now
 		}
-		if err := pause(ctx, period); err != nil {
+		if err := Sleep(ctx, period); err != nil {
 			return err
 		}
 	}
@@ -62,12 +62,12 @@ func rollOut(ctx context.Context, k *kubernetes, name string, period time.Durati
 		return err
 	}
 	fmt.Fprintf(out, "%s: done\n", name)
-	_, err = k.partition(ctx, name, heldPartition)
+	_, err = k.setPartition(ctx, name, blockingPartition)
 	return err
 }
 
 // setPartition allows the pods whose ordinal is at least from to be updated.
-func (k *kubernetes) partition(ctx context.Context, name string, from int) (set statefulSet, err error) {
+func (k *kubeClient) setPartition(ctx context.Context, name string, from int) (set statefulSet, err error) {
 	err = k.call(ctx, "PATCH", name, fmt.Sprintf(`{"spec":{"updateStrategy":{"rollingUpdate":{"partition":%d}}}}`, from), &set)
 	return set, err
 }

@@ -36,7 +36,7 @@ func TestRollout(t *testing.T) {
 				json.NewDecoder(r.Body).Decode(&patch)
 				patches = append(patches, fmt.Sprintf("%s=%d@%d", name, patch.Spec.UpdateStrategy.RollingUpdate.Partition, looks[name]))
 			case name == "held":
-				patch.Spec.UpdateStrategy.RollingUpdate.Partition = heldPartition
+				patch.Spec.UpdateStrategy.RollingUpdate.Partition = blockingPartition
 			default:
 				looks[name]++
 			}

@@ -40,7 +40,7 @@ are the indexes. Segments appear in the output directory only after all of them 
 	f.StringVar(&o.table, "table", "", "table name (default: from the table config or the schema, or \"files\")")
 	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema file (default: inferred from the data)")
 	f.StringVar(&o.tableConfig, "table-config", "", "Pinot table config file (default: inferred from the data if --schema is also omitted)")
-	o.fileFlags(cmd)
+	o.addFileFlags(cmd)
 	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows per segment (default: from the table config, or 3000000)")
 	f.IntVar(&o.workers, "workers", 0, "number of segments to build in parallel (default: the number of CPU cores)")
 	cmd.MarkFlagRequired("out")
@@ -84,13 +84,13 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 		if err := os.Rename(b.Path, path); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s: %s rows, %s, crc %08x\n", path, grouped(int64(b.Metadata.NumDocs)), size(b.Bytes), b.CRC)
+		fmt.Fprintf(out, "%s: %s rows, %s, crc %08x\n", path, FormatCount(int64(b.Metadata.NumDocs)), FormatBytes(b.Bytes), b.CRC)
 	}
 	for _, what := range sum.Rejected.Sentences() {
 		fmt.Fprintln(out, "skipped:", what)
 	}
 	if sum.Rejected.Rows > 0 {
-		return &exitError{exitLeftOut}
+		return &exitError{ExitSkipped}
 	}
 	return nil
 }
@@ -118,9 +118,9 @@ func localTable(ctx context.Context, out io.Writer, o *ingestOptions, opt file.O
 		for _, n := range inf.Notes {
 			fmt.Fprintln(out, "note:", n)
 		}
-		sch = suggestedDocument(out, "schema", inf.SchemaJSON)
+		sch = printInferred(out, "schema", inf.SchemaJSON)
 		if conf == nil {
-			conf = suggestedDocument(out, "table config", inf.TableJSON)
+			conf = printInferred(out, "table config", inf.TableJSON)
 		}
 	}
 	return parseTable(o, sch, conf)
@@ -152,7 +152,7 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 }
 
 // printInferred prints an inferred document and returns it.
-func suggestedDocument(out io.Writer, what string, doc json.RawMessage) []byte {
+func printInferred(out io.Writer, what string, doc json.RawMessage) []byte {
 	var pretty bytes.Buffer
 	if json.Indent(&pretty, doc, "", "  ") == nil {
 		fmt.Fprintf(out, "inferred %s:\n%s\n", what, pretty.Bytes())

@@ -71,11 +71,11 @@ func (c *conversion) run(ctx context.Context, out io.Writer, path string) error 
 	if c.out == "-" {
 		return export.Write(ctx, out, format, seg)
 	}
-	return writeWhole(c.out, func(w io.Writer) error { return export.Write(ctx, w, format, seg) })
+	return writeFileAtomically(c.out, func(w io.Writer) error { return export.Write(ctx, w, format, seg) })
 }
 
 // writeFileAtomically writes a temporary file and renames it to path.
-func writeWhole(path string, write func(io.Writer) error) error {
+func writeFileAtomically(path string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
 	if err != nil {
 		return err
@@ -111,8 +111,8 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 		return err
 	}
 	old := seg.SizeBytes()
-	fmt.Fprintf(out, "%s: %s rows, %s (%.2f × %s), crc %08x\n", c.out, grouped(int64(res.Metadata.NumDocs)),
-		size(int64(res.Bytes)), float64(res.Bytes)/float64(old), size(int64(old)), res.CRC)
+	fmt.Fprintf(out, "%s: %s rows, %s (%.2f × %s), crc %08x\n", c.out, FormatCount(int64(res.Metadata.NumDocs)),
+		FormatBytes(int64(res.Bytes)), float64(res.Bytes)/float64(old), FormatBytes(int64(old)), res.CRC)
 	if c.schema == "" && res.Metadata.RowSum != seg.Metadata().RowSum {
 		return fmt.Errorf("%w: the rows in %s do not match the source segment", segment.ErrCorrupt, c.out)
 	}

@@ -118,7 +118,7 @@ func TestSegmentBuildWithDocuments(t *testing.T) {
 	}
 }
 
-func TestSegmentBuildLeavesNothingAfterAFault(t *testing.T) {
+func TestSegmentBuildCleansUpOnError(t *testing.T) {
 	dir := t.TempDir()
 	good := salesCSV(t, dir)
 	bad := filepath.Join(dir, "bad.csv")
@@ -192,7 +192,7 @@ func TestSegmentConvert(t *testing.T) {
 	}
 }
 
-func TestSegmentConvertFaults(t *testing.T) {
+func TestSegmentConvertErrors(t *testing.T) {
 	dir := t.TempDir()
 	mustSegment(t, "build", "--out", dir, salesCSV(t, dir))
 	seg := segFiles(t, dir)[0]

@@ -48,7 +48,7 @@ type workload struct {
 	retention                      string
 	queries, queryMs               float64
 	kind, covers                   string
-	copies                         int
+	replicas                       int
 	cores, diskGB, busy            float64
 }
 
@@ -72,7 +72,7 @@ take the values for --stored-bytes and --query-ms from system.usage.`,
 	f.StringVar(&w.kind, "query-kind", "dashboard", "type of query: lookup, dashboard or heavy")
 	f.StringVar(&w.covers, "query-covers", "1h", "time range that a typical query scans")
 	f.Float64Var(&w.queryMs, "query-ms", 0, "CPU time per query in milliseconds; overrides --query-kind and --query-covers")
-	f.IntVar(&w.copies, "replicas", 2, "number of replicas of each segment")
+	f.IntVar(&w.replicas, "replicas", 2, "number of replicas of each segment")
 	addFlagAlias(f, "copies", "replicas")
 	f.Float64Var(&w.cores, "server-cores", 8, "CPU cores per server")
 	f.Float64Var(&w.diskGB, "server-disk-gb", 1000, "disk size per server in GB")
@@ -81,7 +81,7 @@ take the values for --stored-bytes and --query-ms from system.usage.`,
 }
 
 // parseSeconds parses a positive duration. It accepts the suffix d for days.
-func spanOf(flag, text string) (seconds float64, err error) {
+func parseSeconds(flag, text string) (seconds float64, err error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		seconds, err = strconv.ParseFloat(days, 64)
 		seconds *= 24 * 3600
@@ -99,19 +99,19 @@ func spanOf(flag, text string) (seconds float64, err error) {
 func positive(v float64) bool { return v > 0 && !math.IsInf(v, 0) }
 
 func (w *workload) check() error {
-	var faults []error
+	var errs []error
 	must := func(ok bool, text string) {
 		if !ok {
-			faults = append(faults, errors.New(text))
+			errs = append(errs, errors.New(text))
 		}
 	}
 	must(positive(w.rows), "--rows-per-second is required and must be greater than 0")
-	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.copies > 0, "--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
+	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.replicas > 0, "--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
 	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0, "--stored-bytes, --queries-per-second and --query-ms must be finite and not negative")
 	must(w.busy > 0 && w.busy <= 1, "--busy must be greater than 0 and at most 1")
 	_, known := queryKinds[w.kind]
 	must(known, "--query-kind must be lookup, dashboard or heavy")
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // sheet prints the steps of a calculation as aligned rows.
@@ -119,12 +119,12 @@ type sheet struct{ *tabwriter.Writer }
 
 // step prints a result with its unit and formula, and returns the result. Each %s in formula stands
 // for one of numbers.
-func (s sheet) step(name string, result float64, unit, how string, numbers ...float64) float64 {
+func (s sheet) step(name string, result float64, unit, formula string, numbers ...float64) float64 {
 	texts := make([]any, len(numbers))
 	for i, n := range numbers {
 		texts[i] = rounded(n)
 	}
-	fmt.Fprintf(s, "  %s\t%s %s\t= %s\n", name, rounded(result), unit, fmt.Sprintf(how, texts...))
+	fmt.Fprintf(s, "  %s\t%s %s\t= %s\n", name, rounded(result), unit, fmt.Sprintf(formula, texts...))
 	return result
 }
 
@@ -143,16 +143,16 @@ func rounded(v float64) string {
 }
 
 func (w *workload) size(out io.Writer) error {
-	kept, badRetention := spanOf("retention", w.retention)
-	covers, badCovers := spanOf("query-covers", w.covers)
+	retention, badRetention := parseSeconds("retention", w.retention)
+	covers, badCovers := parseSeconds("query-covers", w.covers)
 	if err := errors.Join(w.check(), badRetention, badCovers); err != nil {
 		return err
 	}
-	s, copies := sheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.copies)
+	s, copies := sheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.replicas)
 	fmt.Fprintln(s, "CPU")
-	cores := w.processors(s, min(covers, kept))
+	cores := w.totalCores(s, min(covers, retention))
 	fmt.Fprintln(s, "Storage")
-	deep, disks := w.storage(s, kept)
+	deep, disks := w.storage(s, retention)
 	fmt.Fprintln(s, "Machines")
 	byCores := s.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
 	byDisks := s.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
@@ -168,9 +168,9 @@ func (w *workload) size(out io.Writer) error {
 
 // totalCores returns the CPU cores needed across all servers, if a query scans a time range of
 // covers seconds.
-func (w *workload) processors(s sheet, covers float64) float64 {
+func (w *workload) totalCores(s sheet, covers float64) float64 {
 	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
-	copies := float64(w.copies)
+	copies := float64(w.replicas)
 	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, ingestedRows)
 	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, builtRows)
 	ms, kind := w.queryMs, queryKinds[w.kind]
@@ -188,11 +188,11 @@ func (w *workload) processors(s sheet, covers float64) float64 {
 
 // storage returns the size in GB of the deep store and of all server disks, for a retention period
 // in seconds.
-func (w *workload) storage(s sheet, kept float64) (deep, disks float64) {
-	row, copies := w.storedBytes, float64(w.copies)
+func (w *workload) storage(s sheet, retention float64) (deep, disks float64) {
+	row, copies := w.storedBytes, float64(w.replicas)
 	if row == 0 {
 		row = s.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
 	}
-	deep = s.step("deep store", w.rows*kept*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, kept, row)
+	deep = s.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
 	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s replicas / %s utilization", deep, copies, diskFill)
 }

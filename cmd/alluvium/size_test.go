@@ -7,7 +7,7 @@ import (
 )
 
 // runSize returns the output of the size command.
-func sized(args string) string {
+func runSize(args string) string {
 	cmd := newSize()
 	var out strings.Builder
 	cmd.SetOut(&out)
@@ -21,7 +21,7 @@ func sized(args string) string {
 func TestSize(t *testing.T) {
 	f := func(args string, want ...string) {
 		t.Helper()
-		out := sized(args)
+		out := runSize(args)
 		got := strings.Join(strings.Fields(out), " ")
 		for _, w := range want {
 			if !strings.Contains(got, w) {
@@ -58,7 +58,7 @@ func TestSizeRatesAreDocumented(t *testing.T) {
 	}
 }
 
-func TestSizeOfThePage(t *testing.T) {
+func TestSizeMatchesDocumentedExample(t *testing.T) {
 	page, err := os.ReadFile("../../docs/operations/sizing.md")
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestSizeOfThePage(t *testing.T) {
 	_, rest, _ := strings.Cut(string(page), "\nalluvium size ")
 	args, rest, _ := strings.Cut(rest, "\n```\n```\n")
 	want, _, _ := strings.Cut(rest, "```")
-	if got := sized(args); got != want {
+	if got := runSize(args); got != want {
 		t.Errorf("docs/operations/sizing.md does not have\n%s", got)
 	}
 }

@@ -25,7 +25,7 @@ type sqlFlags struct {
 	port                           int
 	commands                       []string
 	file, format                   string
-	shows                          *credentials
+	creds                          *credentials
 	device                         identity.Device
 }
 
@@ -47,7 +47,7 @@ The exit status is 1 if a statement fails.`,
 	fs.StringVar(&f.user, "user", "admin", "user name")
 	fs.StringVar(&f.database, "database", "alluvium", "database name")
 	settings.SecretVar(fs, &f.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE, or a prompt)")
-	f.shows = addCredentialFlags(fs)
+	f.creds = addCredentialFlags(fs)
 	fs.StringVar(&f.device.Issuer, "oidc-issuer", "", "issuer URL of an OpenID Connect provider; log in by confirming a device code in a browser")
 	fs.StringVar(&f.device.ClientID, "oidc-client-id", "alluvium", "OpenID Connect client ID")
 	fs.StringSliceVar(&f.device.Scopes, "oidc-scopes", nil, "scopes to request in addition to openid (default profile,email)")
@@ -72,21 +72,21 @@ func (f *sqlFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	s, err := shell.Connect(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
-	if shell.WrongPassword(err) && f.askPassword(cmd) {
+	if shell.WrongPassword(err) && f.promptPassword(cmd) {
 		if dsn, err = f.dsn(args); err == nil {
 			s, err = shell.Connect(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
 		}
 	}
 	if err != nil {
-		return withAdvice(err)
+		return WithTLSHint(err)
 	}
 	defer s.Close(ctx)
 	s.Format = f.format
-	return f.feed(ctx, cmd, s)
+	return f.runInput(ctx, cmd, s)
 }
 
 // promptPassword prompts for a missing password at a terminal, and reports whether one was entered.
-func (f *sqlFlags) askPassword(cmd *cobra.Command) bool {
+func (f *sqlFlags) promptPassword(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
 	if f.password != "" || f.byToken() || !ok || !term.IsTerminal(int(in.Fd())) {
 		return false
@@ -99,7 +99,7 @@ func (f *sqlFlags) askPassword(cmd *cobra.Command) bool {
 }
 
 // runInput runs the statements from -c, -f or piped input, or else starts the interactive shell.
-func (f *sqlFlags) feed(ctx context.Context, cmd *cobra.Command, s *shell.Shell) error {
+func (f *sqlFlags) runInput(ctx context.Context, cmd *cobra.Command, s *shell.Shell) error {
 	stdin, isFile := cmd.InOrStdin().(*os.File)
 	switch {
 	case len(f.commands) > 0:
@@ -129,12 +129,12 @@ func (f *sqlFlags) script(ctx context.Context, s *shell.Shell, in shell.Lines) e
 	}
 }
 
-func (f *sqlFlags) byToken() bool { return f.shows.token != "" || f.device.Issuer != "" }
+func (f *sqlFlags) byToken() bool { return f.creds.token != "" || f.device.Issuer != "" }
 
 // tokens returns a function that obtains an OIDC token for each connection, or nil if OIDC is not
 // used.
 func (f *sqlFlags) tokens(cmd *cobra.Command) func(context.Context) (string, error) {
-	if f.device.Issuer == "" || f.shows.token != "" {
+	if f.device.Issuer == "" || f.creds.token != "" {
 		return nil
 	}
 	f.device.Out = cmd.ErrOrStderr()
@@ -145,7 +145,7 @@ func (f *sqlFlags) tokens(cmd *cobra.Command) func(context.Context) (string, err
 // to verify-full, because a token is sent as a cleartext password.
 func (f *sqlFlags) dsn(args []string) (string, error) {
 	dsn, err := f.address(args)
-	if err != nil || f.shows.ca+f.shows.cert+f.shows.key == "" && !f.byToken() {
+	if err != nil || f.creds.CA+f.creds.cert+f.creds.key == "" && !f.byToken() {
 		return dsn, err
 	}
 	u, err := url.Parse(dsn)
@@ -153,13 +153,13 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 		return "", errors.New("--tls-ca, --client-cert, --token and --oidc-issuer require host:port or a URL such as postgres://host:5433/alluvium")
 	}
 	q := u.Query()
-	for name, value := range map[string]string{"sslmode": "verify-full", "sslrootcert": f.shows.ca, "sslcert": f.shows.cert, "sslkey": f.shows.key} {
+	for name, value := range map[string]string{"sslmode": "verify-full", "sslrootcert": f.creds.CA, "sslcert": f.creds.cert, "sslkey": f.creds.key} {
 		if value != "" && !q.Has(name) {
 			q.Set(name, value)
 		}
 	}
 	if u.RawQuery = strings.ReplaceAll(q.Encode(), "+", "%20"); f.byToken() {
-		u.User = url.UserPassword(auth.TokenUser, f.shows.token)
+		u.User = url.UserPassword(auth.TokenUser, f.creds.token)
 	}
 	return u.String(), nil
 }

@@ -15,7 +15,7 @@ func newTable() *cobra.Command {
 	addClientFlags(cmd, c)
 	cmd.AddCommand(tableCreate(c), withOutput(tableList(c)), tableDescribe(c), tableSuggest(),
 		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
-		withOutput(tableAudit(c)), hiddenAlias("audit", withOutput(tableAudit(c))),
+		withOutput(tableVerify(c)), hiddenAlias("audit", withOutput(tableVerify(c))),
 		destructive("permanently delete table $1 and all of its data", tableDelete(c)),
 		destructive("permanently abandon the lost rows of segment $2 in table $1", tableGiveUp(c)))
 	return cmd
@@ -47,7 +47,7 @@ func post(cmd *cobra.Command, c *client, path, file string) error {
 	if err != nil {
 		return err
 	}
-	var res change
+	var res Status
 	if err := c.do(cmd.Context(), "POST", path, body, &res); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
@@ -107,7 +107,7 @@ func tableDelete(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete TABLE", Short: "Delete a table and all of its data", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res change
+			var res Status
 			if err := c.do(cmd.Context(), "DELETE", "/tables/"+url.PathEscape(args[0]), nil, &res); err != nil {
 				return err
 			}
@@ -127,7 +127,7 @@ For a consuming segment, rows that a server still has are kept. The loss is reco
 in system.ingestion_gaps.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res change
+			var res Status
 			if err := c.do(cmd.Context(), "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil, &res); err != nil {
 				return err
 			}
@@ -174,7 +174,7 @@ func newSchema() *cobra.Command {
 	}, destructive("permanently delete schema $1", &cobra.Command{
 		Use: "delete SCHEMA", Short: "Delete a schema that no table uses", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res change
+			var res Status
 			if err := c.do(cmd.Context(), "DELETE", "/schemas/"+url.PathEscape(args[0]), nil, &res); err != nil {
 				return err
 			}

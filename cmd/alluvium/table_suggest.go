@@ -27,14 +27,14 @@ import (
 )
 
 // suggestOptions are the flags of alluvium table suggest.
-type suggestion struct {
+type suggestOptions struct {
 	files    ingestOptions // only the table name and the file flags are used
 	settings map[string]string
 	sql      bool
 }
 
 func tableSuggest() *cobra.Command {
-	o := &suggestion{}
+	o := &suggestOptions{}
 	cmd := &cobra.Command{
 		Use:   "suggest FILE | s3://BUCKET/PREFIX | kafka://BROKER:PORT/TOPIC | kinesis://REGION/STREAM",
 		Short: "Suggest a table definition for files or a stream",
@@ -51,11 +51,11 @@ The output is a document for alluvium apply -f or, with --sql, a CREATE TABLE st
 	f.StringVar(&o.files.table, "table", "", "table name (default: the name of the file, directory or topic)")
 	f.BoolVar(&o.sql, "sql", false, "print a CREATE TABLE statement instead of JSON")
 	f.StringToStringVar(&o.settings, "set", nil, "additional streamConfigs settings, such as security.protocol=SASL_SSL")
-	o.files.fileFlags(cmd)
+	o.files.addFileFlags(cmd)
 	return cmd
 }
 
-func (o *suggestion) run(cmd *cobra.Command, args []string) error {
+func (o *suggestOptions) run(cmd *cobra.Command, args []string) error {
 	opt, err := o.files.fileOptions()
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 
 // Subtask is a unit of work of a background task. Replaces names its input segments. State may be
 // nil.
-type piece struct {
+type Subtask struct {
 	Replaces []string `json:"replaces"`
 	Rows     uint64   `json:"rows"`
 	Bytes    uint64   `json:"bytes"`
@@ -28,9 +28,9 @@ type piece struct {
 	} `json:"state"`
 }
 
-type taskAnswer struct {
-	Job    *job    `json:"job"`
-	Pieces []piece `json:"pieces"`
+type Task struct {
+	Job    *job      `json:"job"`
+	Pieces []Subtask `json:"pieces"`
 }
 
 func newTask() *cobra.Command {
@@ -60,14 +60,14 @@ func taskRun(c *client) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var res taskAnswer
+			var res Task
 			if err := c.do(cmd.Context(), "POST", "/v1/tasks", body, &res); err != nil {
 				return err
 			}
-			if err := printPieces(cmd, res.Pieces); err != nil || res.Job == nil {
+			if err := printSubtasks(cmd, res.Pieces); err != nil || res.Job == nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), res.Job.line())
+			fmt.Fprintln(cmd.OutOrStdout(), JobSummary(res.Job))
 			if !wait {
 				return nil
 			}
@@ -92,14 +92,14 @@ func taskShow(c *client) *cobra.Command {
 }
 
 func showTask(cmd *cobra.Command, c *client, id string) error {
-	var res taskAnswer
+	var res Task
 	if err := c.do(cmd.Context(), "GET", "/v1/jobs/"+url.PathEscape(id)+"/pieces", nil, &res); err != nil {
 		return err
 	}
-	return printPieces(cmd, res.Pieces)
+	return printSubtasks(cmd, res.Pieces)
 }
 
-func printPieces(cmd *cobra.Command, pieces []piece) error {
+func printSubtasks(cmd *cobra.Command, pieces []Subtask) error {
 	if len(pieces) == 0 && !wantsJSON(cmd) {
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), "nothing to do")
 		return err
@@ -152,10 +152,10 @@ func tablePurge(c *client) *cobra.Command {
 				if err := l.print(cmd); err != nil {
 					return err
 				}
-				fmt.Fprintf(noteWriter(cmd), "%s rows in %d segments would be purged\n", grouped(int64(res.Rows)), len(res.Segments))
+				fmt.Fprintf(noteWriter(cmd), "%s rows in %d segments would be purged\n", FormatCount(int64(res.Rows)), len(res.Segments))
 				return nil
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), res.Job.line())
+			fmt.Fprintln(cmd.OutOrStdout(), JobSummary(res.Job))
 			if !wait {
 				return nil
 			}

@@ -26,10 +26,10 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 				return fmt.Errorf("--for must be at least 1s, not %s", life)
 			}
 			doc := map[string]any{"seconds": int64(life.Seconds()), "subject": subject, "roles": roles, "dashboard": dashboard}
-			if doc["attributes"], err = namedValues("attribute", attributes); err != nil {
+			if doc["attributes"], err = parsePairs("attribute", attributes); err != nil {
 				return err
 			}
-			if doc["filters"], err = namedValues("filter", filters); err != nil {
+			if doc["filters"], err = parsePairs("filter", filters); err != nil {
 				return err
 			}
 			body, err := json.Marshal(doc)
@@ -41,7 +41,7 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 				return err
 			}
 			if made.Path != "" {
-				made.Token = nodeURL(c.base, c.shows) + made.Path
+				made.Token = nodeURL(c.Address, c.Credentials) + made.Path
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), made.Token)
 			return nil
@@ -59,7 +59,7 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 }
 
 // parsePairs parses the name=value arguments of a repeatable flag.
-func namedValues(flag string, given []string) (map[string]string, error) {
+func parsePairs(flag string, given []string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, pair := range given {
 		name, value, ok := strings.Cut(pair, "=")

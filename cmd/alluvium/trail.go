@@ -28,7 +28,7 @@ func auditExport(c *client) *cobra.Command {
 		Use: "export", Short: "Export the audit log as JSON Lines", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			err := readTrail(cmd, c, from, &audit.Verifier{}, func(_ *audit.Line, text []byte) { out.Write(text) }) // Flush returns any write error
+			err := readAuditLog(cmd, c, from, &audit.Verifier{}, func(_ *audit.Line, text []byte) { out.Write(text) }) // Flush returns any write error
 			return cmp.Or(err, out.Flush())
 		},
 	}
@@ -38,7 +38,7 @@ func auditExport(c *client) *cobra.Command {
 
 // readAuditLog downloads and verifies the entries from the sequence number from up to the current
 // head of the log, and calls f for each.
-func readTrail(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f func(l *audit.Line, text []byte)) error {
+func readAuditLog(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f func(l *audit.Line, text []byte)) error {
 	var head struct {
 		Last uint64
 		Hash string
@@ -71,22 +71,22 @@ func readTrail(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f 
 // findings collects what verification learns from the entries, in addition to checking their hash
 // chain.
 type findings struct {
-	expect  string // a link that the log must contain, or ""
-	met     bool
-	from    string // the link before the first entry
-	excused bool   // a retention entry accounts for all entries up to from
-	dropped int64
+	expect        string // a link that the log must contain, or ""
+	foundExpected bool
+	from          string // the link before the first entry
+	prefixExpired bool   // a retention entry accounts for all entries up to from
+	dropped       int64
 }
 
 func (x *findings) add(l *audit.Line, _ []byte) {
 	if x.from == "" {
 		x.from = audit.Link{Seq: l.Seq - 1, Hash: l.Prev}.String()
 	}
-	x.met = x.met || x.expect == x.from || x.expect == audit.Link{Seq: l.Seq, Hash: l.Hash}.String()
+	x.foundExpected = x.foundExpected || x.expect == x.from || x.expect == audit.Link{Seq: l.Seq, Hash: l.Hash}.String()
 	switch {
 	case l.Kind != audit.Trail:
 	case l.Action == "retention":
-		x.excused = x.excused || strings.Contains(l.Detail, " "+x.from+" ")
+		x.prefixExpired = x.prefixExpired || strings.Contains(l.Detail, " "+x.from+" ")
 	case l.Action == "dropped":
 		x.dropped += l.Count
 	}
@@ -102,10 +102,10 @@ The command prints the last link of the chain. Store the link where the cluster'
 cannot change it, and pass it to --expect later to prove that the log was not rewritten.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			v := &audit.Verifier{}
-			if err := verifyTrail(cmd, c, files, v, x); err != nil {
+			if err := verifyAuditLog(cmd, c, files, v, x); err != nil {
 				return err
 			}
-			if x.expect != "" && !x.met {
+			if x.expect != "" && !x.foundExpected {
 				return fmt.Errorf("%w: none of entries %d to %d matches the entry number and hash given with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
 			}
 			x.print(cmd.OutOrStdout(), v)
@@ -116,7 +116,7 @@ cannot change it, and pass it to --expect later to prove that the log was not re
 	return cmd
 }
 
-func verifyTrail(cmd *cobra.Command, c *client, files []string, v *audit.Verifier, x *findings) error {
+func verifyAuditLog(cmd *cobra.Command, c *client, files []string, v *audit.Verifier, x *findings) error {
 	for _, name := range files {
 		if err := verifyFile(cmd.InOrStdin(), name, v, x); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -125,17 +125,17 @@ func verifyTrail(cmd *cobra.Command, c *client, files []string, v *audit.Verifie
 	if len(files) > 0 {
 		return nil
 	}
-	if err := readTrail(cmd, c, 0, v, x.add); err != nil {
+	if err := readAuditLog(cmd, c, 0, v, x.add); err != nil {
 		return err
 	}
-	if v.First.Seq > 1 && !x.excused {
+	if v.First.Seq > 1 && !x.prefixExpired {
 		return fmt.Errorf("%w: the log starts at entry %d, but does not record that the earlier entries were removed by retention", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
 }
 
 // maxAuditLineBytes exceeds the size of any entry.
-const maxTrailLine = 4 << 20
+const maxAuditLineBytes = 4 << 20
 
 func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error {
 	if name != "-" {
@@ -147,7 +147,7 @@ func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error
 		in = f
 	}
 	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxTrailLine)
+	lines.Buffer(nil, maxAuditLineBytes)
 	for lines.Scan() {
 		again := v.Again
 		l, err := v.Add(lines.Bytes())

@@ -6,4 +6,4 @@ import "golang.org/x/sys/unix"
 
 // restrictUmask denies other users access to the files that the process creates. It keeps the group
 // permissions that the operator chose.
-func hideFiles() { unix.Umask(unix.Umask(0o077) | 0o007) }
+func restrictUmask() { unix.Umask(unix.Umask(0o077) | 0o007) }

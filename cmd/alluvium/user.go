@@ -127,7 +127,7 @@ func sendUser(cmd *cobra.Command, c *client, method, path string, doc map[string
 			return err
 		}
 	}
-	var res change
+	var res Status
 	if err := c.do(cmd.Context(), method, path, body, &res); err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func newPassword(cmd *cobra.Command, given string) (string, error) {
 		return given, nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
-		return askPassword(cmd.ErrOrStderr(), int(in.Fd()))
+		return promptNewPassword(cmd.ErrOrStderr(), int(in.Fd()))
 	}
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
@@ -154,7 +154,7 @@ func newPassword(cmd *cobra.Command, given string) (string, error) {
 	return line, nil
 }
 
-func askPassword(out io.Writer, fd int) (string, error) {
+func promptNewPassword(out io.Writer, fd int) (string, error) {
 	var typed [2]string
 	for i, prompt := range []string{"New password: ", "Confirm password: "} {
 		fmt.Fprint(out, prompt)

@@ -46,12 +46,12 @@ func TestUserCommands(t *testing.T) {
 	f("", "--password on the command line is visible", nil, "user", "role", "ann", "admin", "--password", testPassword)
 	f("", "deleted", nil, "user", "delete", "--yes", "admin")
 	f("", "!no other administrator", []string{"ALLUVIUM_USER=ann", "ALLUVIUM_PASSWORD=second"}, "user", "delete", "--yes", "ann")
-	checkFolder(t, filepath.Join(in.dir, "data"))
+	checkPermissions(t, filepath.Join(in.dir, "data"))
 }
 
 // checkPermissions checks that other users cannot access the data directory, and that no
 // group-readable file contains a secret.
-func checkFolder(t *testing.T, dir string) {
+func checkPermissions(t *testing.T, dir string) {
 	t.Helper()
 	secret, err := os.ReadFile(filepath.Join(dir, "cluster-secret"))
 	if err != nil {

@@ -29,10 +29,10 @@ func startStandalone(out io.Writer, live demo.LiveOptions) func(context.Context,
 			return nil, err
 		}
 		scheme, addr, _ := strings.Cut(n.URL("controller-addr"), "://")
-		base := scheme + "://" + fromHere(addr)
-		api := &client{base: base, user: "admin", password: cfg.AdminPassword}
+		base := scheme + "://" + localAddr(addr)
+		api := &client{Address: base, user: "admin", password: cfg.AdminPassword}
 		if cfg.ClusterCerts != "" {
-			api.show(&credentials{ca: filepath.Join(cfg.ClusterCerts, certs.CAFile)})
+			api.SetCredentials(&credentials{CA: filepath.Join(cfg.ClusterCerts, certs.CAFile)})
 		}
 		if err := demoDashboard(ctx, api); err != nil {
 			cfg.Logger.Warn("could not create the demo dashboard", "err", err)
@@ -54,7 +54,7 @@ Press Ctrl-C to stop. The data is stored in %s.
 }
 
 // localAddr returns the address at which local clients reach a listener.
-func fromHere(addr string) string {
+func localAddr(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
 		return net.JoinHostPort("127.0.0.1", port)
@@ -74,7 +74,7 @@ func demoDashboard(ctx context.Context, api *client) error {
 		return errors.New("missing example " + webTransactions)
 	}
 	err = api.do(ctx, http.MethodPut, "/v1/dashboards/"+webTransactions+"?version=0", all[i].Dashboard, nil)
-	var refused *apiError
+	var refused *Error
 	if errors.As(err, &refused) && slices.Contains([]int{http.StatusConflict, http.StatusUnauthorized, http.StatusForbidden}, refused.Status) {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // maxBars is the largest number of rows for which an automatic chart uses bars instead of columns.
-const mostBars = 40
+const maxBars = 40
 
 // chart draws a numeric column as horizontal bars or vertical columns. It returns false if there is
 // nothing to draw.
@@ -30,7 +30,7 @@ func (r *rows) chart(b *strings.Builder, kind string, width int) bool {
 			numbers[i] = 0
 		}
 	}
-	if kind == "columns" || kind == "auto" && len(r.cells) > mostBars {
+	if kind == "columns" || kind == "auto" && len(r.cells) > maxBars {
 		r.columns(b, value, numbers, width)
 	} else {
 		r.bars(b, value, numbers, width)

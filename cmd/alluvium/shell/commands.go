@@ -53,7 +53,7 @@ func (s *Shell) command(ctx context.Context, text, command string) (rest string,
 	case "timing":
 		s.toggle(&s.timing, arg, "Timing")
 	case "chart":
-		return "", s.drawn(ctx, arg)
+		return "", s.chartCommand(ctx, arg)
 	case "watch":
 		return "", s.watch(ctx, arg)
 	case "g":
@@ -73,16 +73,16 @@ func (s *Shell) command(ctx context.Context, text, command string) (rest string,
 		if name == "d" && arg != "" && !strings.ContainsAny(arg, "*?") {
 			return text, s.describe(ctx, arg)
 		}
-		if q, ok := described(name, arg); ok {
+		if q, ok := listQuery(name, arg); ok {
 			return text, s.query(ctx, q)
 		}
-		return text, s.refuse("invalid command \\" + words[0] + "; type \\? for help")
+		return text, s.fail("invalid command \\" + words[0] + "; type \\? for help")
 	}
 	return text, nil
 }
 
 // fail prints why a command failed. It returns ErrScript if StopOnError is set.
-func (s *Shell) refuse(why string) error {
+func (s *Shell) fail(why string) error {
 	fmt.Fprintln(s.err, why)
 	if s.failed = true; s.StopOnError {
 		return ErrScript
@@ -112,12 +112,12 @@ func (s *Shell) setFormat(f string) error {
 		s.Format = f
 		return nil
 	}
-	return s.refuse("\\format requires table, csv, tsv or json")
+	return s.fail("\\format requires table, csv, tsv or json")
 }
 
 // chartCommand implements \chart. It sets the chart mode or, without an argument, reruns the last
 // query as a chart.
-func (s *Shell) drawn(ctx context.Context, arg string) error {
+func (s *Shell) chartCommand(ctx context.Context, arg string) error {
 	switch arg {
 	case "off":
 		s.chart = ""
@@ -130,31 +130,31 @@ func (s *Shell) drawn(ctx context.Context, arg string) error {
 		s.chart = "auto"
 		return s.query(ctx, s.last)
 	default:
-		return s.refuse("\\chart requires bars, columns or off")
+		return s.fail("\\chart requires bars, columns or off")
 	}
 	return nil
 }
 
 // watch reruns the last query at an interval until it fails or the user presses Ctrl-C.
 func (s *Shell) watch(ctx context.Context, arg string) error {
-	pause := 2 * time.Second
+	interval := 2 * time.Second
 	if arg != "" {
 		sec, err := strconv.ParseFloat(strings.TrimSpace(arg), 64)
 		if err != nil || sec <= 0 {
-			return s.refuse("\\watch requires a positive number of seconds")
+			return s.fail("\\watch requires a positive number of seconds")
 		}
-		pause = time.Duration(sec * float64(time.Second))
+		interval = time.Duration(sec * float64(time.Second))
 	}
 	if s.last == "" {
-		return s.refuse("\\watch requires a previous query")
+		return s.fail("\\watch requires a previous query")
 	}
 	s.interrupted.Store(false)
 	for {
-		fmt.Fprintf(s.out, "%s (every %s)\n\n", time.Now().Format(time.DateTime), pause)
+		fmt.Fprintf(s.out, "%s (every %s)\n\n", time.Now().Format(time.DateTime), interval)
 		if err := s.query(ctx, s.last); err != nil || s.failed {
 			return err
 		}
-		if s.interrupted.Load() || !s.pause(ctx, pause) {
+		if s.interrupted.Load() || !s.sleep(ctx, interval) {
 			fmt.Fprintln(s.out)
 			return nil
 		}
@@ -165,7 +165,7 @@ func (s *Shell) watch(ctx context.Context, arg string) error {
 func (s *Shell) include(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return s.refuse(err.Error())
+		return s.fail(err.Error())
 	}
 	defer f.Close()
 	err = s.Run(ctx, Script(f))
@@ -177,7 +177,7 @@ func (s *Shell) include(ctx context.Context, path string) error {
 
 // listQuery returns the catalog query of a listing command such as \dt, or false for an unknown
 // command.
-func described(name, arg string) (string, bool) {
+func listQuery(name, arg string) (string, bool) {
 	pattern := "%"
 	if arg != "" {
 		pattern = strings.NewReplacer("*", "%", "?", "_").Replace(strings.ToLower(arg))

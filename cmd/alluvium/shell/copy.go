@@ -17,24 +17,24 @@ import (
 type copyDirection uint8
 
 const (
-	copyNot copyDirection = iota
+	copyNone copyDirection = iota
 	copyIn
 	copyOut
 )
 
 // copyDirectionOf recognizes COPY … FROM STDIN and COPY … TO STDOUT.
-func copies(text string) copyDirection {
+func copyDirectionOf(text string) copyDirection {
 	if low := strings.ToLower(text); !strings.Contains(low, "copy") || !strings.Contains(low, "std") {
-		return copyNot
+		return copyNone
 	}
 	list, err := sql.Parse(text, false)
 	if err != nil || len(list) != 1 {
-		return copyNot // let the server report any syntax error
+		return copyNone // let the server report any syntax error
 	}
 	c := list[0].Node.GetCopyStmt()
 	switch {
 	case c == nil || c.Filename != "" || c.IsProgram:
-		return copyNot
+		return copyNone
 	case c.IsFrom:
 		return copyIn
 	}
@@ -43,20 +43,20 @@ func copies(text string) copyDirection {
 
 // copy runs a client-side COPY. FROM STDIN reads the following input lines, up to a line with only
 // \. on it. TO STDOUT writes to the shell's output.
-func (s *Shell) copy(ctx context.Context, text string, way copyDirection) error {
-	if way == copyOut {
+func (s *Shell) copy(ctx context.Context, text string, direction copyDirection) error {
+	if direction == copyOut {
 		_, err := s.conn.CopyTo(ctx, s.out, text)
 		return err
 	}
-	data := &dataLines{in: s.in}
+	data := &copyDataReader{in: s.in}
 	tag, err := s.conn.CopyFrom(ctx, data, text)
 	if rest := data.skip(); err == nil {
 		err = rest
 	}
-	return s.copied(tag, err)
+	return s.printCopyTag(tag, err)
 }
 
-func (s *Shell) copied(tag pgconn.CommandTag, err error) error {
+func (s *Shell) printCopyTag(tag pgconn.CommandTag, err error) error {
 	if err == nil && s.Format == "table" {
 		fmt.Fprintln(s.out, tag)
 	}
@@ -64,14 +64,14 @@ func (s *Shell) copied(tag pgconn.CommandTag, err error) error {
 }
 
 // copyDataReader reads the data lines of COPY FROM STDIN from the shell's input.
-type dataLines struct {
+type copyDataReader struct {
 	in   Lines
 	rest string // unread part of the current line
 	done bool
 }
 
 // Read implements io.Reader.
-func (d *dataLines) Read(p []byte) (int, error) {
+func (d *copyDataReader) Read(p []byte) (int, error) {
 	if d.rest == "" {
 		if d.done {
 			return 0, io.EOF
@@ -93,39 +93,39 @@ func (d *dataLines) Read(p []byte) (int, error) {
 }
 
 // skip discards the remaining data lines after an error, so that they are not run as SQL.
-func (d *dataLines) skip() error {
+func (d *copyDataReader) skip() error {
 	_, err := io.Copy(io.Discard, d)
 	return err
 }
 
 // copyFile implements \copy TABLE|(QUERY) FROM|TO 'FILE' OPTIONS, which uses a local file.
 func (s *Shell) copyFile(ctx context.Context, arg string) error {
-	text, path, ok := takeFile(arg)
-	way := copies(text)
-	if !ok || way == copyNot {
-		return s.refuse(`usage: \copy TABLE FROM 'FILE' (FORMAT csv, HEADER), or \copy (QUERY) TO 'FILE'`)
+	text, path, ok := parseCopyCommand(arg)
+	direction := copyDirectionOf(text)
+	if !ok || direction == copyNone {
+		return s.fail(`usage: \copy TABLE FROM 'FILE' (FORMAT csv, HEADER), or \copy (QUERY) TO 'FILE'`)
 	}
-	return s.statement(ctx, text, func(ctx context.Context) error {
-		if way == copyIn {
+	return s.runStatement(ctx, text, func(ctx context.Context) error {
+		if direction == copyIn {
 			f, err := os.Open(path)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
-			return s.copied(s.conn.CopyFrom(ctx, f, text))
+			return s.printCopyTag(s.conn.CopyFrom(ctx, f, text))
 		}
 		f, err := os.Create(path)
 		if err != nil {
 			return err
 		}
 		tag, err := s.conn.CopyTo(ctx, f, text)
-		return s.copied(tag, errors.Join(err, f.Close()))
+		return s.printCopyTag(tag, errors.Join(err, f.Close()))
 	})
 }
 
 // parseCopyCommand splits the argument of \copy into the file's path and a COPY statement with
 // STDIN or STDOUT in its place.
-func takeFile(arg string) (text, path string, ok bool) {
+func parseCopyCommand(arg string) (text, path string, ok bool) {
 	depth, word := 0, 0
 	for i := 0; i < len(arg); i++ {
 		switch c := arg[i]; {

@@ -13,13 +13,13 @@ func (s *Shell) describe(ctx context.Context, arg string) error {
 	if qualified {
 		where = "n.nspname = " + quote(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" + quote(strings.Trim(table, `"`)) + ")"
 	}
-	found, err := s.look(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
+	found, err := s.queryCatalog(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
 		join pg_catalog.pg_namespace n on n.oid = c.relnamespace where `+where)
 	switch {
 	case err != nil:
-		return s.refuse(err.Error())
+		return s.fail(err.Error())
 	case len(found) == 0:
-		return s.refuse("relation does not exist: " + arg)
+		return s.fail("relation does not exist: " + arg)
 	}
 	for _, r := range found {
 		if s.Format == "table" {
@@ -34,7 +34,7 @@ func (s *Shell) describe(ctx context.Context, arg string) error {
 		}
 		if s.Format == "table" {
 			if err := s.footers(ctx, r[0]); err != nil {
-				return s.refuse(err.Error())
+				return s.fail(err.Error())
 			}
 		}
 	}
@@ -52,7 +52,7 @@ var footers = []struct{ title, query string }{
 
 func (s *Shell) footers(ctx context.Context, oid string) error {
 	for _, f := range footers {
-		lines, err := s.look(ctx, fmt.Sprintf(f.query, oid))
+		lines, err := s.queryCatalog(ctx, fmt.Sprintf(f.query, oid))
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (s *Shell) footers(ctx context.Context, oid string) error {
 }
 
 // queryCatalog runs an internal query and returns its rows without printing them. NULL becomes "".
-func (s *Shell) look(ctx context.Context, text string) (out [][]string, err error) {
+func (s *Shell) queryCatalog(ctx context.Context, text string) (out [][]string, err error) {
 	results, err := s.conn.Exec(ctx, text).ReadAll()
 	if err != nil {
 		return nil, err

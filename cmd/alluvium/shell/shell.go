@@ -41,7 +41,7 @@ type Shell struct {
 	failed   bool   // the latest statement failed
 	// interrupted is set if Ctrl-C was pressed while a statement was running.
 	interrupted atomic.Bool
-	names       names
+	names       nameCache
 	in          Lines // source of statements and of COPY data
 }
 
@@ -113,10 +113,10 @@ func (s *Shell) Run(ctx context.Context, in Lines) error {
 		case err != nil:
 			return err
 		}
-		done, err := s.word(line, text.Len() > 0)
+		done, err := s.handleBareWord(line, text.Len() > 0)
 		rest := ""
 		if !done {
-			rest, err = s.take(ctx, text.String(), line)
+			rest, err = s.addLine(ctx, text.String(), line)
 		}
 		text.Reset()
 		text.WriteString(rest)
@@ -131,7 +131,7 @@ func (s *Shell) Run(ctx context.Context, in Lines) error {
 
 // handleBareWord handles a line that consists of quit, exit or help, and reports whether it
 // consumed the line. Within a statement these words may be identifiers, so it only prints a hint.
-func (s *Shell) word(line string, within bool) (done bool, err error) {
+func (s *Shell) handleBareWord(line string, within bool) (done bool, err error) {
 	word := strings.TrimSuffix(strings.TrimSpace(line), ";")
 	switch {
 	case word != "quit" && word != "exit" && word != "help":
@@ -159,7 +159,7 @@ func (s *Shell) finish(ctx context.Context, text string) error {
 
 // addLine appends a line to the pending input, runs the complete statements and returns the
 // remainder.
-func (s *Shell) take(ctx context.Context, text, line string) (rest string, err error) {
+func (s *Shell) addLine(ctx context.Context, text, line string) (rest string, err error) {
 	if i := commandAt(text, line); i >= 0 {
 		return s.command(ctx, text+line[:i], line[i+1:])
 	}
@@ -211,17 +211,17 @@ func (s *Shell) query(ctx context.Context, text string) error {
 		return nil
 	}
 	s.last = text
-	return s.statement(ctx, text, func(ctx context.Context) error { return s.send(ctx, text) })
+	return s.runStatement(ctx, text, func(ctx context.Context) error { return s.send(ctx, text) })
 }
 
 // runStatement calls send to execute text, prints any error and the timing, and reconnects if the
 // connection was lost.
-func (s *Shell) statement(ctx context.Context, text string, send func(context.Context) error) error {
+func (s *Shell) runStatement(ctx context.Context, text string, send func(context.Context) error) error {
 	start := time.Now()
 	err := s.interruptible(ctx, send)
 	s.failed = err != nil
 	if err != nil {
-		s.complain(text, err)
+		s.printError(text, err)
 		if s.conn.IsClosed() {
 			if err := s.connect(ctx); err != nil {
 				return fmt.Errorf("the connection was lost: %w", err)
@@ -268,8 +268,8 @@ func (s *Shell) interruptible(ctx context.Context, f func(context.Context) error
 
 // send executes SQL with the simple query protocol and prints the results.
 func (s *Shell) send(ctx context.Context, text string) error {
-	if way := copies(text); way != copyNot {
-		return s.copy(ctx, text, way)
+	if direction := copyDirectionOf(text); direction != copyNone {
+		return s.copy(ctx, text, direction)
 	}
 	results := s.conn.Exec(ctx, text)
 	for results.NextResult() {
@@ -282,7 +282,7 @@ func (s *Shell) send(ctx context.Context, text string) error {
 }
 
 // printError prints an error and marks its position in the statement.
-func (s *Shell) complain(text string, err error) {
+func (s *Shell) printError(text string, err error) {
 	var pe *pgconn.PgError
 	if !errors.As(err, &pe) {
 		fmt.Fprintln(s.err, "ERROR: ", err)

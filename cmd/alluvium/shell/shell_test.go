@@ -8,7 +8,7 @@ import (
 
 // parseRows builds a result from lines of |-separated fields, the first being the header. ~ is
 // NULL.
-func answer(lines ...string) *rows {
+func parseRows(lines ...string) *rows {
 	r := &rows{names: strings.Split(lines[0], "|")}
 	for _, n := range r.names {
 		r.numeric = append(r.numeric, strings.HasPrefix(n, "n"))
@@ -35,23 +35,23 @@ func TestTable(t *testing.T) {
 			t.Errorf("got\n%swant\n%s", b.String(), want)
 		}
 	}
-	f((*rows).table, answer("word|number", "日本|5", "two\nlines|~"), ""+
+	f((*rows).table, parseRows("word|number", "日本|5", "two\nlines|~"), ""+
 		" word  | number \n"+
 		"-------+--------\n"+
 		" 日本  |      5\n"+
 		" two  +|\n"+
 		" lines |\n"+
 		"(2 rows)\n\n")
-	f((*rows).expanded, answer("a|bb", "1|~"), "-[ RECORD 1 ]\na  | 1\nbb | \n\n")
+	f((*rows).expanded, parseRows("a|bb", "1|~"), "-[ RECORD 1 ]\na  | 1\nbb | \n\n")
 }
 
 func TestStreamedFormats(t *testing.T) {
 	f := func(format, want string) {
 		t.Helper()
 		var out bytes.Buffer
-		r := answer("word|n")
-		add, end := (&Shell{out: &out, Format: format}).streams(r)
-		for _, row := range answer("word|n", `a,"b"|5`, "~|~").cells {
+		r := parseRows("word|n")
+		add, end := (&Shell{out: &out, Format: format}).rowWriter(r)
+		for _, row := range parseRows("word|n", `a,"b"|5`, "~|~").cells {
 			if err := add(row); err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +66,7 @@ func TestStreamedFormats(t *testing.T) {
 
 func TestCharts(t *testing.T) {
 	var b strings.Builder
-	if !answer("word|n", "half|5", "whole|10").chart(&b, "auto", 40) {
+	if !parseRows("word|n", "half|5", "whole|10").chart(&b, "auto", 40) {
 		t.Fatal("nothing was drawn")
 	}
 	lines := strings.Split(b.String(), "\n")
@@ -78,10 +78,10 @@ func TestCharts(t *testing.T) {
 		many = append(many, "x|3", "y|6")
 	}
 	b.Reset()
-	if !answer(many...).chart(&b, "auto", 60) || strings.Count(b.String(), "\n") != chartHeight+3 {
+	if !parseRows(many...).chart(&b, "auto", 60) || strings.Count(b.String(), "\n") != chartHeight+3 {
 		t.Errorf("\n%s", b.String())
 	}
-	if answer("word", "x").chart(&b, "auto", 40) {
+	if parseRows("word", "x").chart(&b, "auto", 40) {
 		t.Error("words were drawn")
 	}
 }
@@ -89,9 +89,9 @@ func TestCharts(t *testing.T) {
 func TestCopyStatements(t *testing.T) {
 	for text, want := range map[string]copyDirection{
 		"copy t from stdin": copyIn, "-- rows\nCOPY t (a) FROM STDIN WITH (FORMAT csv);": copyIn, "copy (select 'stdin') to stdout": copyOut,
-		"select 'copy t from stdin'": copyNot, "copy t to 's3://b/std'": copyNot, "copy std": copyNot,
+		"select 'copy t from stdin'": copyNone, "copy t to 's3://b/std'": copyNone, "copy std": copyNone,
 	} {
-		if got := copies(text); got != want {
+		if got := copyDirectionOf(text); got != want {
 			t.Errorf("%q: %d, want %d", text, got, want)
 		}
 	}
@@ -100,11 +100,11 @@ func TestCopyStatements(t *testing.T) {
 		`t("to", b) from /tmp/x`:                {`COPY t("to", b) from STDIN `, "/tmp/x"},
 		"(select 1 from t where a = 'to') to o": {"COPY (select 1 from t where a = 'to') to STDOUT ", "o"},
 	} {
-		if text, path, ok := takeFile(arg); !ok || text != want[0] || path != want[1] {
+		if text, path, ok := parseCopyCommand(arg); !ok || text != want[0] || path != want[1] {
 			t.Errorf("%q: %q of %q, %v", arg, text, path, ok)
 		}
 	}
-	if _, _, ok := takeFile("t from"); ok {
+	if _, _, ok := parseCopyCommand("t from"); ok {
 		t.Error("a missing file is taken")
 	}
 }
@@ -123,11 +123,11 @@ func TestCommandsBeginOutsideOfLiterals(t *testing.T) {
 	f("", `select '\d' \watch 1`, 12)
 }
 
-func TestWordsOfNewcomers(t *testing.T) {
+func TestBareWords(t *testing.T) {
 	f := func(line string, within, done bool, wantErr error, out, errOut string) {
 		t.Helper()
 		var o, e bytes.Buffer
-		got, err := (&Shell{out: &o, err: &e}).word(line, within)
+		got, err := (&Shell{out: &o, err: &e}).handleBareWord(line, within)
 		if got != done || err != wantErr || !strings.Contains(o.String(), out) || !strings.Contains(e.String(), errOut) || out == "" && o.Len() > 0 || errOut == "" && e.Len() > 0 {
 			t.Errorf("%q: %v, %v\n%s%s", line, got, err, &o, &e)
 		}

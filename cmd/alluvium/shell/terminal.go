@@ -65,7 +65,7 @@ func (t *Terminal) Close() error {
 }
 
 // sleep waits for d. It returns false if the user presses Ctrl-C or ctx is canceled.
-func (s *Shell) pause(ctx context.Context, d time.Duration) bool {
+func (s *Shell) sleep(ctx context.Context, d time.Duration) bool {
 	hit := make(chan os.Signal, 1)
 	signal.Notify(hit, os.Interrupt)
 	defer signal.Stop(hit)
@@ -79,12 +79,12 @@ func (s *Shell) pause(ctx context.Context, d time.Duration) bool {
 }
 
 // nameCache holds the server's table and column names for completion.
-type names struct {
+type nameCache struct {
 	list []string
 	read time.Time
 }
 
-const namesTime = 30 * time.Second
+const nameCacheTTL = 30 * time.Second
 
 // keywords are the SQL keywords that completion offers.
 var keywords = strings.Fields(`select from where group by having order limit offset distinct as on using join left right full inner
@@ -97,7 +97,7 @@ var commands = []string{`\chart`, `\conninfo`, `\copy`, `\d`, `\df`, `\di`, `\dn
 func (s *Shell) complete(ctx context.Context, line string, pos int) (head string, list []string, tail string) {
 	start := strings.LastIndexFunc(line[:pos], func(r rune) bool { return strings.ContainsRune(" \t(),;=<>+-*/.", r) }) + 1
 	word := strings.ToLower(line[start:pos])
-	for _, c := range slices.Concat(commands, s.known(ctx), keywords) {
+	for _, c := range slices.Concat(commands, s.catalogNames(ctx), keywords) {
 		if word != "" && strings.HasPrefix(strings.ToLower(c), word) && !slices.Contains(list, c) {
 			list = append(list, c)
 		}
@@ -107,8 +107,8 @@ func (s *Shell) complete(ctx context.Context, line string, pos int) (head string
 
 // catalogNames returns the cached table and column names. It refreshes them only outside a
 // transaction, because a failed query would abort the transaction.
-func (s *Shell) known(ctx context.Context) []string {
-	if time.Since(s.names.read) < namesTime || s.conn.TxStatus() != 'I' {
+func (s *Shell) catalogNames(ctx context.Context) []string {
+	if time.Since(s.names.read) < nameCacheTTL || s.conn.TxStatus() != 'I' {
 		return s.names.list
 	}
 	s.names.read = time.Now()

@@ -40,19 +40,19 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 			if err != nil {
 				return err
 			}
-			a := applier{cmd: cmd, c: c, docs: docs, options: fmt.Sprintf("prune=%t&force=%t", prune, force)}
+			opt := ApplyOptions{DryRun: dryRun, Prune: prune, Force: force}
 			if prune && !boolFlag(cmd, "yes") && !dryRun {
-				if err := a.confirm(); err != nil {
+				if err := confirmPrune(cmd, c, docs, opt); err != nil {
 					return err
 				}
 			}
-			res, err := a.send(dryRun)
+			res, err := c.Apply(cmd.Context(), docs, opt)
 			if err != nil {
 				return err
 			}
 			printApplyResult(res, cmd.OutOrStdout())
 			if res.Changed {
-				return &exitError{exitChanged}
+				return &exitError{code: exitChanged}
 			}
 			return nil
 		},
@@ -116,7 +116,7 @@ func splitDocuments(path string, raw []byte) ([]document, error) {
 			case err != nil:
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
-			out = append(out, document{path, doc})
+			out = append(out, document{Source: path, Document: doc})
 		}
 	}
 	for d := yaml.NewDecoder(bytes.NewReader(raw)); ; {
@@ -133,27 +133,9 @@ func splitDocuments(path string, raw []byte) ([]document, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if doc != nil {
-			out = append(out, document{path, text})
+			out = append(out, document{Source: path, Document: text})
 		}
 	}
-}
-
-// applier sends documents to a controller.
-type applier struct {
-	cmd     *cobra.Command
-	c       *client
-	docs    []document
-	options string
-}
-
-// send applies the documents or, with dryRun, only computes the changes.
-func (a *applier) send(dryRun bool) (*ApplyResult, error) {
-	body, err := json.Marshal(map[string]any{"documents": a.docs})
-	if err != nil {
-		return nil, err
-	}
-	res := &ApplyResult{}
-	return res, a.c.do(a.cmd.Context(), "POST", fmt.Sprintf("/v1/apply?dryRun=%t&%s", dryRun, a.options), body, res)
 }
 
 // ApplyResult lists the objects that Apply changed or would change. The Action of an object is
@@ -208,12 +190,13 @@ func printApplyResult(r *ApplyResult, w io.Writer) {
 	fmt.Fprintf(w, "%d unchanged\n", same)
 }
 
-// confirm previews the changes and asks for confirmation if any object would be deleted.
-func (a *applier) confirm() error {
-	res, err := a.send(true)
+// confirmPrune previews the changes and asks for confirmation if any object would be deleted.
+func confirmPrune(cmd *cobra.Command, c *client, docs []document, opt ApplyOptions) error {
+	opt.DryRun = true
+	res, err := c.Apply(cmd.Context(), docs, opt)
 	if err != nil || !deletesAny(res) {
 		return err
 	}
-	printApplyResult(res, a.cmd.OutOrStdout())
-	return confirm(a.cmd, "permanently delete the objects listed above")
+	printApplyResult(res, cmd.OutOrStdout())
+	return confirm(cmd, "permanently delete the objects listed above")
 }

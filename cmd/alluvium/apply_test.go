@@ -45,10 +45,11 @@ func TestApply(t *testing.T) {
 	defer srv.Close()
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		cmd := newRoot()
+		cmd := newApply()
+		cmd.SilenceUsage, cmd.SilenceErrors = true, true
 		cmd.SetOut(&out)
 		cmd.SetIn(strings.NewReader(""))
-		cmd.SetArgs(append([]string{"apply", "--controller", srv.URL, "-f", dir}, args...))
+		cmd.SetArgs(append([]string{"--controller", srv.URL, "-f", dir}, args...))
 		err := cmd.Execute()
 		return out.String(), err
 	}

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -68,13 +68,9 @@ type queryResponse[R any] struct {
 
 // Query runs a statement in Pinot's dialect through the controller and decodes each row into an R.
 // If the statement fails, the error is its first exception.
-func Query[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
-	body, err := json.Marshal(map[string]string{"sql": sql})
-	if err != nil {
-		return nil, err
-	}
+func Query[R any](ctx context.Context, c *client, sql string) ([]R, error) {
 	var a queryResponse[R]
-	if err := c.do(cmd.Context(), "POST", "/sql", body, &a); err != nil {
+	if err := c.Call(ctx, "POST", "/sql", map[string]string{"sql": sql}, &a); err != nil {
 		return nil, err
 	}
 	if len(a.Exceptions) > 0 {
@@ -102,7 +98,7 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 // countByPartition counts the rows of each partition. Rows loaded from files have no partition
 // and are excluded.
 func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]uint64, error) {
-	rows, err := Query[[2]uint64](cmd, c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
+	rows, err := Query[[2]uint64](cmd.Context(), c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
 		strings.ReplaceAll(table, `"`, `""`)))
 	if err != nil {
 		return nil, fmt.Errorf("could not count rows: %w", err)
@@ -117,7 +113,7 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 // addStopped reports a problem for each partition whose consumer has stopped. The ledger of such a
 // partition is consistent, but its later records are not ingested.
 func (d *tableLedger) addStopped(cmd *cobra.Command, c *client, table string) error {
-	rows, err := Query[[2]any](cmd, c, fmt.Sprintf(
+	rows, err := Query[[2]any](cmd.Context(), c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
 		strings.ReplaceAll(table, "'", "''")))
 	if err != nil {
@@ -175,7 +171,7 @@ func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map
 	}
 	fmt.Fprintln(noteWriter(cmd), unchecked(parts, counted, hidesRows))
 	if bad > 0 {
-		return &exitError{1}
+		return &exitError{code: 1}
 	}
 	return nil
 }

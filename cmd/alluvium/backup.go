@@ -13,13 +13,13 @@ import (
 // manifestRequest holds the flags of the backup, restore, clone and branch commands. Its exported
 // fields are the request body.
 type manifestRequest struct {
-	client
 	Name        string          `json:"name,omitempty"`
 	SealedOnly  bool            `json:"sealedOnly,omitempty"`
 	Paused      bool            `json:"paused,omitempty"`
 	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
 	WaitSeconds int             `json:"waitSeconds"`
 
+	client     client // not embedded, or its exported fields would become part of the body
 	wait       time.Duration
 	configFile string
 }
@@ -41,12 +41,12 @@ func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err er
 			return err
 		}
 	}
-	m.WaitSeconds, m.HTTP.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
+	m.WaitSeconds, m.client.HTTP.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
 	body, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("%s is not valid JSON: %w", m.configFile, err)
 	}
-	return m.do(cmd.Context(), "POST", path, body, out)
+	return m.client.do(cmd.Context(), "POST", path, body, out)
 }
 
 // createTable creates a table from a manifest and prints a summary.
@@ -67,7 +67,7 @@ func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
 	if !res.Served {
 		res.Warnings = append(res.Warnings, "servers are still loading the table; see system.segments for progress")
 	}
-	Status{status, res.Warnings}.print(cmd.OutOrStdout())
+	Status{Status: status, Warnings: res.Warnings}.print(cmd.OutOrStdout())
 	return nil
 }
 
@@ -92,12 +92,7 @@ the table is dropped.`,
 	cmd.AddCommand(backupCreate(m), withOutput(backupList(&m.client)), backupRestore(m), destructive("permanently delete backup $1", &cobra.Command{
 		Use: "delete BACKUP", Short: "Delete a backup and the files that only it references", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res Status
-			if err := m.do(cmd.Context(), "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil, &res); err != nil {
-				return err
-			}
-			res.print(cmd.OutOrStdout())
-			return nil
+			return sendAndPrint(cmd, &m.client, "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil)
 		},
 	}))
 	return cmd
@@ -126,12 +121,12 @@ func backupList(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List backups", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var res struct{ Backups []Backup }
-			if err := c.do(cmd.Context(), "GET", "/v1/backups", nil, &res); err != nil {
+			backups, err := c.Backups(cmd.Context())
+			if err != nil {
 				return err
 			}
 			l := newListing("name", "table", "created", "user", "segments", "rows", "size")
-			for _, b := range res.Backups {
+			for _, b := range backups {
 				l.add(b.Name, b.Table, time.UnixMilli(b.CreatedMillis).UTC(), b.User, b.Segments, rowCount(b.Rows), byteCount(b.Bytes))
 			}
 			return l.print(cmd)

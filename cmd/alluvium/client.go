@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -82,7 +81,7 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 		return err
 	}
 	if res.StatusCode >= 300 {
-		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
+		return NewError(res.StatusCode, raw)
 	}
 	if out == nil {
 		return nil
@@ -91,6 +90,17 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 		return fmt.Errorf("invalid response to %s %s: %w", method, path, err)
 	}
 	return nil
+}
+
+// Call is like Do, but encodes body as JSON unless it is nil.
+func (c *client) Call(ctx context.Context, method, path string, body, out any) (err error) {
+	var raw []byte
+	if body != nil {
+		if raw, err = json.Marshal(body); err != nil {
+			return err
+		}
+	}
+	return c.do(ctx, method, path, raw, out)
 }
 
 // Download streams the response body to out. The client's timeout does not apply.
@@ -110,7 +120,7 @@ func (c *client) download(ctx context.Context, method, path string, out io.Write
 	defer res.Body.Close()
 	if res.StatusCode >= 300 {
 		raw, err := io.ReadAll(res.Body)
-		return errors.Join(&Error{res.StatusCode, errorText(res.StatusCode, raw)}, err)
+		return errors.Join(NewError(res.StatusCode, raw), err)
 	}
 	_, err = io.Copy(out, res.Body)
 	return err
@@ -132,14 +142,10 @@ func (c *client) authenticate(req *http.Request) error {
 		return nil
 	}
 	if c.password == "" {
-		c.password = os.Getenv(settings.EnvName("admin-password"))
-	}
-	if path := os.Getenv(settings.EnvName("admin-password-file")); c.password == "" && path != "" {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return fmt.Errorf("could not read the password file: %w", err)
+		var err error
+		if c.password, err = AdminPasswordFromEnv(); err != nil {
+			return err
 		}
-		c.password = strings.TrimRight(string(b), "\r\n")
 	}
 	if c.password != "" {
 		req.SetBasicAuth(c.user, c.password)
@@ -147,14 +153,15 @@ func (c *client) authenticate(req *http.Request) error {
 	return nil
 }
 
-func errorText(status int, raw []byte) string {
+// NewError returns the error for a response with the given status and body.
+func NewError(status int, raw []byte) *Error {
 	var e struct {
 		Error string `json:"error"`
 	}
 	if json.Unmarshal(raw, &e) == nil && e.Error != "" {
-		return e.Error
+		return &Error{status, e.Error}
 	}
-	return fmt.Sprintf("HTTP status %d: %s", status, strings.TrimSpace(string(raw)))
+	return &Error{status, fmt.Sprintf("HTTP status %d: %s", status, strings.TrimSpace(string(raw)))}
 }
 
 // Status is the response to a request that creates, updates or deletes an object.

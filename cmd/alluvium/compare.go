@@ -145,7 +145,7 @@ func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 	if _, err := io.WriteString(noteWriter(cmd), details.String()); err != nil || differing == 0 {
 		return err
 	}
-	return &exitError{1}
+	return &exitError{code: 1}
 }
 
 // difference describes the first difference between two results, or returns "" if they match.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
@@ -86,12 +85,8 @@ Seeking forward skips records and records the gap. Seeking backward replays reco
 replay has caught up, the new rows replace the old rows atomically.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := json.Marshal(map[string]any{"to": args[1], "partitions": partitions})
+			res, err := c.SeekTable(cmd.Context(), args[0], args[1], partitions, dryRun)
 			if err != nil {
-				return err
-			}
-			var res SeekResult
-			if err := c.do(cmd.Context(), "POST", fmt.Sprintf("/v1/tables/%s/offsets?dryRun=%t", url.PathEscape(args[0]), dryRun), body, &res); err != nil {
 				return err
 			}
 			return printSeekResult(&res, cmd)
@@ -102,7 +97,7 @@ replay has caught up, the new rows replace the old rows atomically.`,
 	return withOutput(destructive("skip or replay stream records of table $1", cmd))
 }
 
-// SeekResult describes how Seek moves each partition. If records are replayed, Load is the ID of
+// SeekResult describes how SeekTable moves each partition. If records are replayed, Load is the ID of
 // the load that will replace Rows existing rows.
 type SeekResult struct {
 	DryRun bool

@@ -18,7 +18,10 @@ func TestTablePauseWaitsForConsumers(t *testing.T) {
 		io.WriteString(w, `{"pauseFlag": true, "consumingSegments": `+segments+"}")
 	}))
 	defer controller.Close()
-	if _, err := runCLI(t, "table pause orders --controller "+controller.URL); err != nil || polls.Load() != 2 {
+	cmd := newTable(nil)
+	cmd.SetOut(io.Discard)
+	cmd.SetArgs([]string{"pause", "orders", "--controller", controller.URL})
+	if err := cmd.ExecuteContext(t.Context()); err != nil || polls.Load() != 2 {
 		t.Errorf("returned after %d polls, want 2; error: %v", polls.Load(), err)
 	}
 }

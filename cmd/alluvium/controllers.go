@@ -10,6 +10,7 @@ import (
 // AddControllerCommands adds the subcommands of `alluvium controller` that list and change the Raft
 // membership of a running cluster.
 func AddControllerCommands(parent *cobra.Command) {
+	parent.AddCommand(newStateExport())
 	c := &client{}
 	change := func(use, short string, args int, method string, path func(args []string) string) *cobra.Command {
 		cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(args), RunE: func(cmd *cobra.Command, args []string) error {

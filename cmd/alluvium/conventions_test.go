@@ -168,6 +168,9 @@ func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 			t.Errorf("%s: error %v", line, err)
 		}
 	}
+}
+
+func TestPrompt(t *testing.T) {
 	for answer, want := range map[string]error{"y\n": nil, "YES\n": nil, "\n": errNotConfirmed, "n\n": errNotConfirmed, "": errNotConfirmed} {
 		if err := prompt(t.Context(), strings.NewReader(answer), io.Discard, "delete it"); !errors.Is(err, want) {
 			t.Errorf("answer %q: got %v, want %v", answer, err, want)
@@ -183,21 +186,13 @@ func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 }
 
 func TestHostPortAddresses(t *testing.T) {
-	dsn, err := (&sqlFlags{user: "ann", password: "x", database: "db"}).address([]string{"[::1]:5"})
-	if err != nil {
-		t.Fatal(err)
-	}
 	restore, _, _ := newRoot().Find([]string{"restore"})
 	if err := restore.ParseFlags([]string{"--s3-endpoint", "minio:9000"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range [][2]string{
-		{nodeURL("db:9000", nil), "http://db:9000"},
-		{nodeURL("db:9000", &credentials{CA: "ca.crt"}), "https://db:9000"},
-		{nodeURL("https://db/", nil), "https://db"},
 		{endpointURL("localhost:4566"), "http://localhost:4566"},
 		{restore.Flag("s3-endpoint").Value.String(), "https://minio:9000"},
-		{dsn, "postgres://ann:x@[::1]:5/db?application_name=alluvium+sql"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %s, want %s", c[0], c[1])

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"strings"
 	"sync"
 
 	"github.com/spf13/pflag"
@@ -74,4 +76,18 @@ func WithTLSHint(err error) error {
 		return fmt.Errorf("%w; renew the cluster's certificate with `alluvium certs create` (no restart is required)", err)
 	}
 	return err
+}
+
+// AdminPasswordFromEnv returns ALLUVIUM_ADMIN_PASSWORD or, if that is empty, the contents of the
+// file that ALLUVIUM_ADMIN_PASSWORD_FILE names. It returns "" if neither is set.
+func AdminPasswordFromEnv() (string, error) {
+	password, path := os.Getenv(settings.EnvName("admin-password")), os.Getenv(settings.EnvName("admin-password-file"))
+	if password != "" || path == "" {
+		return password, nil
+	}
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("could not read the password file: %w", err)
+	}
+	return strings.TrimRight(string(b), "\r\n"), nil
 }

@@ -10,10 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/internal/node"
 )
 
 // demoOptions are the flags of alluvium demo.
 type demoOptions struct {
+	prepareNode func() (node.Config, error)
+
 	check, print           bool
 	page                   string
 	kafka                  []string
@@ -28,8 +31,8 @@ const (
 	benchmarkIndices = "benchmark-indices"
 )
 
-func newDemo() *cobra.Command {
-	o := &demoOptions{}
+func newDemo(prepareNode func() (node.Config, error)) *cobra.Command {
+	o := &demoOptions{prepareNode: prepareNode}
 	cmd := &cobra.Command{
 		Use: "demo [NAME]", Short: "Run an example with data, queries and a dashboard, or list the examples",
 		Long: `Run an example, or list the examples if NAME is omitted.

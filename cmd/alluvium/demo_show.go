@@ -56,7 +56,7 @@ func (o *demoOptions) runExample(cmd *cobra.Command, e *demo.Example) error {
 		page = string(text)
 	}
 	fmt.Fprintf(s.out, "%s: %s\n\n", e.Name, e.About)
-	end, err := s.start(cmd.Context(), o.rate)
+	end, err := s.start(cmd.Context(), o)
 	defer end()
 	if err != nil {
 		return err
@@ -81,34 +81,31 @@ func (o *demoOptions) runExample(cmd *cobra.Command, e *demo.Example) error {
 		return s.node.Wait(cmd.Context())
 	}
 	if s.mismatches > 0 {
-		return &exitError{1}
+		return &exitError{code: 1}
 	}
 	return nil
 }
 
 // start starts the database and the stream, on other ports if the default ones are in use. The
 // caller must call end to stop them, even after an error.
-func (s *runner) start(ctx context.Context, rate int) (end func(), err error) {
-	f := &roleFlags{}
-	f.standalone(&cobra.Command{}) // registering the flags sets their defaults
-	f.logLevel = "error"
-	cfg := &f.cfg
+func (s *runner) start(ctx context.Context, o *demoOptions) (end func(), err error) {
+	cfg, err := o.prepareNode()
 	cfg.DataDir, cfg.CopyDir, cfg.Demo = filepath.Join(s.dir, "data"), filepath.Join(s.dir, "files"), true
 	for _, addr := range []*string{&cfg.ControllerAddr, &cfg.BrokerAddr, &cfg.PGAddr} {
 		*addr = freeAddr(*addr)
 	}
 	const any = "127.0.0.1:0"
 	cfg.ControllerGRPCAddr, cfg.RaftAddr, cfg.ServerAddr, cfg.ServerHTTPAddr, cfg.MinionAddr = any, any, any, any, any
-	if err := errors.Join(os.MkdirAll(cfg.CopyDir, 0o750), f.prepare()); err != nil {
+	if err := errors.Join(os.MkdirAll(cfg.CopyDir, 0o750), err); err != nil {
 		return func() {}, err
 	}
-	if s.node, err = node.StartStandalone(ctx, *cfg); err != nil {
+	if s.node, err = node.StartStandalone(ctx, cfg); err != nil {
 		return func() {}, err
 	}
 	end = s.node.Close
 	var stream string
 	if s.e.Live {
-		live := demo.LiveOptions{Kind: demo.KindKafka, Rate: rate}
+		live := demo.LiveOptions{Kind: demo.KindKafka, Rate: o.rate}
 		if stream, err = demo.StartLive(ctx, s.node, cfg.DataDir, live, cfg.Logger); err != nil {
 			return end, err
 		}

@@ -49,7 +49,7 @@ func TestStandaloneWithDemo(t *testing.T) {
 			return errors.New("web_transactions has no rows")
 		}
 		api := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
-		return api.do(t.Context(), "GET", "/v1/dashboards/"+webTransactions, nil, nil)
+		return api.do(t.Context(), "GET", "/v1/dashboards/web-transactions", nil, nil)
 	})
 	if err := errors.Join(in.proc.Process.Signal(syscall.SIGTERM), in.proc.Wait()); err != nil {
 		t.Fatal(err)

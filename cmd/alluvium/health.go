@@ -89,7 +89,7 @@ func CheckHealth(ctx context.Context, c *http.Client, url string) error {
 	defer res.Body.Close()
 	raw, err := io.ReadAll(res.Body)
 	if res.StatusCode != http.StatusOK {
-		return errors.New(errorText(res.StatusCode, raw))
+		return NewError(res.StatusCode, raw)
 	}
 	return err
 }

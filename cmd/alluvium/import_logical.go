@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -17,7 +16,7 @@ import (
 // not support them.
 func logicalNames(ctx context.Context, c *client) (names []string, err error) {
 	err = c.do(ctx, http.MethodGet, "/logicalTables", nil, &names)
-	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Status == http.StatusNotFound {
+	if hasStatus(err, http.StatusNotFound) {
 		return nil, nil
 	}
 	slices.Sort(names)

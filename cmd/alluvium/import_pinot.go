@@ -42,7 +42,7 @@ const (
 	startOfConfig = "config"
 )
 
-func newImportPinot() *cobra.Command {
+func newImport() *cobra.Command {
 	m := &importer{}
 	var into string
 	pinot := &cobra.Command{
@@ -160,10 +160,10 @@ func (m *importer) run(ctx context.Context) error {
 		fmt.Fprintf(m.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", created, failed)
 	}
 	if failed > 0 {
-		return &exitError{1}
+		return &exitError{code: 1}
 	}
 	if m.skippedRows {
-		return &exitError{ExitSkipped}
+		return &exitError{code: ExitSkipped}
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -192,15 +191,14 @@ func (t *tableImport) resume(ctx context.Context) error {
 }
 
 func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[string]any) error {
-	type load struct{ Status, Mode string }
-	var known struct{ Loads []load }
+	var known struct{ Loads []Load }
 	if err := t.ours.do(ctx, http.MethodGet, tablePath(t.name+"_"+typ)+"/loads", nil, &known); err != nil {
 		return err
 	}
 	// Segment merges are also recorded as loads. They add no rows to a REALTIME table, so only
 	// appends count there. Any load counts for an OFFLINE table, because a task may have moved rows
 	// into it.
-	if slices.ContainsFunc(known.Loads, func(l load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
+	if slices.ContainsFunc(known.Loads, func(l Load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
 		t.note("the %s table already has loaded rows, so no segments are copied", typ)
 		return nil
 	}
@@ -217,23 +215,15 @@ func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[
 
 // copy downloads segments from Pinot's controller and loads them atomically, like alluvium ingest.
 func (t *tableImport) copy(ctx context.Context, c segmentCopy) error {
-	lc, err := newLoadClient(&t.ours)
-	if err != nil {
-		return err
-	}
-	in := &ingestion{opt: &ingestOptions{table: c.table, tempDir: t.tempDir, retryTimeout: 10 * time.Minute, lenient: true},
-		file: file.Options{Format: file.Pinot, TempDir: t.tempDir, Fetch: t.fetch}, req: loadRequest{Mode: "append"},
-		c: lc, out: t.out, progress: newProgress(t.progress)}
-	lc.OnRetry = in.progress.retrying
+	var inputs []file.Input
 	for _, s := range c.segments {
-		in.inputs = append(in.inputs, file.Input{Path: pinotScheme + segmentPath(t.name, s.name), Format: file.Pinot,
+		inputs = append(inputs, file.Input{Path: pinotScheme + segmentPath(t.name, s.name), Format: file.Pinot,
 			Bytes: max(s.number("segment.size.in.bytes"), 1), Version: s.meta["segment.crc"], ModifiedMicros: 1000 * s.number("segment.creation.time")})
 	}
-	if err := in.attempt(ctx); err != nil {
-		return err
-	}
-	t.skippedRows = t.skippedRows || in.rejected.Rows > 0
-	return in.reportSkipped()
+	opt := file.Options{Format: file.Pinot, TempDir: t.tempDir, Fetch: t.fetch}
+	skipped, err := Append(ctx, &t.ours, c.table, inputs, opt, t.out, t.progress)
+	t.skippedRows = t.skippedRows || skipped
+	return err
 }
 
 // pinotScheme prefixes the path of a segment on Pinot's controller. The controller's address is

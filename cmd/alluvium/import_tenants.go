@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -33,7 +32,7 @@ func (m *importer) readInstances(ctx context.Context) error {
 	// cleared.
 	var members struct{ ServerInstances, BrokerInstances []string }
 	err := m.ours.do(ctx, http.MethodGet, "/tenants/"+schema.DefaultTenant, nil, &members)
-	if refused := new(Error); err != nil && (!errors.As(err, &refused) || refused.Status != http.StatusNotFound) {
+	if err != nil && !hasStatus(err, http.StatusNotFound) {
 		return err
 	}
 	m.instances = list.Instances

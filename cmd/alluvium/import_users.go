@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -137,9 +136,5 @@ func (m *importer) createUser(ctx context.Context, name string, doc map[string]a
 	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	body, err := json.Marshal(doc)
-	if err != nil {
-		return err
-	}
-	return m.ours.do(ctx, http.MethodPut, "/v1/roles/"+url.PathEscape(name), body, nil)
+	return m.ours.Call(ctx, http.MethodPut, "/v1/roles/"+url.PathEscape(name), doc, nil)
 }

@@ -122,9 +122,5 @@ func (t *tableImport) resumeTask(ctx context.Context) error {
 	config := configs["REALTIME"]
 	delete(moveTaskOf(config), schema.TaskEnabled)
 	delete(customOf(config), schema.KeyImportWatermark)
-	body, err := json.Marshal(config)
-	if err != nil {
-		return err
-	}
-	return t.ours.do(ctx, http.MethodPut, t.path()+"_REALTIME", body, nil)
+	return t.ours.Call(ctx, http.MethodPut, t.path()+"_REALTIME", config, nil)
 }

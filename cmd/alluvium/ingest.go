@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -210,4 +212,20 @@ func readDocument(path string) ([]byte, error) {
 		return nil, nil
 	}
 	return os.ReadFile(path)
+}
+
+// Append atomically loads inputs into an existing table, like `alluvium ingest --lenient`, and
+// reports whether it skipped invalid rows. It prints its summary to stdout and progress to stderr.
+func Append(ctx context.Context, c *client, table string, inputs []file.Input, opt file.Options, stdout, stderr io.Writer) (skippedRows bool, err error) {
+	lc, err := newLoadClient(c)
+	if err != nil {
+		return false, err
+	}
+	in := &ingestion{opt: &ingestOptions{table: table, tempDir: opt.TempDir, retryTimeout: 10 * time.Minute, lenient: true},
+		file: opt, req: loadRequest{Mode: "append"}, inputs: inputs, c: lc, out: stdout, progress: newProgress(stderr)}
+	lc.OnRetry = in.progress.retrying
+	if err := in.attempt(ctx); err != nil {
+		return false, err
+	}
+	return in.rejected.Rows > 0, in.reportSkipped()
 }

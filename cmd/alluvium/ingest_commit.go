@@ -98,11 +98,8 @@ func (in *ingestion) sqlAddress() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f := sqlFlags{host: u.Hostname(), port: 5433, user: in.c.user, password: in.c.password, database: "alluvium", creds: cmp.Or(in.c.Credentials, &credentials{})}
-	if in.opt.sql != "" {
-		return f.dsn([]string{in.opt.sql})
-	}
-	return f.dsn(nil)
+	user, password, creds := in.c.Login()
+	return BrokerDSN(in.opt.sql, u.Hostname(), user, password, creds)
 }
 
 // copyRows begins a transaction and copies the rows of all inputs. The caller commits.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -208,12 +207,7 @@ func (in *ingestion) givenOrInferred(what string, given []byte, inferred json.Ra
 	if given != nil {
 		return given
 	}
-	var pretty bytes.Buffer
-	if json.Indent(&pretty, inferred, "", "  ") != nil {
-		return inferred
-	}
-	fmt.Fprintf(in.out, "inferred %s:\n%s\n", what, pretty.Bytes())
-	return inferred
+	return printInferred(in.out, what, inferred)
 }
 
 // dropTable deletes a table that ingest created. It fails if another load is using the table or the

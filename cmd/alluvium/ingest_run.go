@@ -136,7 +136,7 @@ func (in *ingestion) reportSkipped() error {
 		return nil
 	}
 	fmt.Fprintf(in.out, "exiting with status %d because some input was skipped; use --lenient to exit with status 0\n", ExitSkipped)
-	return &exitError{ExitSkipped}
+	return &exitError{code: ExitSkipped}
 }
 
 // cleanUp deletes the table that this command created after its load failed, unless the load can be

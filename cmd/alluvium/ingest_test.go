@@ -110,7 +110,7 @@ func (in *installation) start(flags ...string) {
 	in.proc = proc
 	for _, flag := range []string{"controller-addr", "broker-addr", "server-http-addr"} {
 		testutil.Eventually(in.t, func() error {
-			return probe(in.t.Context(), httpClient, []string{"http://" + in.addrs[flag]}, "/health/readiness", false)
+			return CheckHealth(in.t.Context(), httpClient, "http://"+in.addrs[flag]+"/health/readiness")
 		})
 	}
 	// A server is ready before it has registered, and until then no table can be created.
@@ -435,7 +435,7 @@ func TestIngestResumesAfterKill(t *testing.T) {
 	in.count(0)
 	in.run(in.ingest(args...), 0, `resuming load \d+: \d+ segments`, "loaded 96,000 rows in 48 segments")
 	in.count(96_000)
-	if left, _ := filepath.Glob(filepath.Join(in.dir, tempPrefix+"*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(in.dir, "alluvium-ingest-*")); len(left) > 0 {
 		t.Errorf("temporary folders are left: %v", left)
 	}
 }

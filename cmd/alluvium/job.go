@@ -50,14 +50,13 @@ func newJob() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List jobs, newest first", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var res struct{ Jobs []job }
-			q := url.Values{"table": {table}, "kind": {kind}}
-			if err := c.do(cmd.Context(), "GET", "/v1/jobs?"+q.Encode(), nil, &res); err != nil {
+			jobs, err := c.Jobs(cmd.Context(), table, kind)
+			if err != nil {
 				return err
 			}
 			l := newListing(jobColumns...)
-			for i := range res.Jobs {
-				l.add(jobRow(&res.Jobs[i])...)
+			for i := range jobs {
+				l.add(jobRow(&jobs[i])...)
 			}
 			return l.print(cmd)
 		},

@@ -96,7 +96,7 @@ func (k *kubeClient) call(ctx context.Context, method, name, patch string, out *
 		return err
 	}
 	if res.StatusCode != http.StatusOK {
-		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
+		return NewError(res.StatusCode, raw)
 	}
 	return json.Unmarshal(raw, out)
 }

@@ -24,7 +24,7 @@ import (
 // transient error it retries with exponential backoff, rotating through Addresses, until
 // RetryTimeout has passed. It is not safe for concurrent use.
 type loadClient struct {
-	client
+	client       client
 	Addresses    []string
 	RetryTimeout time.Duration
 	OnRetry      func(error) // called before each retry; must not be nil
@@ -34,7 +34,7 @@ type loadClient struct {
 // separated by commas.
 func newLoadClient(c *client) (*loadClient, error) {
 	l := &loadClient{client: client{user: c.user, password: c.password}, RetryTimeout: initialRetryTimeout, OnRetry: func(error) {}}
-	l.SetCredentials(c.Credentials)
+	l.client.SetCredentials(c.Credentials)
 	for _, base := range strings.Split(c.Address, ",") {
 		u, err := url.Parse(nodeURL(base, c.Credentials))
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -53,6 +53,11 @@ const (
 	minBackoff = 200 * time.Millisecond
 	maxBackoff = 5 * time.Second
 )
+
+// Login returns the user, the password and the credentials, which may be nil, that requests use.
+func (l *loadClient) Login() (user, password string, creds *credentials) {
+	return l.client.user, l.client.password, l.client.Credentials
+}
 
 // retry calls f until it succeeds, fails permanently or RetryTimeout has passed.
 func (l *loadClient) retry(ctx context.Context, f func() error) error {
@@ -97,16 +102,9 @@ func (e *unavailableError) Unwrap() error { return e.err }
 
 // Call is Client.Call with retries.
 func (l *loadClient) call(ctx context.Context, method, path string, body, out any) error {
-	var raw []byte
-	if body != nil {
-		var err error
-		if raw, err = json.Marshal(body); err != nil {
-			return err
-		}
-	}
 	return l.retry(ctx, func() error {
-		l.Address = l.Addresses[0]
-		return l.do(ctx, method, path, raw, out)
+		l.client.Address = l.Addresses[0]
+		return l.client.Call(ctx, method, path, body, out)
 	})
 }
 
@@ -174,6 +172,7 @@ func (l *loadClient) loads(ctx context.Context, table string) ([]Load, error) {
 type Load struct {
 	ID       uint64 `json:"id"`
 	Status   string `json:"status"`
+	Mode     string `json:"mode"`
 	Segments uint64 `json:"segments"`
 	Rows     uint64 `json:"rows"`
 	Bytes    uint64 `json:"bytes"`
@@ -216,17 +215,17 @@ func (l *loadClient) put(ctx context.Context, url, path string) error {
 		return err
 	}
 	req.ContentLength = st.Size()
-	if err := l.authenticate(req); err != nil {
+	if err := l.client.authenticate(req); err != nil {
 		return err
 	}
-	res, err := l.HTTP.Do(req)
+	res, err := l.client.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
 	raw, err := io.ReadAll(res.Body)
 	if err == nil && res.StatusCode >= 300 {
-		return &Error{res.StatusCode, errorText(res.StatusCode, raw)}
+		return NewError(res.StatusCode, raw)
 	}
 	return err
 }

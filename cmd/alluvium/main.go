@@ -63,12 +63,12 @@ func newRoot() *cobra.Command {
 	}
 	root.PersistentFlags().String("config", "", "YAML file of settings, keyed by flag name")
 	root.PersistentFlags().String("simd", "auto", "highest SIMD level to use: auto, off, avx2 or avx512")
+	root.AddCommand(newStandalone(), newController(), newBroker(), newServer(), newMinion(), newRestore(), newEmergency(), newVersion())
+	root.AddCommand(Commands(newTableSuggest())...)
 	root.AddCommand(
-		newStandalone(), newController(), newBroker(), newServer(), newMinion(),
-		newIngest(), newApply(), newImportPinot(), newCompare(), newTable(), newSchema(), newUser(), newJob(), newTask(), newRebalance(), newInstance(), newTenant(), newSegment(), newDemo(), newRestore(), newVersion(), newPreStop(), newSize(), newSQL(),
-		newAudit(), newPrivacy(), newBackup(), newClone(), newBranch(),
+		newSQL(), newIngest(), newSegment(), newImport(), newCompare(),
+		newPrivacy(), newPreStop(), newRollout(), newDemo(prepareDemoNode),
 	)
-	root.AddCommand(newHealth(), newRollout(), newCerts(), newToken(), newEmergency())
 	root.SetVersionTemplate("alluvium {{.Version}}\n")
 	applyConventions(root)
 	return root

@@ -155,14 +155,8 @@ func instanceList(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List instances", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			type instance struct {
-				ID    string   `json:"id"`
-				Tags  []string `json:"tags"`
-				Build string   `json:"build"`
-				Alive bool     `json:"alive"`
-			}
-			var res struct{ Controllers, Brokers, Servers, Minions []instance }
-			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
+			res, err := c.Overview(cmd.Context())
+			if err != nil {
 				return err
 			}
 			l := newListing("id", "alive", "tags", "version")
@@ -214,12 +208,7 @@ func instanceCommand(c *client, use, short, method, path string, check cobra.Pos
 			if strings.Count(path, "%s") > 1 {
 				parts = append(parts, url.QueryEscape(strings.Join(args[1:], ",")))
 			}
-			var res Status
-			if err := c.do(cmd.Context(), method, fmt.Sprintf(path, parts...), nil, &res); err != nil {
-				return err
-			}
-			res.print(cmd.OutOrStdout())
-			return nil
+			return sendAndPrint(cmd, c, method, fmt.Sprintf(path, parts...), nil)
 		},
 	}
 }
@@ -249,14 +238,8 @@ func newTenant() *cobra.Command {
 	cmd.AddCommand(rebalance, withOutput(&cobra.Command{
 		Use: "list", Short: "List tenants", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var res struct {
-				Tenants []struct {
-					Name    string `json:"name"`
-					Brokers int    `json:"brokers"`
-					Servers int    `json:"servers"`
-				} `json:"tenants"`
-			}
-			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
+			res, err := c.Overview(cmd.Context())
+			if err != nil {
 				return err
 			}
 			l := newListing("name", "brokers", "servers")

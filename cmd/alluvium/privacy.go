@@ -191,7 +191,7 @@ func sqlName(name string) string {
 const withNullHandling = "SET enableNullHandling=true; "
 
 func (t *target) count(cmd *cobra.Command, c *client) (int64, error) {
-	rows, err := Query[[1]int64](cmd, c, withNullHandling+"SELECT count(*) FROM "+t.from()+" WHERE "+t.hashed.query)
+	rows, err := Query[[1]int64](cmd.Context(), c, withNullHandling+"SELECT count(*) FROM "+t.from()+" WHERE "+t.hashed.query)
 	if err != nil || len(rows) != 1 {
 		return 0, fmt.Errorf("could not count rows in %s: %w", t.name, cmp.Or(err, errors.New("the query returned no result")))
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Receipt is the JSON output of `privacy erase`: what was erased and what may remain. It contains
+// receipt is the JSON output of `privacy erase`: what was erased and what may remain. It contains
 // none of the person's values.
 type receipt struct {
 	Finished time.Time     `json:"finished"`
@@ -129,33 +129,23 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *target) (err error
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	e.Job, err = beginPurge(cmd, c, t.name, t.hashed.job, e.KeptOut)
+	e.Job, err = c.PurgeForErasure(cmd.Context(), t.name, t.hashed.job, e.KeptOut)
 	return err
-}
-
-func beginPurge(cmd *cobra.Command, c *client, table, where string, keptOut bool) (string, error) {
-	body, err := json.Marshal(map[string]any{"where": where, "keptOut": keptOut})
-	if err != nil {
-		return "", err
-	}
-	var res struct{ Job job }
-	err = c.do(cmd.Context(), "POST", "/v1/tables/"+url.PathEscape(table)+"/purge", body, &res)
-	return res.Job.ID, err
 }
 
 // eraseKeys runs ERASE, and returns the job that deletes the files.
 func (t *target) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
-	if _, err := Query[json.RawMessage](cmd, c, "ERASE FROM "+sqlName(t.def.Name)+" WHERE "+t.hashed.job); err != nil {
+	if _, err := Query[json.RawMessage](cmd.Context(), c, "ERASE FROM "+sqlName(t.def.Name)+" WHERE "+t.hashed.job); err != nil {
 		return "", err
 	}
-	var list struct{ Jobs []job }
-	if err := c.do(cmd.Context(), "GET", "/v1/jobs?kind=purge&table="+url.QueryEscape(t.name), nil, &list); err != nil {
+	jobs, err := c.Jobs(cmd.Context(), t.name, "purge")
+	if err != nil {
 		return "", err
 	}
-	if len(list.Jobs) == 0 {
+	if len(jobs) == 0 {
 		return "", errors.New("ERASE did not start a purge job")
 	}
-	return list.Jobs[0].ID, nil // the newest
+	return jobs[0].ID, nil // the newest
 }
 
 // addIngestionFilter adds the digests to the table's privacyConfigs. It rereads the config after
@@ -214,13 +204,11 @@ func withErased(config []byte, digests map[string]string) ([]byte, error) {
 }
 
 func (r *receipt) handleBackups(cmd *cobra.Command, c *client, targets []*target, tables []string, deletes bool) error {
-	var list struct {
-		Backups []struct{ Name, Table string }
-	}
-	if err := c.do(cmd.Context(), "GET", "/v1/backups", nil, &list); err != nil {
+	backups, err := c.Backups(cmd.Context())
+	if err != nil {
 		return err
 	}
-	for _, b := range list.Backups {
+	for _, b := range backups {
 		b.Table, _ = schema.SplitTableName(b.Table)
 		switch affected := slices.ContainsFunc(targets, func(t *target) bool { return t.def.Name == b.Table }); {
 		case affected && deletes:
@@ -239,7 +227,7 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *client, targets []*target
 
 // checkRejectedRecords searches the stored prefixes of rejected records for the person's values.
 func (r *receipt) checkRejectedRecords(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
-	rows, err := Query[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
+	rows, err := Query[[2]string](cmd.Context(), c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
 		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {

@@ -154,7 +154,7 @@ func TestPrivacy(t *testing.T) {
 		return
 	}
 	out := s.privacy(0, `"deletedBackups": \[\s+"monday"`, append([]string{"erase", "--yes", "--delete-backups"}, ann...)...)
-	var r receipt
+	var r struct{ Tables []json.RawMessage }
 	s.must(json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &r))
 	if len(r.Tables) != 5 || strings.Contains(out, "ann@") {
 		t.Errorf("the receipt is %s", out)

@@ -57,7 +57,7 @@ func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
 // handleViews refreshes the stored views that were not purged or, unless refreshes is true, lists
 // them in the receipt.
 func (r *receipt) handleViews(cmd *cobra.Command, c *client, targets []*target, tables []string, refreshes bool) error {
-	rows, err := Query[[3]string](cmd, c, viewsQuery)
+	rows, err := Query[[3]string](cmd.Context(), c, viewsQuery)
 	if err != nil {
 		return fmt.Errorf("could not list materialized views: %w", err)
 	}
@@ -86,11 +86,11 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *client, targets []*target, 
 // of the view's backing table.
 func (v dependentView) refresh(cmd *cobra.Command, c *client, store string) error {
 	if v.populated {
-		if _, err := Query[any](cmd, c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
+		if _, err := Query[any](cmd.Context(), c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
 			return err
 		}
 	}
-	id, err := beginPurge(cmd, c, store+"_"+string(schema.Offline), "false", false)
+	id, err := c.PurgeForErasure(cmd.Context(), store+"_"+string(schema.Offline), "false", false)
 	if err != nil {
 		return err
 	}

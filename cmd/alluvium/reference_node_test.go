@@ -47,7 +47,7 @@ func startReferenceNode(t *testing.T) *node.Node {
 	}
 	t.Cleanup(n.Close)
 	testutil.Eventually(t, func() error {
-		return probe(t.Context(), httpClient, []string{"http://" + n.Addr("broker-addr")}, "/health/readiness", false)
+		return CheckHealth(t.Context(), httpClient, "http://"+n.Addr("broker-addr")+"/health/readiness")
 	})
 	runExample(t, n, reference.SampleData)
 	return n

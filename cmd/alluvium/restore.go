@@ -109,7 +109,7 @@ func checkComplete(stderr io.Writer, f *controller.Founding) error {
 		return nil
 	}
 	fmt.Fprintf(stderr, "alluvium: restore is incomplete: the deep store lacks %s\n", countOf(rows, "committed row"))
-	return &exitError{exitRowsMissing}
+	return &exitError{code: exitRowsMissing}
 }
 
 func printRestoreReport(out io.Writer, f *controller.Founding, dir string, dry bool) {

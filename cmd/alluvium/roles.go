@@ -179,7 +179,7 @@ func newController() *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of an existing cluster's controllers; with an empty data directory, this controller waits for alluvium controller add")
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion that holds no data after this long without a heartbeat (default: never)")
 	cmd.AddCommand(newRecover(), newRecoverQuorum())
-	cmd.AddCommand(newStateImport(), newStateExport())
+	cmd.AddCommand(newStateImport())
 	AddControllerCommands(cmd)
 	return cmd
 }
@@ -227,4 +227,14 @@ func newMinion() *cobra.Command {
 	f.controllers(cmd)
 	cmd.Flags().StringVar(&f.cfg.MinionAddr, "minion-addr", "127.0.0.1:9514", "HTTP listen address of the minion (health and metrics)")
 	return cmd
+}
+
+// prepareDemoNode prepares the process to run roles. It returns the default config of
+// `alluvium standalone`, with a logger that prints only errors.
+func prepareDemoNode() (node.Config, error) {
+	f := &roleFlags{}
+	f.standalone(&cobra.Command{}) // registering the flags sets their defaults
+	f.logLevel = "error"
+	err := f.prepare()
+	return f.cfg, err
 }

@@ -58,7 +58,7 @@ func segmentVerify() *cobra.Command {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: ok, %d documents, %d columns, %d bytes, crc %08x\n", f, v.Docs, v.Columns, v.Bytes, v.CRC)
 			}
 			if bad > 0 {
-				return &exitError{1}
+				return &exitError{code: 1}
 			}
 			return nil
 		},

@@ -90,7 +90,7 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 		fmt.Fprintln(out, "skipped:", what)
 	}
 	if sum.Rejected.Rows > 0 {
-		return &exitError{ExitSkipped}
+		return &exitError{code: ExitSkipped}
 	}
 	return nil
 }

@@ -19,11 +19,12 @@ import (
 // segmentCommand runs alluvium segment with args and returns what it printed.
 func segmentCommand(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	root := newRoot()
+	root := newSegment()
+	root.SilenceUsage, root.SilenceErrors = true, true
 	var out bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&out)
-	root.SetArgs(append([]string{"segment"}, args...))
+	root.SetArgs(args)
 	err := root.ExecuteContext(context.Background())
 	return out.String(), err
 }

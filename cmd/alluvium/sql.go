@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,7 +124,7 @@ func (f *sqlFlags) runInput(ctx context.Context, cmd *cobra.Command, s *shell.Sh
 func (f *sqlFlags) script(ctx context.Context, s *shell.Shell, in shell.Lines) error {
 	s.StopOnError = true
 	if err := s.Run(ctx, in); errors.Is(err, shell.ErrScript) {
-		return &exitError{1} // the shell has printed the error
+		return &exitError{code: 1} // the shell has printed the error
 	} else {
 		return err
 	}
@@ -178,16 +179,22 @@ func (f *sqlFlags) address(args []string) (string, error) {
 		return u.String(), nil
 	}
 	if f.password == "" {
-		f.password = os.Getenv(settings.EnvName("admin-password"))
-	}
-	if path := os.Getenv(settings.EnvName("admin-password-file")); f.password == "" && path != "" {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return "", fmt.Errorf("could not read the password file: %w", err)
+		var err error
+		if f.password, err = AdminPasswordFromEnv(); err != nil {
+			return "", err
 		}
-		f.password = strings.TrimRight(string(b), "\r\n")
 	}
 	u := url.URL{Scheme: "postgres", Host: host, Path: "/" + f.database, User: url.UserPassword(f.user, f.password)}
 	u.RawQuery = url.Values{"application_name": {"alluvium sql"}}.Encode()
 	return u.String(), nil
+}
+
+// BrokerDSN returns the connection string for the broker at hostPort or, if that is empty, at the
+// default port of defaultHost. creds may be nil.
+func BrokerDSN(hostPort, defaultHost, user, password string, creds *credentials) (string, error) {
+	f := sqlFlags{host: defaultHost, port: 5433, user: user, password: password, database: "alluvium", creds: cmp.Or(creds, &credentials{})}
+	if hostPort != "" {
+		return f.dsn([]string{hostPort})
+	}
+	return f.dsn(nil)
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newTable() *cobra.Command {
+func newTable(extra []*cobra.Command) *cobra.Command {
 	c := &client{}
 	cmd := &cobra.Command{Use: "table", Short: "Manage tables and their ingestion"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(tableCreate(c), withOutput(tableList(c)), tableDescribe(c), tableSuggest(),
+	cmd.AddCommand(extra...)
+	cmd.AddCommand(tableCreate(c), withOutput(tableList(c)), tableDescribe(c),
 		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
 		withOutput(tableVerify(c)), hiddenAlias("audit", withOutput(tableVerify(c))),
 		destructive("permanently delete table $1 and all of its data", tableDelete(c)),
@@ -59,16 +60,8 @@ func tableList(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List tables with their type and size", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var res struct {
-				Tables []struct {
-					Name     string `json:"name"`
-					Type     string `json:"type"`
-					Segments int    `json:"segments"`
-					Rows     int64  `json:"rows"`
-					Bytes    int64  `json:"bytes"`
-				} `json:"tables"`
-			}
-			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
+			res, err := c.Overview(cmd.Context())
+			if err != nil {
 				return err
 			}
 			l := newListing("name", "type", "segments", "rows", "size")
@@ -107,12 +100,7 @@ func tableDelete(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete TABLE", Short: "Delete a table and all of its data", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res Status
-			if err := c.do(cmd.Context(), "DELETE", "/tables/"+url.PathEscape(args[0]), nil, &res); err != nil {
-				return err
-			}
-			res.print(cmd.OutOrStdout())
-			return nil
+			return sendAndPrint(cmd, c, "DELETE", "/tables/"+url.PathEscape(args[0]), nil)
 		},
 	}
 }
@@ -127,12 +115,7 @@ For a consuming segment, rows that a server still has are kept. The loss is reco
 in system.ingestion_gaps.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res Status
-			if err := c.do(cmd.Context(), "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil, &res); err != nil {
-				return err
-			}
-			res.print(cmd.OutOrStdout())
-			return nil
+			return sendAndPrint(cmd, c, "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil)
 		},
 	}
 }
@@ -174,13 +157,28 @@ func newSchema() *cobra.Command {
 	}, destructive("permanently delete schema $1", &cobra.Command{
 		Use: "delete SCHEMA", Short: "Delete a schema that no table uses", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var res Status
-			if err := c.do(cmd.Context(), "DELETE", "/schemas/"+url.PathEscape(args[0]), nil, &res); err != nil {
-				return err
-			}
-			res.print(cmd.OutOrStdout())
-			return nil
+			return sendAndPrint(cmd, c, "DELETE", "/schemas/"+url.PathEscape(args[0]), nil)
 		},
 	}))
 	return cmd
+}
+
+// sendAndPrint sends a request with an optional JSON body and prints the status in the response.
+func sendAndPrint(cmd *cobra.Command, c *client, method, path string, body any) error {
+	var res Status
+	if err := c.Call(cmd.Context(), method, path, body, &res); err != nil {
+		return err
+	}
+	res.print(cmd.OutOrStdout())
+	return nil
+}
+
+// Commands returns the top-level administration commands. tableSubcommands are added below
+// `alluvium table`.
+func Commands(tableSubcommands ...*cobra.Command) []*cobra.Command {
+	return []*cobra.Command{
+		newTable(tableSubcommands), newSchema(), newApply(), newBackup(), newClone(), newBranch(),
+		newHealth(), newInstance(), newTenant(), newRebalance(), newJob(), newTask(), newSize(),
+		newUser(), newToken(), newCerts(), newAudit(),
+	}
 }

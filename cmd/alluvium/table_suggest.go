@@ -33,7 +33,7 @@ type suggestOptions struct {
 	sql      bool
 }
 
-func tableSuggest() *cobra.Command {
+func newTableSuggest() *cobra.Command {
 	o := &suggestOptions{}
 	cmd := &cobra.Command{
 		Use:   "suggest FILE | s3://BUCKET/PREFIX | kafka://BROKER:PORT/TOPIC | kinesis://REGION/STREAM",

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -29,8 +28,8 @@ type Subtask struct {
 }
 
 type Task struct {
-	Job    *job      `json:"job"`
-	Pieces []Subtask `json:"pieces"`
+	Job      *job      `json:"job"`
+	Subtasks []Subtask `json:"pieces"`
 }
 
 func newTask() *cobra.Command {
@@ -56,15 +55,11 @@ func taskRun(c *client) *cobra.Command {
 				}
 				settings[key] = value
 			}
-			body, err := json.Marshal(map[string]any{"type": args[0], "table": table, "settings": settings, "dryRun": dry})
+			res, err := c.RunTask(cmd.Context(), args[0], table, settings, dry)
 			if err != nil {
 				return err
 			}
-			var res Task
-			if err := c.do(cmd.Context(), "POST", "/v1/tasks", body, &res); err != nil {
-				return err
-			}
-			if err := printSubtasks(cmd, res.Pieces); err != nil || res.Job == nil {
+			if err := printSubtasks(cmd, res.Subtasks); err != nil || res.Job == nil {
 				return err
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), JobSummary(res.Job))
@@ -92,11 +87,11 @@ func taskShow(c *client) *cobra.Command {
 }
 
 func showTask(cmd *cobra.Command, c *client, id string) error {
-	var res Task
-	if err := c.do(cmd.Context(), "GET", "/v1/jobs/"+url.PathEscape(id)+"/pieces", nil, &res); err != nil {
+	res, err := c.Task(cmd.Context(), id)
+	if err != nil {
 		return err
 	}
-	return printSubtasks(cmd, res.Pieces)
+	return printSubtasks(cmd, res.Subtasks)
 }
 
 func printSubtasks(cmd *cobra.Command, pieces []Subtask) error {
@@ -127,17 +122,8 @@ func tablePurge(c *client) *cobra.Command {
 			if wantsJSON(cmd) && !dry {
 				return errJSONNeedsDryRun
 			}
-			body, err := json.Marshal(map[string]any{"where": where, "dryRun": dry})
+			res, err := c.Purge(cmd.Context(), args[0], where, dry)
 			if err != nil {
-				return err
-			}
-			var res struct {
-				Job      *job              `json:"job"`
-				Rows     uint64            `json:"rows"`
-				Segments map[string]uint64 `json:"segments"`
-				HeldBy   []string          `json:"heldBy"`
-			}
-			if err := c.do(cmd.Context(), "POST", "/v1/tables/"+url.PathEscape(args[0])+"/purge", body, &res); err != nil {
 				return err
 			}
 			if len(res.HeldBy) > 0 {

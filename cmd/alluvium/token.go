@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -32,12 +31,8 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 			if doc["filters"], err = parsePairs("filter", filters); err != nil {
 				return err
 			}
-			body, err := json.Marshal(doc)
-			if err != nil {
-				return err
-			}
 			var made struct{ Token, Path string }
-			if err := c.do(cmd.Context(), http.MethodPost, "/v1/tokens", body, &made); err != nil {
+			if err := c.Call(cmd.Context(), http.MethodPost, "/v1/tokens", doc, &made); err != nil {
 				return err
 			}
 			if made.Path != "" {

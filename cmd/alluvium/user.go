@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -48,7 +47,7 @@ func userCreate(c *client) *cobra.Command {
 			if password, err = newPassword(cmd, password); err != nil {
 				return err
 			}
-			return sendUser(cmd, c, "POST", "/users", map[string]string{"username": args[0], "password": password, "role": r})
+			return sendAndPrint(cmd, c, "POST", "/users", map[string]string{"username": args[0], "password": password, "role": r})
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "reader", "role of the user: reader (read-only) or admin")
@@ -65,7 +64,7 @@ func userPassword(c *client) *cobra.Command {
 			if password, err = newPassword(cmd, password); err != nil {
 				return err
 			}
-			return sendUser(cmd, c, "PUT", userPath(args[0]), map[string]string{"password": password})
+			return sendAndPrint(cmd, c, "PUT", userPath(args[0]), map[string]string{"password": password})
 		},
 	}
 	settings.SecretVar(cmd.Flags(), &password, "new-password", "new password")
@@ -80,7 +79,7 @@ func userRole(c *client) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return sendUser(cmd, c, "PUT", userPath(args[0]), map[string]string{"role": r})
+			return sendAndPrint(cmd, c, "PUT", userPath(args[0]), map[string]string{"role": r})
 		},
 	}
 }
@@ -89,7 +88,7 @@ func userDelete(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return sendUser(cmd, c, "DELETE", userPath(args[0]), nil)
+			return sendAndPrint(cmd, c, "DELETE", userPath(args[0]), nil)
 		},
 	}
 }
@@ -118,22 +117,6 @@ func userList(c *client) *cobra.Command {
 }
 
 func userPath(name string) string { return "/users/" + url.PathEscape(name) }
-
-func sendUser(cmd *cobra.Command, c *client, method, path string, doc map[string]string) error {
-	var body []byte
-	if doc != nil {
-		var err error
-		if body, err = json.Marshal(doc); err != nil {
-			return err
-		}
-	}
-	var res Status
-	if err := c.do(cmd.Context(), method, path, body, &res); err != nil {
-		return err
-	}
-	res.print(cmd.OutOrStdout())
-	return nil
-}
 
 // newPassword returns the given password if there is one. Otherwise it prompts twice without echo
 // at a terminal, or reads the first line of standard input.

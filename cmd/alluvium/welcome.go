@@ -74,8 +74,7 @@ func demoDashboard(ctx context.Context, api *client) error {
 		return errors.New("missing example " + webTransactions)
 	}
 	err = api.do(ctx, http.MethodPut, "/v1/dashboards/"+webTransactions+"?version=0", all[i].Dashboard, nil)
-	var refused *Error
-	if errors.As(err, &refused) && slices.Contains([]int{http.StatusConflict, http.StatusUnauthorized, http.StatusForbidden}, refused.Status) {
+	if hasStatus(err, http.StatusConflict) || hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden) {
 		return nil
 	}
 	return err

@@ -58,18 +58,18 @@ func noteWriter(cmd *cobra.Command) io.Writer {
 
 // A listing is tabular output. It prints as aligned columns under a header or, with --output json,
 // as an array of objects keyed by column name.
-type listing struct {
+type Listing struct {
 	columns []string
 	rows    [][]any
 }
 
 // newListing returns an empty listing. Column names are in snake_case.
-func newListing(columns ...string) *listing { return &listing{columns: columns} }
+func newListing(columns ...string) *Listing { return &Listing{columns: columns} }
 
 // add appends a row with one value per column.
-func (l *listing) add(values ...any) { l.rows = append(l.rows, values) }
+func (l *Listing) add(values ...any) { l.rows = append(l.rows, values) }
 
-func (l *listing) print(cmd *cobra.Command) error {
+func (l *Listing) print(cmd *cobra.Command) error {
 	if wantsJSON(cmd) {
 		return l.writeJSON(cmd.OutOrStdout())
 	}
@@ -87,7 +87,7 @@ func (l *listing) print(cmd *cobra.Command) error {
 	return w.Flush()
 }
 
-func (l *listing) writeJSON(w io.Writer) error {
+func (l *Listing) writeJSON(w io.Writer) error {
 	objects := make([]map[string]any, len(l.rows))
 	for i, row := range l.rows {
 		objects[i] = make(map[string]any, len(row))

@@ -1,14 +1,11 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -16,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 )
 
 // runCLI runs a command line in this process, without a terminal, and returns its standard output.
@@ -156,32 +153,17 @@ func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 	} {
 		line += " --controller " + addr
 		requests.Store(0)
-		if _, err := runCLI(t, line); !errors.Is(err, errConfirmationRequired) || requests.Load() > 0 {
+		if _, err := runCLI(t, line); !errors.Is(err, cli.ErrConfirmationRequired) || requests.Load() > 0 {
 			t.Errorf("%s: error %v after %d requests", line, err, requests.Load())
 		}
-		if _, err := runCLI(t, line+" --yes"); errors.Is(err, errConfirmationRequired) {
+		if _, err := runCLI(t, line+" --yes"); errors.Is(err, cli.ErrConfirmationRequired) {
 			t.Errorf("%s --yes: %v", line, err)
 		}
 	}
 	for _, line := range []string{"controller recover", "controller recover-quorum"} {
-		if _, err := runCLI(t, line); !errors.Is(err, errConfirmationRequired) {
+		if _, err := runCLI(t, line); !errors.Is(err, cli.ErrConfirmationRequired) {
 			t.Errorf("%s: error %v", line, err)
 		}
-	}
-}
-
-func TestPrompt(t *testing.T) {
-	for answer, want := range map[string]error{"y\n": nil, "YES\n": nil, "\n": errNotConfirmed, "n\n": errNotConfirmed, "": errNotConfirmed} {
-		if err := prompt(t.Context(), strings.NewReader(answer), io.Discard, "delete it"); !errors.Is(err, want) {
-			t.Errorf("answer %q: got %v, want %v", answer, err, want)
-		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	blocked, w := io.Pipe()
-	defer w.Close()
-	if err := prompt(ctx, blocked, io.Discard, "delete it"); !errors.Is(err, context.Canceled) {
-		t.Errorf("interrupted prompt: %v", err)
 	}
 }
 
@@ -206,28 +188,6 @@ func TestRenamedFlagKeepsOldName(t *testing.T) {
 	for flags, want := range map[string]string{"--copies 5": "5 replicas", "--replicas 5": "5 replicas", "": "7 replicas"} {
 		if out, err := runCLI(t, size+flags); err != nil || !strings.Contains(out, want) {
 			t.Errorf("%q: error %v, output\n%s", flags, err, out)
-		}
-	}
-}
-
-func TestSpoolStdin(t *testing.T) {
-	for _, c := range []struct {
-		input  string
-		format file.Format
-		name   string // "" if the input is rejected
-	}{
-		{"a,b\n1,2\n", "", "stdin.csv"}, {"\n {\"a\":1}", "", "stdin.json"}, {"PAR1", "", "stdin.parquet"}, {"Obj\x01", "", "stdin.avro"},
-		{"[a],b\n", file.CSV, "stdin.csv"}, {"\x1f\x8b", file.JSON, "stdin.json"}, {"\x1f\x8b", "", ""}, {"", "", ""},
-	} {
-		path, err := spoolStdin(t.Context(), strings.NewReader(c.input), t.TempDir(), c.format)
-		if c.name == "" {
-			if err == nil {
-				t.Errorf("%q was accepted", c.input)
-			}
-			continue
-		}
-		if got, _ := os.ReadFile(path); err != nil || filepath.Base(path) != c.name || string(got) != c.input {
-			t.Errorf("%q: error %v, file %s with %q", c.input, err, path, got)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
@@ -48,8 +48,8 @@ func TestStandaloneWithDemo(t *testing.T) {
 		if in.rowsOf("(SELECT price AS id FROM web_transactions) t") == 0 {
 			return errors.New("web_transactions has no rows")
 		}
-		api := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
-		return api.do(t.Context(), "GET", "/v1/dashboards/web-transactions", nil, nil)
+		api := &rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "admin", Password: testPassword}
+		return api.Do(t.Context(), "GET", "/v1/dashboards/web-transactions", nil, nil)
 	})
 	if err := errors.Join(in.proc.Process.Signal(syscall.SIGTERM), in.proc.Wait()); err != nil {
 		t.Fatal(err)
@@ -57,38 +57,4 @@ func TestStandaloneWithDemo(t *testing.T) {
 	if !strings.Contains(in.log.String(), "ingesting a stream of orders into the table web_transactions") {
 		t.Error("the process printed no welcome message")
 	}
-}
-
-func TestTableNameOf(t *testing.T) {
-	f := func(from, want string) {
-		t.Helper()
-		if got := tableNameOf(from); got != want {
-			t.Errorf("%s: %s, want %s", from, got, want)
-		}
-	}
-	f("data/Orders 2024.csv.gz", "orders_2024")
-	f("s3://b/day=1/", "day_1")
-	f("kafka://h:9092/shop.orders", "shop_orders")
-	f("2024.csv", "t_2024")
-	f("trips/*", "trips")
-}
-
-func TestTableSuggest(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "orders.json")
-	if err := os.WriteFile(path, []byte(`{"id": 1, "at": "2026-01-02T03:04:05"}`+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	f := func(want string, args ...string) {
-		t.Helper()
-		var out strings.Builder
-		cmd := newRoot()
-		cmd.SetOut(&out)
-		cmd.SetErr(io.Discard)
-		cmd.SetArgs(append([]string{"table", "suggest", path}, args...))
-		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), want) {
-			t.Errorf("%v: %v, without %q:\n%s", args, err, want, out.String())
-		}
-	}
-	f(`"schemaName": "orders"`)
-	f("CREATE TABLE o (\n  id bigint,\n  at timestamp without time zone\n) WITH (\n  sorted_by = 'at',\n  time_column = 'at'\n);\n", "--table", "o", "--sql")
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // commandGroups are the sections of the top-level help, in order.
@@ -85,32 +84,4 @@ func rejectUnknownSubcommands(root *cobra.Command) {
 			return usageError(cmd, err)
 		}
 	})
-}
-
-// hiddenAlias turns a second instance of a renamed command into an alias under its old name.
-// Cobra's own aliases would appear in the help.
-func hiddenAlias(oldName string, cmd *cobra.Command) *cobra.Command {
-	cmd.Use, cmd.Hidden = oldName+strings.TrimPrefix(cmd.Use, cmd.Name()), true
-	return cmd
-}
-
-// addFlagAlias keeps the old name of a renamed flag working on the command line, in the
-// environment and in config files.
-func addFlagAlias(flags *pflag.FlagSet, oldName, name string) {
-	f := flags.Lookup(name)
-	flags.AddFlag(&pflag.Flag{Name: oldName, Usage: "alias of --" + name, Hidden: true, Value: aliasValue{f.Value, f}})
-}
-
-// aliasValue forwards to the flag target, unless target is already set under its own name.
-type aliasValue struct {
-	pflag.Value
-	target *pflag.Flag
-}
-
-func (v aliasValue) Set(value string) error {
-	if v.target.Changed {
-		return nil
-	}
-	v.target.Changed = true
-	return v.Value.Set(value)
 }

@@ -13,30 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestRolesOfPinotUsers(t *testing.T) {
-	f := func(components, want string) {
-		t.Helper()
-		var users map[string]*pinotUser
-		if err := json.Unmarshal([]byte(components), &users); err != nil {
-			t.Fatal(err)
-		}
-		doc, words := roleOf(users, physicalTables{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
-		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "administrator") {
-			t.Errorf("%s: %s, %s; want %s", components, words, text, want)
-		}
-	}
-	f(`{"CONTROLLER": {"role": "ADMIN"}}`, "administrator")
-	f(`{"CONTROLLER": {"role": "ADMIN", "tables": ["a"]}}`, "can read a")
-	f(`{"BROKER": {"role": "ADMIN"}}`, "can read all tables")
-	f(`{"BROKER": {"tables": ["b_REALTIME", "gone"]}, "CONTROLLER": {"role": "USER"}}`, "can read b")
-	f(`{"BROKER": {"tables": ["gone"]}}`, "can read no tables")
-	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "can read a, ac, c")
-	f(`{"BROKER": {"tables": ["ac"]}}`, "can read no tables")
-	f(`{"BROKER": {"component": "BROKER", "permissions": ["CREATE"]}}`, "can read all tables")
-	f(`{"CONTROLLER": {"permissions": ["CREATE"]}}`, "can read no tables")
-	f(`{"SERVER": {"role": "ADMIN"}}`, "can read no tables")
-}
-
 func postAs(t *testing.T, user, password, url string, doc any) (status int, answer []byte) {
 	t.Helper()
 	body, _ := json.Marshal(doc)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -75,7 +77,7 @@ func TestIngestReportsSkippedInput(t *testing.T) {
 	dir := in.files("f", 1, 10, 0)
 	in.write("f/extra.json", []byte(`{"id":11,"city":"x","discount":5}`))
 	in.write("f/notes.txt", []byte("hello"))
-	in.run(in.ingest(dir), ExitSkipped, "loaded 11 rows", `skipped: .*notes.txt`, `skipped: column "discount"`, "--lenient")
+	in.run(in.ingest(dir), loadcmd.ExitSkipped, "loaded 11 rows", `skipped: .*notes.txt`, `skipped: column "discount"`, "--lenient")
 	in.count(11)
 	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `skipped: column "discount"`)
 }
@@ -91,12 +93,12 @@ func TestIngestSkipsInvalidRows(t *testing.T) {
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
 	in.write("f/b.csv", []byte("id,price\n4,1e505\n,1\n5,1\n"))
-	in.run(in.ingest(dir), ExitSkipped, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
+	in.run(in.ingest(dir), loadcmd.ExitSkipped, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
 	in.run(in.ingest("--replace", "--yes", beyond), 1, "no row matches the table", "nothing was published")
 	in.count(202)
-	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), ExitSkipped, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
+	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), loadcmd.ExitSkipped, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)
 }
 
@@ -109,8 +111,8 @@ func TestIngestChecksSchemaAndConfig(t *testing.T) {
 	const columns = `{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT"}],
 		"dateTimeFieldSpecs":[{"name":"ts","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`
 	const offline = `{"tableName":"orders","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"}}`
-	c := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
-	call := func(method, path, body string) error { return c.do(t.Context(), method, path, []byte(body), nil) }
+	c := &rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "admin", Password: testPassword}
+	call := func(method, path, body string) error { return c.Do(t.Context(), method, path, []byte(body), nil) }
 	if err := call("POST", "/tableConfigs?validationTypesToSkip=ALL", `{"tableName":"orders","schema":`+columns+`,"realtime":{"tableName":"orders",
 		"tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 		"stream.kafka.topic.name":"orders","stream.kafka.broker.list":"127.0.0.1:1"}}}}`); err != nil {

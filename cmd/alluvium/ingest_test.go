@@ -26,7 +26,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -110,15 +112,15 @@ func (in *installation) start(flags ...string) {
 	in.proc = proc
 	for _, flag := range []string{"controller-addr", "broker-addr", "server-http-addr"} {
 		testutil.Eventually(in.t, func() error {
-			return CheckHealth(in.t.Context(), httpClient, "http://"+in.addrs[flag]+"/health/readiness")
+			return rest.CheckHealth(in.t.Context(), httpClient, "http://"+in.addrs[flag]+"/health/readiness")
 		})
 	}
 	// A server is ready before it has registered, and until then no table can be created.
-	api := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	api := &rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "admin", Password: testPassword}
 	api.HTTP.Transport = httpClient.Transport
 	testutil.Eventually(in.t, func() error {
 		var list struct{ Instances []string }
-		err := api.do(in.t.Context(), "GET", "/instances", nil, &list)
+		err := api.Do(in.t.Context(), "GET", "/instances", nil, &list)
 		if err == nil && !strings.Contains(fmt.Sprint(list.Instances), "Server_") {
 			err = fmt.Errorf("no server among the instances %v", list.Instances)
 		}
@@ -356,7 +358,7 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 			filepath.Join(in.dir, "a.csv"), filepath.Join(in.dir, "b.jsonl")}, args...)...)
 	}
 	in.run(load("--replace", "--yes"), 1, "--replace does not apply")
-	in.run(load("--message", "it's a file"), ExitSkipped, "committed 3 rows as commit 1, ", "skipped: .*other")
+	in.run(load("--message", "it's a file"), loadcmd.ExitSkipped, "committed 3 rows as commit 1, ", "skipped: .*other")
 	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
@@ -459,9 +461,9 @@ func TestIngestOfAChangedTable(t *testing.T) {
 // putTable changes the config of the table, and the file that ingest passes as --table-config.
 func (in *installation) putTable(config string) {
 	in.t.Helper()
-	c := &client{Address: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	c := &rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "admin", Password: testPassword}
 	in.write("table.json", []byte(config))
-	if err := c.do(in.t.Context(), "PUT", "/tables/orders", []byte(config), nil); err != nil {
+	if err := c.Do(in.t.Context(), "PUT", "/tables/orders", []byte(config), nil); err != nil {
 		in.t.Fatal(err)
 	}
 }

@@ -11,10 +11,18 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	_ "time/tzdata" // zones work where the system has no database of them
+	_ "time/tzdata"
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/kubecmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/pinotcmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/privacycmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
@@ -27,20 +35,14 @@ func main() {
 	cmd.InitDefaultCompletionCmd() // Cobra would add it too late for the next call.
 	rejectUnknownSubcommands(cmd)
 	if err := cmd.ExecuteContext(ctx); err != nil {
-		var quiet *exitError
+		var quiet *cli.ExitError
 		if errors.As(err, &quiet) {
-			os.Exit(quiet.code)
+			os.Exit(quiet.Code)
 		}
 		fmt.Fprintln(os.Stderr, "alluvium:", err)
 		os.Exit(1)
 	}
 }
-
-// ExitError makes the process exit with Code without printing a message. A command returns it after
-// it has reported the outcome itself.
-type exitError struct{ code int }
-
-func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -64,10 +66,10 @@ func newRoot() *cobra.Command {
 	root.PersistentFlags().String("config", "", "YAML file of settings, keyed by flag name")
 	root.PersistentFlags().String("simd", "auto", "highest SIMD level to use: auto, off, avx2 or avx512")
 	root.AddCommand(newStandalone(), newController(), newBroker(), newServer(), newMinion(), newRestore(), newEmergency(), newVersion())
-	root.AddCommand(Commands(newTableSuggest())...)
+	root.AddCommand(admincmd.Commands(loadcmd.NewTableSuggest())...)
 	root.AddCommand(
-		newSQL(), newIngest(), newSegment(), newImport(), newCompare(),
-		newPrivacy(), newPreStop(), newRollout(), newDemo(prepareDemoNode),
+		sqlcmd.NewSQL(), loadcmd.NewIngest(), loadcmd.NewSegment(), pinotcmd.NewImport(), pinotcmd.NewCompare(),
+		privacycmd.NewPrivacy(), kubecmd.NewPreStop(), kubecmd.NewRollout(), democmd.NewDemo(prepareDemoNode),
 	)
 	root.SetVersionTemplate("alluvium {{.Version}}\n")
 	applyConventions(root)

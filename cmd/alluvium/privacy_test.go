@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -23,7 +24,7 @@ import (
 type shop struct {
 	*installation
 	conn  *pgx.Conn
-	api   *client
+	api   *rest.Client
 	topic *kgo.Client
 }
 
@@ -92,7 +93,7 @@ func (s *shop) privacy(code int, want string, args ...string) string {
 
 func openShop(t *testing.T) *shop {
 	s := &shop{installation: install(t)}
-	s.api = &client{Address: "http://" + s.addrs["controller-addr"], user: "admin", password: testPassword}
+	s.api = &rest.Client{Address: "http://" + s.addrs["controller-addr"], User: "admin", Password: testPassword}
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "clicks"))
 	s.must(err)
 	t.Cleanup(kafka.Close)
@@ -104,7 +105,7 @@ func openShop(t *testing.T) *shop {
 		return fmt.Sprint(err)
 	})
 	t.Cleanup(func() { s.conn.Close(t.Context()) })
-	s.must(s.api.do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"1s"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"1s"}`), nil))
 	const hashed = `config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"email","treatment":"HASH","key":"${env:PRIVACY_KEY}"},
 		{"columnName":"zip","treatment":"TRUNCATE","length":2}]}}'`
 	s.exec(`CREATE TABLE clicks (customer bigint, email text, zip text, page text) WITH (stream = kafka, stream.topic = 'clicks',
@@ -134,8 +135,8 @@ func TestPrivacy(t *testing.T) {
 
 	s.exec(`CREATE MATERIALIZED VIEW seen AS SELECT customer, page FROM clicks`,
 		`CREATE MATERIALIZED VIEW counted AS SELECT page, count(*) AS n FROM clicks GROUP BY page`)
-	s.must(s.api.do(t.Context(), "POST", "/v1/tables/clicks/backup", []byte(`{"name":"monday"}`), nil))
-	s.must(s.api.do(t.Context(), "POST", "/v1/tables/clicks/clone", []byte(`{"name":"twin"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/v1/tables/clicks/backup", []byte(`{"name":"monday"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/v1/tables/clicks/clone", []byte(`{"name":"twin"}`), nil))
 	s.expect("SELECT count(*) FROM twin", "2")
 	if clear, page := s.filesWith("@example.org"), s.filesWith(annsPage); clear != "" || page == "" {
 		t.Fatalf("addresses are in %q, her page in %q", clear, page)
@@ -169,18 +170,10 @@ func TestPrivacy(t *testing.T) {
 	// Replay the stream from the start, with one more record of the erased person.
 	before := s.query("SELECT _segment FROM clicks")
 	s.produce(`{"customer":6,"email":"ann@example.org","page":"/again"}`)
-	s.must(s.api.do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
+	s.must(s.api.Do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
 	s.until("rewinding", "<nil>", func() string {
-		return fmt.Sprint(s.api.do(t.Context(), "POST", "/tables/clicks/resumeConsumption?consumeFrom=smallest", nil, nil))
+		return fmt.Sprint(s.api.Do(t.Context(), "POST", "/tables/clicks/resumeConsumption?consumeFrom=smallest", nil, nil))
 	})
 	s.produce(`{"customer":7,"page":"/last"}`)
 	s.expect("SELECT string_agg(page, ' ' ORDER BY page) FROM clicks WHERE NOT EXISTS (SELECT FROM clicks WHERE _segment = '"+before+"')", "/ /last")
-}
-
-// Views are listed after the views that they read. Unrelated views are omitted.
-func TestDependentViews(t *testing.T) {
-	rows := [][3]string{{"a", "other", "true"}, {"a", "b", "true"}, {"b", "c", "false"}, {"c", "people", "true"}, {"d", "other", "true"}}
-	if got := fmt.Sprint(dependentViews(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {
-		t.Error(got)
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -44,7 +45,7 @@ from the other controllers when it starts.`,
 	}
 	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "data directory of the stopped process")
 	addEncryptionFlags(cmd, &cfg.Encryption)
-	return destructive("discard all changes to the cluster state after the damaged log entry", cmd)
+	return cli.Destructive("discard all changes to the cluster state after the damaged log entry", cmd)
 }
 
 func printRecovery(cmd *cobra.Command, rec *raft.Recovery) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -60,7 +61,7 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 	settings.SecretVar(fs, &cfg.Secret, "cluster-secret", "the cluster secret, which decrypts the credentials in the deep store")
 	addEncryptionFlags(cmd, &cfg.Encryption)
 	addAcceptClearFlag(cmd, &cfg.Encryption)
-	return destructive("make this the only controller of the cluster and discard all changes after the recovery point", cmd)
+	return cli.Destructive("make this the only controller of the cluster and discard all changes after the recovery point", cmd)
 }
 
 func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun bool) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/node"
@@ -47,7 +48,7 @@ func startReferenceNode(t *testing.T) *node.Node {
 	}
 	t.Cleanup(n.Close)
 	testutil.Eventually(t, func() error {
-		return CheckHealth(t.Context(), httpClient, "http://"+n.Addr("broker-addr")+"/health/readiness")
+		return rest.CheckHealth(t.Context(), httpClient, "http://"+n.Addr("broker-addr")+"/health/readiness")
 	})
 	runExample(t, n, reference.SampleData)
 	return n

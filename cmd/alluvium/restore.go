@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/settings"
@@ -85,20 +86,6 @@ func newStateImport() *cobra.Command {
 	return cmd
 }
 
-func newStateExport() *cobra.Command {
-	c := &client{}
-	var secrets bool
-	cmd := &cobra.Command{
-		Use: "export", Short: "Export the cluster state as JSON Lines", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.download(cmd.Context(), "POST", fmt.Sprintf("/v1/state/export?secrets=%v", secrets), cmd.OutOrStdout())
-		},
-	}
-	addClientFlags(cmd, c)
-	cmd.Flags().BoolVar(&secrets, "secrets", false, "include stream credentials and password verifiers")
-	return cmd
-}
-
 // exitRowsMissing is the exit status of a restore that succeeded but lacks committed rows.
 const exitRowsMissing = 2
 
@@ -109,7 +96,7 @@ func checkComplete(stderr io.Writer, f *controller.Founding) error {
 		return nil
 	}
 	fmt.Fprintf(stderr, "alluvium: restore is incomplete: the deep store lacks %s\n", countOf(rows, "committed row"))
-	return &exitError{code: exitRowsMissing}
+	return &cli.ExitError{Code: exitRowsMissing}
 }
 
 func printRestoreReport(out io.Writer, f *controller.Founding, dir string, dry bool) {
@@ -163,5 +150,5 @@ func countOf(n uint64, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return FormatCount(int64(n)) + " " + noun
+	return cli.FormatCount(int64(n)) + " " + noun
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller"
 )
 
@@ -23,7 +24,7 @@ func TestRestoreReport(t *testing.T) {
 		if got := out.String(); !strings.Contains(got, "2026-03-01T12:00:05Z") || strings.Contains(got, "MISSING") != incomplete {
 			t.Errorf("%s: got output %q", name, got)
 		}
-		var exit *exitError
+		var exit *cli.ExitError
 		if err := checkComplete(io.Discard, f); errors.As(err, &exit) != incomplete {
 			t.Errorf("%s: got error %v", name, err)
 		}

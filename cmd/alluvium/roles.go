@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/node"
@@ -154,7 +156,7 @@ func newStandalone() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standalone", Short: "Run a controller, broker, server and minion in one process", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.run(cmd, startStandalone(cmd.OutOrStdout(), live))
+			return f.run(cmd, democmd.StartStandalone(cmd.OutOrStdout(), live))
 		},
 	}
 	f.standalone(cmd)
@@ -180,7 +182,7 @@ func newController() *cobra.Command {
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion that holds no data after this long without a heartbeat (default: never)")
 	cmd.AddCommand(newRecover(), newRecoverQuorum())
 	cmd.AddCommand(newStateImport())
-	AddControllerCommands(cmd)
+	admincmd.AddControllerCommands(cmd)
 	return cmd
 }
 

@@ -1,0 +1,115 @@
+package rest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+func serve(t *testing.T, handler http.HandlerFunc) string {
+	srv := httptest.NewServer(handler)
+	t.Cleanup(srv.Close)
+	return srv.URL
+}
+
+func TestNodeURL(t *testing.T) {
+	for _, c := range [][2]string{
+		{NodeURL("db:9000", nil), "http://db:9000"},
+		{NodeURL("db:9000", &Credentials{CA: "ca.crt"}), "https://db:9000"},
+		{NodeURL("https://db/", nil), "https://db"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %s, want %s", c[0], c[1])
+		}
+	}
+}
+
+func TestAuthorization(t *testing.T) {
+	address := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		got := r.Header.Get("Authorization")
+		if _, password, ok := r.BasicAuth(); ok {
+			got = password
+		}
+		json.NewEncoder(w).Encode(got)
+	})
+	check := func(c *Client, want string) {
+		t.Helper()
+		c.Address = address
+		var got string
+		if err := c.Do(t.Context(), "GET", "/", nil, &got); err != nil || got != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(path, []byte("from file\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD_FILE", path)
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", "")
+	check(&Client{}, "from file")
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", "from environment")
+	check(&Client{}, "from environment")
+	check(&Client{Credentials: &Credentials{Token: "t"}}, "Bearer t")
+	check(&Client{Credentials: &Credentials{Token: "t"}, Password: "explicit"}, "explicit")
+	check(&Client{External: true}, "")
+	check(&Client{External: true, Authorization: "Bearer pinot"}, "Bearer pinot")
+}
+
+func TestRequests(t *testing.T) {
+	// The server echoes each request as its error message.
+	c := &Client{Address: serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.WriteHeader(http.StatusConflict)
+		json.NewEncoder(w).Encode(map[string]string{"error": fmt.Sprintf("%s %s %s", r.Method, r.RequestURI, body)})
+	})}
+	ctx, errOf := t.Context(), func(_ any, err error) error { return err }
+	for _, r := range []struct {
+		err  error
+		want string
+	}{
+		{errOf(c.Jobs(ctx, "a b", "purge")), "GET /v1/jobs?kind=purge&table=a+b "},
+		{errOf(c.Task(ctx, "7")), "GET /v1/jobs/7/pieces "},
+		{errOf(c.RunTask(ctx, "T", "t", nil, true)), `POST /v1/tasks {"dryRun":true,"settings":null,"table":"t","type":"T"}`},
+		{errOf(c.Purge(ctx, "a/b", "x", true)), `POST /v1/tables/a%2Fb/purge {"dryRun":true,"where":"x"}`},
+		{errOf(c.PurgeForErasure(ctx, "t", "x", true)), `POST /v1/tables/t/purge {"keptOut":true,"where":"x"}`},
+		{errOf(c.SeekTable(ctx, "t", "largest", []uint{3}, true)), `POST /v1/tables/t/offsets?dryRun=true {"partitions":[3],"to":"largest"}`},
+		{errOf(c.Apply(ctx, nil, ApplyOptions{Prune: true})), `POST /v1/apply?dryRun=false&prune=true&force=false {"documents":null}`},
+		{errOf(Query[any](ctx, c, "SELECT 1")), `POST /sql {"sql":"SELECT 1"}`},
+	} {
+		if !HasStatus(r.err, http.StatusConflict) || r.err.Error() != r.want {
+			t.Errorf("got %v, want %s", r.err, r.want)
+		}
+	}
+}
+
+func TestLoadClientRetries(t *testing.T) {
+	respond := func(status int) string {
+		return serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"id":7}`, status) })
+	}
+	up, down, denied := respond(http.StatusOK), respond(http.StatusServiceUnavailable), respond(http.StatusForbidden)
+	begin := func(addresses string, timeout time.Duration) (id uint64, retries int, err error) {
+		l, err := NewLoadClient(&Client{Address: addresses})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.RetryTimeout, l.OnRetry = timeout, func(error) { retries++ }
+		load, err := l.Begin(t.Context(), "t", LoadRequest{})
+		return load.ID, retries, err
+	}
+	if id, retries, err := begin(down+","+up, time.Minute); id != 7 || retries != 1 || err != nil {
+		t.Errorf("failover: load %d after %d retries, error %v", id, retries, err)
+	}
+	if _, retries, err := begin(denied+","+up, time.Minute); retries != 0 || !HasStatus(err, http.StatusForbidden) {
+		t.Errorf("permanent error: %v after %d retries", err, retries)
+	}
+	if _, _, err := begin(down, 0); !errors.As(err, new(*UnavailableError)) {
+		t.Errorf("timeout: %v", err)
+	}
+}

@@ -1,0 +1,64 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+)
+
+// Jobs lists jobs, newest first. An empty table or kind matches all jobs.
+func (c *Client) Jobs(ctx context.Context, table, kind string) ([]Job, error) {
+	var res struct{ Jobs []Job }
+	err := c.Do(ctx, "GET", "/v1/jobs?"+url.Values{"table": {table}, "kind": {kind}}.Encode(), nil, &res)
+	return res.Jobs, err
+}
+
+// RunTask plans a background task and, unless dryRun is set, starts it. The settings override those
+// in the table config.
+func (c *Client) RunTask(ctx context.Context, taskType, table string, settings map[string]string, dryRun bool) (res Task, err error) {
+	err = c.Call(ctx, "POST", "/v1/tasks", map[string]any{"type": taskType, "table": table, "settings": settings, "dryRun": dryRun}, &res)
+	return res, err
+}
+
+// Task returns the task that a job runs.
+func (c *Client) Task(ctx context.Context, jobID string) (res Task, err error) {
+	err = c.Do(ctx, "GET", "/v1/jobs/"+url.PathEscape(jobID)+"/pieces", nil, &res)
+	return res, err
+}
+
+// Job is a long-running operation of the controller. Created and Finished are in Unix milliseconds,
+// and Finished is 0 until the job ends. The format of Progress depends on Kind.
+type Job struct {
+	ID       string          `json:"id"`
+	Kind     string          `json:"kind"`
+	Subject  string          `json:"subject"`
+	Status   string          `json:"status"`
+	Owner    string          `json:"owner"`
+	Done     uint64          `json:"done"`
+	Total    uint64          `json:"total"`
+	Error    string          `json:"error"`
+	Created  int64           `json:"createdMillis"`
+	Finished int64           `json:"finishedMillis"`
+	Progress json.RawMessage `json:"progress"`
+}
+
+// Subtask is a unit of work of a background task. Replaces names its input segments. State may be
+// nil.
+type Subtask struct {
+	Replaces []string `json:"replaces"`
+	Rows     uint64   `json:"rows"`
+	Bytes    uint64   `json:"bytes"`
+	Note     string   `json:"note"`
+	State    *struct {
+		Status   string          `json:"status"`
+		Attempts int             `json:"attempts"`
+		Worker   string          `json:"worker"`
+		Error    string          `json:"error"`
+		Result   json.RawMessage `json:"result"`
+	} `json:"state"`
+}
+
+type Task struct {
+	Job      *Job      `json:"job"`
+	Subtasks []Subtask `json:"pieces"`
+}

@@ -1,0 +1,227 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// LoadClient calls the controller's batch load API. Its requests are idempotent, so after a
+// transient error it retries with exponential backoff, rotating through Addresses, until
+// RetryTimeout has passed. It is not safe for concurrent use.
+type LoadClient struct {
+	client       Client
+	Addresses    []string
+	RetryTimeout time.Duration
+	OnRetry      func(error) // called before each retry; must not be nil
+}
+
+// NewLoadClient returns a client with the credentials of c. c.Address may list several controllers,
+// separated by commas.
+func NewLoadClient(c *Client) (*LoadClient, error) {
+	l := &LoadClient{client: Client{User: c.User, Password: c.Password}, RetryTimeout: initialRetryTimeout, OnRetry: func(error) {}}
+	l.client.SetCredentials(c.Credentials)
+	for _, base := range strings.Split(c.Address, ",") {
+		u, err := url.Parse(NodeURL(base, c.Credentials))
+		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			return nil, fmt.Errorf("--controller: %q is not a valid address; use host:port or a URL such as http://host:9000", base)
+		}
+		l.Addresses = append(l.Addresses, strings.TrimSuffix(u.String(), "/"))
+	}
+	return l, nil // no HTTP timeout, because uploads can take arbitrarily long
+}
+
+// initialRetryTimeout is short so that a wrong address fails quickly. Callers raise RetryTimeout
+// once a load has begun.
+const initialRetryTimeout = 5 * time.Second
+
+const (
+	minBackoff = 200 * time.Millisecond
+	maxBackoff = 5 * time.Second
+)
+
+// Login returns the user, the password and the credentials, which may be nil, that requests use.
+func (l *LoadClient) Login() (user, password string, creds *Credentials) {
+	return l.client.User, l.client.Password, l.client.Credentials
+}
+
+// retry calls f until it succeeds, fails permanently or RetryTimeout has passed.
+func (l *LoadClient) retry(ctx context.Context, f func() error) error {
+	end := time.Now().Add(l.RetryTimeout)
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		err := f()
+		switch {
+		case err == nil || ctx.Err() != nil || !IsTransient(err):
+			return err
+		case time.Now().After(end):
+			return &UnavailableError{err}
+		}
+		l.OnRetry(err)
+		l.Addresses = append(l.Addresses[1:], l.Addresses[0])
+		select {
+		case <-time.After(backoff):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Call is Client.Call with retries.
+func (l *LoadClient) Call(ctx context.Context, method, path string, body, out any) error {
+	return l.retry(ctx, func() error {
+		l.client.Address = l.Addresses[0]
+		return l.client.Call(ctx, method, path, body, out)
+	})
+}
+
+// Table returns the definition of a table, including its column IDs.
+func (l *LoadClient) Table(ctx context.Context, name string) (*schema.Table, error) {
+	var raw json.RawMessage
+	if err := l.Call(ctx, "GET", TablePath(name)+"/definition", nil, &raw); err != nil {
+		return nil, err
+	}
+	msg := &pb.Table{}
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, msg); err != nil {
+		return nil, fmt.Errorf("invalid definition of table %q: %w", name, err)
+	}
+	return api.DecodeTable(msg)
+}
+
+// CreateOffline creates a schema and its OFFLINE table, and returns the controller's warnings.
+func (l *LoadClient) CreateOffline(ctx context.Context, name string, schemaJSON, tableJSON json.RawMessage) ([]string, error) {
+	var res Status
+	body := map[string]any{"tableName": name, "schema": schemaJSON, "offline": tableJSON}
+	err := l.Call(ctx, "POST", "/tableConfigs", body, &res)
+	return res.Warnings, err
+}
+
+// LoadRequest begins a batch load. Key is its idempotency key. Mode is append, replace or
+// replace-range; the last replaces the time range [From, To).
+type LoadRequest struct {
+	Key  string `json:"key"`
+	Mode string `json:"mode"`
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+
+	Files []string `json:"files"` // fingerprints of the input files
+	Again bool     `json:"again,omitempty"`
+}
+
+// FileStatuses gives the status of each requested file (new, loaded or changed), and the loads that
+// contain the loaded ones.
+type FileStatuses struct {
+	Files []string `json:"files"`
+	Loads []Load   `json:"loads"`
+}
+
+func (l *LoadClient) LoadedFiles(ctx context.Context, table string, files []string) (FileStatuses, error) {
+	var out FileStatuses
+	err := l.Call(ctx, "POST", TablePath(table)+"/loadedFiles", map[string]any{"files": files}, &out)
+	if err == nil && len(out.Files) != len(files) {
+		err = fmt.Errorf("the controller returned the status of only %d of %d files", len(out.Files), len(files))
+	}
+	return out, err
+}
+
+// Loads returns the loads of a table.
+func (l *LoadClient) Loads(ctx context.Context, table string) ([]Load, error) {
+	var out struct {
+		Loads []Load `json:"loads"`
+	}
+	err := l.Call(ctx, "GET", TablePath(table)+"/loads", nil, &out)
+	return out.Loads, err
+}
+
+// Load is the state of a batch load. Status is OPEN, COMMITTED or ABORTED.
+type Load struct {
+	ID       uint64 `json:"id"`
+	Status   string `json:"status"`
+	Mode     string `json:"mode"`
+	Segments uint64 `json:"segments"`
+	Rows     uint64 `json:"rows"`
+	Bytes    uint64 `json:"bytes"`
+	Replaced uint64 `json:"replaced"`
+	Version  uint32 `json:"tableVersion"`  // table version when the load began
+	Format   uint32 `json:"segmentFormat"` // 0 if the controller predates this field
+	Staged   []struct {
+		Name string `json:"name"`
+	} `json:"stagedSegments"`
+}
+
+func (l *LoadClient) Begin(ctx context.Context, table string, req LoadRequest) (Load, error) {
+	var st Load
+	err := l.Call(ctx, "POST", TablePath(table)+"/loads", req, &st)
+	return st, err
+}
+
+func loadPath(table string, id uint64) string {
+	return fmt.Sprintf("%s/loads/%d", TablePath(table), id)
+}
+
+// Stage uploads the segment file at path to an open load.
+func (l *LoadClient) Stage(ctx context.Context, table string, id uint64, name, path string, crc uint32) error {
+	to := fmt.Sprintf("%s/segments/%s?crc=%08x", loadPath(table, id), url.PathEscape(name), crc)
+	return l.retry(ctx, func() error { return l.put(ctx, l.Addresses[0]+to, path) })
+}
+
+func (l *LoadClient) put(ctx context.Context, url, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url, f)
+	if err != nil {
+		return err
+	}
+	req.ContentLength = st.Size()
+	if err := l.client.authenticate(req); err != nil {
+		return err
+	}
+	res, err := l.client.HTTP.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	raw, err := io.ReadAll(res.Body)
+	if err == nil && res.StatusCode >= 300 {
+		return NewError(res.StatusCode, raw)
+	}
+	return err
+}
+
+// Commit makes a load of the given number of segments visible. Each attempt waits up to 20 seconds
+// for the servers to load them, and RetryTimeout bounds the retries.
+func (l *LoadClient) Commit(ctx context.Context, table string, id uint64, segments int) (Load, error) {
+	var st Load
+	path := fmt.Sprintf("%s/commit?segments=%d&timeout=20s", loadPath(table, id), segments)
+	err := l.Call(ctx, "POST", path, nil, &st)
+	return st, err
+}
+
+// Abort discards a load and records why. It runs for up to 15 seconds even if ctx is canceled.
+func (l *LoadClient) Abort(ctx context.Context, table string, id uint64, why error) error {
+	const timeout = 15 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	const maxReasonBytes = 300
+	reason := why.Error()
+	reason = reason[:min(len(reason), maxReasonBytes)]
+	return l.Call(ctx, "DELETE", loadPath(table, id)+"?reason="+url.QueryEscape(strings.ToValidUTF8(reason, "")), nil, nil)
+}

@@ -1,0 +1,51 @@
+package admincmd
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+)
+
+// hiddenAlias turns a second instance of a renamed command into an alias under its old name.
+// Cobra's own aliases would appear in the help.
+func hiddenAlias(oldName string, cmd *cobra.Command) *cobra.Command {
+	cmd.Use, cmd.Hidden = oldName+strings.TrimPrefix(cmd.Use, cmd.Name()), true
+	return cmd
+}
+
+func post(cmd *cobra.Command, c *rest.Client, path, file string) error {
+	body, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	var res rest.Status
+	if err := c.Do(cmd.Context(), "POST", path, body, &res); err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	res.Print(cmd.OutOrStdout())
+	return nil
+}
+
+// sendAndPrint sends a request with an optional JSON body and prints the status in the response.
+func sendAndPrint(cmd *cobra.Command, c *rest.Client, method, path string, body any) error {
+	var res rest.Status
+	if err := c.Call(cmd.Context(), method, path, body, &res); err != nil {
+		return err
+	}
+	res.Print(cmd.OutOrStdout())
+	return nil
+}
+
+// Commands returns the top-level administration commands. tableSubcommands are added below
+// `alluvium table`.
+func Commands(tableSubcommands ...*cobra.Command) []*cobra.Command {
+	return []*cobra.Command{
+		newTable(tableSubcommands), newSchema(), newApply(), newBackup(), newClone(), newBranch(),
+		newHealth(), newInstance(), newTenant(), newRebalance(), newJob(), newTask(), newSize(),
+		newUser(), newToken(), newCerts(), newAudit(),
+	}
+}

@@ -1,0 +1,168 @@
+package admincmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+)
+
+// manifestRequest holds the flags of the backup, restore, clone and branch commands. Its exported
+// fields are the request body.
+type manifestRequest struct {
+	Name        string          `json:"name,omitempty"`
+	SealedOnly  bool            `json:"sealedOnly,omitempty"`
+	Paused      bool            `json:"paused,omitempty"`
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
+	WaitSeconds int             `json:"waitSeconds"`
+
+	client     rest.Client // not embedded, or its exported fields would become part of the body
+	wait       time.Duration
+	configFile string
+}
+
+func (m *manifestRequest) addFlags(cmd *cobra.Command, seals, makesTable bool) {
+	f := cmd.Flags()
+	f.DurationVar(&m.wait, "wait", 5*time.Minute, "maximum time to wait for the deep store and the servers")
+	if seals {
+		f.BoolVar(&m.SealedOnly, "sealed-only", false, "exclude consuming segments instead of sealing them first")
+	}
+	if makesTable {
+		f.StringVar(&m.configFile, "table-config", "", "table config file for the new table, to change its tenant, retention, indexes or secrets")
+	}
+}
+
+func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err error) {
+	if m.configFile != "" {
+		if m.TableConfig, err = os.ReadFile(m.configFile); err != nil {
+			return err
+		}
+	}
+	m.WaitSeconds, m.client.HTTP.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
+	body, err := json.Marshal(m)
+	if err != nil {
+		return fmt.Errorf("%s is not valid JSON: %w", m.configFile, err)
+	}
+	return m.client.Do(cmd.Context(), "POST", path, body, out)
+}
+
+// createTable creates a table from a manifest and prints a summary.
+func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
+	var res struct {
+		Table          string
+		Segments, Rows int64
+		Paused, Served bool
+		Warnings       []string
+	}
+	if err := m.post(cmd, path, &res); err != nil {
+		return err
+	}
+	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, cli.FormatCount(res.Rows), cli.FormatCount(res.Segments))
+	if res.Paused {
+		status += " Ingestion is paused until you resume it."
+	}
+	if !res.Served {
+		res.Warnings = append(res.Warnings, "servers are still loading the table; see system.segments for progress")
+	}
+	rest.Status{Status: status, Warnings: res.Warnings}.Print(cmd.OutOrStdout())
+	return nil
+}
+
+func newBackup() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "backup", Short: "Create, list, restore and delete table backups",
+		Long: `Create, list, restore and delete table backups.
+
+A backup is a manifest in the deep store that records a table's definition, segments and stream
+offsets. No data is copied. The segment files are retained until the backup is deleted, even if
+the table is dropped.`,
+	}
+	m := &manifestRequest{}
+	cli.AddClientFlags(cmd, &m.client)
+	cmd.AddCommand(backupCreate(m), cli.WithOutput(backupList(&m.client)), backupRestore(m), cli.Destructive("permanently delete backup $1", &cobra.Command{
+		Use: "delete BACKUP", Short: "Delete a backup and the files that only it references", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendAndPrint(cmd, &m.client, "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil)
+		},
+	}))
+	return cmd
+}
+
+func backupCreate(m *manifestRequest) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create TABLE [BACKUP]", Short: "Create a backup of a table", Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				m.Name = args[1]
+			}
+			var b rest.Backup
+			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, cli.FormatCount(b.Rows), b.Table, cli.FormatCount(b.Segments))
+			return nil
+		},
+	}
+	m.addFlags(cmd, true, false)
+	return cmd
+}
+
+func backupList(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List backups", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			backups, err := c.Backups(cmd.Context())
+			if err != nil {
+				return err
+			}
+			l := cli.NewListing("name", "table", "created", "user", "segments", "rows", "size")
+			for _, b := range backups {
+				l.Add(b.Name, b.Table, time.UnixMilli(b.CreatedMillis).UTC(), b.User, b.Segments, cli.RowCount(b.Rows), cli.ByteCount(b.Bytes))
+			}
+			return l.Print(cmd)
+		},
+	}
+}
+
+func backupRestore(m *manifestRequest) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from its offsets", Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				m.Name = args[1]
+			}
+			return m.createTable(cmd, "/v1/backups/"+url.PathEscape(args[0])+"/restore")
+		},
+	}
+	m.addFlags(cmd, false, true)
+	cmd.Flags().BoolVar(&m.Paused, "paused", false, "restore the table with ingestion paused")
+	return cmd
+}
+
+func newClone() *cobra.Command {
+	return copyCommand("clone", "Create a zero-copy clone of a table, with ingestion paused")
+}
+
+func newBranch() *cobra.Command {
+	return copyCommand("branch", "Create a zero-copy clone of a table that continues to ingest")
+}
+
+func copyCommand(verb, short string) *cobra.Command {
+	m := &manifestRequest{}
+	cmd := &cobra.Command{
+		Use: verb + " TABLE NEW", Short: short, Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			m.Name = args[1]
+			return m.createTable(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/"+verb)
+		},
+	}
+	cli.AddClientFlags(cmd, &m.client)
+	m.addFlags(cmd, true, true)
+	return cmd
+}

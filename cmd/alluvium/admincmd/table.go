@@ -1,0 +1,110 @@
+package admincmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+)
+
+func newTable(extra []*cobra.Command) *cobra.Command {
+	c := &rest.Client{}
+	cmd := &cobra.Command{Use: "table", Short: "Manage tables and their ingestion"}
+	cli.AddClientFlags(cmd, c)
+	cmd.AddCommand(extra...)
+	cmd.AddCommand(tableCreate(c), cli.WithOutput(tableList(c)), tableDescribe(c),
+		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
+		cli.WithOutput(tableVerify(c)), hiddenAlias("audit", cli.WithOutput(tableVerify(c))),
+		cli.Destructive("permanently delete table $1 and all of its data", tableDelete(c)),
+		cli.Destructive("permanently abandon the lost rows of segment $2 in table $1", tableGiveUp(c)))
+	return cmd
+}
+
+func tableCreate(c *rest.Client) *cobra.Command {
+	var schemaFile, tableFile string
+	cmd := &cobra.Command{
+		Use:   "create --schema FILE --table FILE",
+		Short: "Create a table from a Pinot schema and table config",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if schemaFile != "" {
+				if err := post(cmd, c, "/schemas", schemaFile); err != nil {
+					return err
+				}
+			}
+			return post(cmd, c, "/tables", tableFile)
+		},
+	}
+	cmd.Flags().StringVar(&schemaFile, "schema", "", "schema file; omit it if the schema already exists")
+	cmd.Flags().StringVar(&tableFile, "table", "", "table config file")
+	cmd.MarkFlagRequired("table")
+	return cmd
+}
+
+func tableList(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List tables with their type and size", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := c.Overview(cmd.Context())
+			if err != nil {
+				return err
+			}
+			l := cli.NewListing("name", "type", "segments", "rows", "size")
+			for _, t := range res.Tables {
+				l.Add(t.Name, t.Type, t.Segments, cli.RowCount(t.Rows), cli.ByteCount(t.Bytes))
+			}
+			return l.Print(cmd)
+		},
+	}
+}
+
+func tableDescribe(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "describe TABLE", Short: "Print the schema and config of a table", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := url.PathEscape(args[0])
+			doc := map[string]json.RawMessage{}
+			for key, path := range map[string]string{"schema": "/tables/" + name + "/schema", "config": "/tables/" + name} {
+				var raw json.RawMessage
+				if err := c.Do(cmd.Context(), "GET", path, nil, &raw); err != nil {
+					return err
+				}
+				doc[key] = raw
+			}
+			out, err := json.MarshalIndent(doc, "", "  ")
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), string(out))
+			return nil
+		},
+	}
+}
+
+func tableDelete(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete TABLE", Short: "Delete a table and all of its data", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendAndPrint(cmd, c, "DELETE", "/tables/"+url.PathEscape(args[0]), nil)
+		},
+	}
+}
+
+func tableGiveUp(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "give-up TABLE SEGMENT", Short: "Abandon a lost segment so that the table can be queried again",
+		Long: `Abandon a segment whose files are lost on every server and in the deep store, so that the table
+can be queried again. Query errors and the servers' /health endpoint name the segment.
+
+For a consuming segment, rows that a server still has are kept. The loss is recorded permanently
+in system.ingestion_gaps.`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendAndPrint(cmd, c, "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil)
+		},
+	}
+}

@@ -1,0 +1,27 @@
+package admincmd
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+)
+
+func TestTablePauseWaitsForConsumers(t *testing.T) {
+	var polls atomic.Int32
+	controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		segments := `["orders__0__0"]`
+		if r.URL.Path == "/tables/orders/pauseStatus" && polls.Add(1) > 1 {
+			segments = "[]"
+		}
+		io.WriteString(w, `{"pauseFlag": true, "consumingSegments": `+segments+"}")
+	}))
+	defer controller.Close()
+	cmd := newTable(nil)
+	cmd.SetOut(io.Discard)
+	cmd.SetArgs([]string{"pause", "orders", "--controller", controller.URL})
+	if err := cmd.ExecuteContext(t.Context()); err != nil || polls.Load() != 2 {
+		t.Errorf("returned after %d polls, want 2; error: %v", polls.Load(), err)
+	}
+}

@@ -1,0 +1,154 @@
+package admincmd
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/controller/ledger"
+)
+
+// tableVerify returns the command "table verify". For each partition, it checks the controller's
+// ledger and compares it with the number of rows that queries return.
+func tableVerify(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "verify TABLE", Short: "Verify that each stream record was ingested exactly once", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			// The ledger and the row counts come from different processes. A merge, retention or a
+			// restart between the two requests makes them disagree, so only a lasting result counts.
+			for attempt := 1; ; attempt++ {
+				var doc tableLedger
+				if err := c.Do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
+					return err
+				}
+				counted, err := countByPartition(cmd, c, args[0])
+				if err == nil {
+					err = doc.addStopped(cmd, c, args[0])
+				}
+				lacksRows := slices.ContainsFunc(doc.Partitions, func(p ledger.Partition) bool { return !doc.HidesRows && counted[p.Partition] < p.Rows })
+				switch {
+				case (err != nil || lacksRows) && attempt < verifyAttempts && cmd.Context().Err() == nil:
+					time.Sleep(verifyRetryDelay)
+				case err != nil:
+					return err
+				default:
+					return printVerification(cmd, doc.Partitions, counted, doc.HidesRows)
+				}
+			}
+		},
+	}
+}
+
+const (
+	verifyAttempts   = 5
+	verifyRetryDelay = time.Second
+)
+
+// tableLedger is the controller's ledger of a table.
+type tableLedger struct {
+	Partitions []ledger.Partition `json:"partitions"`
+	HidesRows  bool               `json:"hidesRows"`
+}
+
+// unchecked describes what the command does not verify.
+func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
+	if hidesRows {
+		return "not checked: row counts (queries exclude superseded rows), consuming segments, " +
+			"and file checksums (run alluvium segment verify)"
+	}
+	var consuming uint64
+	for _, p := range parts {
+		if n := counted[p.Partition]; n > p.Rows {
+			consuming += n - p.Rows
+		}
+	}
+	return fmt.Sprintf("not checked: %s rows in consuming segments, and file checksums (run alluvium segment verify)",
+		cli.FormatCount(int64(consuming)))
+}
+
+// countByPartition counts the rows of each partition. Rows loaded from files have no partition
+// and are excluded.
+func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uint32]uint64, error) {
+	rows, err := rest.Query[[2]uint64](cmd.Context(), c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
+		strings.ReplaceAll(table, `"`, `""`)))
+	if err != nil {
+		return nil, fmt.Errorf("could not count rows: %w", err)
+	}
+	out := map[uint32]uint64{}
+	for _, r := range rows {
+		out[uint32(r[0])] = r[1]
+	}
+	return out, nil
+}
+
+// addStopped reports a problem for each partition whose consumer has stopped. The ledger of such a
+// partition is consistent, but its later records are not ingested.
+func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table string) error {
+	rows, err := rest.Query[[2]any](cmd.Context(), c, fmt.Sprintf(
+		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
+		strings.ReplaceAll(table, "'", "''")))
+	if err != nil {
+		return fmt.Errorf("could not list stopped partitions: %w", err)
+	}
+	for _, r := range rows {
+		number, _ := r[0].(float64)
+		i := slices.IndexFunc(d.Partitions, func(p ledger.Partition) bool { return p.Partition == uint32(number) })
+		if i < 0 { // the stream of a table that SQL also writes to has no segments of its own
+			i, d.Partitions = len(d.Partitions), append(d.Partitions, ledger.Partition{Partition: uint32(number)})
+		}
+		p := &d.Partitions[i]
+		if !slices.ContainsFunc(p.Faults, func(f string) bool { return strings.HasPrefix(f, ledger.StoppedFault) }) {
+			p.Faults = append(p.Faults, fmt.Sprint(ledger.StoppedFault, r[1]))
+		}
+	}
+	return nil
+}
+
+// printVerification prints the results and fails if a partition has a fault or a gap. The rows
+// of consuming segments are counted but not in the ledger yet, so a partition
+// may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
+func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
+	l := cli.NewListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up", "gaps", "missing", "sealed_to", "counted_rows", "result")
+	bad := 0
+	var faults []string
+	for _, p := range parts {
+		list := p.Faults
+		if n := counted[p.Partition]; n < p.Rows && !hidesRows {
+			list = append(list, fmt.Sprintf("queries return %d rows, but the sealed segments contain %d", n, p.Rows))
+		}
+		result := "ok"
+		if len(list) > 0 {
+			result = "FAULT"
+		} else if p.Gaps > 0 {
+			result = "GAP"
+		}
+		if p.Gaps > 0 {
+			list = append(list, "records of the stream may be missing from the table; system.ingestion_gaps lists the gaps")
+		}
+		if len(list) > 0 {
+			bad++
+		}
+		for _, f := range list {
+			faults = append(faults, fmt.Sprintf("partition %d: %s", p.Partition, f))
+		}
+		l.Add(p.Partition, p.Segments, p.Rows, p.Records, p.Rejected, p.Purged, p.RolledUp,
+			p.Gaps, p.Missing, p.End, counted[p.Partition], result)
+	}
+	if err := l.Print(cmd); err != nil {
+		return err
+	}
+	for _, f := range faults {
+		fmt.Fprintln(cli.NoteWriter(cmd), f)
+	}
+	fmt.Fprintln(cli.NoteWriter(cmd), unchecked(parts, counted, hidesRows))
+	if bad > 0 {
+		return &cli.ExitError{Code: 1}
+	}
+	return nil
+}

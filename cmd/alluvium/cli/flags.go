@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/internal/settings"
+)
+
+// AddFlagAlias keeps the old name of a renamed flag working on the command line, in the
+// environment and in config files.
+func AddFlagAlias(flags *pflag.FlagSet, oldName, name string) {
+	f := flags.Lookup(name)
+	flags.AddFlag(&pflag.Flag{Name: oldName, Usage: "alias of --" + name, Hidden: true, Value: aliasValue{f.Value, f}})
+}
+
+// aliasValue forwards to the flag target, unless target is already set under its own name.
+type aliasValue struct {
+	pflag.Value
+	target *pflag.Flag
+}
+
+func (v aliasValue) Set(value string) error {
+	if v.target.Changed {
+		return nil
+	}
+	v.target.Changed = true
+	return v.Value.Set(value)
+}
+
+// AddClientFlags adds the address and authentication flags of a controller to cmd and its
+// subcommands, and binds them to c.
+func AddClientFlags(cmd *cobra.Command, c *rest.Client) {
+	f := cmd.PersistentFlags()
+	f.StringVar(&c.Address, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
+	f.StringVar(&c.User, "user", "admin", "user name")
+	settings.SecretVar(f, &c.Password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
+	c.HTTP.Timeout = rest.DefaultTimeout
+	c.SetCredentials(AddCredentialFlags(f))
+}
+
+func AddCAFlag(c *rest.Credentials, f *pflag.FlagSet) {
+	f.StringVar(&c.CA, "tls-ca", "", "PEM file of the CA that signed the cluster's certificates (default: the system CAs)")
+}
+
+func AddCredentialFlags(f *pflag.FlagSet) *rest.Credentials {
+	c := &rest.Credentials{}
+	AddCAFlag(c, f)
+	f.StringVar(&c.Cert, "client-cert", "", "PEM client certificate to authenticate with instead of a password")
+	f.StringVar(&c.Key, "client-key", "", "PEM private key for --client-cert")
+	settings.SecretVar(f, &c.Token, "token", "token from the cluster or its identity provider, used instead of a password")
+	return c
+}

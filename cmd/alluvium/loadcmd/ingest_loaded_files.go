@@ -1,0 +1,65 @@
+package loadcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/ingest/file"
+)
+
+// fileFingerprint identifies a file and its contents to the controller.
+func fileFingerprint(in file.Input) (string, error) {
+	marks, err := in.Marks()
+	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err
+}
+
+// skipLoadedFiles fingerprints the inputs and, in append mode, removes those that are already
+// loaded. done is true if no input remains.
+func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error) {
+	in.req.Files = make([]string, len(in.inputs))
+	for i := range in.inputs {
+		if in.req.Files[i], err = fileFingerprint(in.inputs[i]); err != nil {
+			return false, err
+		}
+	}
+	in.req.Again = in.opt.again || in.opt.key != ""
+	if in.req.Mode != "append" || in.req.Again {
+		return false, nil
+	}
+	known, err := in.c.LoadedFiles(ctx, in.apiName(), in.req.Files)
+	if err != nil {
+		return false, err
+	}
+	var inputs []file.Input
+	var names []string
+	for i, state := range known.Files {
+		if state == "loaded" {
+			continue
+		}
+		if state == "changed" {
+			fmt.Fprintf(in.out, "note: %s has changed since it was loaded; its rows are appended to those loaded earlier\n", in.inputs[i].Path)
+		}
+		inputs, names = append(inputs, in.inputs[i]), append(names, in.req.Files[i])
+	}
+	if len(inputs) == 0 {
+		in.nothingToDo(known.Loads)
+		return true, nil
+	}
+	if n := len(in.inputs) - len(inputs); n > 0 {
+		fmt.Fprintf(in.out, "skipping %s of %d files that are already loaded\n", cli.FormatCount(int64(n)), len(in.inputs))
+	}
+	in.inputs, in.req.Files = inputs, names
+	return false, nil
+}
+
+func (in *ingestion) nothingToDo(loads []rest.Load) {
+	if len(loads) == 1 {
+		l := loads[0]
+		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s rows in %s); use --again to load them again\n",
+			l.ID, cli.FormatCount(int64(l.Rows)), formatSegments(l.Segments))
+		return
+	}
+	fmt.Fprintf(in.out, "nothing to do: %d earlier loads already loaded these files; use --again to load them again\n", len(loads))
+}

@@ -1,0 +1,183 @@
+package loadcmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
+	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit's
+// token identifies the load, so the same files are not committed twice.
+func (in *ingestion) loadTemporal(ctx context.Context) error {
+	switch {
+	case in.req.Mode != "append":
+		return fmt.Errorf("table %q is temporal: --replace does not apply, because new rows supersede earlier versions", in.opt.table)
+	case in.opt.rowsPerSegment > 0 || in.opt.workers > 0:
+		return fmt.Errorf("table %q is temporal: --rows-per-segment and --workers do not apply, because the servers build its segments", in.opt.table)
+	}
+	start := time.Now()
+	token := in.opt.key
+	if token == "" { // tokens are unique across tables, so include the table ID
+		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
+	}
+	unused, err := transform.Unused(ctx, in.inputs, in.table.Shown(), in.file)
+	if err != nil {
+		return err
+	}
+	in.unused = unused
+	address, err := in.sqlAddress()
+	if err != nil {
+		return err
+	}
+	conn, err := pgconn.Connect(ctx, address)
+	if err != nil {
+		return fmt.Errorf("%w; pass the broker's PostgreSQL address with --sql", err)
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	if commit, err := commitOf(ctx, conn, token); err != nil || commit > 0 && in.opt.key == "" {
+		if err == nil {
+			fmt.Fprintf(in.out, "nothing to do: commit %d already contains these files; use --again to commit them again\n", commit)
+		}
+		return err
+	}
+	n, err := in.copyRows(ctx, conn)
+	if err = cmp.Or(err, in.rejected.Check(n)); err != nil {
+		return fmt.Errorf("%w; nothing was committed", err)
+	}
+	if n == 0 {
+		fmt.Fprintln(in.out, "nothing to commit: the files contain no rows")
+		return nil
+	}
+	message := in.opt.message
+	if message == "" {
+		message = inputNames(in.inputs)
+	}
+	if err := conn.Exec(ctx, "COMMIT MESSAGE "+cli.QuoteLiteral(message)+" TOKEN "+cli.QuoteLiteral(token)).Close(); err != nil {
+		return err
+	}
+	commit, err := commitOf(ctx, conn, token)
+	if err != nil {
+		return err
+	}
+	seconds := max(time.Since(start).Seconds(), 1e-3)
+	fmt.Fprintf(in.out, "committed %s rows as commit %d, %.1f s, %s rows/s\n", cli.FormatCount(n), commit, seconds, cli.FormatCount(int64(float64(n)/seconds)))
+	return nil
+}
+
+// commitOf returns the number of the commit with the given token, or 0 if there is none.
+func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
+	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
+	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token)}, nil, nil, nil).Read()
+	if result.Err != nil {
+		return 0, result.Err
+	}
+	return strconv.ParseInt(string(result.Rows[0][0]), 10, 64)
+}
+
+// sqlAddress returns the connection string of a broker: the one in --sql, or else the one on the
+// controller's host.
+func (in *ingestion) sqlAddress() (string, error) {
+	if in.opt.sql != "" && !sqlcmd.IsHostPort(in.opt.sql) {
+		return in.opt.sql, nil
+	}
+	u, err := url.Parse(in.c.Addresses[0])
+	if err != nil {
+		return "", err
+	}
+	user, password, creds := in.c.Login()
+	return sqlcmd.BrokerDSN(in.opt.sql, u.Hostname(), user, password, creds)
+}
+
+// copyRows begins a transaction and copies the rows of all inputs. The caller commits.
+func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, error) {
+	if err := conn.Exec(ctx, "BEGIN").Close(); err != nil {
+		return 0, err
+	}
+	var cols []string
+	for _, f := range in.table.Shown().Schema.Fields {
+		cols = append(cols, cli.QuoteIdentifier(f.Name))
+	}
+	rows, w := io.Pipe()
+	done := make(chan error, 1)
+	go func() {
+		err := in.writeRows(ctx, w)
+		w.CloseWithError(err)
+		done <- err
+	}()
+	to := cli.QuoteIdentifier(schema.PublicSchema) + "." + cli.QuoteIdentifier(in.table.Name)
+	if space, name := schema.SplitSchema(in.table.Name); space != "" {
+		to = cli.QuoteIdentifier(space) + "." + cli.QuoteIdentifier(name)
+	}
+	tag, err := conn.CopyFrom(ctx, rows, "COPY "+to+" ("+strings.Join(cols, ", ")+") FROM STDIN")
+	rows.CloseWithError(err) // unblocks the writer
+	if e := <-done; e != nil && !errors.Is(e, io.ErrClosedPipe) && !errors.Is(e, err) {
+		err = e // the input error is the root cause
+	}
+	return tag.RowsAffected(), err
+}
+
+// writeRows writes the rows of all inputs in the text format of COPY.
+func (in *ingestion) writeRows(ctx context.Context, w io.Writer) error {
+	out := bufio.NewWriterSize(w, 1<<20)
+	format := &fn.Context{Context: ctx}
+	opt, late := in.file, lateColumns{known: in.unused}
+	opt.Rejected, opt.Unused = in.rejected.Add, late.add
+	defer func() { in.unused = append(in.unused, late.found...) }()
+	for _, input := range in.inputs {
+		r, err := transform.OpenFile(ctx, input, in.table.Shown(), opt)
+		if err != nil {
+			return err
+		}
+		err = writeCopy(ctx, out, r, format)
+		r.Close()
+		if err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+
+func writeCopy(ctx context.Context, out *bufio.Writer, r file.Reader, format *fn.Context) error {
+	for {
+		b, err := r.Next(ctx)
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for i := range b.N {
+			for c, v := range b.Cols {
+				if c > 0 {
+					out.WriteByte('\t')
+				}
+				if x := v.Value(i); x.Null {
+					out.WriteString(`\N`)
+				} else if _, err := copyEscapes.WriteString(out, fn.FormatValue(format, x)); err != nil {
+					return err
+				}
+			}
+			if err := out.WriteByte('\n'); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,3 +1,9 @@
+// Package rest is the client of Alluvium's HTTP API that the command-line tools share.
+//
+// Client handles addresses, TLS, authentication and error responses. It has typed methods for the
+// main /v1 endpoints, and Do and Call for the others and for Pinot's API. LoadClient adds retries
+// and controller failover for batch loads. Response types declare only the fields that callers
+// read.
 package rest
 
 import (
@@ -26,8 +32,10 @@ type Client struct {
 	Authorization string
 }
 
+// DefaultTimeout is the request timeout that commands set in Client.HTTP.
 const DefaultTimeout = 60 * time.Second
 
+// SetCredentials installs x as the client's credentials and transport. It does nothing if x is nil.
 func (c *Client) SetCredentials(x *Credentials) {
 	if x != nil {
 		c.Credentials, c.HTTP.Transport = x, x
@@ -136,6 +144,7 @@ type Status struct {
 	Warnings []string `json:"warnings"`
 }
 
+// Print writes the status and then each warning on its own line.
 func (c Status) Print(w io.Writer) {
 	fmt.Fprintln(w, c.Status)
 	for _, s := range c.Warnings {

@@ -50,6 +50,7 @@ func (e *UnavailableError) Error() string { return e.err.Error() }
 
 func (e *UnavailableError) Unwrap() error { return e.err }
 
+// HasStatus reports whether err wraps an *Error with the given HTTP status.
 func HasStatus(err error, status int) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Status == status

@@ -58,6 +58,7 @@ type Subtask struct {
 	} `json:"state"`
 }
 
+// Task is a background task and its subtasks. Job is nil if no job was started.
 type Task struct {
 	Job      *Job      `json:"job"`
 	Subtasks []Subtask `json:"pieces"`

@@ -126,6 +126,7 @@ type FileStatuses struct {
 	Loads []Load   `json:"loads"`
 }
 
+// LoadedFiles looks up files by fingerprint. The statuses are in the order of files.
 func (l *LoadClient) LoadedFiles(ctx context.Context, table string, files []string) (FileStatuses, error) {
 	var out FileStatuses
 	err := l.Call(ctx, "POST", TablePath(table)+"/loadedFiles", map[string]any{"files": files}, &out)
@@ -160,6 +161,7 @@ type Load struct {
 	} `json:"stagedSegments"`
 }
 
+// Begin opens a load, or returns the existing load with the same key.
 func (l *LoadClient) Begin(ctx context.Context, table string, req LoadRequest) (Load, error) {
 	var st Load
 	err := l.Call(ctx, "POST", TablePath(table)+"/loads", req, &st)

@@ -6,6 +6,7 @@ import (
 	"net/url"
 )
 
+// TablePath returns the escaped path of a table in the /v1 API.
 func TablePath(table string) string { return "/v1/tables/" + url.PathEscape(table) }
 
 // Backups lists the backups of all tables.

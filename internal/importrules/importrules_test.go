@@ -91,6 +91,7 @@ var rules = []rule{
 	{"query/", []string{"query/...", "segment", "internal/sketch", "internal/h3", "internal/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/jsontext", "internal/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
 	{"api", []string{"api/...", "internal/schema", "internal/auth", "internal/certs"}},
+	{"api/rest", []string{"api", "api/pb", "internal/schema", "internal/certs", "internal/settings"}},
 
 	// Roles never import each other; only server composes segment, ingest and
 	// query.

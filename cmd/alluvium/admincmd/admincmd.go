@@ -1,3 +1,5 @@
+// Package admincmd implements the administration commands, such as table, backup, instance and
+// user. They are thin wrappers around the HTTP API, except for certs and size, which run locally.
 package admincmd
 
 import (

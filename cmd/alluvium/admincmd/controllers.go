@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 )
 
-// AddControllerCommands adds the subcommands of `alluvium controller` that list and change the Raft
-// membership of a running cluster.
+// AddControllerCommands adds the subcommands of `alluvium controller` that call a running cluster:
+// export, and those that list and change the Raft membership.
 func AddControllerCommands(parent *cobra.Command) {
 	parent.AddCommand(newStateExport())
 	c := &rest.Client{}

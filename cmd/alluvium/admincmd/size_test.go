@@ -40,7 +40,7 @@ func TestSize(t *testing.T) {
 }
 
 func TestSizeRatesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations/sizing.md")
+	page, err := os.ReadFile("../../../docs/operations/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestSizeRatesAreDocumented(t *testing.T) {
 }
 
 func TestSizeMatchesDocumentedExample(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations/sizing.md")
+	page, err := os.ReadFile("../../../docs/operations/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+// Package cli holds what the command packages share: connection flags, table and JSON output,
+// confirmation prompts, exit statuses and waiting for jobs.
 package cli
 
 import "fmt"

@@ -14,10 +14,12 @@ import (
 )
 
 var (
+	// ErrConfirmationRequired means that Confirm had neither --yes nor a terminal to prompt at.
 	ErrConfirmationRequired = errors.New("standard input is not a terminal; add --yes to confirm")
 	errNotConfirmed         = errors.New("canceled; nothing was changed")
 )
 
+// AddYesFlag adds --yes, which makes Confirm succeed without a prompt.
 func AddYesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
 }

@@ -40,10 +40,12 @@ func AddClientFlags(cmd *cobra.Command, c *rest.Client) {
 	c.SetCredentials(AddCredentialFlags(f))
 }
 
+// AddCAFlag adds --tls-ca and binds it to c.
 func AddCAFlag(c *rest.Credentials, f *pflag.FlagSet) {
 	f.StringVar(&c.CA, "tls-ca", "", "PEM file of the CA that signed the cluster's certificates (default: the system CAs)")
 }
 
+// AddCredentialFlags adds the TLS and token flags and returns the credentials that they set.
 func AddCredentialFlags(f *pflag.FlagSet) *rest.Credentials {
 	c := &rest.Credentials{}
 	AddCAFlag(c, f)

@@ -56,7 +56,7 @@ func NoteWriter(cmd *cobra.Command) io.Writer {
 	return cmd.OutOrStdout()
 }
 
-// A listing is tabular output. It prints as aligned columns under a header or, with --output json,
+// A Listing is tabular output. It prints as aligned columns under a header or, with --output json,
 // as an array of objects keyed by column name.
 type Listing struct {
 	columns []string
@@ -69,6 +69,7 @@ func NewListing(columns ...string) *Listing { return &Listing{columns: columns} 
 // Add appends a row with one value per column.
 func (l *Listing) Add(values ...any) { l.rows = append(l.rows, values) }
 
+// Print writes the listing to the command's standard output, in the format that --output selects.
 func (l *Listing) Print(cmd *cobra.Command) error {
 	if WantsJSON(cmd) {
 		return l.writeJSON(cmd.OutOrStdout())
@@ -107,11 +108,11 @@ func (l *Listing) writeJSON(w io.Writer) error {
 // cellEscaper keeps a value within its row and column.
 var cellEscaper = strings.NewReplacer("\t", " ", "\n", " ")
 
-// Cell types that are plain numbers in JSON and are formatted for reading in a table.
-type (
-	RowCount  int64
-	ByteCount int64
-)
+// RowCount is a cell that is a plain number in JSON and has thousands separators in a table.
+type RowCount int64
+
+// ByteCount is a cell that is a plain number in JSON and has a unit in a table.
+type ByteCount int64
 
 func formatCell(v any) string {
 	switch v := v.(type) {

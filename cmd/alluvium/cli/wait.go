@@ -65,6 +65,7 @@ func DoWithRetry(cmd *cobra.Command, c *rest.Client, method, path string, out an
 	}
 }
 
+// Sleep waits for d, or returns the context's error if ctx is canceled first.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

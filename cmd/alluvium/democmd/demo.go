@@ -1,3 +1,6 @@
+// Package democmd implements `alluvium demo` and `alluvium standalone --demo`, which start a node
+// in this process and feed it an example from internal/demo. Its tests are in cmd/alluvium, so that
+// only one of the command packages links the whole database into a test binary.
 package democmd
 
 import (
@@ -32,6 +35,8 @@ const (
 	benchmarkIndices = "benchmark-indices"
 )
 
+// NewDemo returns the `demo` command. Before it starts a database, it calls prepareNode to set up
+// the process and obtain the default config.
 func NewDemo(prepareNode func() (node.Config, error)) *cobra.Command {
 	o := &demoOptions{prepareNode: prepareNode}
 	cmd := &cobra.Command{

@@ -1,3 +1,5 @@
+// Package kubecmd implements the hooks that the Helm chart runs: `prestop` drains a server before a
+// scale-down, and `rollout` upgrades StatefulSets in order.
 package kubecmd
 
 import (

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 )
 
+// NewPreStop returns the `prestop` command.
 func NewPreStop() *cobra.Command {
 	c, k := &rest.Client{}, &kubeClient{}
 	var instance, pod string

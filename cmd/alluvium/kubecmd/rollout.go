@@ -15,6 +15,7 @@ import (
 // from updating any pod. The chart in deploy/helm sets the same value.
 const blockingPartition = 10000
 
+// NewRollout returns the `rollout` command.
 func NewRollout() *cobra.Command {
 	k := &kubeClient{}
 	var period time.Duration

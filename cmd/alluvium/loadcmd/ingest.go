@@ -1,3 +1,9 @@
+// Package loadcmd implements the commands that read data files: ingest, segment and table suggest.
+//
+// ingest builds segments locally, stages them in a load on the controller, and commits the load,
+// which makes them visible together. The load's idempotency key is derived from the inputs and
+// options, so rerunning an interrupted command resumes it. Temporal tables are loaded with COPY
+// instead.
 package loadcmd
 
 import (
@@ -35,6 +41,7 @@ type ingestOptions struct {
 	sql, message            string
 }
 
+// NewIngest returns the `ingest` command.
 func NewIngest() *cobra.Command {
 	c := &rest.Client{}
 	o := &ingestOptions{}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
+// NewSegment returns the `segment` command, which works on local files without a cluster.
 func NewSegment() *cobra.Command {
 	cmd := &cobra.Command{Use: "segment", Short: "Inspect, verify, build and convert segment files"}
 	cmd.AddCommand(segmentDump(), segmentVerify(), segmentBench(), segmentBuild(), segmentConvert())

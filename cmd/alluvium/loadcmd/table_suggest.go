@@ -33,6 +33,7 @@ type suggestOptions struct {
 	sql      bool
 }
 
+// NewTableSuggest returns the `suggest` subcommand of `table`.
 func NewTableSuggest() *cobra.Command {
 	o := &suggestOptions{}
 	cmd := &cobra.Command{

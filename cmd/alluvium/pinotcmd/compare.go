@@ -29,6 +29,7 @@ type comparer struct {
 	tolerance   float64
 }
 
+// NewCompare returns the `compare` command.
 func NewCompare() *cobra.Command {
 	c := &comparer{}
 	cmd := &cobra.Command{

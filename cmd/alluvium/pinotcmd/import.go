@@ -1,3 +1,6 @@
+// Package pinotcmd implements migration from a running Apache Pinot cluster. `import pinot`
+// recreates its tables, tenants and users and copies its segments, and `compare` runs the same
+// queries on both systems.
 package pinotcmd
 
 import (
@@ -45,6 +48,7 @@ const (
 	startOfConfig = "config"
 )
 
+// NewImport returns the `import` command with its `pinot` subcommand.
 func NewImport() *cobra.Command {
 	m := &importer{}
 	var into string

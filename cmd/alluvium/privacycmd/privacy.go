@@ -1,3 +1,6 @@
+// Package privacycmd implements `alluvium privacy`, which finds and erases one person's rows across
+// tables, materialized views and backups. The command coordinates the controller's purge and wipe
+// jobs, and is safe to rerun after a failure.
 package privacycmd
 
 import (
@@ -21,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
+// NewPrivacy returns the `privacy` command.
 func NewPrivacy() *cobra.Command {
 	c := &rest.Client{}
 	cmd := &cobra.Command{Use: "privacy", Short: "Find and erase one person's data across all tables"}

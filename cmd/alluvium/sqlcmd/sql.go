@@ -1,3 +1,5 @@
+// Package sqlcmd implements `alluvium sql`. It builds the connection string, authenticates, and
+// runs package shell on a script or a terminal.
 package sqlcmd
 
 import (
@@ -28,6 +30,7 @@ type sqlFlags struct {
 	device                         identity.Device
 }
 
+// NewSQL returns the `sql` command.
 func NewSQL() *cobra.Command {
 	f := &sqlFlags{}
 	cmd := &cobra.Command{

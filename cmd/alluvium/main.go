@@ -11,7 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	_ "time/tzdata"
+	_ "time/tzdata" // for systems without a time zone database
 
 	"github.com/spf13/cobra"
 

@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// privilegeNames has the privileges by the letters that stand for them in access lists.
+// privilegeNames maps the letters of an ACL item to privilege names.
 var privilegeNames = map[rune]string{
 	'r': "SELECT", 'a': "INSERT", 'w': "UPDATE", 'd': "DELETE", 'D': "TRUNCATE", 'x': "REFERENCES", 't': "TRIGGER", 'X': "EXECUTE",
 	'U': "USAGE", 'C': "CREATE", 'T': "TEMPORARY", 'c': "CONNECT", 's': "SET", 'A': "ALTER SYSTEM",
 }
 
-// explodeACL gives a row for each privilege in an access list, whose items have the form
-// grantee=letters/grantor: a * behind a letter lets the grantee grant it, and no grantee is
-// everybody.
+// explodeACL implements aclexplode, which returns one row per privilege. An ACL item has the form
+// grantee=letters/grantor. A * after a letter is the grant option, and an empty grantee is PUBLIC.
 func explodeACL(ctx *Context, args []column.Value) (*column.Batch, error) {
 	oid := schema.OID
 	grantor, grantee, name, grantable := column.New(oid, 0), column.New(oid, 0), column.New(schema.Text, 0), column.New(schema.Bool, 0)
@@ -55,7 +54,7 @@ func explodeACL(ctx *Context, args []column.Value) (*column.Batch, error) {
 	return &column.Batch{N: name.N, Cols: []*column.Vector{grantor, grantee, name, grantable}}, nil
 }
 
-// optionsTable gives a row for each name=value in a list.
+// optionsTable implements pg_options_to_table, which returns one row per name=value element.
 func optionsTable(_ *Context, args []column.Value) (*column.Batch, error) {
 	name, value := column.New(schema.Text, 0), column.New(schema.Text, 0)
 	items := args[0].List

@@ -19,7 +19,7 @@ var (
 	errNumericRange  = sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")
 )
 
-// arith holds one binary operator over each number type.
+// arith holds the implementations of a binary operator for each numeric type.
 type arith struct {
 	name  string
 	int32 func(x, y int64) (int64, error) // also int2: checked against the type's bounds
@@ -42,7 +42,7 @@ func registerArith(r *registry) {
 	registerBits(r)
 }
 
-// register makes the overloads of an operator and its mixed signatures.
+// register registers the operator's overloads, including those for mixed operand types.
 func (a arith) register(r *registry) {
 	same := map[schema.Type]*Func{}
 	same[schema.Int16] = r.row(a.name+"(int2,int2) int2", func(c *call, i int) error {
@@ -124,8 +124,8 @@ func divFloat(x, y float64) (float64, error) {
 	return checkFloat(x/y, x, y, x == 0 || math.IsInf(y, 0))
 }
 
-// checkFloat raises overflow where finite operands gave an infinity, and
-// underflow where they gave a zero that is none.
+// checkFloat validates the result z of an operation on x and y. It reports overflow if finite
+// operands produced an infinity, and underflow if z is zero and zeroOK is false.
 func checkFloat(z, x, y float64, zeroOK bool) (float64, error) {
 	if math.IsInf(z, 0) && !math.IsInf(x, 0) && !math.IsInf(y, 0) {
 		return 0, errFloatOverflow
@@ -136,8 +136,8 @@ func checkFloat(z, x, y float64, zeroOK bool) (float64, error) {
 	return z, nil
 }
 
-// numericOp is an operator over numerics: within 128 bits where the operands and
-// the result fit, else with numbers of any length.
+// numericOp is a binary operator on numerics. It uses 128-bit arithmetic if the operands and the
+// result fit, and falls back to arbitrary precision.
 type numericOp struct {
 	narrow func(x, y column.Decimal) (column.Decimal, error)
 	wide   func(x, y column.Numeric) (column.Numeric, error)
@@ -157,7 +157,7 @@ func (op numericOp) row(c *call, i int) error {
 	return c.putNum(op.wide(c.num(0, i), c.num(1, i)))
 }
 
-// exact makes an operator of a function that never fails.
+// exact adapts a function that cannot fail to the signature of numericOp.wide.
 func exact(f func(x, y column.Numeric) column.Numeric) func(x, y column.Numeric) (column.Numeric, error) {
 	return func(x, y column.Numeric) (column.Numeric, error) { return f(x, y), nil }
 }
@@ -196,7 +196,7 @@ func divDecimal(x, y column.Decimal) (column.Decimal, error) {
 	return kernel.DivDecimal(x, y)
 }
 
-// modDecimal is the remainder of numbers of 64 bits and one scale.
+// modDecimal is the fast path of % for 64-bit coefficients of equal scale.
 func modDecimal(x, y column.Decimal) (column.Decimal, error) {
 	if x.Scale != y.Scale || x.IsSpecial() || !x.Coef.IsInt64() || !y.Coef.IsInt64() {
 		return column.Decimal{}, column.ErrNumericOverflow
@@ -220,7 +220,7 @@ func remainder(x, y column.Numeric) (column.Numeric, error) {
 	return column.Numeric{Coef: new(big.Int).Rem(x.Scaled(scale), y.Scaled(scale)), Scale: scale}, nil
 }
 
-// registerUnary makes unary minus and plus.
+// registerUnary registers unary minus and plus.
 func registerUnary(r *registry) {
 	r.row("-(int2) int2", func(c *call, i int) error {
 		if c.i32(0, i) == math.MinInt16 {
@@ -265,7 +265,7 @@ func registerUnary(r *registry) {
 
 func sameAsFirst(args []schema.Type) schema.Type { return args[0] }
 
-// registerBits makes the bit operators.
+// registerBits registers the bit operators.
 func registerBits(r *registry) {
 	ops := []struct {
 		name string
@@ -301,7 +301,7 @@ func registerShifts(r *registry) {
 	r.row(">>(int8,int4) int8", func(c *call, i int) error { return c.putI64(c.i64(0, i) >> (c.i32(1, i) & 63)) })
 }
 
-// mulOverflows reports whether x*y leaves int64.
+// mulOverflows reports whether x*y overflows int64.
 func mulOverflows(x, y int64) bool {
 	hi, lo := bits.Mul64(absU(x), absU(y))
 	neg := (x < 0) != (y < 0)

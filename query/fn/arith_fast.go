@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// arithOp is an operator that is computed for a whole vector at once: errors
-// are looked for afterwards, only where the loop saw a reason.
+// arithOp is an arithmetic operator with a vectorized loop. The loop only notes that some row
+// overflowed; a second pass checks whether that row is live.
 type arithOp uint8
 
 const (
@@ -37,7 +37,8 @@ func registerFastArith(r *registry) {
 	}
 }
 
-// step is 0 for a Const vector and 1 otherwise, so that i*step is its row.
+// step returns 0 for a constant vector and 1 otherwise, so that a loop can index either with
+// i*stride without a branch.
 func step(v *column.Vector) int {
 	if v.Const {
 		return 0
@@ -87,7 +88,7 @@ func intArith(op arithOp, lo, hi int64) evalFunc {
 	}
 }
 
-// apply computes with wrapping.
+// apply computes the result, wrapping on overflow.
 func (op arithOp) apply(x, y int64) int64 {
 	switch op {
 	case opAdd:
@@ -98,7 +99,7 @@ func (op arithOp) apply(x, y int64) int64 {
 	return x * y
 }
 
-// overflows reports whether the exact result leaves int64.
+// overflows reports whether x op y overflows int64.
 func (op arithOp) overflows(x, y int64) bool {
 	switch op {
 	case opAdd:
@@ -111,7 +112,7 @@ func (op arithOp) overflows(x, y int64) bool {
 	return mulOverflows(x, y)
 }
 
-// firstLive returns err if a live row is bad.
+// firstLive returns err if bad is true for any of the n rows for which IsLive is true.
 func firstLive(args []*column.Vector, sel column.Bitmap, n int, err error, bad func(i int) bool) error {
 	for i := range n {
 		if live(args, sel, i) && bad(i) {
@@ -138,7 +139,7 @@ func int64Arith(op arithOp) evalFunc {
 	}
 }
 
-// int64Operand returns the values of v, one that stands for all if v is Const.
+// int64Operand returns the values of v, or a single value if v is constant.
 func int64Operand(v *column.Vector) []int64 {
 	if v.Const {
 		return v.Int64s[:1]
@@ -183,8 +184,8 @@ func floatLoop[T float32 | float64](op arithOp, a, b []T, sa, sb int, dst []T) {
 	}
 }
 
-// checkFloats looks for overflow and underflow as PostgreSQL does: a result
-// that is infinite or zero where the operands do not say so.
+// checkFloats detects overflow and underflow as PostgreSQL does: an infinite result from finite
+// operands, or a zero product of nonzero operands.
 func checkFloats[T float32 | float64](op arithOp, args []*column.Vector, a, b []T, sa, sb int, sel column.Bitmap, dst []T) error {
 	for i, z := range dst {
 		if z-z == 0 && (z != 0 || op != opMul) {

@@ -6,10 +6,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Func.Scaled of arithmetic and comparisons: money as whole numbers of cents.
+// This file implements Func.Scaled for arithmetic: numerics of one scale are computed as int64, for
+// example prices as cents.
 
-// scaledArith computes with all rows at once. A sum has the larger scale of the two,
-// a product both.
+// scaledArith returns Func.Scaled for op. A sum has the larger scale of its operands, and a product
+// the sum of their scales.
 func scaledArith(op arithOp) func(args []*column.Vector, n int, out *column.Vector) bool {
 	return func(args []*column.Vector, n int, out *column.Vector) bool {
 		a, b := args[0], args[1]
@@ -32,7 +33,8 @@ func scaledArith(op arithOp) func(args []*column.Vector, n int, out *column.Vect
 	}
 }
 
-// resizeScaled makes out n numbers of one scale, with room for one more.
+// resizeScaled resets out to n numerics of one scale, with one spare element of capacity for
+// scaledOperand.
 func resizeScaled(out *column.Vector, scale uint8, n int) bool {
 	out.Reset(schema.ScaledNumeric(scale))
 	out.Resize(n + 1)
@@ -40,9 +42,8 @@ func resizeScaled(out *column.Vector, scale uint8, n int) bool {
 	return true
 }
 
-// scaledOperand returns the values of v at a scale that is not below its own. What
-// must be computed lies in out, a constant in the room behind its rows; false means
-// that it has none.
+// scaledOperand returns the values of v at a scale that is at least its own, or false on overflow.
+// Rescaled values are stored in out; a rescaled constant uses the spare element after the rows.
 func scaledOperand(v *column.Vector, scale uint8, out *column.Vector) ([]int64, bool) {
 	vals, up := int64Operand(v), int(scale-v.Type.Scale)
 	switch {
@@ -64,7 +65,8 @@ func scaledNeg(args []*column.Vector, n int, out *column.Vector) bool {
 	return !kernel.SubInt64(out.Int64s, zero, int64Operand(args[0]))
 }
 
-// scaledCompare compares numbers of one scale, or with a constant of a smaller one.
+// scaledCompare returns Func.Scaled for op. It handles operands of equal scale, and a constant with
+// a smaller scale than the column.
 func scaledCompare(op cmpOp) func(args []*column.Vector, n int, out *column.Vector) bool {
 	return func(args []*column.Vector, n int, out *column.Vector) bool {
 		a, b, op := args[0], args[1], op

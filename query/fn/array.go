@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerArray makes the functions over arrays.
+// registerArray registers the functions on arrays.
 func registerArray(r *registry) {
 	bound := func(lower bool) rowFunc {
 		return func(c *call, i int) error {
@@ -56,7 +56,8 @@ func registerArray(r *registry) {
 	r.row("parse_ident(text,bool) text[]", parseIdent)
 }
 
-// firstIndex is 1, and 0 for int2vector and oidvector.
+// firstIndex returns the lower bound of an array type: 0 for int2vector and oidvector, and 1
+// otherwise.
 func firstIndex(t schema.Type) int32 {
 	if t.ID == schema.TypeInt2Vector || t.ID == schema.TypeOIDVector {
 		return 0
@@ -108,7 +109,7 @@ func registerArraySearch(r *registry) {
 	})
 }
 
-// registerArrayShape makes the functions that give arrays of another length.
+// registerArrayShape registers array_positions, trim_array and array_fill.
 func registerArrayShape(r *registry) {
 	r.row("array_positions(anyarray,anyelement) int4[] null", func(c *call, i int) error {
 		if c.isNull(0, i) {
@@ -165,8 +166,8 @@ func holdsElement(list, v *column.Vector, i int) bool {
 	return false
 }
 
-// putContainsAll appends whether every element of part occurs in whole; NULL
-// never does.
+// putContainsAll appends whether every element of part occurs in whole. A NULL element never
+// matches.
 func (c *call) putContainsAll(whole, part *column.Vector) error {
 	for k := range part.N {
 		if err := c.spend(whole.N); err != nil {
@@ -179,7 +180,7 @@ func (c *call) putContainsAll(whole, part *column.Vector) error {
 	return c.putBool(true)
 }
 
-// arrayOfFirst is the array type over the element type that the arguments agree on.
+// arrayOfFirst returns the array type of the arguments' common element type.
 func arrayOfFirst(args []schema.Type) schema.Type {
 	for _, a := range args {
 		if a.Kind() == schema.KindList {
@@ -315,11 +316,11 @@ func stringToArray(c *call, i int) error {
 	return c.endList()
 }
 
-// partBytes is what a part of a text takes while it is cut out and in a list.
+// partBytes is the estimated memory overhead of each part of a split string.
 const partBytes = 32
 
-// parts announces the parts into which a separator cuts s; without one each
-// character is a part.
+// parts reserves memory for splitting s at a separator, or into characters if the separator is NULL
+// or empty.
 func (c *call) parts(s string, sep *column.Vector, i int) error {
 	n := len(s)
 	if !sep.IsNull(i) && len(sep.Bytes(i)) > 0 {
@@ -328,8 +329,8 @@ func (c *call) parts(s string, sep *column.Vector, i int) error {
 	return c.work(times(n, partBytes))
 }
 
-// parseIdent splits a qualified name into its parts; unless it is strict, what stands
-// behind a name is left out.
+// parseIdent implements parse_ident. In non-strict mode, characters after the last identifier are
+// ignored.
 func parseIdent(c *call, i int) error {
 	text := c.str(0, i)
 	parts, ok := SplitName(text)

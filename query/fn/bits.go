@@ -14,7 +14,7 @@ var errBitIndex = func(n, size int64) error {
 	return sqlerr.New("2202E", "bit index %d out of valid range (0..%d)", n, size-1)
 }
 
-// parseBits reads 0101, b0101 or x1f.
+// parseBits parses 0101, b0101 or x1f.
 func parseBits(s []byte, t schema.Type) ([]byte, error) {
 	text := bytes.TrimSpace(s)
 	if len(text) > 0 && (text[0] == 'x' || text[0] == 'X') {
@@ -41,7 +41,7 @@ func parseBits(s []byte, t schema.Type) ([]byte, error) {
 	return fitBits(bytes.Clone(text), t), nil
 }
 
-// fitBits cuts what bit(n) and bit varying(n) do not hold and fills bit(n) up.
+// fitBits truncates b to the length of bit(n) or varbit(n), and zero-pads it for bit(n).
 func fitBits(b []byte, t schema.Type) []byte {
 	n := int(t.Length)
 	if n == 0 {
@@ -54,7 +54,7 @@ func fitBits(b []byte, t schema.Type) []byte {
 	return b
 }
 
-// intToBits gives the low bits of a number, with its sign before them.
+// intToBits returns the low bits of x, sign-extended to the length of t.
 func intToBits(x int64, t schema.Type) []byte {
 	n := max(int(t.Length), 1)
 	b := make([]byte, n)
@@ -79,8 +79,8 @@ func bitsToInt(b []byte, size int, name string) (int64, error) {
 	return x, nil
 }
 
-// registerBitStrings makes the operators and functions over strings of bits, and those over
-// the bits of bytea.
+// registerBitStrings registers the functions on bit strings and on the bits of bytea. A bit string
+// is stored as one ASCII digit per bit.
 func registerBitStrings(r *registry) {
 	for _, op := range []struct {
 		name string
@@ -127,7 +127,7 @@ func registerBitStrings(r *registry) {
 	registerSingleBits(r)
 }
 
-// shiftBits moves bits to the left, to the right for a negative number.
+// shiftBits shifts left, or right if by is negative.
 func shiftBits(b []byte, by int) []byte {
 	out := bytes.Repeat([]byte{'0'}, len(b))
 	switch {
@@ -193,7 +193,7 @@ func registerSingleBits(r *registry) {
 	})
 }
 
-// castBits converts between strings of bits and whole numbers.
+// castBits converts between bit strings and integers.
 func castBits(c *castArgs) error {
 	return c.each(func(i int) error {
 		if c.to.IsBits() {

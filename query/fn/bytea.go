@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerBytea makes the functions of texts that bytea has as well.
+// registerBytea registers the bytea overloads of string functions.
 func registerBytea(r *registry) {
 	r.row("bit_length(bytea) int4", func(c *call, i int) error { return c.putI32(int32(8 * len(c.bytes(0, i)))) })
 	r.row("btrim(bytea,bytea) bytea", func(c *call, i int) error {
@@ -42,7 +42,7 @@ func trimBytes(b, set []byte, left, right bool) []byte {
 	return b
 }
 
-// subsequence is substring(x, from, count) over bytes, or over bits.
+// subsequence implements substring(x, from, count) over bytes, or over bits.
 func subsequence(c *call, i int) error {
 	b, from := c.bytes(0, i), int64(c.i32(1, i))
 	to := int64(len(b)) + 1
@@ -59,7 +59,7 @@ func subsequence(c *call, i int) error {
 	return c.putBytes(b[from-1 : to-1])
 }
 
-// overlayBytes puts a part in the place of another.
+// overlayBytes implements overlay for bytea and bit strings.
 func overlayBytes(c *call, i int) error {
 	b, part, from := c.bytes(0, i), c.bytes(1, i), int64(c.i32(2, i))
 	count := int64(len(part))

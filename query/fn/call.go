@@ -6,22 +6,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// call gives a row function typed access to its arguments and its result. The
-// accessors read row i of argument k; a Const argument has one row.
+// call is the state of a row function during one batch. It is not safe for concurrent use.
+//
+// Accessors such as Int64(k, i) read row i of argument k, which may be constant. The Put methods
+// append one value to Out; most cannot fail, and return an error so that a row function can end
+// with "return c.PutInt64(x)".
 type call struct {
 	ctx  *Context
 	args []*column.Vector
 	out  *column.Vector
-	// memo keeps what a function derived from constant arguments (a compiled
-	// pattern, a parsed format) for the rest of the batch.
+	// memo caches a value for the rest of the batch, such as a compiled pattern. See Memoize.
 	memo any
-	// scratch is what ints returns.
+	// scratch is the buffer of ScratchInts.
 	scratch []int
-	// stop is what canceled returns.
+	// stop caches the result of CancelCheck.
 	stop func() error
-	// taken is what the row announced to the statement's account.
+	// taken is the number of bytes that the current row has reserved in Ctx.Memory.
 	taken int64
-	// steps is the work that spend has counted since it last checked for cancellation.
+	// steps is the work that CountSteps has counted since it last checked for cancellation.
 	steps int
 }
 
@@ -39,7 +41,7 @@ func (c *call) spend(n int) error {
 	return c.ctx.Canceled()
 }
 
-// ints returns n numbers of undefined value, for use within a row.
+// ints returns n uninitialized ints, which are valid until the next call.
 func (c *call) ints(n int) []int {
 	if cap(c.scratch) < n {
 		c.scratch = make([]int, n)
@@ -47,7 +49,7 @@ func (c *call) ints(n int) []int {
 	return c.scratch[:n]
 }
 
-// canceled returns ctx.Canceled as a value, which is made once.
+// canceled returns c.Ctx.Canceled as a function value, allocated once per batch.
 func (c *call) canceled() func() error {
 	if c.stop == nil {
 		c.stop = c.ctx.Canceled
@@ -55,11 +57,11 @@ func (c *call) canceled() func() error {
 	return c.stop
 }
 
-// rowFunc computes row i: it must append exactly one value to c.out.
+// rowFunc computes row i. Unless it fails, it must append exactly one value to c.Out.
 type rowFunc func(c *call, i int) error
 
-// rowwise makes a vectorised evaluation of a row function. Rows that are not
-// selected, or that have a NULL argument of a strict function, get a filler.
+// rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
+// to a strict function, evaluates constant arguments once, and reserves memory for large arguments.
 func rowwise(fn *Func, f rowFunc) evalFunc {
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(resultType(fn, args))
@@ -92,7 +94,7 @@ func rowwise(fn *Func, f rowFunc) evalFunc {
 	}
 }
 
-// evalConst computes one row and makes the result Const.
+// evalConst evaluates f once for constant arguments, and makes c.Out a constant vector of n rows.
 func evalConst(fn *Func, f rowFunc, c *call, n int, sel column.Bitmap) error {
 	defer c.rest()
 	if (sel != nil && !sel.Any()) || (!fn.NullCall && kernel.AnyNull(c.args, 0)) {
@@ -130,13 +132,13 @@ func dead(fn *Func, args []*column.Vector, sel column.Bitmap, i int) bool {
 	return (sel != nil && !sel.Get(i)) || (!fn.NullCall && kernel.AnyNull(args, i))
 }
 
-// live reports whether an error at row i counts: the row is selected and no
-// argument is NULL.
+// live reports whether row i is selected and has no NULL argument. A strict function may only raise
+// errors for live rows.
 func live(args []*column.Vector, sel column.Bitmap, i int) bool {
 	return (sel == nil || sel.Get(i)) && !kernel.AnyNull(args, i)
 }
 
-// filler appends a value that nobody reads.
+// filler appends a placeholder (NULL) for a row that is not evaluated.
 func (c *call) filler() { c.out.AppendNull() }
 
 // null appends NULL.
@@ -169,15 +171,14 @@ func (c *call) iv(k, i int) column.Interval {
 	return v.Intervals[at(v, i)]
 }
 
-// list returns the elements of a list argument.
+// list returns the elements of an array argument, sharing its memory.
 func (c *call) list(k, i int) *column.Vector {
 	v := c.args[k]
 	i = at(v, i)
 	return v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
 }
 
-// constArgs reports whether arguments k… are all constant, so that what is
-// derived from them may be kept in c.memo.
+// constArgs reports whether all of the arguments ks that are present are constant.
 func (c *call) constArgs(ks ...int) bool {
 	for _, k := range ks {
 		if k < len(c.args) && !c.args[k].Const {
@@ -239,15 +240,15 @@ func (c *call) putStr(s string) error {
 	return nil
 }
 
-// endRow closes a text row that was appended to c.out.Data directly.
+// endRow finishes a string value whose bytes were appended directly to c.Out.Data.
 func (c *call) endRow() error {
 	c.out.Offsets = append(c.out.Offsets, uint32(len(c.out.Data)))
 	c.out.N++
 	return nil
 }
 
-// memoize returns what make derives from constant arguments ks, computed once
-// per batch when they are constant and per row otherwise.
+// memoize returns the result of build, which must depend only on the arguments ks. If they are all
+// constant, the result is cached for the batch. A call has one cache slot.
 func memoize[T any](c *call, build func() (T, error), ks ...int) (T, error) {
 	if m, ok := c.memo.(T); ok {
 		return m, nil

@@ -74,7 +74,7 @@ func CastValue(ctx *Context, v column.Value, to schema.Type) (column.Value, erro
 	return out.Value(0), nil
 }
 
-// widened converts a whole number to a type that holds it for certain.
+// widened is the fast path for integer conversions that cannot overflow.
 func widened(v column.Value, to schema.Type) (column.Value, bool) {
 	switch {
 	case to == schema.Int64 && (v.Type == schema.Int32 || v.Type == schema.Int16), to == schema.Int32 && v.Type == schema.Int16:
@@ -92,15 +92,14 @@ func keepNulls(out, v *column.Vector) {
 	kernel.Or(out.Nulls, v.Nulls[:min(len(v.Nulls), len(out.Nulls))])
 }
 
-// castArgs is one conversion of a vector.
+// castArgs holds the input and output of a vector cast.
 type castArgs struct {
 	ctx *Context
 	v   *column.Vector
 	to  schema.Type
 	sel column.Bitmap
 	out *column.Vector
-	// whole tells that the rows are one value's elements, which cannot be
-	// converted a part at a time.
+	// whole is true if the rows are array elements, so that the cast must not return ErrWide.
 	whole bool
 }
 
@@ -109,8 +108,7 @@ func (c *castArgs) live(i int) bool {
 	return (c.sel == nil || c.sel.Get(i)) && !c.v.IsNull(i)
 }
 
-// each calls f for the live rows and appends a filler for the others; f
-// appends one value.
+// each calls f for each live row and appends NULL for the others. f must append one value.
 func (c *castArgs) each(f func(i int) error) error {
 	row := call{ctx: c.ctx, args: []*column.Vector{c.v}, out: c.out}
 	defer row.rest()
@@ -132,7 +130,7 @@ func (c *castArgs) each(f func(i int) error) error {
 	return nil
 }
 
-// padding is the length to which texts are filled with blanks.
+// padding returns the length to which results are blank-padded.
 func (c *castArgs) padding() int {
 	if c.to.ID == schema.TypeChar {
 		return int(c.to.Length)
@@ -140,7 +138,7 @@ func (c *castArgs) padding() int {
 	return 0
 }
 
-// before announces what converting a large value takes.
+// before reserves the memory for converting the large value in row i.
 func (c *castArgs) before(row *call, i int) error {
 	n := times(row.size(0, i), workFactor) + 2*c.padding()
 	if c.v.Kind() == schema.KindBytes && (c.to.Kind() == schema.KindList || c.to.ID == schema.TypeJSONB) {
@@ -226,7 +224,7 @@ func scalarConversion(from, to schema.Type) (converter, error) {
 	return castFromText, nil
 }
 
-// castToText prints each row.
+// castToText applies the text output function to each row.
 func castToText(c *castArgs) error {
 	limited := c.to.Length > 0 || c.to.ID == schema.TypeName || c.to.ID == schema.TypeInternalChar
 	var buf []byte
@@ -243,7 +241,8 @@ func castToText(c *castArgs) error {
 	})
 }
 
-// castFromText reads each row.
+// castFromText is an I/O conversion cast: it formats each row and parses the text as the target
+// type.
 func castFromText(c *castArgs) error {
 	var buf []byte
 	return c.each(func(i int) error {
@@ -287,8 +286,8 @@ func needsFit(from, to schema.Type) bool {
 	return to.Length > 0 && from != to || to.ID == schema.TypeName && from.ID != schema.TypeName
 }
 
-// fitText applies what the type asks of a text: the length of varchar(n), the
-// padding of char(n), 63 bytes of name, one byte of "char".
+// fitText applies the length limit of t to b. It truncates to varchar(n), to the 63 bytes of name
+// or to the one byte of "char", and pads char(n) and bit(n). The result may alias b.
 func fitText(b []byte, t schema.Type) ([]byte, error) {
 	switch t.ID {
 	case schema.TypeVarchar:
@@ -356,8 +355,8 @@ func padChar(b []byte, n int) []byte {
 	return out
 }
 
-// runeCount counts characters by their first bytes, eight at a time: all but those
-// that begin with the bits 10.
+// runeCount returns the number of UTF-8 characters in b. It counts the bytes that are not
+// continuation bytes, eight at a time.
 func runeCount(b []byte) int {
 	n := 0
 	for ; len(b) >= 8; b = b[8:] {
@@ -431,7 +430,7 @@ func castIntToBool(c *castArgs) error {
 	})
 }
 
-// castIntToChar makes the byte with a number, none of 0.
+// castIntToChar converts an integer to "char". Zero becomes the empty string.
 func castIntToChar(c *castArgs) error {
 	return c.each(func(i int) error {
 		x := c.v.Int32s[i]
@@ -459,7 +458,7 @@ func castCharToInt(c *castArgs) error {
 	})
 }
 
-// oidConversion converts between object ids, their named forms, integers and text.
+// oidConversion converts between oid, the reg types, integers and text.
 func oidConversion(from, to schema.Type) converter {
 	switch {
 	case isOIDLike(from.ID) && isOIDLike(to.ID):

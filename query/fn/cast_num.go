@@ -78,8 +78,7 @@ func toInt64Conversion(from schema.Type) converter {
 	}
 }
 
-// wholeAt rounds row i to a whole number: floats half to even, numerics half
-// away from zero.
+// wholeAt rounds row i to an integer: floats half to even, numerics half away from zero.
 func wholeAt(v *column.Vector, i int, to schema.Type) (int64, error) {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -99,7 +98,8 @@ func wholeAt(v *column.Vector, i int, to schema.Type) (int64, error) {
 	return decimalToInt(decimalAt(v, i), to)
 }
 
-// numericToInt rounds a number of any length.
+// numericToInt rounds n to an int64. The type to is only used in the error for a value out of
+// range.
 func numericToInt(n column.Numeric, to schema.Type) (int64, error) {
 	if n.IsSpecial() {
 		d, _ := n.Decimal()
@@ -167,8 +167,7 @@ func convertSlice[D float32 | float64, S int32 | int64 | float32 | float64](dst 
 	}
 }
 
-// wideToFloats converts numerics of which some have more than 38 digits, and may be
-// beyond what floats hold.
+// wideToFloats converts numerics that may have more than 38 digits, and so may overflow a float.
 func wideToFloats(c *castArgs) error {
 	return c.each(func(i int) error {
 		f := c.v.Numeric(i).Float64()
@@ -217,7 +216,7 @@ func floatAt(v *column.Vector, i int) float64 {
 	return decimalToFloat(decimalAt(v, i))
 }
 
-// powersOfTen are the powers that a float64 holds exactly.
+// powersOfTen holds the powers of ten that a float64 represents exactly.
 var powersOfTen = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11,
 	1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22}
 
@@ -233,8 +232,7 @@ func decimalToFloat(d column.Decimal) float64 {
 	return f
 }
 
-// decimalAt reads row i of a number vector as a Decimal; floats are handled by
-// floatToDecimal.
+// decimalAt reads row i of an integer or numeric vector as a Decimal.
 func decimalAt(v *column.Vector, i int) column.Decimal {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -286,7 +284,7 @@ func castToDecimal(c *castArgs) error {
 	})
 }
 
-// castToScaled makes NUMERIC(p<=18,s), stored as a scaled int64.
+// castToScaled converts to NUMERIC(p,s) with p <= 18, which is stored as a scaled int64.
 func castToScaled(c *castArgs) error {
 	return c.each(func(i int) error {
 		x, err := fitRow(c.v, i, c.to)
@@ -318,7 +316,7 @@ func fitDecimal(d column.Decimal, t schema.Type) (column.Value, error) {
 	return column.Value{}, errFieldOverflow(t)
 }
 
-// fitNumeric is fitDecimal for a number of any length.
+// fitNumeric is fitDecimal for arbitrary precision.
 func fitNumeric(n column.Numeric, t schema.Type) (column.Value, error) {
 	switch {
 	case n.Infinity != 0 && t.Precision > 0:
@@ -335,7 +333,7 @@ func fitNumeric(n column.Numeric, t schema.Type) (column.Value, error) {
 	switch {
 	case n.Coef.CmpAbs(column.Pow10(precision)) >= 0:
 		return column.Value{}, errFieldOverflow(t)
-	case scale < 0: // rounded before the point
+	case scale < 0: // rounded to the left of the decimal point
 		return column.NumericValue(t, n.Rescale(0)), nil
 	case t.Kind() == schema.KindInt64:
 		return column.Value{Type: t, I: n.Coef.Int64()}, nil

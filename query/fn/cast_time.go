@@ -34,7 +34,7 @@ func timeConversion(from, to schema.TypeID) converter {
 	return nil
 }
 
-// castInt64s maps the live rows of an int64 vector.
+// int64s appends f of each live row of src.
 func (c *castArgs) int64s(src []int64, f func(int64) (int64, error)) error {
 	return c.each(func(i int) error {
 		x, err := f(src[i])
@@ -84,7 +84,7 @@ func castDateToTS(zoned bool) converter {
 	}
 }
 
-// dateToTS is midnight of a day.
+// dateToTS returns midnight of a date, or an error if it is outside the timestamp range.
 func dateToTS(day int32) (int64, error) {
 	switch {
 	case day == dateInfinity:
@@ -97,7 +97,7 @@ func dateToTS(day int32) (int64, error) {
 	return int64(day) * usDay, nil
 }
 
-// tsToDate is the day of a local timestamp.
+// tsToDate returns the date of a local timestamp.
 func tsToDate(ts int64) int32 {
 	switch ts {
 	case tsInfinity:
@@ -122,7 +122,7 @@ func castTSToDate(zoned bool) converter {
 	}
 }
 
-// zoneIf is the session's zone for timestamptz and UTC for timestamp.
+// zoneIf returns the session's time zone if zoned is true (timestamptz), and UTC otherwise.
 func zoneIf(ctx *Context, zoned bool) (*time.Location, error) {
 	if !zoned {
 		return time.UTC, nil

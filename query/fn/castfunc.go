@@ -25,14 +25,14 @@ var castFunctions = []struct{ name, from string }{
 	{"int8", "jsonb"}, {"float4", "jsonb"}, {"float8", "jsonb"}, {"numeric", "jsonb"},
 }
 
-// CalledType returns the type whose name a call may have as that of a function: type(x) is
-// a cast, also where no function has that name.
+// CalledType returns the type that a function-style cast name(x) converts to, if name is such a
+// type.
 func CalledType(name string) (schema.Type, bool) {
 	t, ok := typeNames[name]
 	return t, ok && !isPseudo(t) && t.OID() != 0 && categoryOf(t) != catPseudo && t.ID != schema.TypeUnknown
 }
 
-// registerCastFuncs makes the functions that are casts.
+// registerCastFuncs registers the function-style casts.
 func registerCastFuncs(r *registry) {
 	for _, c := range castFunctions {
 		to := mustType(c.name)

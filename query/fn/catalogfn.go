@@ -26,7 +26,7 @@ type Describer interface {
 	Description(oid uint32, sub int32) (string, bool)
 	// FunctionText returns a part of the definition of a function.
 	FunctionText(oid uint32, part FunctionPart) (string, bool)
-	// TakesWrites tells whether INSERT, UPDATE and DELETE change the rows of a relation.
+	// TakesWrites reports whether a relation accepts INSERT, UPDATE and DELETE.
 	TakesWrites(oid uint32) bool
 	// RelationBytes returns the stored size of a relation.
 	RelationBytes(oid uint32) int64
@@ -34,10 +34,10 @@ type Describer interface {
 	DatabaseBytes() int64
 }
 
-// FunctionPart says which part of a function's definition is asked for.
+// FunctionPart selects a part of a function's definition.
 type FunctionPart uint8
 
-// The parts.
+// The parts of a function's definition.
 const (
 	FunctionArguments FunctionPart = iota
 	FunctionResult
@@ -53,7 +53,7 @@ func (c *call) describer() (Describer, bool) {
 	return c.ctx.Session, true
 }
 
-// registerCatalogInfo makes the functions about catalog objects.
+// registerCatalogInfo registers the functions about catalog objects.
 func registerCatalogInfo(r *registry) {
 	registerVisible(r)
 	registerDefinitions(r)
@@ -97,7 +97,7 @@ func registerCatalogInfo(r *registry) {
 	tree.EvalSet = emptyOf(tree.SetCols)
 }
 
-// emptySet stands for a function whose columns are filled in by emptyOf.
+// emptySet is a placeholder until emptyOf has the function's columns.
 func emptySet(*Context, []column.Value) (*column.Batch, error) { return &column.Batch{}, nil }
 
 func emptyOf(cols []SetCol) setFunc {
@@ -213,8 +213,8 @@ func registerDefinitions(r *registry) {
 	registerSequences(r)
 }
 
-// registerNothing makes functions about objects that do not exist here:
-// triggers, rules, partitions.
+// registerNothing registers stubs for objects that Alluvium does not have, such as triggers, rules
+// and partitions.
 func registerNothing(r *registry) {
 	null := func(c *call, i int) error { return c.null() }
 	for _, sig := range []string{
@@ -256,8 +256,7 @@ func registerSizes(r *registry) {
 	r.row("pg_database_size(oid) int8 session", database)
 }
 
-// registerLookups makes to_regclass and its like, which give NULL for what
-// does not exist.
+// registerLookups registers to_regclass and its siblings, which return NULL for an unknown name.
 func registerLookups(r *registry) {
 	for _, id := range []struct {
 		name string

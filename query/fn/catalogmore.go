@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerAdministration makes the functions with which tools look after a server:
-// those about objects and states that do not exist here say so in PostgreSQL's way.
+// registerAdministration registers the system administration functions that client tools call. Most
+// are stubs that return NULL, false or zero.
 func registerAdministration(r *registry) {
 	null := func(c *call, i int) error { return c.null() }
 	for _, sig := range []string{
@@ -103,13 +103,13 @@ func registerAdministration(r *registry) {
 	registerIdentify(r)
 }
 
-// takesWrites tells whether SQL changes the rows of the relation that is the first argument.
+// takesWrites reports whether the relation in argument 0 is updatable.
 func (c *call) takesWrites(i int) bool {
 	d, ok := c.describer()
 	return ok && d.TakesWrites(uint32(c.i64(0, i)))
 }
 
-// registerACL makes the functions over access privileges.
+// registerACL registers the functions on access privileges.
 func registerACL(r *registry) {
 	r.row("acldefault(char,oid) aclitem[] session", func(c *call, i int) error {
 		privileges := map[string][2]string{
@@ -134,7 +134,7 @@ func registerACL(r *registry) {
 	})
 }
 
-// registerIdentify makes the functions that name objects of the catalog.
+// registerIdentify registers the functions that name objects of the catalog.
 func registerIdentify(r *registry) {
 	r.set("pg_identify_object(oid,oid,int4) setof (type text, schema text, name text, identity text) session", func(ctx *Context, args []column.Value) (*column.Batch, error) {
 		kind, namespace, name, identity := column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1)
@@ -162,7 +162,7 @@ func registerIdentify(r *registry) {
 	r.row("current_query() text session", func(c *call, i int) error { return c.null() })
 }
 
-// putSizeBytes appends the bytes that a text such as 1.5 GB means.
+// putSizeBytes implements pg_size_bytes for a size such as "1.5 GB".
 func (c *call) putSizeBytes(s string) error {
 	text := strings.TrimSpace(s)
 	end := strings.IndexFunc(text, func(r rune) bool { return r != '.' && r != '-' && r != '+' && (r < '0' || r > '9') })

@@ -51,7 +51,7 @@ func floorDiv(a, b int64) int64 {
 	return q
 }
 
-// floorMod returns what floorDiv leaves over.
+// floorMod returns the remainder of floorDiv, which is in [0, b) for a positive b.
 func floorMod(a, b int64) int64 { return a - floorDiv(a, b)*b }
 
 // dayOf splits a timestamp into its day and the microseconds within it.
@@ -60,7 +60,8 @@ func dayOf(ts int64) (day int64, us int64) {
 	return day, ts - day*usDay
 }
 
-// civil returns year (astronomical: 0 is 1 BC), month and day of a day number.
+// civil converts days since 1970 to a proleptic Gregorian date. Year 0 is 1 BC. The algorithm is
+// civil_from_days from Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 func civil(day int64) (y int64, m, d int) {
 	z := day + 719468
 	era := floorDiv(z, 146097)
@@ -80,7 +81,7 @@ func civil(day int64) (y int64, m, d int) {
 	return y, m, d
 }
 
-// dayNumber is the inverse of civil; d may lie outside the month.
+// dayNumber is the inverse of CivilDate. d may be outside the month.
 func dayNumber(y int64, m, d int) int64 {
 	if m <= 2 {
 		y--
@@ -107,21 +108,21 @@ func daysIn(y int64, m int) int {
 	return monthDays[m-1]
 }
 
-// addMonths moves a day by months, staying within the target month.
+// addMonths adds months to a day number, clamping to the last day of the resulting month.
 func addMonths(day int64, months int64) int64 {
 	y, m, d := civil(day)
 	y, m = monthAfter(y, m, months)
 	return dayNumber(y, m, min(d, daysIn(y, m)))
 }
 
-// monthAfter returns the month that comes some months after another.
+// monthAfter adds months to a year and month.
 func monthAfter(y int64, m int, months int64) (int64, int) {
 	total := y*12 + int64(m-1) + months
 	y = floorDiv(total, 12)
 	return y, int(total-y*12) + 1
 }
 
-// weekday returns 0 for Sunday.
+// weekday returns the day of the week of a day number; Sunday is 0.
 func weekday(day int64) int {
 	w := (day + 4) % 7
 	if w < 0 {

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// RowsFrom returns a function that gives the rows of several side by side; those that
-// give fewer end in NULLs. Its arguments are those of all, one after the other.
+// RowsFrom implements ROWS FROM. It returns a set-returning function that zips the rows of fns,
+// padding shorter results with NULLs. Its arguments are the concatenation of args.
 func RowsFrom(fns []*Func, args [][]schema.Type) *Func {
 	f := &Func{Name: "rows from", Ret: RecordType, Set: true}
 	for i, g := range fns {
@@ -48,7 +48,7 @@ func columnsOf(f *Func, args []schema.Type) []SetCol {
 	return []SetCol{{Name: name, Type: f.ResultType(args)}}
 }
 
-// evalRows calls a function that returns rows, or one that returns a value as one row.
+// evalRows evaluates f as a set. A scalar function yields one row.
 func evalRows(ctx *Context, f *Func, vals []column.Value) (*column.Batch, error) {
 	if f.Set {
 		return f.EvalSet(ctx, vals)
@@ -60,7 +60,7 @@ func evalRows(ctx *Context, f *Func, vals []column.Value) (*column.Batch, error)
 	return oneColumn(column.NewConst(v, 1)), nil
 }
 
-// evalOne computes a function of single values.
+// evalOne evaluates a scalar function for one row of arguments.
 func evalOne(ctx *Context, f *Func, vals []column.Value) (column.Value, error) {
 	args := make([]*column.Vector, len(vals))
 	for i, v := range vals {
@@ -91,9 +91,8 @@ func filledUp(v *column.Vector, have, want int) *column.Vector {
 	return out
 }
 
-// Spread returns the function that calls another of that name with the elements of its
-// last argument, an array, in the place of that: what VARIADIC means. It is nil if there
-// is no such function.
+// Spread implements name(..., VARIADIC array). It returns a function that passes the elements of
+// its last argument as separate arguments, or nil if no variadic overload matches.
 func Spread(name string, args []schema.Type, d Dialect) *Func {
 	if len(args) == 0 || args[len(args)-1].Kind() != schema.KindList {
 		return nil
@@ -108,7 +107,7 @@ func Spread(name string, args []schema.Type, d Dialect) *Func {
 			out.Reset(f.Ret)
 			for i := range n {
 				last := in[len(in)-1].Value(i)
-				if last.Null && name == "format" { // which reads NULL as no arguments
+				if last.Null && name == "format" { // format treats a NULL array as empty
 					last = column.Value{List: column.New(list.Elem(), 0)}
 				}
 				if last.Null || sel != nil && !sel.Get(i) {
@@ -146,10 +145,10 @@ func spreadRow(ctx *Context, name string, fixed []*column.Vector, list *column.V
 	return evalOne(ctx, f, vals)
 }
 
-// param is a parameter of a function by name, with the text of its default if it has one.
+// param is a named parameter with the text of its default value, if any.
 type param struct{ name, def string }
 
-// paramNames are the parameters of functions that people call by their names.
+// paramNames lists the parameters of the functions that accept named arguments.
 var paramNames = map[string][]param{
 	"make_interval":          {{"years", "0"}, {"months", "0"}, {"weeks", "0"}, {"days", "0"}, {"hours", "0"}, {"mins", "0"}, {"secs", "0.0"}},
 	"make_date":              {{"year", ""}, {"month", ""}, {"day", ""}},
@@ -166,8 +165,8 @@ var paramNames = map[string][]param{
 	"parse_ident":            {{"str", ""}, {"strict", "true"}},
 }
 
-// Params returns the names of a function's parameters with the texts of their defaults,
-// "" for none; nil if its parameters have no names here.
+// Params returns a function's parameter names and the text of their defaults ("" for none). Both
+// are nil if the function does not accept named arguments.
 func Params(function string) (names, defaults []string) {
 	for _, p := range paramNames[function] {
 		names, defaults = append(names, p.name), append(defaults, p.def)

@@ -30,7 +30,7 @@ func CompareValues(a, b column.Value) int {
 	return cmp.Compare(a.I, b.I)
 }
 
-// trimBlanks drops the padding of character(n), which has no meaning.
+// trimBlanks removes the insignificant trailing blanks of character(n).
 func trimBlanks(b []byte) []byte { return bytes.TrimRight(b, " ") }
 
 func compareListValues(a, b *column.Vector) int {
@@ -54,7 +54,7 @@ const (
 	opGE
 )
 
-// holds reports whether an ordering satisfies the operator.
+// holds reports whether the three-way comparison result c satisfies op.
 func (op cmpOp) holds(c int) bool {
 	switch op {
 	case opEQ:
@@ -71,7 +71,7 @@ func (op cmpOp) holds(c int) bool {
 	return c >= 0
 }
 
-// swapped is the operator for exchanged operands.
+// swapped returns the commutator of op.
 func (op cmpOp) swapped() cmpOp {
 	switch op {
 	case opLT:
@@ -91,8 +91,7 @@ var comparisons = []struct {
 	op   cmpOp
 }{{"=", opEQ}, {"<>", opNE}, {"<", opLT}, {"<=", opLE}, {">", opGT}, {">=", opGE}}
 
-// comparable types, each compared with itself; the pairs are further
-// signatures that lead to the second of the pair.
+// comparableTypes are the types that have comparison operators.
 var comparableTypes = []string{
 	"bool", "int2", "int4", "int8", "float4", "float8", "numeric", "text", "bpchar", "name", "char",
 	"date", "time", "timestamp", "timestamptz", "interval", "bytea", "uuid", "oid", "jsonb",
@@ -130,8 +129,8 @@ func registerCompare(r *registry) {
 	r.alias("<>", "!=")
 }
 
-// compareEval compares two vectors of one kind: the switch on the kind stands
-// outside the loops.
+// compareEval returns the vectorized comparison of two vectors of one kind. It dispatches on the
+// kind once per batch.
 func compareEval(op cmpOp) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		a, b := args[0], args[1]
@@ -290,8 +289,8 @@ func compareRows(op cmpOp, a, b *column.Vector, out []bool) {
 	}
 }
 
-// sameScale returns the one numeric that those of a are compared with, in the scale that the
-// first of them has, as most or all do. It returns false where that does not apply.
+// sameScale enables the fast path for comparing a numeric column a with a constant b. It returns
+// the constant rescaled to the scale of a's first row, which most rows share, or false.
 func sameScale(a, b *column.Vector) (column.Decimal, bool) {
 	if a.Kind() != schema.KindDecimal || b.Kind() != schema.KindDecimal || a.Const || !b.Const || a.N == 0 || a.HasNulls() || b.IsNull(0) {
 		return column.Decimal{}, false

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerConditional makes the functions that choose among their arguments.
+// registerConditional registers the functions that choose among their arguments.
 func registerConditional(r *registry) {
 	r.poly("coalesce(anyelement...) null", commonOf, func(c *call, i int) error {
 		for _, a := range c.args {
@@ -33,7 +33,7 @@ func registerConditional(r *registry) {
 	})
 }
 
-// commonOf is the type of arguments that were cast to one type.
+// commonOf returns the common type of the arguments.
 func commonOf(args []schema.Type) schema.Type {
 	if t, ok := CommonType(args); ok {
 		return t
@@ -41,8 +41,7 @@ func commonOf(args []schema.Type) schema.Type {
 	return schema.Text
 }
 
-// extreme picks the argument that is largest (sign 1) or smallest (-1) among
-// those that are not NULL.
+// extreme returns greatest (sign 1) or least (sign -1). Both ignore NULLs.
 func extreme(sign int) rowFunc {
 	return func(c *call, i int) error {
 		var best *column.Vector

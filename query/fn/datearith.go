@@ -10,7 +10,7 @@ import (
 
 var errIntervalRange = sqlerr.New(sqlerr.DatetimeOverflow, "interval out of range")
 
-// registerDateArith makes + - * / among dates, times and intervals.
+// registerDateArith registers + - * / among dates, times and intervals.
 func registerDateArith(r *registry) {
 	registerDatePlus(r)
 	registerStampPlus(r)
@@ -105,15 +105,15 @@ func registerStampPlus(r *registry) {
 	})
 }
 
-// putShifted appends ts moved by an interval.
+// putShifted appends ts + sign*iv.
 func (c *call) putShifted(loc *time.Location, ts int64, iv column.Interval, sign int64) error {
 	ts, err := shift(loc, ts, iv, sign)
 	c.putI64(ts)
 	return err
 }
 
-// shift moves an instant: months and days by the wall clock of the zone, the
-// rest by elapsed time.
+// shift returns ts + sign*iv, or an error if that is out of range. Months and days are added in the
+// local time of loc, and microseconds as elapsed time.
 func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64, error) {
 	if !finite(ts) {
 		return ts, nil
@@ -139,7 +139,7 @@ func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64,
 	return checkTS(sum)
 }
 
-// diffRow is timestamp - timestamp: days and the rest, never months.
+// diffRow implements timestamp - timestamp. The result has days and time, but no months.
 func diffRow(c *call, i int) error {
 	a, b := c.i64(0, i), c.i64(1, i)
 	if !finite(a) || !finite(b) {
@@ -152,7 +152,7 @@ func diffRow(c *call, i int) error {
 	return c.putIv(column.Interval{Days: int32(d / usDay), Micros: d % usDay})
 }
 
-// age is a difference in years, months, days and time, as a calendar counts.
+// age returns a - b in calendar years, months, days and time.
 func age(a, b int64) column.Interval {
 	if !finite(a) || !finite(b) {
 		return column.Interval{}
@@ -340,5 +340,5 @@ func intervalToField(c *call, i int) error {
 	return c.putIv(iv)
 }
 
-// cleanFraction removes the noise of a decimal fraction times 30.
+// cleanFraction rounds away floating-point error beyond nine decimal places.
 func cleanFraction(f float64) float64 { return math.Round(f*1e9) / 1e9 }

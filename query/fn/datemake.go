@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerDateMake makes the functions that build times from numbers.
+// registerDateMake registers the functions that build times from numbers.
 func registerDateMake(r *registry) {
 	r.row("make_date(int4,int4,int4) date", func(c *call, i int) error {
 		day, err := makeDay(c.i32(0, i), c.i32(1, i), c.i32(2, i))
@@ -95,8 +95,8 @@ func (c *call) makeZoned(i int, zone string) error {
 	return c.putI64(fromLocal(loc, ts))
 }
 
-// registerMakeInterval makes make_interval with any number of its seven
-// positions: years, months, weeks, days, hours, mins, secs.
+// registerMakeInterval registers make_interval with any number of its seven positions: years,
+// months, weeks, days, hours, mins, secs.
 func registerMakeInterval(r *registry) {
 	types := []string{"int4", "int4", "int4", "int4", "int4", "int4", "float8"}
 	for n := range len(types) + 1 {
@@ -132,7 +132,7 @@ func makeInterval(c *call, i int) error {
 	})
 }
 
-// epochSeconds is the instant of so many seconds since 1970.
+// epochSeconds converts seconds since 1970 to a timestamp.
 func epochSeconds(s float64) (int64, error) {
 	switch {
 	case math.IsInf(s, 1):

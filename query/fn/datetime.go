@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// timeField names a unit or field of a point in time.
+// timeField is a unit of date_trunc or a field of EXTRACT.
 type timeField uint8
 
 const (
@@ -63,7 +63,7 @@ func badUnit(name string, t schema.Type) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "unit %q not recognized for type %s", name, plain(t))
 }
 
-// truncSizes are the units of one length; weeks begin on Monday.
+// truncSizes holds the length in microseconds of each fixed-length unit.
 var truncSizes = map[timeField]int64{
 	fieldMicro: 1, fieldMilli: 1000, fieldSecond: usSecond, fieldMinute: usMinute,
 	fieldHour: usHour, fieldDay: usDay, fieldWeek: 7 * usDay,
@@ -72,7 +72,7 @@ var truncSizes = map[timeField]int64{
 // weekOrigin is a Monday: 1970-01-05.
 const weekOrigin = 4 * usDay
 
-// truncLocal cuts a local time to the beginning of its unit.
+// truncLocal truncates a local timestamp to a unit.
 func truncLocal(f timeField, ts int64) int64 {
 	if !finite(ts) {
 		return ts
@@ -125,7 +125,7 @@ func truncYear(f timeField, y int64) int64 {
 	return y
 }
 
-// truncZoned cuts an instant by the wall clock of a zone.
+// truncZoned truncates an instant to a unit in the local time of loc.
 func truncZoned(f timeField, ts int64, loc *time.Location) int64 {
 	if loc == time.UTC || !finite(ts) {
 		return truncLocal(f, ts)
@@ -233,7 +233,7 @@ func truncSpec(ctx *Context, args []*column.Vector, t schema.Type, i int) (timeF
 	return f, loc, err
 }
 
-// truncVector is the hot loop: units of one length in UTC are a modulo.
+// truncVector is the hot loop of date_trunc. Fixed-length units in UTC need only a modulo.
 func truncVector(f timeField, loc *time.Location, v *column.Vector, n int, out *column.Vector) {
 	out.Resize(n)
 	dst, s := out.Int64s, step(v)
@@ -256,12 +256,12 @@ func truncVector(f timeField, loc *time.Location, v *column.Vector, n int, out *
 	}
 }
 
-// truncCursor truncates timestamps that mostly follow each other: those within
-// the unit of the last one need no calendar.
+// truncCursor truncates mostly sequential timestamps. It caches the bounds of the last unit, so
+// that timestamps within it need no calendar arithmetic.
 type truncCursor struct {
 	f      timeField
 	zone   zoneCursor
-	lo, hi int64 // local time of the last unit of days or longer; empty at first
+	lo, hi int64 // local bounds of the cached unit (a day or longer); initially empty
 }
 
 func (t *truncCursor) cut(ts int64) int64 {

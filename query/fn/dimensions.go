@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// An array of several dimensions is an array of arrays: its type tells how many dimensions it has, and the arrays in it
-// are all of one length. PostgreSQL has one type for all of them, so a literal gets the dimensions that it is written with.
+// A multidimensional array is stored as an array of equally long arrays, and its type records the
+// number of dimensions. PostgreSQL uses one type for any number of dimensions, so a literal takes
+// the dimensions that it is written with.
 
 // LiteralType returns an array type with the dimensions of a literal.
 func LiteralType(s []byte, t schema.Type) schema.Type {
@@ -26,7 +27,7 @@ func LiteralType(s []byte, t schema.Type) schema.Type {
 	return t
 }
 
-// Flat returns the elements of an array of any dimensions.
+// Flat returns the innermost elements of an array, sharing its memory.
 func Flat(l *column.Vector) *column.Vector {
 	for l.Type.List {
 		l = l.Elems.Slice(int(l.Offsets[0]), int(l.Offsets[l.N]))
@@ -34,7 +35,7 @@ func Flat(l *column.Vector) *column.Vector {
 	return l
 }
 
-// Nest makes an array of several dimensions of its elements: the reverse of Flat.
+// Nest is the inverse of Flat: it arranges elements into an array with the given dimension lengths.
 func Nest(l *column.Vector, lengths []int) *column.Vector {
 	for i := len(lengths) - 1; i > 0; i-- {
 		n := l.N / max(lengths[i], 1)
@@ -47,7 +48,7 @@ func Nest(l *column.Vector, lengths []int) *column.Vector {
 	return l
 }
 
-// Lengths returns how long an array is in each of its dimensions, nil for an empty one.
+// Lengths returns the length of each dimension of an array, or nil if the array is empty.
 func Lengths(l *column.Vector) []int {
 	if l.N == 0 {
 		return nil
@@ -59,7 +60,7 @@ func Lengths(l *column.Vector) []int {
 	return out
 }
 
-// length returns how long an array is in a dimension, from 1 on; 0 for one that it has not.
+// length returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
 func length(l *column.Vector, dimension int32) int32 {
 	d := Lengths(l)
 	if dimension < 1 || int(dimension) > len(d) {
@@ -70,7 +71,7 @@ func length(l *column.Vector, dimension int32) int32 {
 
 var errRagged = sqlerr.New("2202E", "multidimensional arrays must have array expressions with matching dimensions")
 
-// CheckShape refuses an array whose parts are not all of one length.
+// CheckShape returns an error if the subarrays of l are NULL or differ in length.
 func CheckShape(l *column.Vector) error {
 	if !l.Type.List {
 		return nil
@@ -90,7 +91,7 @@ func CheckShape(l *column.Vector) error {
 	return nil
 }
 
-// bounds prints [1:2][1:3].
+// bounds formats the dimensions of an array, such as [1:2][1:3].
 func bounds(l *column.Vector, first int32) string {
 	var b strings.Builder
 	for _, n := range Lengths(l) {

@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerEncoding makes conversions between texts and bytes, digests, and the
-// trigonometric functions in degrees.
+// registerEncoding registers encoding conversions, digests, gen_random_uuid and unistr.
 func registerEncoding(r *registry) {
 	isUTF8 := func(name string) error {
 		switch strings.ToUpper(strings.NewReplacer("-", "", "_", "").Replace(name)) {
@@ -90,12 +89,12 @@ func unistr(s string) (string, error) {
 var errUnicodeEscape = sqlerr.New(sqlerr.SyntaxError, "invalid Unicode escape").
 	WithHint(`Unicode escapes must be \XXXX, \+XXXXXX, \uXXXX, or \UXXXXXXXX.`)
 
-// degree is what a degree is in radians; a variable, so that all products with it are
-// rounded alike.
+// degree is one degree in radians. It is a variable so that constant folding cannot round products
+// differently from run time.
 var degree = math.Pi / 180.0
 
-// Quotients by these make the results exact for 30°, 45° and 60°, though the floats that
-// stand for the angles in radians are not.
+// Dividing by these values makes the results exact at 30°, 45° and 60°, although those angles
+// are not exact in radians.
 var (
 	sin30         = math.Sin(30 * degree)
 	oneMinusCos60 = 1 - math.Cos(60*degree)
@@ -124,8 +123,7 @@ func cosQuadrant(x float64) float64 {
 	return sinTo30(90 - x)
 }
 
-// quadrant brings an angle between 0 and 90 degrees and returns the signs that its sine
-// and cosine have.
+// quadrant reduces an angle to 0 to 90 degrees, and returns the signs of its sine and cosine.
 func quadrant(x float64) (angle, sin, cos float64) {
 	x, sin, cos = math.Mod(x, 360), 1, 1
 	if x < 0 {
@@ -160,7 +158,7 @@ func acosDegrees(x float64) float64 {
 	return math.Acos(x) / acosHalf * 60
 }
 
-// registerDegrees makes the trigonometric functions in degrees.
+// registerDegrees registers the trigonometric functions in degrees.
 func registerDegrees(r *registry) {
 	angles := map[string]func(x, sin, cos float64) float64{
 		"sind": func(x, sin, _ float64) float64 { return sin * sinQuadrant(x) },
@@ -194,7 +192,7 @@ func registerDegrees(r *registry) {
 	})
 }
 
-// zeroOr drops the sign of a zero.
+// zeroOr turns -0 into 0.
 func zeroOr(x float64) float64 {
 	if x == 0 {
 		return 0

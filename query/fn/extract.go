@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerExtract makes EXTRACT, which gives numeric, and date_part, which
-// gives float8.
+// registerExtract registers EXTRACT, which returns numeric, and date_part, which returns float8.
 func registerExtract(r *registry) {
 	for _, t := range []string{"date", "timestamp", "timestamptz", "time", "timetz", "interval"} {
 		flags := ""
@@ -50,8 +49,8 @@ func registerExtract(r *registry) {
 	}
 }
 
-// FieldRange returns the least and the greatest value of extract(field FROM x) for x of a
-// type, as whole numbers × 10^-scale; false for a field that does not come round.
+// FieldRange returns the bounds of extract(field FROM x) for type t, as integers × 10^-scale. ok
+// is false unless the field is cyclic, like hour or month.
 func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok bool) {
 	f, err := fieldOf(field, t)
 	if err != nil || t.ID == schema.TypeInterval {
@@ -67,7 +66,7 @@ func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok
 	case fieldMinute:
 		return 0, 59, 0, true
 	case fieldHour:
-		return 0, 24, 0, true // of the time 24:00
+		return 0, 24, 0, true // a time can be 24:00
 	case fieldDow, fieldIsoDow:
 		return 0, 7, 0, true
 	case fieldDay:
@@ -84,8 +83,7 @@ func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok
 	return 0, 0, 0, false
 }
 
-// scaledField computes extract(field FROM x) for many rows, where the field comes round
-// and no time is infinite.
+// scaledField is Func.Scaled of EXTRACT. It handles cyclic fields of finite timestamps.
 func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
 	times := args[1]
 	if !args[0].Const || times.Const || times.Type.ID != schema.TypeTimestamp {
@@ -121,8 +119,8 @@ func firstErr(err error, f func() error) error {
 	return f()
 }
 
-// fieldState says that a field of an infinite time has no number: NULL or an
-// infinity of its sign.
+// fieldState describes a field of an infinite timestamp: stateNull, or ±1 for an infinity. It is 0
+// for an ordinary value.
 type fieldState int
 
 const stateNull fieldState = 2
@@ -148,7 +146,7 @@ func fieldReader(t schema.Type) fieldFunc {
 			local, east := timeTZOf(c.bytes(1, i))
 			x, scale := timestampField(f, local, east)
 			if f <= fieldHour {
-				x, scale = clockField(f, local) // which knows 24:00
+				x, scale = clockField(f, local) // handles 24:00
 			}
 			return x, scale, 0, nil
 		case schema.TypeInterval:
@@ -192,7 +190,7 @@ func (c *call) timeArg(i int, t schema.Type) (ts, offset int64, err error) {
 	return ts + offset*usSecond, offset, nil
 }
 
-// fieldOf finds a field and refuses those that a type does not have.
+// fieldOf looks up a field by name, and rejects it if type t does not have it.
 func fieldOf(name string, t schema.Type) (timeField, error) {
 	f := timeFields[strings.ToLower(name)]
 	ok := f != 0
@@ -214,7 +212,8 @@ func fieldOf(name string, t schema.Type) (timeField, error) {
 	return f, nil
 }
 
-// infiniteField is NULL for fields that come round and infinite for the others.
+// infiniteField returns NULL for cyclic fields of an infinite timestamp, and an infinity for
+// monotonic ones.
 func infiniteField(f timeField, ts int64) fieldState {
 	switch f {
 	case fieldYear, fieldDecade, fieldCentury, fieldMillennium, fieldIsoYear, fieldEpoch, fieldJulian:
@@ -243,7 +242,8 @@ func clockField(f timeField, us int64) (int64, uint8) {
 	return us, 6 // epoch
 }
 
-// timestampField computes a field of a local timestamp; offset is the zone's.
+// timestampField returns a field of a local timestamp as a value and its decimal scale. offset is
+// in seconds east of UTC.
 func timestampField(f timeField, ts, offset int64) (int64, uint8) {
 	if f == fieldEpoch {
 		return ts - offset*usSecond, 6
@@ -278,7 +278,7 @@ func timestampField(f timeField, ts, offset int64) (int64, uint8) {
 	return dateField(f, day), 0
 }
 
-// displayYear makes astronomical years what SQL shows: there is no year 0.
+// displayYear converts an astronomical year to SQL's numbering, which has no year 0.
 func displayYear(y int64) int64 {
 	if y <= 0 {
 		return y - 1

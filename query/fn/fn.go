@@ -1,6 +1,9 @@
-// Package fn holds the scalar functions, operators and casts: one family per
-// file, each overload a vectorised loop over column vectors. It resolves names
-// and argument types to overloads; it knows nothing of plans or segments.
+// Package fn defines what all scalar functions share: the description of an overload (Func), the
+// evaluation context (Context, Session), the row-at-a-time adapter with its memory accounting
+// (Call), and the Registry to which function families add their overloads.
+//
+// The functions themselves are in the subpackages. Package builtin assembles them and resolves
+// calls. DESIGN.md has the package map.
 package fn
 
 import (
@@ -11,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Dialect decides overloads and result types. It is carried by every plan.
+// Dialect selects the overloads and result types of PostgreSQL or Pinot. Every plan carries one.
 type Dialect uint8
 
 // The dialects.
@@ -33,26 +36,26 @@ const (
 	Volatile
 )
 
-// Context is what an evaluation may ask of its surroundings. It travels with
-// fragments to servers as plain values.
+// Context is the environment in which expressions are evaluated. Its plain values are sent to
+// servers with each plan fragment.
 type Context struct {
 	context.Context
 	// NowMicros is the statement's time, µs UTC, the same on every server.
 	NowMicros int64
 	// Zone is the session's TimeZone, an IANA name; "" means UTC.
 	Zone string
-	// Styles are the forms in which the session reads and writes values.
+	// Styles holds the session's text input and output settings.
 	Styles  Styles
 	Dialect Dialect
 	User    string
 	Session Session // nil on servers
-	// Memory is the statement's account: what functions are about to make is
-	// taken from it. Nil has no end.
+	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
+	// means unlimited.
 	Memory *resource.Account
 }
 
-// Session answers what only a broker session knows. Functions that need it are
-// evaluated at the broker.
+// Session gives functions access to the state of a SQL session. Only brokers have sessions, so
+// functions that need one are evaluated there.
 type Session interface {
 	Database() string
 	SearchPath() []string
@@ -70,8 +73,8 @@ type Session interface {
 	RegnamespaceName(oid uint32) (name string, ok bool)
 	TableVisible(oid uint32) bool
 	RoleName(oid uint32) (string, bool)
-	// EndBackend ends what another session runs, or the whole session; false means that
-	// there is none, or none that the user may end.
+	// EndBackend cancels the statement of another session, or terminates the session. It returns
+	// false if there is no such session or the user lacks the privilege.
 	EndBackend(pid int32, session bool) bool
 	// ReadsAudit is called before the session reads the audit log. An error denies the access.
 	ReadsAudit() error
@@ -92,31 +95,29 @@ type Session interface {
 type Func struct {
 	Name string // canonical, lower case
 	Args []schema.Type
-	// Variadic tells that the last argument type may repeat (or be absent).
+	// Variadic is true if the last argument may occur any number of times, including zero.
 	Variadic   bool
 	Ret        schema.Type
 	Volatility Volatility
-	// NullCall tells that the function wants to see NULL arguments itself;
-	// otherwise the evaluator makes the result NULL where any argument is,
-	// and Eval may compute anything there.
+	// NullCall is true for CALLED ON NULL INPUT. Otherwise the function is strict: the evaluator
+	// sets the result to NULL where any argument is NULL, and Eval may produce any value there.
 	NullCall bool
 	// NeedsSession marks functions that only a broker can evaluate.
 	NeedsSession bool
 	// RetType, when not nil, computes the result type (modifiers, lists) from
 	// the argument types instead of Ret.
 	RetType func(args []schema.Type) schema.Type
-	// Eval computes n rows into out, which it resets to its type. Arguments
-	// may be Const vectors. sel is nil or marks the rows whose value is
-	// wanted: an error (such as division by zero) may only be raised for
-	// those. Nulls of strict functions are set by the caller afterwards.
+	// Eval resets out to the result type and computes n rows. Arguments may be constant vectors.
+	// sel selects the rows whose value is needed (nil means all), and only those rows may raise an
+	// error. For a strict function, the caller sets the NULLs afterwards.
 	Eval func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error
-	// Scaled, if not nil, is Eval for numerics that come as whole numbers of one
-	// scale, in vectors of type schema.ScaledNumeric; so is then its result, if
-	// it is numeric. No argument is a constant NULL. It returns false, and out is
-	// undefined, where that form has no room; then Eval gets the same as Decimals.
+	// Scaled, is an optional fast path of Eval for numerics stored as scaled int64
+	// (schema.ScaledNumeric). A numeric result has the same representation. No argument is a
+	// constant NULL. If Scaled returns false, for example on overflow, out is undefined and the
+	// caller falls back to Eval with Decimals.
 	Scaled func(args []*column.Vector, n int, out *column.Vector) bool
-	// Set marks a set-returning function: EvalSet is used instead of Eval and
-	// gives, for one row of arguments, the rows that it returns.
+	// Set marks a set-returning function. EvalSet is called instead of Eval, and returns the rows
+	// for one row of arguments.
 	Set     bool
 	SetCols []SetCol // names and types of the columns a set function returns
 	EvalSet func(ctx *Context, args []column.Value) (*column.Batch, error)
@@ -135,32 +136,3 @@ func (f *Func) ResultType(args []schema.Type) schema.Type {
 	}
 	return f.Ret
 }
-
-// The functions that the rest of the query engine calls (implemented in this package):
-//
-//	Resolve(name string, args []schema.Type, d Dialect) (f *Func, castTo []schema.Type, err error)
-//	    picks the overload by PostgreSQL's rules (exact, then implicit casts,
-//	    unknown literals take the other side's type); castTo gives the type each
-//	    argument must be cast to. 42883 with a hint when there is none.
-//	Exists(name string, d Dialect) bool; Names() []string
-//	CanCast(from, to schema.Type, explicit bool) bool
-//	Cast(ctx *Context, v *column.Vector, to schema.Type, sel column.Bitmap, out *column.Vector) error
-//	CastValue(ctx *Context, v column.Value, to schema.Type) (column.Value, error)
-//	CommonType(types []schema.Type) (schema.Type, bool)   // CASE, UNION, COALESCE, IN
-//	CompareValues(a, b column.Value) int                  // same kind; NULLs not allowed
-//	FormatText(dst []byte, ctx *Context, v *column.Vector, i int) []byte  // PostgreSQL text output
-//	FormatValue(ctx *Context, v column.Value) string
-//	ParseText(ctx *Context, s []byte, t schema.Type) (column.Value, error) // text input, 22P02 …
-//	ParseTypeName(s string) (schema.Type, bool)           // "numeric(10,2)", "text[]", "int4"
-//	TypeByOID(oid uint32) (schema.Type, bool); InternalName(t) string; AllTypes() []schema.Type
-//
-// Names of operators, and of syntax that PostgreSQL's parser turns into calls:
-//
-//	+ - * / % ^ || = <> != < <= > >= & | # << >> ~(bits, unary) -(unary) +(unary)
-//	~~ !~~ ~~* !~~*         LIKE, ILIKE; ESCAPE is like_escape(pattern, escape)
-//	~ !~ ~* !~*             regular expressions; SIMILAR TO is ~ similar_to_escape(pattern)
-//	-> ->> #> #>> @> <@ && ?  json, jsonb and arrays
-//	extract(field, value)   EXTRACT gives numeric; date_part gives float8
-//	timezone(zone, value)   AT TIME ZONE
-//	substring, overlay, position, btrim, ltrim, rtrim
-//	coalesce, nullif, greatest, least

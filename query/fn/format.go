@@ -133,8 +133,8 @@ func appendDecimal(dst []byte, d column.Decimal) []byte {
 	return append(dst, d.String()...)
 }
 
-// appendStyledFloat follows extra_float_digits: a positive one gives the shortest
-// exact text, others cut the digits that the type guarantees.
+// appendStyledFloat honors extra_float_digits. A positive setting gives the shortest text that
+// round-trips; other settings round to fewer digits.
 func appendStyledFloat(dst []byte, ctx *Context, f float64, bits, digits int) []byte {
 	cut := int(ctx.styles().Rounded)
 	if cut == 0 || math.IsNaN(f) || math.IsInf(f, 0) || f == 0 {
@@ -143,8 +143,7 @@ func appendStyledFloat(dst []byte, ctx *Context, f float64, bits, digits int) []
 	return appendRounded(dst, f, max(digits+1-cut, 1))
 }
 
-// appendRounded prints at most so many significant digits, without zeros at the
-// end of the fraction.
+// appendRounded formats f with at most digits significant digits and no trailing zeros.
 func appendRounded(dst []byte, f float64, digits int) []byte {
 	var buf [32]byte
 	e := strconv.AppendFloat(buf[:0], f, 'e', digits-1, 64)
@@ -158,7 +157,7 @@ func appendRounded(dst []byte, f float64, digits int) []byte {
 	return trimFraction(strconv.AppendFloat(dst, f, 'f', digits-1-exp, 64), start)
 }
 
-// trimFraction drops the zeros that end a fraction, and a point without one.
+// trimFraction removes trailing fractional zeros, and then a trailing decimal point.
 func trimFraction(dst []byte, start int) []byte {
 	if bytes.IndexByte(dst[start:], '.') < 0 {
 		return dst
@@ -210,8 +209,8 @@ func formatBytes(dst []byte, t schema.Type, b []byte) []byte {
 	return append(dst, b...)
 }
 
-// appendEscapedBytea writes the old form: backslashes are doubled, bytes that do
-// not print are octal.
+// appendEscapedBytea appends the escape format of bytea: backslashes are doubled and unprintable
+// bytes are octal.
 func appendEscapedBytea(dst, b []byte) []byte {
 	for _, c := range b {
 		switch {
@@ -239,8 +238,8 @@ func appendUUID(dst, b []byte) []byte {
 	return dst
 }
 
-// formatReg names a catalog object as regclass and its like do; an unknown id
-// is shown as a number, 0 as "-".
+// formatReg formats a value of a reg type as the object's name. An unknown OID is shown as a
+// number, and 0 as "-".
 func formatReg(dst []byte, ctx *Context, id schema.TypeID, oid uint32) []byte {
 	if oid == 0 {
 		return append(dst, '-')
@@ -351,9 +350,9 @@ func equalFoldASCII(b []byte, s string) bool {
 
 // ObjectNames is the part of Session that resolves the row types of tables, and role names.
 type ObjectNames interface {
-	// RegtypeName returns the SQL name of a type that is no built-in one.
+	// RegtypeName returns the SQL name of a type that is not built in.
 	RegtypeName(oid uint32) (string, bool)
-	// LookupRole finds the object id of a role.
+	// LookupRole returns the OID of a role.
 	LookupRole(name string) (oid uint32, ok bool)
 }
 

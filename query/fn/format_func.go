@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerFormat makes format(): %s, %I, %L, %%, with n$ positions, - and widths.
+// registerFormat registers format(): %s, %I, %L, %%, with n$ positions, - and widths.
 func registerFormat(r *registry) {
 	r.row("format(text,any...) text stable null", formatRow)
 }

@@ -70,13 +70,12 @@ func appendIntervalTime(dst []byte, us int64, before bool) []byte {
 	return appendFraction(dst, int64(u%uint64(usSecond)))
 }
 
-// clockParts splits microseconds into hours, minutes, seconds and the rest, all
-// of the sign of the whole.
+// clockParts splits us into hours, minutes, seconds and microseconds, each with the sign of us.
 func clockParts(us int64) (h, m, s, rest int64) {
 	return us / usHour, us / usMinute % 60, us / usSecond % 60, us % usSecond
 }
 
-// appendSeconds appends s[.ffffff] without sign; the two have the same one.
+// appendSeconds appends s[.ffffff] without a sign. s and us must have the same sign.
 func appendSeconds(dst []byte, s, us int64, width int) []byte {
 	return appendFraction(appendPadded(dst, max(s, -s), width), max(us, -us))
 }

@@ -20,7 +20,7 @@ func appendDate(dst []byte, st Styles, day int32) []byte {
 	return dst
 }
 
-// appendDay appends a day; bc tells that " BC" must follow at the end.
+// appendDay appends a date. If bc is true, the caller must end the value with " BC".
 func appendDay(dst []byte, st Styles, day int64) (_ []byte, bc bool) {
 	if st.Date == DateISO {
 		return appendYMD(dst, day)

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// FuzzParseText reads any text as any type: no panic, and what is read prints
-// to a text that reads back as the same.
+// FuzzParseText checks that parsing never panics and that text output round-trips.
 func FuzzParseText(f *testing.F) {
 	for _, s := range []string{"1", "-5", "1.50", "1e10", "NaN", "inf", "t", "2024-01-02", "2024-01-02 03:04:05.678+02",
 		"Jan 5 2024 3pm", "1 year 2 mons -3 days 04:05:06", "P1Y2M3DT4H", `\xdead`, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11",
@@ -92,7 +91,7 @@ func FuzzCast(f *testing.F) {
 	})
 }
 
-// FuzzLike compares the matcher with a plain one.
+// FuzzLike compares the matcher with a naive implementation.
 func FuzzLike(f *testing.F) {
 	f.Add("hello", "h%o")
 	f.Add("héllo", "h_llo")
@@ -145,7 +144,7 @@ func FuzzTemplate(f *testing.F) {
 	f.Add("YYYY-MM-DD HH24:MI:SS.US", "2024-01-02 03:04:05.6", int64(1))
 	f.Add("FMDay, DDth Month BC", "x", int64(-1))
 	f.Fuzz(func(t *testing.T, template, text string, ts int64) {
-		_, _, _ = readTemplate(text, template) // only a panic is a fault
+		_, _, _ = readTemplate(text, template) // must not panic
 		out := column.New(schema.Text, 1)
 		c := call{ctx: &Context{}, out: out}
 		if ts > minTS && ts < maxTSus {
@@ -159,7 +158,7 @@ func FuzzTemplate(f *testing.F) {
 	})
 }
 
-// FuzzRegexp translates any pattern: the result compiles or is refused.
+// FuzzRegexp checks that compiling and matching a pattern never panics.
 func FuzzRegexp(f *testing.F) {
 	f.Add(`^(a|b)*[[:alpha:]]\d{2,3}$`, "i")
 	f.Add(`[]a-]\m\M(?:x)`, "")

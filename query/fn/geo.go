@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerGeo makes the functions of geometries and geographies. Both are bytes
-// (WKB, EWKB with SRID 4326), so that columns with WKB from elsewhere are read
-// as they are. Pinot's spelling without underscores is an alias.
+// registerGeo registers the geospatial functions, with aliases for Pinot's spelling without
+// underscores. Geometries are stored as WKB and geographies as EWKB with SRID 4326, so ingested WKB
+// needs no conversion.
 func registerGeo(r *registry) {
 	registerGeoMakers(r)
 	registerGeoTexts(r)
@@ -81,7 +81,7 @@ func registerGeoTexts(r *registry) {
 	}
 	text("st_astext(bytea) text", func(_ *call, g *geo.Geometry) []byte { return g.AppendWKT(nil) })
 	text("st_asgeojson(bytea) text", func(_ *call, g *geo.Geometry) []byte { return g.AppendGeoJSON(nil) })
-	// Pinot's library writes the bytes of a number from the highest on.
+	// Pinot writes big-endian WKB.
 	text("st_asbinary(bytea) bytea", func(c *call, g *geo.Geometry) []byte { return g.AppendWKB(nil, c.ctx.Dialect == Pinot) })
 	text("st_geometrytype(bytea) text", func(_ *call, g *geo.Geometry) []byte { return []byte(g.Kind.String()) })
 	r.alias("st_geometrytype", "st_geometry_type")
@@ -133,7 +133,7 @@ func registerGeoMeasures(r *registry) {
 	related("st_equals(bytea,bytea) bool", geo.Equal)
 }
 
-// geoError gives a fault of the geo package its SQLSTATE.
+// geoError attaches a SQLSTATE to an error from package geo.
 func geoError(err error) error {
 	switch {
 	case errors.Is(err, geo.ErrText):
@@ -152,7 +152,7 @@ func parseWKT(text string) (*geo.Geometry, error) {
 	return g, nil
 }
 
-// ParseGeo reads the bytes of a geometry or geography.
+// ParseGeo decodes a stored geometry or geography.
 func ParseGeo(b []byte) (*geo.Geometry, error) {
 	g, err := geo.ParseBytes(b)
 	if err != nil {
@@ -161,13 +161,13 @@ func ParseGeo(b []byte) (*geo.Geometry, error) {
 	return g, nil
 }
 
-// geo reads a geometry.
+// geo decodes row i of argument k as a geometry.
 func (c *call) geo(k, i int) (*geo.Geometry, error) { return ParseGeo(c.bytes(k, i)) }
 
-// constGeos keeps the constant arguments of a function of two geometries.
+// constGeos caches the decoded constant arguments of a binary function.
 type constGeos [2]*geo.Geometry
 
-// geoPair reads two geometries; a constant one only once.
+// geoPair decodes both arguments. A constant is decoded once per batch.
 func (c *call) geoPair(i int) (a, b *geo.Geometry, err error) {
 	// Two shapes are compared edge by edge, without checks for cancellation.
 	const pointBytes, maxEdgePairs = 16, 1 << 30
@@ -212,7 +212,7 @@ func (c *call) point(k, i int) (p geo.Point, ok bool, err error) {
 	return g.Points[0], true, nil
 }
 
-// putGeo copies a geometry as a geography or as none.
+// putGeo appends argument k, converted to a geography or a geometry.
 func (c *call) putGeo(k, i int, geography bool) error {
 	g, err := c.geo(k, i)
 	if err != nil {
@@ -222,9 +222,8 @@ func (c *call) putGeo(k, i int, geography bool) error {
 	return c.putBytes(g.AppendBytes(nil))
 }
 
-// evalDistance measures. The distances of a column of points from a constant
-// one, which is what is mostly asked, are computed without looking at anything
-// else than the coordinates.
+// evalDistance implements st_distance. It has a fast path for the common case of a point column and
+// a constant point, which reads only the coordinates.
 func evalDistance(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 	out.Reset(typeNames["float8"])
 	c := call{ctx: ctx, args: args, out: out}
@@ -256,7 +255,7 @@ func evalDistance(ctx *Context, args []*column.Vector, n int, sel column.Bitmap,
 	return nil
 }
 
-// distanceFunc tells evalConst that NULL arguments need no call.
+// distanceFunc describes st_distance to EvalConst as a strict function.
 var distanceFunc = &Func{}
 
 func anyLive(args []*column.Vector, sel column.Bitmap, n int) bool {
@@ -283,7 +282,7 @@ func distanceAt(c *call, i int) error {
 	return c.putF64(d)
 }
 
-// distances measures from one point.
+// distances computes distances from one fixed point.
 type distances struct {
 	c         *call
 	from      geo.Point

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// A hint never names what was typed, nor what the dialect does not know either.
+// A hint must suggest neither the same name nor a function of another dialect.
 func TestHintsOfUnknownFunctions(t *testing.T) {
 	f := func(name string, d Dialect, want string) {
 		t.Helper()

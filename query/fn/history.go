@@ -10,13 +10,15 @@ import (
 
 // Historian is the part of Session that reports how much history temporal tables retain.
 type Historian interface {
-	// KnownSince returns the first commit as of which a table can be read, and its time in µs; 0 for all of them.
+	// KnownSince returns the earliest commit at which a table can be read, and its time in µs.
+	// Both are 0 if all history is retained.
 	KnownSince(table uint32) (commit uint64, micros int64)
-	// ErasuresSinceTag returns the commits that erased rows of the tables that a tag names, after its own.
+	// ErasuresSinceTag returns the commits after a tag that erased rows of the tag's tables.
 	ErasuresSinceTag(tag string) ([]uint64, error)
 }
 
-// MustKnow is the function by which the planner has joins find out that a row names a time that its temporal table has forgotten.
+// MustKnow names the function that the planner adds to as-of joins. The function fails if a row
+// refers to a point in time whose history has expired.
 const MustKnow = "_must_know"
 
 func registerHistory(r *registry) {

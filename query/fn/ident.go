@@ -10,8 +10,8 @@ func invalidIdent(s string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "string is not a valid identifier: %q", s)
 }
 
-// SplitName splits a name as SQL writes it, "Schema".table, into its parts:
-// unquoted ones in lower case.
+// SplitName splits a qualified name such as "Schema".table into identifiers. Unquoted identifiers
+// are folded to lower case.
 func SplitName(s string) (parts []string, ok bool) {
 	s = strings.TrimSpace(s)
 	for {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerJSON makes the operators and functions over json and jsonb.
+// registerJSON registers the operators and functions on json and jsonb.
 func registerJSON(r *registry) {
 	for _, t := range []string{"json", "jsonb"} {
 		r.row("->("+t+",text) "+t, func(c *call, i int) error { return c.putJSON(jsonField(c.bytes(0, i), c.str(1, i))) })
@@ -58,7 +58,7 @@ func registerJSON(r *registry) {
 	r.row("jsonb_exists(jsonb,text) bool", func(c *call, i int) error { return c.putBool(jsonHas(c.bytes(0, i), c.str(1, i))) })
 }
 
-// putJSON appends a part of a JSON text, NULL for nil.
+// putJSON appends a JSON value, or NULL if b is nil.
 func (c *call) putJSON(b []byte) error {
 	if b == nil {
 		return c.null()
@@ -77,7 +77,7 @@ func (c *call) putJSONText(b []byte) error {
 	return c.putBytes(b)
 }
 
-// putBuilt appends a JSON text that was built, in canonical form for jsonb.
+// putBuilt appends generated JSON, canonicalized if the result type is jsonb.
 func (c *call) putBuilt(b []byte) error {
 	if c.out.Type.ID == schema.TypeJSONB {
 		err := c.work(treeBytes(b))
@@ -109,7 +109,8 @@ func (c *call) texts(k, i int) []string {
 	return out
 }
 
-// jsonPath follows keys and array positions; nil when a step leads nowhere.
+// jsonPath follows object keys and array indexes in the JSON text b. It returns a slice of b, or
+// nil if a step does not exist.
 func jsonPath(b []byte, path []string) []byte {
 	for _, step := range path {
 		b = bytes.TrimSpace(b)
@@ -256,7 +257,7 @@ func containsRow(c *call, whole, part []byte) error {
 	return c.putBool(contains)
 }
 
-// jsonContains is jsonb's containment.
+// jsonContains reports whether a @> b.
 func (c *call) jsonContains(a, b any) (bool, error) {
 	switch b := b.(type) {
 	case jsonb.Object:
@@ -321,8 +322,7 @@ func jsonHas(b []byte, key string) bool {
 	return len(b) > 0 && b[0] == '"' && string(unquoteJSON(b)) == key
 }
 
-// jsonHasOf is jsonHas for all of some keys, or for any. It looks at the value once, however
-// many they are.
+// jsonHasOf implements ?& (all) and ?| (any) in a single pass over the document.
 func jsonHasOf(b []byte, keys []string, all bool) bool {
 	wanted := make(map[string]struct{}, len(keys))
 	for _, k := range keys {
@@ -347,7 +347,7 @@ func jsonHasOf(b []byte, keys []string, all bool) bool {
 	return all && len(wanted) == 0 || !all && len(wanted) < n
 }
 
-// registerJSONSets makes the functions that give a row per member or element.
+// registerJSONSets registers the functions that return a row per member or element.
 func registerJSONSets(r *registry, t string) {
 	typ := mustType(t)
 	items := func(asText bool, out schema.Type) setFunc {

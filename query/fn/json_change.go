@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// jsonEdit is a change of a decoded jsonb value.
+// jsonEdit transforms a decoded jsonb value.
 type jsonEdit func(v any) (any, error)
 
-// registerJSONChange makes the functions that give a changed jsonb value.
+// registerJSONChange registers the functions that return a modified jsonb value.
 func registerJSONChange(r *registry) {
 	edit := func(sig string, prepare func(c *call, i int) (jsonEdit, error)) *Func {
 		return r.row(sig, func(c *call, i int) error {
@@ -71,7 +71,8 @@ func registerJSONChange(r *registry) {
 			b, err := jsonb.Decode(c.bytes(1, i))
 			return func(a any) (any, error) { return concatJSON(a, b), nil }, err
 		})
-		// Columns of streams that were declared as jsonb are json. PostgreSQL joins json and a literal as texts.
+		// A stream column that is declared as jsonb has type json. Without this overload, json ||
+		// literal would concatenate strings, as in PostgreSQL.
 		if name == "||" {
 			r.also(f, schema.JSON, schema.JSON)
 		}
@@ -118,7 +119,7 @@ const (
 	pathDelete
 )
 
-// pathEdit sets, inserts or deletes what a path leads to.
+// pathEdit sets, inserts or deletes the value at a path.
 type pathEdit struct {
 	path          []string
 	elements      *column.Vector // path with its NULLs
@@ -219,7 +220,7 @@ func (p *pathEdit) element(l []any, depth int) (any, error) {
 	return l, err
 }
 
-// deleteKeys drops members, or the strings of an array.
+// deleteKeys removes the given keys from an object, or the equal strings from an array.
 func deleteKeys(keys ...string) jsonEdit {
 	slices.Sort(keys)
 	listed := func(key string) bool { _, found := slices.BinarySearch(keys, key); return found }
@@ -252,7 +253,7 @@ func deleteElement(i int) jsonEdit {
 	}
 }
 
-// concatJSON joins objects by their members and all else as arrays.
+// concatJSON merges two objects, and concatenates any other operands as arrays.
 func concatJSON(a, b any) any {
 	x, ok1 := a.(jsonb.Object)
 	y, ok2 := b.(jsonb.Object)
@@ -287,7 +288,7 @@ func stripNulls(v any) any {
 	return v
 }
 
-// appendPlainJSON prints a decoded value without blanks, its members as they stood.
+// appendPlainJSON appends a decoded value without white space, preserving member order.
 func appendPlainJSON(dst []byte, v any) []byte {
 	switch v := v.(type) {
 	case jsonb.Object:
@@ -368,7 +369,7 @@ func indentBytes(v any, depth int) int {
 	return n
 }
 
-// registerJSONObject makes json_object, which takes keys and values from texts.
+// registerJSONObject registers json_object, which builds an object from text arrays.
 func registerJSONObject(r *registry) {
 	for _, t := range []string{"json", "jsonb"} {
 		object := func(c *call, n int, key func(k int) (string, bool), value func(k int) (string, bool)) error {
@@ -425,8 +426,8 @@ func registerJSONObject(r *registry) {
 	registerJSONAggregates(r)
 }
 
-// registerJSONAggregates makes the parts of which json_agg and json_object_agg consist:
-// an item of each row, and what joins them.
+// registerJSONAggregates registers the helpers of json_agg and json_object_agg: one function
+// formats the item of each row, and another joins the items.
 func registerJSONAggregates(r *registry) {
 	r.row("json_agg_item(any) text stable null", func(c *call, i int) error {
 		var b []byte

@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerJSONMatch makes json_match(document, condition).
+// registerJSONMatch registers json_match(document, condition).
 func registerJSONMatch(r *registry) {
 	for _, t := range []string{"json", "jsonb", "text"} {
 		r.row("json_match("+t+",text) bool", jsonMatch)
@@ -13,7 +13,7 @@ func registerJSONMatch(r *registry) {
 	r.alias("json_match", "jsonmatch")
 }
 
-// ParseJSONMatch reads the condition of json_match.
+// ParseJSONMatch parses the condition of json_match.
 func ParseJSONMatch(cond string) (*jsonmatch.Cond, error) {
 	c, err := jsonmatch.Parse(cond)
 	if err != nil {
@@ -40,8 +40,8 @@ func jsonMatch(c *call, i int) error {
 	return c.putBool(ok)
 }
 
-// JSONExtractPath returns the keys and positions of a path of JSONEXTRACTSCALAR; ok is
-// false if it has other steps.
+// JSONExtractPath returns the keys and indexes of a JSONEXTRACTSCALAR path. ok is false if the path
+// has other steps, such as wildcards.
 func JSONExtractPath(path string) (steps []string, ok bool) {
 	p, err := parseDollarPath(path)
 	if err != nil {

@@ -85,7 +85,7 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 	return out, nil
 }
 
-// plainJSONValue decodes a value into the maps and slices that paths go through.
+// plainJSONValue decodes JSON into the maps and slices that the jsonpath library expects.
 func plainJSONValue(b []byte) (any, error) {
 	v, err := jsonb.Decode(b)
 	if err != nil {
@@ -110,7 +110,7 @@ func plainJSON(v any) any {
 	return v
 }
 
-// fromPlainJSON is the reverse of plainJSON for what paths give.
+// fromPlainJSON is the inverse of plainJSON, for the results of a path.
 func fromPlainJSON(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -131,7 +131,7 @@ func fromPlainJSON(v any) any {
 		return json.Number(strconv.FormatFloat(v, 'f', -1, 64))
 	case fmt.Stringer:
 		if _, isNumber := v.(json.Number); !isNumber {
-			return v.String() // points in time
+			return v.String() // date and time values
 		}
 	}
 	return v
@@ -174,7 +174,7 @@ var pathErrorCodes = []struct{ part, code string }{
 
 var shortZoneOffset = regexp.MustCompile(`format is not recognized: ".*:\d\d(\.\d+)? ?[+-]\d(:\d\d)?"$`)
 
-// pathError gives an error of an evaluation its SQLSTATE.
+// pathError attaches a SQLSTATE to an error from the jsonpath library.
 func (c *call) pathError(err error) error {
 	if canceled := c.ctx.Canceled(); canceled != nil {
 		return canceled
@@ -190,7 +190,7 @@ func (c *call) pathError(err error) error {
 	return sqlerr.New("22033", "%w", err)
 }
 
-// registerJSONPath makes the functions and operators that take a jsonpath.
+// registerJSONPath registers the functions and operators that take a jsonpath.
 func registerJSONPath(r *registry) {
 	truth := func(match, silent, zone bool) rowFunc {
 		return func(c *call, i int) (err error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// RecordSet returns the function of that name that gives rows with the columns of a
-// column definition list; nil if there is none.
+// RecordSet returns json_to_record or one of its variants, specialized for a column definition
+// list. It returns nil for any other call.
 func RecordSet(name string, args []schema.Type, cols []SetCol) *Func {
 	t, many := "", false
 	switch strings.ToLower(name) {
@@ -36,8 +36,9 @@ func RecordSet(name string, args []schema.Type, cols []SetCol) *Func {
 		}}
 }
 
-// Populated returns json_populate_record and its like for rows of some columns. Its arguments are the document and
-// the fields of the row that gives what a document lacks.
+// Populated returns json_populate_record or one of its variants, specialized for cols. The
+// function's arguments are the document and the fields of the base row, which supply missing
+// members.
 func Populated(name string, doc schema.Type, cols []SetCol) *Func {
 	f := &Func{Name: name, Args: []schema.Type{doc}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: Stable, NullCall: true}
 	for _, c := range cols {
@@ -73,8 +74,8 @@ func emptyRows(cols []SetCol) *column.Batch {
 	return b
 }
 
-// recordRows adds a row for a document or for each of many. base, if it is not nil, has what members give that
-// are not there.
+// recordRows appends one row for an object or, if many is true, one for each object of an array.
+// base, if not nil, supplies the values of missing members.
 func recordRows(ctx *Context, b *column.Batch, cols []SetCol, base []column.Value, doc []byte, name string, many bool) error {
 	add := func(o []byte) error {
 		if jsonKind(o) != "object" {
@@ -105,7 +106,8 @@ func recordRows(ctx *Context, b *column.Batch, cols []SetCol, base []column.Valu
 	return failed
 }
 
-// jsonAs reads a JSON value as one of a type; what is absent or null is NULL.
+// jsonAs converts a JSON value to type t. A nil b is NULL, and so is JSON null unless t is a JSON
+// type.
 func jsonAs(ctx *Context, b []byte, t schema.Type) (column.Value, error) {
 	if b == nil || jsonKind(b) == "null" && t.ID != schema.TypeJSON && t.ID != schema.TypeJSONB {
 		return column.NullValue(t), nil

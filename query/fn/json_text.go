@@ -13,7 +13,7 @@ func badJSON(t string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s", t)
 }
 
-// parseJSON checks a JSON text and keeps it as it was written.
+// parseJSON validates JSON and returns an unchanged copy.
 func parseJSON(s []byte) ([]byte, error) {
 	if !json.Valid(s) {
 		return nil, badJSON("json").WithDetail("The text is not valid JSON: %.60q.", s)
@@ -21,7 +21,7 @@ func parseJSON(s []byte) ([]byte, error) {
 	return bytes.Clone(s), nil
 }
 
-// parseJSONB checks a JSON text and writes it as jsonb is kept.
+// parseJSONB validates JSON and returns its canonical jsonb form.
 func parseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // LikePattern is a compiled LIKE pattern. It is safe for concurrent use.
 type LikePattern struct {
 	parts []likePart
-	// anchored tells that the first (last) part must begin (end) the text.
+	// head and tail are true if the first and last parts are anchored to the ends of the string.
 	head, tail bool
 	fold       bool
 }
@@ -22,11 +22,11 @@ type LikePattern struct {
 // contains _ checks for cancellation.
 const longLikePart = 64
 
-// likePart is literal text between two %; one holds the offsets of _.
+// likePart is the part of a pattern between two % wildcards.
 type likePart struct {
 	text []byte
-	wild []bool // per byte of text, nil when no _ occurs
-	n    int    // characters, where wild is set
+	wild []bool // marks the bytes of text that are _ wildcards; nil if there are none
+	n    int    // length in characters
 }
 
 // CompileLike compiles a pattern with % and _ and an escape character (0 for
@@ -76,8 +76,8 @@ func CompileLike(pattern string, escape rune, fold bool) (*LikePattern, error) {
 	return p, nil
 }
 
-// Prefix returns the literal text with which every match begins, and whether a
-// match is nothing but that text.
+// Prefix returns the literal prefix of every match, and whether the pattern matches only that
+// string.
 func (p *LikePattern) Prefix() (prefix []byte, exact bool) {
 	if p.fold || p.parts[0].wild != nil {
 		return nil, false
@@ -85,8 +85,7 @@ func (p *LikePattern) Prefix() (prefix []byte, exact bool) {
 	return p.parts[0].text, len(p.parts) == 1
 }
 
-// PrefixOnly reports whether the pattern passes every text that begins with its
-// prefix.
+// PrefixOnly reports whether the pattern has the form 'prefix%'.
 func (p *LikePattern) PrefixOnly() bool {
 	return !p.fold && len(p.parts) == 2 && p.parts[0].wild == nil && len(p.parts[1].text) == 0
 }
@@ -187,7 +186,7 @@ func (l *likePart) matchSuffix(b []byte) bool {
 	return ok && n == len(b)
 }
 
-// registerLike makes LIKE and ILIKE.
+// registerLike registers LIKE and ILIKE.
 func registerLike(r *registry) {
 	for _, op := range []struct {
 		name      string
@@ -244,7 +243,7 @@ func escapeRune(s string) (rune, error) {
 	return r, nil
 }
 
-// likeEscape rewrites a pattern with another escape character for backslash.
+// likeEscape rewrites a pattern with a custom escape character to use backslash.
 func likeEscape(c *call, i int) error {
 	esc, err := escapeRune(c.str(1, i))
 	if err != nil {

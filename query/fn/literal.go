@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
-// Needle returns the literal text of a pattern that passes exactly the texts
-// which contain it.
+// Needle returns the substring of a case-sensitive pattern of the form '%substring%'.
 func (p *LikePattern) Needle() (needle []byte, ok bool) {
 	if p.fold || len(p.parts) != 3 || len(p.parts[0].text) > 0 || len(p.parts[2].text) > 0 {
 		return nil, false
@@ -16,19 +15,19 @@ func (p *LikePattern) Needle() (needle []byte, ok bool) {
 	return p.parts[1].text, p.parts[1].wild == nil && len(p.parts[1].text) > 0
 }
 
-// Literals are the literal texts of a regular expression.
+// Literals describes the literal parts of a regular expression, for filters that can avoid running
+// it.
 type Literals struct {
-	// Prefix is how every text begins in which it is found; with PrefixOnly it
-	// is found in all of these.
+	// Prefix is a prefix of every matching string. If PrefixOnly is true, every string with that
+	// prefix matches.
 	Prefix     []byte
 	PrefixOnly bool
-	// Needle, when not empty, is the text that is all of the expression: it is
-	// found in the texts that contain it.
+	// Needle, is set if the whole expression is a literal, so that matching is a substring search.
 	Needle []byte
 }
 
-// RegexpLiterals returns the literal texts of a regular expression, none where
-// it has none or they are not easily seen.
+// RegexpLiterals extracts the literals of re. It only recognizes simple cases, and otherwise
+// returns the zero value.
 func RegexpLiterals(re *regex.Regexp) Literals {
 	tree, err := syntax.Parse(re.Go().String(), syntax.Perl)
 	if err != nil {
@@ -53,6 +52,6 @@ func literal(tree *syntax.Regexp) ([]byte, bool) {
 		return nil, false
 	}
 	text := []byte(string(tree.Rune))
-	// A pattern that is no UTF-8 matches bytes that its runes do not have.
+	// U+FFFD also matches invalid UTF-8, which a byte search would miss.
 	return text, !bytes.ContainsRune(text, '\uFFFD')
 }

@@ -44,6 +44,6 @@ func TestRegexpLiterals(t *testing.T) {
 	f("^green", "i", "", "", false)
 	f("green", "i", "", "", false)
 	f("^(green)", "", "", "", false)
-	f("^green", "n", "", "", false) // begins a line
+	f("^green", "n", "", "", false) // ^ matches at the start of any line
 	f("gr.en", "", "", "", false)
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerDivisors makes gcd and lcm of numerics, and width_bucket over bounds.
+// registerDivisors registers gcd and lcm of numerics, and width_bucket on bounds.
 func registerDivisors(r *registry) {
-	// common gives both numbers as whole ones of the same scale.
+	// common returns the absolute coefficients of both arguments at a common scale.
 	common := func(c *call, i int) (x, y *big.Int, scale int, ok bool) {
 		a, b := c.num(0, i), c.num(1, i)
 		if a.IsSpecial() || b.IsSpecial() {

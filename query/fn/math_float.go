@@ -19,7 +19,7 @@ var (
 	errPowComplex  = sqlerr.New("2201F", "a negative number raised to a non-integer power yields a complex result")
 )
 
-// registerMath makes the functions over float8.
+// registerMath registers the functions on float8.
 func registerMath(r *registry) {
 	registerAbs(r)
 	plainFuncs := map[string]func(float64) float64{
@@ -87,7 +87,7 @@ func logFunc(f func(float64) float64) func(float64) (float64, error) {
 	}
 }
 
-// mapFloat is a loop over a function that cannot fail.
+// mapFloat vectorizes a function that cannot fail.
 func mapFloat(f func(float64) float64) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Float64)

@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// num reads a number argument that is no float.
+// num returns an integer or numeric argument in arbitrary precision.
 func (c *call) num(k, i int) column.Numeric { return c.args[k].Numeric(i) }
 
-// putNum appends a result unless it has too many digits.
+// putNum appends n. It returns err if that is not nil, and fails if n overflows the numeric format.
 func (c *call) putNum(n column.Numeric, err error) error {
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (c *call) putNum(n column.Numeric, err error) error {
 	return nil
 }
 
-// registerNumericMath makes the functions over numeric.
+// registerNumericMath registers the functions on numeric.
 func registerNumericMath(r *registry) {
 	plain := func(name string, f func(column.Numeric) column.Numeric) {
 		r.row(name+"(numeric) numeric", func(c *call, i int) error {
@@ -56,8 +56,8 @@ func registerNumericMath(r *registry) {
 	registerNumericSeries(r)
 }
 
-// registerNumericSeries makes the functions that take long for many digits: they
-// see after each row whether the statement still runs.
+// registerNumericSeries registers the functions that are slow at high precision. They check for
+// cancellation after each row.
 func registerNumericSeries(r *registry) {
 	unary := func(name string, f func(column.Numeric) (column.Numeric, error)) {
 		r.row(name+"(numeric) numeric", func(c *call, i int) error {
@@ -120,7 +120,7 @@ func registerNumericMath2(r *registry) {
 	r.row("factorial(int8) numeric", factorial)
 }
 
-// maxFactorial is the last number whose factorial is a numeric.
+// maxFactorial is the largest number whose factorial fits into a numeric.
 const maxFactorial = 32177
 
 func factorial(c *call, i int) error {
@@ -140,7 +140,7 @@ func roundNumeric(n column.Numeric, digits int) column.Numeric {
 	return wholeScale(n.Rescale(digits))
 }
 
-// truncNumeric drops digits.
+// truncNumeric rounds toward zero.
 func truncNumeric(n column.Numeric, digits int) column.Numeric {
 	digits = min(max(digits, -column.MaxWholeDigits), column.MaxNumericScale)
 	if digits >= n.Scale {
@@ -161,7 +161,7 @@ func wholeScale(n column.Numeric) column.Numeric {
 	return n.Rescale(0)
 }
 
-// floorNumeric rounds towards the infinity of the sign of dir.
+// floorNumeric computes the floor for dir -1 and the ceiling for dir 1.
 func floorNumeric(n column.Numeric, dir int) column.Numeric {
 	q, rem := new(big.Int).QuoRem(n.Coef, column.Pow10(n.Scale), new(big.Int))
 	if rem.Sign() == dir {
@@ -170,7 +170,7 @@ func floorNumeric(n column.Numeric, dir int) column.Numeric {
 	return column.Numeric{Coef: q}
 }
 
-// divWhole is the quotient without a fraction.
+// divWhole implements div, the truncated quotient.
 func divWhole(x, y column.Numeric) (column.Numeric, error) {
 	if !y.IsSpecial() && y.Coef.Sign() == 0 && !x.IsNaN() {
 		return x, errDivZero

@@ -10,15 +10,14 @@ import (
 )
 
 const (
-	// minDigits is the number of significant digits that a result has at least.
+	// minDigits is the minimum number of significant digits of a result.
 	minDigits = 16
-	// maxExponent is what e may be raised to at most.
+	// maxExponent bounds the argument of exp.
 	maxExponent = 6000
 	log10OfE    = 0.434294481903252
 )
 
-// resultScale is the number of fraction digits of a result that wants at least
-// least of them: no fewer than the arguments have.
+// resultScale returns the maximum of least and the scales of args, clamped to the valid range.
 func resultScale(least int, args ...column.Numeric) int {
 	for _, a := range args {
 		least = max(least, a.Scale)
@@ -26,7 +25,7 @@ func resultScale(least int, args ...column.Numeric) int {
 	return min(max(least, 0), kernel.MaxResultScale)
 }
 
-// precision is the bits that so many decimal digits need, and some to spare.
+// precision converts decimal digits to bits and adds guard bits.
 func precision(digits int) uint { return uint(max(digits, 0)*10/3) + 128 }
 
 // bigFloat returns n with a precision in bits.
@@ -44,7 +43,8 @@ func fromBigFloat(f *big.Float, scale int) column.Numeric {
 
 func newFloat(x float64, prec uint) *big.Float { return new(big.Float).SetPrec(prec).SetFloat64(x) }
 
-// bigExp is e^x: the argument is halved until few terms of Taylor's series do.
+// bigExp computes e^x. It halves x until the Taylor series converges quickly, and squares the sum
+// as many times.
 func bigExp(x *big.Float, prec uint) *big.Float {
 	k := max(x.MantExp(nil)+int(math.Sqrt(float64(prec))), 0)
 	work := prec + uint(k) + 32
@@ -92,12 +92,12 @@ func mantissaLn(m *big.Float, prec uint) *big.Float {
 // lnFloat is the logarithm of a positive number as a float, whatever its size.
 func lnFloat(n column.Numeric) float64 {
 	digits := n.Coef.String()
-	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // digits parse
+	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // always valid
 	return math.Log(lead) + float64(len(digits)-min(len(digits), 17)-n.Scale)*math.Ln10
 }
 
-// lnWeight is the power of ten of the first digit of ln n, near enough to choose
-// the same number of digits as PostgreSQL.
+// lnWeight estimates the decimal exponent of ln n, closely enough to choose the same result scale
+// as PostgreSQL.
 func lnWeight(n column.Numeric) int {
 	one := column.Numeric{Coef: big.NewInt(1)}
 	l := lnFloat(n)
@@ -149,7 +149,7 @@ func logNumeric(base, n column.Numeric) (column.Numeric, error) {
 	}
 	wb, wn := lnWeight(base), lnWeight(n)
 	scale := resultScale(minDigits-(wn-wb), base, n)
-	// The logarithms have as many significant digits as the result, and some more.
+	// Compute the logarithms to the precision of the result plus guard digits.
 	prec := precision(scale + wn - wb + 16 + max(-wb, 0) + max(-wn, 0))
 	den := bigLn(bigFloat(base, prec), prec)
 	if base.Cmp(column.Numeric{Coef: big.NewInt(1)}) == 0 {
@@ -178,7 +178,7 @@ func powNumeric(x, y column.Numeric) (column.Numeric, error) {
 		if !x.IsSpecial() && x.Cmp(one) == 0 || !y.IsSpecial() && y.Coef.Sign() == 0 {
 			return one, nil
 		}
-		if !x.IsSpecial() { // whether its powers grow or vanish
+		if !x.IsSpecial() { // the result depends only on how |x| compares with 1
 			abs := column.Numeric{Coef: new(big.Int).Abs(x.Coef), Scale: x.Scale}
 			return column.Special(math.Pow(1+float64(abs.Cmp(one))/2, y.Sign())), nil
 		}
@@ -198,10 +198,10 @@ func powNumeric(x, y column.Numeric) (column.Numeric, error) {
 	return powReal(x, y, exp)
 }
 
-// powWhole is x^n by squaring.
+// powWhole computes x^n by repeated squaring. It fails if the result overflows.
 func powWhole(x column.Numeric, n int) (column.Numeric, error) {
 	scale := resultScale(minDigits, x)
-	weight := 0.0 // of the result's first digit
+	weight := 0.0 // decimal exponent of the result
 	if x.Coef.Sign() != 0 {
 		weight = float64(n) * lnFloat(column.Numeric{Coef: new(big.Int).Abs(x.Coef), Scale: x.Scale}) * log10OfE
 	}
@@ -257,8 +257,8 @@ func powReal(x, y, whole column.Numeric) (column.Numeric, error) {
 	return fromBigFloat(p, scale), nil
 }
 
-// scientific prints a number that is not negative as d.ddde+xx. As in PostgreSQL what
-// rounding makes ten stays 10.000.
+// scientific formats a non-negative number as d.ddde+xx. As in PostgreSQL, a mantissa that rounds
+// up to 10 is not renormalized.
 func scientific(n column.Numeric, fraction int) string {
 	exp := 0
 	if n.Coef.Sign() != 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// hostileRows are texts that multiply what functions make of them.
+// hostileRows are strings that amplify the size of results.
 var hostileRows = []string{
 	string(bytes.Repeat([]byte("x"), 1<<16)),
 	"x",
@@ -32,7 +32,7 @@ var hostileRows = []string{
 	",",
 }
 
-// hostileValues are the arguments of a type that ask for much.
+// hostileValues returns arguments of a type that cause large allocations.
 func hostileValues(t schema.Type) []column.Value {
 	if t == anyType || t == anyNonArray || t == anyElement {
 		t = schema.Text
@@ -44,7 +44,7 @@ func hostileValues(t schema.Type) []column.Value {
 	case schema.KindBytes:
 		var out []column.Value
 		for _, s := range hostileRows {
-			if t.ID == schema.TypeJSONPath { // a microsecond a letter
+			if t.ID == schema.TypeJSONPath { // parsing takes about 1 µs per byte
 				s = s[:min(len(s), 1<<10)]
 			}
 			out = append(out, column.BytesValue(t, []byte(s)))
@@ -79,8 +79,8 @@ func hostileElement(t schema.Type) column.Value {
 	return hostileValues(t)[0]
 }
 
-// eachArgs calls f with combinations of hostile arguments: each value of each
-// place, beside a large and a small one of its neighbour.
+// eachArgs calls f with each hostile value in each position, combined with a large and a small
+// value in the next position.
 func eachArgs(types []schema.Type, f func(args []column.Value)) {
 	lists := make([][]column.Value, len(types))
 	for i, t := range types {
@@ -110,19 +110,19 @@ func eachArgs(types []schema.Type, f func(args []column.Value)) {
 	}
 }
 
-// TestNoFunctionAllocatesBeyondItsLimit walks the registry with arguments that
-// ask for gigabytes: what a call allocates is bounded by the statement's limit
-// and by its arguments.
+// TestNoFunctionAllocatesBeyondItsLimit calls the registered functions with arguments that would
+// produce gigabytes, and checks that the memory limit bounds their allocations.
 func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 	if testutil.RaceEnabled {
 		t.Skip("the race detector changes how much is allocated")
 	}
 	const limit = 6 << 20
 	const most = 5 * limit
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // half of the time were collections
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // GC would take half of the run time
 	run := func(f *Func, args []column.Value) {
 		account := resource.NewAccount(limit)
-		// Each call has its own time, which only ends one that hangs: a cancelled one allocates nothing.
+		// The timeout only catches hangs. It is per call, because a canceled call allocates
+		// nothing.
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 		defer cancel()
 		c := &Context{Context: ctx, Memory: account}
@@ -165,8 +165,7 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 	}
 }
 
-// repeatsAnother reports whether a function is one of the many forms of Pinot's that share the
-// code of another which is tried.
+// repeatsAnother reports whether f is a Pinot variant that shares its code with a tested function.
 func repeatsAnother(f *Func) bool {
 	name := f.Name
 	switch {
@@ -218,7 +217,7 @@ func evalOnce(ctx *Context, f *Func, args []column.Value) error {
 	return f.Eval(ctx, vecs, 1, nil, &column.Vector{})
 }
 
-// TestWideRowsEndTheBatch tells who evaluates to take fewer rows.
+// TestWideRowsEndTheBatch checks that oversized batches fail with ErrWide, and single rows do not.
 func TestWideRowsEndTheBatch(t *testing.T) {
 	f, _, err := Resolve("repeat", []schema.Type{schema.Text, schema.Int32}, Postgres)
 	if err != nil {

@@ -15,7 +15,7 @@ var (
 	moneyType     = schema.Type{ID: schema.TypeMoney}
 )
 
-// parseMoney reads $1,234.56, -$5 and (5.25), rounding to hundredths.
+// parseMoney parses $1,234.56, -$5 and (5.25), rounding to hundredths.
 func parseMoney(s string) (int64, error) {
 	text := strings.TrimSpace(s)
 	negative := false
@@ -40,7 +40,7 @@ func parseMoney(s string) (int64, error) {
 	return cents, nil
 }
 
-// moneyOf rounds a number to hundredths.
+// moneyOf rounds a number to cents.
 func moneyOf(n column.Numeric) (int64, bool) {
 	if n.IsSpecial() {
 		return 0, false
@@ -49,7 +49,7 @@ func moneyOf(n column.Numeric) (int64, bool) {
 	return cents.Int64(), cents.IsInt64()
 }
 
-// formatMoney prints hundredths as -$1,234.56.
+// formatMoney formats cents as -$1,234.56.
 func formatMoney(dst []byte, x int64) []byte {
 	u := uint64(x)
 	if x < 0 {
@@ -67,7 +67,7 @@ func formatMoney(dst []byte, x int64) []byte {
 	return append(dst, '.', '0'+byte(u%100/10), '0'+byte(u%10))
 }
 
-// castMoneyToNumeric gives an amount with two digits behind the point.
+// castMoneyToNumeric converts cents to a numeric with scale 2.
 func castMoneyToNumeric(c *castArgs) error {
 	return c.each(func(i int) error {
 		v, err := CastValue(c.ctx, column.DecimalValue(column.DecimalFromInt64(c.v.Int64s[i], 2)), c.to)
@@ -76,7 +76,7 @@ func castMoneyToNumeric(c *castArgs) error {
 	})
 }
 
-// registerMoney makes the operators of money.
+// registerMoney registers the operators of money.
 func registerMoney(r *registry) {
 	r.row("+(money,money) money", func(c *call, i int) error { return c.putMoney(addExact(c.i64(0, i), c.i64(1, i))) })
 	r.row("-(money,money) money", func(c *call, i int) error {

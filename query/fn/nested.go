@@ -6,13 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// ErrDimensions refuses an array with other dimensions than its column is made for.
+// ErrDimensions returns the error for an array whose number of dimensions differs from its
+// column's.
 func ErrDimensions() error {
 	return sqlerr.Unsupported("an array whose number of dimensions differs from that of the column").
 		WithHint("To store two-dimensional arrays, change the column type, for example with ALTER TABLE … ALTER COLUMN … TYPE integer[][].")
 }
 
-// parseNested reads an array for a column of several dimensions.
+// parseNested parses an array literal for a multidimensional array column.
 func parseNested(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	array, ok := t.Array()
 	if !ok {
@@ -26,8 +27,8 @@ func parseNested(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	return nestedValue(v, t)
 }
 
-// nestedValue makes an array the text that a column of several dimensions keeps, whatever the styles of the session
-// are. An empty array has no dimensions.
+// nestedValue encodes an array for a multidimensional array column, which stores its text in the
+// default styles. An empty array fits any number of dimensions.
 func nestedValue(v column.Value, t schema.Type) (column.Value, error) {
 	array, _ := t.Array()
 	if n := len(Lengths(v.List)); n > 0 && n != int(array.More)+1 {
@@ -41,7 +42,7 @@ func nestedValue(v column.Value, t schema.Type) (column.Value, error) {
 	return column.BytesValue(t, FormatText(nil, nil, one, 0)), nil
 }
 
-// nestedConversion converts between arrays and what columns of several dimensions keep of them.
+// nestedConversion converts to or from the storage type of multidimensional array columns.
 func nestedConversion(from, to schema.Type) converter {
 	switch {
 	case from.ID == schema.TypeNested && to.Kind() == schema.KindList:

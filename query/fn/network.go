@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// A value of type inet or cidr is family (4 or 6), network address, number of network
-// bits and address, so that bytes are in the order of PostgreSQL's comparisons.
+// An inet or cidr value is stored as family (4 or 6), network address, prefix length and address,
+// so that byte order equals PostgreSQL's sort order.
 
-// appendInet appends the encoding of an address in a network.
+// appendInet appends the stored form of an inet or cidr value.
 func appendInet(dst []byte, p netip.Prefix) []byte {
 	family := byte(6)
 	if p.Addr().Is4() {
@@ -25,7 +25,7 @@ func appendInet(dst []byte, p netip.Prefix) []byte {
 	return append(dst, p.Addr().AsSlice()...)
 }
 
-// inetOf reads a value; a malformed one is the zero prefix.
+// inetOf decodes a stored inet or cidr value. It returns the zero prefix if b is malformed.
 func inetOf(b []byte) netip.Prefix {
 	if len(b) != 10 && len(b) != 34 {
 		return netip.Prefix{}
@@ -38,8 +38,7 @@ func inetOf(b []byte) netip.Prefix {
 // Inet returns the address of a value of type inet or cidr with the bits of its network.
 func Inet(b []byte) netip.Prefix { return inetOf(b) }
 
-// parseInet reads an address with or without the bits of its network; cidr may leave
-// the last bytes of an address out.
+// parseInet parses an address with an optional prefix length. A cidr may omit trailing octets.
 func parseInet(s string, t schema.Type) ([]byte, error) {
 	text, bitsText, hasBits := strings.Cut(strings.TrimSpace(s), "/")
 	if t.ID == schema.TypeCIDR && !strings.Contains(text, ":") {
@@ -62,8 +61,8 @@ func parseInet(s string, t schema.Type) ([]byte, error) {
 	return appendInet(nil, p), nil
 }
 
-// wholeIPv4 completes 10.1 to 10.1.0.0/16; without bits the network is that of the
-// bytes that are there, or of the address's old class if that is larger.
+// wholeIPv4 expands an abbreviated cidr, for example 10.1 to 10.1.0.0/16. The default prefix length
+// covers the given octets, or the classful network if that is longer.
 func wholeIPv4(text string, bits *string, has *bool) string {
 	parts := strings.Split(text, ".")
 	first, err := strconv.Atoi(parts[0])
@@ -87,7 +86,8 @@ func wholeIPv4(text string, bits *string, has *bool) string {
 	return text + strings.Repeat(".0", 4-len(parts))
 }
 
-// formatInet prints an address, with its network's bits unless it is a host of type inet.
+// formatInet appends the text of an inet or cidr value. The prefix length is omitted for a single
+// inet host.
 func formatInet(dst []byte, t schema.Type, b []byte) []byte {
 	p := inetOf(b)
 	if t.ID == schema.TypeInet && p.Bits() == p.Addr().BitLen() {
@@ -98,7 +98,7 @@ func formatInet(dst []byte, t schema.Type, b []byte) []byte {
 
 func inetHost(a netip.Addr) string { return a.String() }
 
-// parseMAC reads 6 or 8 bytes in any of the usual forms.
+// parseMAC parses 6 or 8 bytes in any of the usual forms.
 func parseMAC(s string, t schema.Type) ([]byte, error) {
 	want := int(t.Size())
 	digits := strings.NewReplacer(":", "", "-", "", ".", "").Replace(strings.TrimSpace(s))
@@ -135,7 +135,7 @@ func formatMAC(dst, b []byte) []byte {
 	return dst
 }
 
-// registerNetwork makes the functions and operators over addresses.
+// registerNetwork registers the functions and operators on addresses.
 func registerNetwork(r *registry) {
 	prefix := func(c *call, i int) netip.Prefix { return inetOf(c.bytes(0, i)) }
 	r.row("host(inet) text", func(c *call, i int) error { return c.putStr(inetHost(prefix(c, i).Addr())) })
@@ -196,7 +196,7 @@ func registerNetwork(r *registry) {
 		})
 	}
 	r.row("inet_same_family(inet,inet) bool", func(c *call, i int) error { return c.putBool(len(c.bytes(0, i)) == len(c.bytes(1, i))) })
-	// within tells that a's network is in b's, as a smaller one only if strict.
+	// within reports whether a is a subnet of b, and a proper one if strict is true.
 	within := func(a, b netip.Prefix, strict bool) bool {
 		return b.Contains(a.Addr()) && (a.Bits() > b.Bits() || !strict && a.Bits() == b.Bits())
 	}
@@ -224,7 +224,7 @@ func registerNetwork(r *registry) {
 	registerInetBits(r)
 }
 
-// registerInetArithmetic makes address + n and the difference of two addresses.
+// registerInetArithmetic registers address + n and the difference of two addresses.
 func registerInetArithmetic(r *registry) {
 	move := func(c *call, p netip.Prefix, by int64) error {
 		b := p.Addr().AsSlice()
@@ -269,7 +269,7 @@ func b2i(b bool) int {
 	return 0
 }
 
-// registerInetBits makes the operators on the bits of addresses.
+// registerInetBits registers the operators on the bits of addresses.
 func registerInetBits(r *registry) {
 	put := func(c *call, p netip.Prefix, b []byte, bits int) error {
 		a, _ := netip.AddrFromSlice(b)
@@ -301,7 +301,7 @@ func registerInetBits(r *registry) {
 	})
 }
 
-// castToNetwork makes addresses their networks.
+// castToNetwork converts inet to cidr by clearing the host bits.
 func castToNetwork(c *castArgs) error {
 	return c.each(func(i int) error {
 		c.out.AppendBytes(appendInet(nil, inetOf(c.v.Bytes(i)).Masked()))

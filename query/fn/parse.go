@@ -13,10 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// ParseText reads PostgreSQL's text form of a value of type t. The value does
-// not share s. Errors are 22P02, 22003, 22007, 22008 and, for the reg types,
-// the ones of a failed look-up. ctx may be nil where neither a zone nor a
-// session is needed.
+// ParseText parses PostgreSQL's text form of a value of type t. The value does not share s. Errors
+// are 22P02, 22003, 22007, 22008 and, for the reg types, the ones of a failed look-up. ctx may be
+// nil where neither a zone nor a session is needed.
 func ParseText(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	if t.Kind() == schema.KindList {
 		return parseList(ctx, string(s), t)
@@ -54,7 +53,7 @@ func ParseText(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	return column.BytesValue(t, b), err
 }
 
-// parseBytes reads the types that are stored as bytes.
+// parseBytes parses the types that are stored as bytes.
 func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 	switch t.ID {
 	case schema.TypeBytea:
@@ -79,12 +78,12 @@ func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 	return fitText(bytes.Clone(s), t)
 }
 
-// invalid is 22P02 for a text that a type cannot read.
+// invalid returns the error 22P02 for invalid input of type t.
 func invalid(t schema.Type, s string) error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s: %q", plain(t), s)
 }
 
-// parseNumber reads the types of the catalog that are numbers, and money.
+// parseNumber parses money and the system types that are stored as integers.
 func parseNumber(s string, t schema.Type) (int64, error) {
 	switch t.ID {
 	case schema.TypeMoney:
@@ -179,7 +178,7 @@ func parseFloat(s string, t schema.Type) (float64, error) {
 	return f, nil
 }
 
-// hasNonZeroDigit tells an underflow from a zero.
+// hasNonZeroDigit distinguishes underflow from a literal zero.
 func hasNonZeroDigit(s string) bool {
 	mant, _, _ := strings.Cut(strings.ToLower(s), "e")
 	return strings.ContainsAny(mant, "123456789")
@@ -212,7 +211,7 @@ func parseBytea(s []byte) ([]byte, error) {
 	return parseEscapedBytea(s)
 }
 
-// parseEscapedBytea reads the old form: \\ and \ooo.
+// parseEscapedBytea parses the escape format of bytea, with \\ and \ooo.
 func parseEscapedBytea(s []byte) ([]byte, error) {
 	out := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
@@ -265,7 +264,7 @@ func parseUUID(s string) ([]byte, error) {
 	return out, nil
 }
 
-// parseReg reads an object id or looks a name up in the catalog.
+// parseReg parses an OID, or resolves an object name in the catalog.
 func parseReg(ctx *Context, s string, t schema.Type) (uint32, error) {
 	text := strings.TrimSpace(s)
 	if n, err := strconv.ParseUint(text, 10, 32); err == nil {
@@ -280,7 +279,7 @@ func parseReg(ctx *Context, s string, t schema.Type) (uint32, error) {
 	return lookupReg(ctx, text, t.ID)
 }
 
-// parseNegativeOID reads what wraps around, as PostgreSQL's oid input does.
+// parseNegativeOID wraps a negative number around, as PostgreSQL's oid input does.
 func parseNegativeOID(text, s string) (uint32, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {
@@ -331,7 +330,7 @@ func lookupReg(ctx *Context, name string, id schema.TypeID) (uint32, error) {
 	return oid, nil
 }
 
-// lookupRole finds the object id of a role.
+// lookupRole returns the OID of a role, whose name may be quoted.
 func lookupRole(ctx *Context, name string) (uint32, bool) {
 	if ctx.Session == nil {
 		return 0, false

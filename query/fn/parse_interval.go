@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// unit is a unit of an interval: so many months, days or microseconds.
+// unit is the length of an interval unit in months, days or microseconds.
 type unit struct {
 	months, days int64
 	micros       int64
@@ -50,15 +50,15 @@ type intervalParser struct {
 	overflow                    bool
 	// units are those that the literal has given so far. None may occur twice.
 	units []unit
-	// standard tells that a leading sign is that of all fields.
+	// standard is true if a leading sign applies to all fields (IntervalStyle sql_standard).
 	standard bool
 }
 
-// ParseInterval reads PostgreSQL's and ISO 8601's forms of intervals.
+// ParseInterval parses PostgreSQL's and ISO 8601's forms of intervals.
 func ParseInterval(s string) (column.Interval, error) { return parseInterval(s, IntervalPostgres) }
 
-// parseInterval reads an interval in the session's style: by the SQL standard a
-// single sign at the beginning is that of all fields.
+// parseInterval parses an interval. In the SQL standard style, a single leading sign applies to all
+// fields.
 func parseInterval(s string, style IntervalStyle) (column.Interval, error) {
 	p := intervalParser{text: s, standard: style == IntervalSQL}
 	low := strings.ToLower(strings.TrimSpace(s))
@@ -180,7 +180,7 @@ func intervalFields(s string) []string {
 	return fields
 }
 
-// words reads "1 year 2 mons 3 days 04:05:06 ago" and its like.
+// words parses the verbose syntax, such as "1 year 2 mons 3 days 04:05:06 ago".
 func (p *intervalParser) words(s string) error {
 	fields := intervalFields(s)
 	ago := false

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// parseList reads '{a,"b c",NULL}', or 'a b' for int2vector and oidvector.
+// parseList parses '{a,"b c",NULL}', or 'a b' for int2vector and oidvector.
 func parseList(ctx *Context, s string, t schema.Type) (column.Value, error) {
 	elems := column.New(t.Elem(), 4)
 	if !t.List {
@@ -35,7 +35,7 @@ func parseList(ctx *Context, s string, t schema.Type) (column.Value, error) {
 	return column.Value{Type: t, List: list}, err
 }
 
-// list reads {…}, in which arrays stand if t has more dimensions.
+// list parses one level of braces, and recurses if t has more dimensions.
 func (p *listParser) list(ctx *Context, t schema.Type) (*column.Vector, error) {
 	elems := column.New(t.Elem(), 4)
 	err := p.items(func() error {
@@ -77,7 +77,7 @@ type listParser struct {
 	pos int
 }
 
-// items calls item for each that stands between braces.
+// items calls item for each comma-separated item between braces.
 func (p *listParser) items(item func() error) error {
 	if !p.take('{') {
 		return p.malformed()

@@ -9,10 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// parseDateTime reads date, time, timestamp and timestamptz literals by the rules
-// of PostgreSQL's documentation (Date/Time Input Interpretation): the text is cut
-// into words (timewords.go), and each word fills the fields that it can mean,
-// where DateStyle decides between day, month and year.
+// parseDateTime parses date, time, timestamp and timestamptz literals as described in "Date/Time
+// Input Interpretation" in the PostgreSQL documentation. The input is tokenized
+// (parse_time_tokens.go) and each token fills the fields that it can represent. DateStyle resolves
+// the order of day, month and year.
 func parseDateTime(ctx *Context, s string, t schema.Type) (column.Value, error) {
 	p := timeParser{text: s, typ: t, ctx: ctx}
 	if ctx != nil {
@@ -59,7 +59,7 @@ type timeParser struct {
 	us         int64
 	pm, am, bc bool
 	shortYear  bool // one or two digits, without a century
-	named      bool // the month is a word
+	named      bool // the month was given by name
 	julian     bool
 	zone       *time.Location
 	offset     int64 // seconds east of UTC, with haveZone and no zone
@@ -75,7 +75,7 @@ func (p *timeParser) outOfRange() error {
 	return sqlerr.New(sqlerr.DatetimeOverflow, "date/time field value out of range: %q", p.text)
 }
 
-// misordered is outOfRange for a day or month, which another DateStyle may take.
+// misordered returns the out-of-range error for a day or month, with a hint about DateStyle.
 func (p *timeParser) misordered() error {
 	return sqlerr.New(sqlerr.DatetimeOverflow, "date/time field value out of range: %q", p.text).
 		WithHint("Perhaps you need a different \"datestyle\" setting.")
@@ -160,7 +160,7 @@ func (p *timeParser) value() (int64, error) {
 	return p.instant(day, us)
 }
 
-// checkDate settles the century and the era, and refuses days that no calendar has.
+// checkDate resolves the century and era, and rejects dates that do not exist.
 func (p *timeParser) checkDate() error {
 	if p.have&haveYear != 0 && !p.julian {
 		switch {
@@ -227,7 +227,7 @@ func (p *timeParser) instant(day, us int64) (int64, error) {
 	return checkTS(fromLocal(loc, local))
 }
 
-// checkTS refuses timestamps beyond PostgreSQL's bounds.
+// checkTS returns ts, or an error if it is finite and out of range.
 func checkTS(ts int64) (int64, error) {
 	if finite(ts) && (ts < minTS || ts > maxTSus) {
 		return 0, errTSRange
@@ -282,6 +282,6 @@ func (p *timeParser) relativeDay(days int64) error {
 	}
 	day, _ := dayOf(toLocal(loc, p.ctx.NowMicros))
 	p.year, p.month, p.day = civil(day + days)
-	p.julian = true // the year is whole, and may be before 1
+	p.julian = true // the year needs no century or era adjustment
 	return nil
 }

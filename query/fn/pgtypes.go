@@ -7,16 +7,15 @@ import (
 	"sync"
 )
 
-// typeList has a line per type of PostgreSQL's pg_type that is no table's row: object
-// id, name, length, by value, kind, category, preferred, delimiter, element, array,
-// alignment, storage, collation, then object id and name of its input, output, receive,
-// send, modifier-in, modifier-out and subscript functions.
+// typeList has one line per row of PostgreSQL's pg_type, except row types: OID, name, length, by
+// value, kind, category, preferred, delimiter, element, array, alignment, storage and collation,
+// followed by the OID and name of each function of PGType.Funcs.
 //
 //go:embed data/types.txt
 var typeList string
 
-// PGType is a row of pg_type. Most types have values here, which schema.TypeByOID
-// knows; of the others there is the name.
+// PGType is a row of pg_type. Types that Alluvium does not implement are listed too, so that
+// clients can look up their names.
 type PGType struct {
 	OID       uint32
 	Name      string
@@ -36,13 +35,13 @@ type PGType struct {
 	Funcs [7]PGTypeFunc
 }
 
-// PGTypeFunc is a function of a type; one that it has not is 0 and "-".
+// PGTypeFunc is a support function of a type. A missing function has OID 0 and name "-".
 type PGTypeFunc struct {
 	OID  uint32
 	Name string
 }
 
-// PGTypes returns the rows of pg_type, by object id.
+// PGTypes returns the rows of pg_type in OID order. Callers must not modify them.
 var PGTypes = sync.OnceValue(func() []PGType {
 	var out []PGType
 	for line := range strings.Lines(typeList) {
@@ -50,7 +49,7 @@ var PGTypes = sync.OnceValue(func() []PGType {
 		num := func(i int) int64 {
 			n, err := strconv.ParseInt(f[i], 10, 64)
 			if err != nil {
-				panic("fn: bad line of types.txt: " + line) // the list is part of the program
+				panic("fn: bad line of types.txt: " + line) // the file is embedded
 			}
 			return n
 		}
@@ -66,7 +65,7 @@ var PGTypes = sync.OnceValue(func() []PGType {
 	return out
 })
 
-// pgTypeNames finds the types that have no values here.
+// pgTypeNames returns the rows of pg_type by name, including unimplemented types.
 var pgTypeNames = sync.OnceValue(func() map[string]*PGType {
 	m := map[string]*PGType{}
 	for i := range PGTypes() {
@@ -83,8 +82,7 @@ var pgTypesByOID = sync.OnceValue(func() map[uint32]*PGType {
 	return m
 })
 
-// NamedType returns the object id of a type by its SQL name, of one without values
-// here as well.
+// NamedType returns the OID for a SQL type name, including unimplemented types.
 func NamedType(name string) (oid uint32, ok bool) {
 	if t, ok := ParseTypeName(name); ok {
 		return t.OID(), true
@@ -105,7 +103,7 @@ func NamedType(name string) (oid uint32, ok bool) {
 	return t.OID, true
 }
 
-// sqlName is the name that format_type gives to a type without values here.
+// sqlName returns the result of format_type for an unimplemented type.
 func (t *PGType) sqlName() string {
 	if e := pgTypesByOID()[t.Elem]; e != nil && t.Category == "A" {
 		return e.sqlName() + "[]"

@@ -9,12 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// PinotName returns the form in which Pinot's dialect compares names of functions: in lower
-// case and without underscores.
+// PinotName normalizes a function name as Pinot does: lower case, without underscores.
 func PinotName(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "") }
 
-// registerPinot makes the functions that Pinot has beside or unlike
-// PostgreSQL's. It comes after all other families, which it builds on.
+// registerPinot registers the functions that Pinot adds or defines differently. It reuses
+// PostgreSQL overloads, so it must run after all other families.
 func registerPinot(r *registry) {
 	r.spelled = map[string]string{}
 	for name := range r.base {
@@ -37,7 +36,7 @@ func registerPinot(r *registry) {
 	}
 }
 
-// pinotVec registers a vectorised function of the Pinot dialect under one or more names.
+// pinotVec registers a vectorized function of the Pinot dialect under one or more names.
 func (r *registry) pinotVec(sig string, eval evalFunc, others ...string) *Func {
 	fn := parseSig(sig)
 	fn.Eval = eval
@@ -63,8 +62,8 @@ func optional(name, required, ret string, more ...string) []string {
 	return out
 }
 
-// registerPinotBool lets truth be compared with numbers, as in
-// ST_WITHIN(a, b) = 1: Pinot's functions of conditions give 1 and 0.
+// registerPinotBool allows comparing booleans with integers, as in ST_WITHIN(a, b) = 1, because
+// Pinot's predicate functions return 1 and 0.
 func registerPinotBool(r *registry) {
 	for _, op := range []string{"=", "<>", "!="} {
 		list := r.base[op]
@@ -80,10 +79,10 @@ func registerPinotBool(r *registry) {
 	}
 }
 
-// PinotParams returns the types of the parameters of that overload which is nearest to
-// the arguments; where an implicit cast does, that of the argument. Pinot converts any argument
-// to what its function takes: a DOUBLE to a LONG, a number to a text and back, a TIMESTAMP to
-// milliseconds, a text of hexadecimal digits to BYTES.
+// PinotParams returns the parameter types of the overload with the lowest conversion cost. Where an
+// implicit cast suffices, it returns the argument's own type. Pinot coerces arguments freely:
+// DOUBLE to LONG, numbers to and from strings, TIMESTAMP to milliseconds, and hexadecimal strings
+// to BYTES.
 func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool) {
 	best := math.MaxInt
 	for _, o := range std().lookup(canonicalName(name), Pinot) {
@@ -108,7 +107,7 @@ func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool
 	return params, params != nil
 }
 
-// conversionCost ranks Pinot's conversions of arguments: the more is lost, the higher.
+// conversionCost ranks Pinot's argument coercions. Lossier conversions cost more.
 func conversionCost(from, to schema.Type) (cost int, ok bool) {
 	number := func(t schema.Type) bool { return t.IsNumeric() || t == schema.Bool || isTimestamp(t) }
 	switch {
@@ -124,7 +123,7 @@ func conversionCost(from, to schema.Type) (cost int, ok bool) {
 		return 20, true
 	case number(from) && number(to):
 		return 30, true
-	case from.IsText() && to == schema.Float64: // which takes any number that a text may hold
+	case from.IsText() && to == schema.Float64: // preferred, because DOUBLE accepts any numeric string
 		return 39, true
 	case from.IsText() && (number(to) || to == schema.Bytea):
 		return 40, true
@@ -134,12 +133,12 @@ func conversionCost(from, to schema.Type) (cost int, ok bool) {
 
 func isTimestamp(t schema.Type) bool { return t == schema.Timestamp || t == schema.TimestampTZ }
 
-// fixed are the values that vectors hold in a slice of their own.
+// fixed is the set of Go types that a vector stores in a plain slice.
 type fixed interface {
 	bool | int32 | int64 | float32 | float64
 }
 
-// slice returns the values of a vector of their kind.
+// slice returns the value slice of v. T must match the vector's kind.
 func slice[T fixed](v *column.Vector) []T {
 	var s any
 	switch v.Kind() {
@@ -157,14 +156,14 @@ func slice[T fixed](v *column.Vector) []T {
 	return *s.(*[]T)
 }
 
-// sized makes out a vector of n values of a type, and returns them.
+// sized resets out to n values of type t and returns its value slice.
 func sized[T fixed](out *column.Vector, t schema.Type, n int) []T {
 	out.Reset(t)
 	out.Resize(n)
 	return slice[T](out)
 }
 
-// unary registers a function of one value that cannot fail, as a loop over slices.
+// unary registers a vectorized one-argument function that cannot fail.
 func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
 	fn := r.pinotVec(sig, nil, others...)
 	fn.Eval = func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
@@ -176,7 +175,7 @@ func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
 	}
 }
 
-// dyadic is unary for two values.
+// dyadic registers a vectorized two-argument function that cannot fail.
 func dyadic[A, B, R fixed](r *registry, sig string, f func(A, B) R, others ...string) {
 	r.pinotVec(sig, dyadicEval(parseSig(sig).Ret, f), others...)
 }

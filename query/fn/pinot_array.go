@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerPinotArrays makes the functions of multi-value columns. Most have the type of the
-// elements at the end of their name; each exists here for all five.
+// registerPinotArrays registers the functions on multi-value columns. Most names end with an
+// element type, and are registered for all five types.
 func registerPinotArrays(r *registry) {
 	for suffix, t := range map[string]string{"int": "int4", "long": "int8", "float": "float4", "double": "float8", "string": "text"} {
 		signature := strings.NewReplacer("(", suffix+"(", "T", t)
@@ -49,7 +49,8 @@ func registerPinotArrays(r *registry) {
 
 func elementOfFirst(args []schema.Type) schema.Type { return args[0].Elem() }
 
-// span returns where the elements of argument k stand, or the argument itself if it is no list.
+// span returns the elements of an array argument as rows [from, to) of v, without allocating. A
+// scalar argument counts as one element.
 func (c *call) span(k, i int) (v *column.Vector, from, to int) {
 	v = c.args[k]
 	if i = at(v, i); v.Kind() != schema.KindList {
@@ -58,7 +59,7 @@ func (c *call) span(k, i int) (v *column.Vector, from, to int) {
 	return v.Elems, int(v.Offsets[i]), int(v.Offsets[i+1])
 }
 
-// elementsOf returns the elements of a list of numbers; one that is NULL is left out.
+// elementsOf returns the non-NULL elements of an array argument. The result may alias the argument.
 func elementsOf[T fixed](c *call, k, i int) []T {
 	v, from, to := c.span(k, i)
 	all := slice[T](v)[from:to]
@@ -95,7 +96,7 @@ func joinLists(first, second int) rowFunc {
 	}
 }
 
-// valueSet has values of one type by their encoding.
+// valueSet is a set of values of one type, keyed by their encoding.
 type valueSet struct {
 	has map[string]bool
 	key []byte
@@ -106,7 +107,7 @@ func (s *valueSet) holds(v *column.Vector, j int) bool {
 	return s.has[string(s.key)]
 }
 
-// add reports whether a value is new.
+// add inserts a value and reports whether it was new.
 func (s *valueSet) add(v *column.Vector, j int) bool {
 	if s.holds(v, j) {
 		return false
@@ -118,7 +119,7 @@ func (s *valueSet) add(v *column.Vector, j int) bool {
 	return true
 }
 
-// distinctElements keeps the first of equal elements of all arguments.
+// distinctElements returns the distinct elements of all arguments in order of first occurrence.
 func distinctElements(c *call, i int) error {
 	seen, _ := memoize(c, func() (*valueSet, error) { return &valueSet{}, nil })
 	clear(seen.has)
@@ -152,7 +153,7 @@ func sortElements(c *call, i int) error {
 	return c.endList()
 }
 
-// elementIndex returns the position of argument 1 in the list of argument 0, from a position on; -1 if it is not there.
+// elementIndex returns the first index at or after start of argument 1 in argument 0, or -1.
 func (c *call) elementIndex(i, start int) int {
 	v, from, to := c.span(0, i)
 	for j := from + start; j < to; j++ {
@@ -170,7 +171,7 @@ func indexesOf(c *call, i int) error {
 	return c.endList()
 }
 
-// removeElement takes the first occurrence out.
+// removeElement removes the first occurrence of a value.
 func removeElement(c *call, i int) error {
 	v, from, to := c.span(0, i)
 	if j := c.elementIndex(i, 0); j >= 0 {
@@ -181,7 +182,8 @@ func removeElement(c *call, i int) error {
 	return c.endList()
 }
 
-// sliceElements gives the elements from a position up to another; behind the last come zeros, or for texts NULLs.
+// sliceElements returns elements [start, end). Positions past the end are filled with zeros, or
+// NULLs for strings.
 func sliceElements(c *call, i int) error {
 	v, from, to := c.span(0, i)
 	start, end := int(c.i32(1, i)), int(c.i32(2, i))
@@ -198,7 +200,7 @@ func sliceElements(c *call, i int) error {
 	return c.endList()
 }
 
-// listRoom announces so many elements of a fixed width.
+// listRoom reserves memory for n fixed-width elements.
 func (c *call) listRoom(n int) error {
 	size := times(n, 8)
 	switch {
@@ -210,7 +212,7 @@ func (c *call) listRoom(n int) error {
 	return c.work(3 * size) // a slice that grows is copied
 }
 
-// elementAt counts from 1, and gives zero or an empty text outside of the list.
+// elementAt returns the element at a 1-based index, or the zero value if the index is out of range.
 func elementAt(c *call, i int) error {
 	v, from, to := c.span(0, i)
 	if j := from + int(c.i32(1, i)) - 1; j >= from && j < to {
@@ -221,7 +223,7 @@ func elementAt(c *call, i int) error {
 	return nil
 }
 
-// generateArray counts from a number to another in steps.
+// generateArray returns an arithmetic sequence from start, end and step.
 func generateArray(c *call, i int) error {
 	x, end, step := c.args[0].Value(i), c.args[1].Value(i), c.args[2].Value(i)
 	n := math.Trunc((float64(end.I)+end.F-float64(x.I)-x.F)/(float64(step.I)+step.F)) + 1
@@ -241,7 +243,7 @@ func generateArray(c *call, i int) error {
 	return c.endList()
 }
 
-// intersectIndices gives what two ascending lists have in common.
+// intersectIndices intersects two sorted arrays.
 func intersectIndices(c *call, i int) error {
 	others := elementsOf[int32](c, 1, i)
 	for _, x := range elementsOf[int32](c, 0, i) {
@@ -252,7 +254,7 @@ func intersectIndices(c *call, i int) error {
 	return c.endList()
 }
 
-// joinElements is ARRAYTOSTRING(list, separator, what stands for an empty element).
+// joinElements implements ARRAYTOSTRING(array, separator [, placeholder for empty elements]).
 func joinElements(c *call, i int) error {
 	v, from, to := c.span(0, i)
 	for j := from; j < to; j++ {
@@ -284,7 +286,7 @@ func valueIn(c *call, i int) error {
 	return c.endList()
 }
 
-// mapValue is MAPVALUE(keys, key, values): the value at the position of the key.
+// mapValue implements MAPVALUE(keys, key, values): the value at the position of the key.
 func mapValue(c *call, i int) error {
 	if c.args[2].Kind() != schema.KindList {
 		return sqlerr.New(sqlerr.DatatypeMismatch, "the third argument of mapValue must be a multi-value column")

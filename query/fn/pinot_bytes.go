@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotBytes makes the conversions from and to BYTES.
+// registerPinotBytes registers the conversions from and to BYTES.
 func registerPinotBytes(r *registry) {
 	for name, charset := range map[string]string{"utf8": "UTF-8", "ascii": "US-ASCII"} {
 		r.pinotRow("to"+name+"(text) bytea", func(c *call, i int) error { return c.putEncoded(c.bytes(0, i), charset) })
@@ -58,7 +58,7 @@ func registerPinotBytes(r *registry) {
 	registerPinotUUIDs(r)
 }
 
-// wellFormed returns a text with U+FFFD for what a text cannot have.
+// wellFormed replaces invalid UTF-8 and NUL bytes with U+FFFD.
 func wellFormed(b []byte) []byte {
 	if utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 {
 		return b
@@ -67,13 +67,13 @@ func wellFormed(b []byte) []byte {
 	return bytes.ReplaceAll(bytes.ToValidUTF8(b, []byte(other)), []byte{0}, []byte(other))
 }
 
-// charsets are those that every Java has, but for UTF-8 and ASCII.
+// charsets holds Java's standard charsets other than UTF-8 and ASCII.
 var charsets = map[string]encoding.Encoding{
 	"ISO-8859-1": charmap.ISO8859_1, "UTF-16": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	"UTF-16BE": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), "UTF-16LE": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
 }
 
-// below returns a text with another character in the place of those from a limit on.
+// below replaces every code point at or above limit with other.
 func below(b []byte, limit, other rune) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r >= limit {
@@ -95,7 +95,7 @@ func (c *call) putEncoded(b []byte, charset string) error {
 	if charsets[charset] == nil {
 		return sqlerr.Unsupported(fmt.Sprintf("charset %.50q", charset))
 	}
-	b, _ = charsets[charset].NewEncoder().Bytes(b) // it has all characters that are left
+	b, _ = charsets[charset].NewEncoder().Bytes(b) // all remaining characters are encodable
 	return c.putBytes(b)
 }
 
@@ -106,14 +106,15 @@ func (c *call) putDecoded(b []byte, charset string) error {
 		b, _ = charmap.ISO8859_1.NewDecoder().Bytes(b) // a character for each byte
 		b = below(b, utf8.RuneSelf, utf8.RuneError)
 	case charsets[charset] != nil:
-		b, _ = charsets[charset].NewDecoder().Bytes(b) // what is malformed becomes U+FFFD
+		b, _ = charsets[charset].NewDecoder().Bytes(b) // malformed input becomes U+FFFD
 	default:
 		return sqlerr.Unsupported(fmt.Sprintf("charset %.50q", charset))
 	}
 	return c.putBytes(wellFormed(b))
 }
 
-// decimalToBytes gives the scale in two bytes, then the digits as a signed number, both big-endian.
+// decimalToBytes serializes a BIG_DECIMAL: a two-byte scale, then the two's complement coefficient,
+// both big-endian.
 func decimalToBytes(c *call, i int) error {
 	n := c.num(0, i)
 	if n.IsSpecial() {
@@ -199,9 +200,9 @@ func registerPinotUUIDs(r *registry) {
 	})
 }
 
-// uuidTimestamp gives the ms since 1970 of a UUID of version 1, 6 or 7.
+// uuidTimestamp returns the ms since 1970 of a UUID of version 1, 6 or 7.
 func uuidTimestamp(c *call, u uuid.UUID) error {
-	const before1970 = 122_192_928_000_000_000 // steps of 100 ns from 15 October 1582 on
+	const before1970 = 122_192_928_000_000_000 // 100 ns intervals since October 15, 1582
 	front := binary.BigEndian.Uint64(u[:])
 	switch u.Version() {
 	case 1:

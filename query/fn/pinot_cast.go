@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// registerPinotCasts makes the conversions of Pinot's CAST that differ from PostgreSQL's:
+// registerPinotCasts registers the conversions of Pinot's CAST that differ from PostgreSQL's:
 // fractions are cut off, and numbers are printed as Java does.
 func registerPinotCasts(r *registry) {
 	unary(r, "tolong(float8) int8", sketch.JavaLong)
@@ -70,7 +70,7 @@ func parseDouble(text []byte, as string) (float64, error) {
 	return x, nil
 }
 
-// parseLong reads a number, or a point in time as its milliseconds.
+// parseLong parses a number, or a point in time as its milliseconds.
 func parseLong(text []byte) (int64, error) {
 	text = bytes.TrimSpace(text)
 	if x, err := strconv.ParseInt(string(text), 10, 64); err == nil {
@@ -83,8 +83,8 @@ func parseLong(text []byte) (int64, error) {
 	return sketch.JavaLong(x), err
 }
 
-// AppendPinotTimestamp prints µs since 1970 as Pinot prints a TIMESTAMP: with one to three
-// digits behind the seconds.
+// AppendPinotTimestamp formats µs since 1970 as a Pinot TIMESTAMP, with one to three fractional
+// digits.
 func AppendPinotTimestamp(dst []byte, micros int64) []byte {
 	dst = time.UnixMicro(micros).UTC().AppendFormat(dst, "2006-01-02 15:04:05.000")
 	for range 2 {
@@ -93,5 +93,5 @@ func AppendPinotTimestamp(dst []byte, micros int64) []byte {
 	return dst
 }
 
-// millisToMicros gives a TIMESTAMP; a time beyond its range becomes the nearest that it has.
+// millisToMicros converts to a TIMESTAMP, clamping to its range.
 func millisToMicros(ms int64) int64 { return min(max(ms, minTS/1000), maxTSus/1000) * 1000 }

@@ -5,10 +5,11 @@ import (
 	"strconv"
 )
 
-// What stands for variables in the type of a log message that CLP has encoded.
+// The variable placeholders in a CLP (Compressed Log Processor) logtype.
 const clpInteger, clpWord, clpFloat, clpEscape = 0x11, 0x12, 0x13, '\\'
 
-// registerPinotLogs makes CLPDECODE(type, words, numbers [, default]), for the columns that Pinot's decoder of logs fills.
+// registerPinotLogs registers CLPDECODE(logtype, dictionaryVars, encodedVars [, default]), which
+// reassembles a log message from the columns that Pinot's CLP decoder writes.
 func registerPinotLogs(r *registry) {
 	for _, sig := range optional("clpdecode", "text,text[],int8[]", "text", "text") {
 		r.pinotRow(sig, func(c *call, i int) error {
@@ -51,8 +52,9 @@ func appendLogMessage(c *call, i int) bool {
 	return true
 }
 
-// appendLogFloat prints a number as it was written. From the highest bit on it has the sign, a spare
-// bit, its digits (54 bits), and less one their number and that of those behind the point (4 bits each).
+// appendLogFloat decodes a CLP float to its original text. From the highest bit, x holds the sign,
+// an unused bit, the digits (54 bits), the digit count minus 1 (4 bits) and the fractional digit
+// count minus 1 (4 bits).
 func appendLogFloat(dst []byte, x uint64) ([]byte, bool) {
 	n, behind := int(x>>4&15)+1, int(x&15)+1
 	digits := fmt.Sprintf("%0*d", n, x<<2>>10)

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// registerPinotConvert makes TODATETIME, FROMDATETIME, TIMECONVERT and DATETIMECONVERT. The
-// last has a twin that gives a LONG: see PinotTyped.
+// registerPinotConvert registers TODATETIME, FROMDATETIME, TIMECONVERT and DATETIMECONVERT.
+// DATETIMECONVERT has a variant that returns LONG; see PinotTyped.
 func registerPinotConvert(r *registry) {
 	for _, t := range timeArgs {
 		for _, sig := range optional("todatetime", t+",text", "text", "text") {
@@ -39,7 +39,8 @@ func registerPinotConvert(r *registry) {
 	}
 }
 
-// convertLoop is DATETIMECONVERT from a number to a number, unless that is read by a pattern.
+// convertLoop is the vectorized DATETIMECONVERT between epoch formats. It returns false for date
+// patterns.
 func convertLoop(c *call, times []int64) bool {
 	t, err := newTimeConverter(c, 0, true)
 	if err != nil || t.in.pattern != nil || t.out.pattern != nil {
@@ -50,7 +51,7 @@ func convertLoop(c *call, times []int64) bool {
 			times[i] = t.in.millis(x)
 		}
 	}
-	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) { // which are cut towards 0
+	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) { // negative times truncate toward 0
 		cutAll(times, t.grain, 0)
 	} else {
 		for i, ms := range times {
@@ -65,7 +66,7 @@ func convertLoop(c *call, times []int64) bool {
 	return true
 }
 
-// timeConvert is TIMECONVERT(time, its unit, the unit of the result).
+// timeConvert implements TIMECONVERT(time, its unit, the unit of the result).
 func timeConvert(c *call, i int) (func(int64) int64, error) {
 	in, err := parseTimeUnit(c.str(1, i))
 	if err != nil {
@@ -84,7 +85,8 @@ func timeConvert(c *call, i int) (func(int64) int64, error) {
 	return func(x int64) int64 { return out.count(in.toMillis(x)) }, nil
 }
 
-// javaPattern compiles a date pattern for a zone, to be read or only printed.
+// javaPattern compiles a Java date pattern in a time zone. compile selects parsing or formatting
+// only.
 func javaPattern(pattern string, loc *time.Location, compile func(pattern, zone string) (*timetext.Pattern, error)) (*timetext.Pattern, error) {
 	p, err := compile(pattern, "")
 	if err != nil {
@@ -134,14 +136,14 @@ type convertFormat struct {
 	pattern *timetext.Pattern
 	zone    *time.Location
 	unit    timeUnit
-	// calendar is set for weeks, months and years, in which only results are counted.
+	// calendar is set for weeks, months and years, which are only valid in an output format.
 	calendar calendarStep
 }
 
-// calendarCounts are the units that results have beyond those of schemas.
+// calendarCounts holds the units that output formats accept in addition to those of schemas.
 var calendarCounts = map[string]calendarStep{"WEEKS": {millis: 7 * msDay}, "MONTHS": {months: 1}, "YEARS": {months: 12}}
 
-// parseConvertFormat reads a format as schemas have it.
+// parseConvertFormat parses a format in the syntax of a schema's date-time fields.
 func parseConvertFormat(text string) (f convertFormat, err error) {
 	f.zone, f.unit = time.UTC, timeUnit{1, 1}
 	known := text
@@ -187,17 +189,18 @@ func (f *convertFormat) count(ms int64) int64 {
 	return ms
 }
 
-// timeConverter is what the constant arguments of DATETIMECONVERT say.
+// timeConverter holds the parsed format and granularity arguments of DATETIMECONVERT.
 type timeConverter struct {
 	in, out convertFormat
-	// Times are cut to size units, which are grain ms.
+	// A bucket is size units long, which is grain ms.
 	size, grain int64
 	unit        timeUnit
-	// clock is the zone by whose clock they are cut, nil if they are counted from 1970.
+	// clock is the zone whose local time aligns the buckets. If it is nil, they are aligned to the
+	// epoch.
 	clock *time.Location
 }
 
-// newTimeConverter reads the arguments of row i; zoned tells that a fifth is a zone.
+// newTimeConverter parses the arguments of row i. zoned is true if a fifth argument is a time zone.
 func newTimeConverter(c *call, i int, zoned bool) (t *timeConverter, err error) {
 	t = &timeConverter{}
 	if t.in, err = parseConvertFormat(c.str(1, i)); err != nil {
@@ -206,7 +209,7 @@ func newTimeConverter(c *call, i int, zoned bool) (t *timeConverter, err error) 
 	if t.in.calendar != (calendarStep{}) {
 		return nil, badPinotUnit(c.str(1, i))
 	}
-	if isTimestamp(c.args[0].Type) && t.in.pattern != nil { // it is no text, whatever the format says
+	if isTimestamp(c.args[0].Type) && t.in.pattern != nil { // a TIMESTAMP needs no parsing
 		t.in = convertFormat{TimeFormat: schema.TimeFormat{Size: 1}, unit: timeUnit{1, 1}}
 	}
 	if t.out, err = parseConvertFormat(c.str(2, i)); err != nil {
@@ -225,7 +228,7 @@ func newTimeConverter(c *call, i int, zoned bool) (t *timeConverter, err error) 
 	return t, err
 }
 
-// parseGranularity reads 15:MINUTES or MINUTES|15.
+// parseGranularity parses 15:MINUTES or MINUTES|15.
 func parseGranularity(text string) (size int64, unit timeUnit, err error) {
 	digits, name, ok := strings.Cut(text, ":")
 	if !ok {
@@ -250,11 +253,11 @@ func GranularityMillis(text string) (int64, error) {
 	return unit.toMillis(size), nil
 }
 
-// clockCycles has, by the ms of a unit, those of the unit within which a clock counts it.
+// clockCycles maps the length of a unit to the length of the next larger unit, both in ms.
 var clockCycles = map[int64]int64{1: 1000, 1000: 60_000, 60_000: 3_600_000, 3_600_000: msDay}
 
-// cut returns the beginning of the bucket of a time. By a clock, buckets begin anew with the
-// next larger unit: those of 7 days on the 1st, 8th, … 29th of each month.
+// cut returns the start of the bucket of ms. In local time, buckets restart with each larger unit:
+// 7-day buckets start on the 1st, 8th, … 29th of each month.
 func (t *timeConverter) cut(ms int64) int64 {
 	if t.clock == nil {
 		return ms / t.grain * t.grain
@@ -290,7 +293,7 @@ func (t *timeConverter) read(c *call, i int) (int64, error) {
 	return floorDiv(us, 1000), nil
 }
 
-// write appends a time to a vector of LONGs or texts.
+// write appends ms in the output format to a LONG or STRING vector.
 func (t *timeConverter) write(dst *column.Vector, ms int64) {
 	dst.N++
 	switch {
@@ -307,8 +310,7 @@ func (t *timeConverter) write(dst *column.Vector, ms int64) {
 	dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
 }
 
-// dateTimeConvert reads a time in one format, cuts it to a granularity and gives it
-// in another.
+// dateTimeConvert parses a time, truncates it to a granularity and formats it.
 func dateTimeConvert(c *call, i int) error {
 	t, err := memoize(c, func() (*timeConverter, error) { return newTimeConverter(c, i, true) }, 1, 2, 3, 4)
 	if err != nil {
@@ -321,8 +323,8 @@ func dateTimeConvert(c *call, i int) error {
 	return err
 }
 
-// windowHop gives the beginnings of the windows that hold a time, the latest first: they are
-// as long as argument 4 says, and one begins with each bucket.
+// windowHop returns the starts of the hopping windows that contain a time, latest first. Argument 4
+// is the window size, and the granularity is the hop.
 func windowHop(c *call, i int) error {
 	t, err := memoize(c, func() (*timeConverter, error) { return newTimeConverter(c, i, false) }, 1, 2, 3)
 	if err != nil {
@@ -343,8 +345,8 @@ func windowHop(c *call, i int) error {
 	return c.endList()
 }
 
-// grownList is called while elements are added to the list of a row. It ends the batch if
-// the rows before are large, and else asks for room.
+// grownList accounts for an array result while it grows. It returns ErrWide if the batch has become
+// too large.
 func (c *call) grownList() error {
 	if c.out.N > 0 && resultBytes(c.out) > wideBytes {
 		return ErrWide

@@ -12,7 +12,7 @@ import (
 
 var rewritePage = flag.Bool("rewrite-page", false, "write the lists of docs/migration/pinot-compatibility.md")
 
-// TestPinotPage compares the lists of docs/migration/pinot-compatibility.md with what they are made of.
+// TestPinotPage checks the generated lists in docs/migration/pinot-compatibility.md.
 func TestPinotPage(t *testing.T) {
 	const path = "../../docs/migration/pinot-compatibility.md"
 	data, err := os.ReadFile(path)
@@ -20,7 +20,7 @@ func TestPinotPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(std().pinot)), func(name string) bool {
-		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) } // of something that is called otherwise
+		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) } // internal helpers
 		return isOperator(name) || part("jsonextractas") || part("funnel") || part("datetimeconvert") && strings.HasSuffix(name, "long") ||
 			slices.Contains([]string{"extractfield", "toprecision", "idsetof", "stunionof", "fasthllbytes"}, name)
 	})

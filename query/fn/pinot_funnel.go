@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotFunnels makes the parts of Pinot's funnels. An aggregation collects events, or
-// for FUNNELCOUNT the distinct values of each step, and a function here finishes the list.
+// registerPinotFunnels registers the scalar helpers of Pinot's funnel aggregations. An aggregate
+// collects the events (for FUNNELCOUNT, the distinct values of each step) into an array, and a
+// helper computes the result from it.
 func registerPinotFunnels(r *registry) {
 	r.pinotRow("funnelevent(int8,bool...) bytea null", funnelEventOf)
 	r.pinotRow("funnelfields(bytea,any...) bytea null", funnelFields)
@@ -43,7 +44,7 @@ func registerPinotFunnels(r *registry) {
 // MaxFunnelSteps bounds the steps of a funnel.
 const MaxFunnelSteps = 100
 
-// funnelEvent is a row: its time, and the first step whose condition it fulfils, -1 for none.
+// funnelEvent is the time of a row and the first step whose condition it satisfies, or -1.
 type funnelEvent struct {
 	time   int64
 	step   int32
@@ -60,16 +61,17 @@ func funnelEventOf(c *call, i int) error {
 	return c.endRow()
 }
 
-// funnel is a window that slides over the events of a group, and always begins with one of the first step.
+// funnel slides a window over the events of a group. The window always starts at an event of the
+// first step.
 type funnel struct {
 	ctx                       *Context
 	err                       error
-	events                    []funnelEvent // by time
-	from, to                  int           // of the window
+	events                    []funnelEvent // sorted by time
+	from, to                  int           // the window is events[from:to]
 	steps                     int32
-	length, gap               int64 // of a window, and the longest between its events, 0 for any
+	length, gap               int64 // window length, and maximum time between events (0 for unlimited)
 	once, ordered, increasing bool
-	stats                     []string // of the durations of steps
+	stats                     []string // statistics to compute over step durations
 }
 
 func newFunnel(c *call, i int) (*funnel, error) {
@@ -91,7 +93,7 @@ func newFunnel(c *call, i int) (*funnel, error) {
 	return f, nil
 }
 
-// compareEvents orders events by time. Those of one time get an order that does not depend on where they came from.
+// compareEvents orders events by time, and breaks ties independently of the input order.
 func compareEvents(a, b funnelEvent) int {
 	if d := cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.step, b.step)); d != 0 {
 		return d
@@ -99,7 +101,7 @@ func compareEvents(a, b funnelEvent) int {
 	return bytes.Compare(a.fields, b.fields)
 }
 
-// set reads an argument behind the steps: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
+// set parses an option: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
 func (f *funnel) set(option string) error {
 	option = strings.ToUpper(option)
 	if list, ok := strings.CutPrefix(strings.ReplaceAll(option, " ", ""), "DURATIONFUNCTIONS="); ok {
@@ -107,7 +109,7 @@ func (f *funnel) set(option string) error {
 		return nil
 	}
 	if digits, ok := strings.CutPrefix(option, "MAXSTEPDURATION="); ok {
-		if f.gap, _ = strconv.ParseInt(digits, 10, 64); f.gap > 0 { // else it is no mode either
+		if f.gap, _ = strconv.ParseInt(digits, 10, 64); f.gap > 0 { // otherwise rejected below
 			return nil
 		}
 	}
@@ -119,7 +121,7 @@ func (f *funnel) set(option string) error {
 			f.ordered = true
 		case "STRICT_INCREASE":
 			f.increasing = true
-		case "KEEP_ALL": // it says which rows are events
+		case "KEEP_ALL": // only affects which rows become events
 		default:
 			return sqlerr.New(sqlerr.InvalidParameter, "%.100q is not a valid funnel mode", option)
 		}
@@ -147,12 +149,12 @@ func (f *funnel) slide() bool {
 	return true
 }
 
-// breaks reports whether an event ends a round that has come so far.
+// breaks reports whether e violates a strict mode, given the number of steps reached.
 func (f *funnel) breaks(e funnelEvent, reached int32) bool {
 	return f.once && e.step == reached-1 || f.ordered && e.step != reached
 }
 
-// reached returns how many steps were taken in turn within the window.
+// reached returns the number of steps completed in order within the window.
 func (f *funnel) reached() (reached int32) {
 	last := int64(-1)
 	for _, e := range f.events[f.from:f.to] {
@@ -166,7 +168,7 @@ func (f *funnel) reached() (reached int32) {
 	return reached
 }
 
-// maxStep returns the most that any window has reached.
+// maxStep returns the highest number of steps completed in any window.
 func (f *funnel) maxStep() (most int32) {
 	for ; most < f.steps && f.slide(); f.from++ {
 		most = max(most, f.reached())
@@ -174,9 +176,9 @@ func (f *funnel) maxStep() (most int32) {
 	return most
 }
 
-// durations returns for each step, in ascending order, the times to the next one in the windows that
-// reach the last; and the most that a window has reached. As in Pinot, a step begins with the first
-// event of it or of a later one.
+// durations returns, for each step, the sorted times to the next step over all completed windows,
+// and the highest number of steps reached. As in Pinot, a step starts at the first event of that
+// step or a later one.
 func (f *funnel) durations() (byStep [][]int64, most int32) {
 	byStep = make([][]int64, f.steps)
 	for ; f.slide(); f.from++ {
@@ -198,8 +200,8 @@ func (f *funnel) durations() (byStep [][]int64, most int32) {
 	return byStep, most
 }
 
-// stepDurationStats gives each statistic for each step. COUNT says whether the step was reached;
-// without it, a funnel that nobody has finished has no statistics.
+// stepDurationStats returns each statistic for each step. COUNT is 1 if the step was reached.
+// Without COUNT, the result is empty unless the funnel was completed.
 func stepDurationStats(c *call, f *funnel) error {
 	if len(f.stats) == 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "funnelStepDurationStats requires 'durationFunctions=…'")
@@ -226,7 +228,7 @@ func stepDurationStats(c *call, f *funnel) error {
 
 var percentileNames = map[string]string{"MIN": "0", "MEDIAN": "50", "MAX": "100"}
 
-// durationStat is 0 without times.
+// durationStat computes a statistic of sorted durations, or 0 if there are none.
 func durationStat(name string, times []int64, reached bool) (x float64, known bool) {
 	switch name {
 	case "COUNT":
@@ -248,7 +250,7 @@ func durationStat(name string, times []int64, reached bool) (x float64, known bo
 	return x, known
 }
 
-// completed returns how often all steps were taken.
+// completed returns the number of times that the funnel was completed.
 func (f *funnel) completed() (n int32) {
 	for range f.rounds {
 		n++
@@ -256,7 +258,7 @@ func (f *funnel) completed() (n int32) {
 	return n
 }
 
-// rounds yields whenever all steps were taken, with the window in which that was.
+// rounds yields once per completion of the funnel, with f positioned on that window.
 func (f *funnel) rounds(yield func() bool) {
 	for f.slide() {
 		reached, last, next := int32(0), int64(-1), f.events[f.from].time
@@ -282,7 +284,7 @@ func (f *funnel) rounds(yield func() bool) {
 	}
 }
 
-// funnelCount gives for each list how many of its values all before it have too.
+// funnelCount returns, for each array, the size of its intersection with all earlier arrays.
 func funnelCount(c *call, i int) error {
 	var before valueSet
 	for k := range c.args {

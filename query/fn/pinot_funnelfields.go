@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sketch"
 )
 
-// funnelFields puts values behind an event, each as its length and its text.
+// funnelFields appends extra fields to an encoded event, as length-prefixed strings.
 func funnelFields(c *call, i int) error {
 	if c.isNull(0, i) {
 		return c.null()
@@ -23,7 +23,8 @@ func funnelFields(c *call, i int) error {
 	return c.endRow()
 }
 
-// printStored prints an argument as Java prints what Pinot stores of it: a time as milliseconds, truth as 1 and 0.
+// printStored formats an argument as Java formats Pinot's stored value: timestamps as milliseconds,
+// booleans as 1 and 0.
 func (c *call) printStored(k, i int) {
 	switch v := c.args[k]; {
 	case v.IsNull(i) || v.Type.List:
@@ -41,7 +42,7 @@ func (c *call) printStored(k, i int) {
 	}
 }
 
-// appendFields appends the texts that funnelFields has written. It stops at bytes that are no such text.
+// appendFields decodes the strings that funnelFields wrote. It stops at malformed data.
 func appendFields(dst [][]byte, b []byte) [][]byte {
 	for len(b) >= 4 {
 		n := uint64(binary.LittleEndian.Uint32(b))
@@ -53,8 +54,9 @@ func appendFields(dst [][]byte, b []byte) [][]byte {
 	return dst
 }
 
-// roundFields gives the fields of the events of all completed rounds, behind a text that has the number of
-// rounds and for each that of its fields. As in Pinot, the events of a round are the first of each step in its window.
+// roundFields returns a header followed by the extra fields of every completed round. The header
+// lists the number of rounds and the field count of each. As in Pinot, a round uses the first event
+// of each step in its window.
 func roundFields(c *call, f *funnel) error {
 	if len(f.events) == 0 {
 		return c.endList()
@@ -72,7 +74,7 @@ func roundFields(c *call, f *funnel) error {
 				}
 			}
 		}
-		if size > charged { // windows overlap, so that the answer can be far larger than the events
+		if size > charged { // windows overlap, so the result can be far larger than the input
 			if err := c.work(2*size - charged); err != nil {
 				return err
 			}

@@ -44,7 +44,7 @@ func registerPinotGeo(r *registry) {
 
 const geoHashDigits = "0123456789bcdefghjkmnpqrstuvwxyz"
 
-// geoBox has the bounds of the longitude, then of the latitude. The bits of a geohash halve them in turn.
+// geoBox holds longitude and latitude bounds. The bits of a geohash bisect them alternately.
 type geoBox [2][2]float64
 
 var wholeEarth = geoBox{{-180, 180}, {-90, 90}}

@@ -18,13 +18,13 @@ type geoJSON struct {
 	Geometry    *geoJSON
 }
 
-// parseGeoJSON reads a geometry, or that of a feature. A third coordinate is left out.
+// parseGeoJSON parses a geometry, or that of a feature. A third coordinate is left out.
 func parseGeoJSON(text []byte) (*geo.Geometry, error) {
 	var doc geoJSON
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return nil, fmt.Errorf("invalid GeoJSON: %w", err)
 	}
-	wkt, err := doc.appendWKT(nil) // whose reader knows what a geometry must be like
+	wkt, err := doc.appendWKT(nil) // the WKT parser validates the geometry
 	if err != nil {
 		return nil, fmt.Errorf("invalid GeoJSON: %w", err)
 	}

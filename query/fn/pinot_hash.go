@@ -21,11 +21,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sketch"
 )
 
-// registerPinotHashes makes digests, which are texts in hexadecimal, and hashes, which are signed numbers.
+// registerPinotHashes registers digests, which return hexadecimal strings, and hashes, which return
+// signed integers.
 func registerPinotHashes(r *registry) {
 	for name, digest := range map[string]func(b []byte) []byte{
 		"sha":    func(b []byte) []byte { s := sha1.Sum(b); return s[:] },
-		"sha224": func(b []byte) []byte { s := sha3.Sum224(b); return s[:] }, // Pinot's is of SHA-3
+		"sha224": func(b []byte) []byte { s := sha3.Sum224(b); return s[:] }, // Pinot uses SHA-3 here
 		"sha256": func(b []byte) []byte { s := sha256.Sum256(b); return s[:] },
 		"sha512": func(b []byte) []byte { s := sha512.Sum512(b); return s[:] },
 		"md5":    func(b []byte) []byte { s := md5.Sum(b); return s[:] },
@@ -50,7 +51,7 @@ func registerPinotHashes(r *registry) {
 	registerCity(r)
 }
 
-// hash32 registers a hash of bytes, and with utf8 one of a text whose name ends so.
+// hash32 registers name(bytea) and, if utf8 is true, nameUTF8(text).
 func (r *registry) hash32(name string, hash func([]byte) uint32, utf8 bool) {
 	f := func(c *call, i int) error { return c.putI32(int32(hash(c.bytes(0, i)))) }
 	r.pinotRow(name+"(bytea) int4", f)
@@ -98,7 +99,7 @@ func registerMurmur(r *registry) {
 	})
 	upper := func(c *call, i int) int32 { h, _ := earlyMurmur3(c.bytes(0, i), c.i32(1, i)); return int32(h >> 32) }
 	r.pinotRow("murmurhash3x64bit32(bytea,int4) int4", func(c *call, i int) error { return c.putI32(upper(c, i)) })
-	// Pinot's gives the same 32 bits, as a LONG.
+	// Pinot returns the same 32 bits as a LONG.
 	r.pinotRow("murmurhash3x64bit64(bytea,int4) int8", func(c *call, i int) error { return c.putI64(int64(upper(c, i))) })
 	r.pinotRow("murmurhash3x64bit128(bytea,int4) bytea", func(c *call, i int) error {
 		first, second := earlyMurmur3(c.bytes(0, i), c.i32(1, i))
@@ -106,7 +107,7 @@ func registerMurmur(r *registry) {
 	})
 }
 
-// earlyMurmur3 is MurmurHash3 for 64-bit processors as it was before its release, with the last bytes signed.
+// earlyMurmur3 is the pre-release x64 variant of MurmurHash3, with sign-extended tail bytes.
 func earlyMurmur3(b []byte, seed int32) (uint64, uint64) {
 	h1, h2 := 0x9368e53c2f6af274^uint64(seed), 0x586dcd208f7cd3fd^uint64(seed)
 	c1, c2, size := uint64(0x87c37b91114253d5), uint64(0x4cf5ad432745937f), uint64(len(b))

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotIDSets makes IN_ID_SET, and what finishes IDSET from the list of the distinct values.
+// registerPinotIDSets registers IN_ID_SET, and the helper that builds the result of IDSET from
+// distinct values.
 func registerPinotIDSets(r *registry) {
 	r.pinotRow("idsetof(anyarray,text) text null", idSetOf)
 	for _, t := range []string{"int4", "int8", "float4", "float8", "text", "bytea"} {
@@ -33,7 +34,7 @@ func idSetOf(c *call, i int) error {
 	if !c.isNull(0, i) {
 		values = c.list(0, i)
 	}
-	if err := c.work(128 * values.N); err != nil { // each may begin a bitmap
+	if err := c.work(128 * values.N); err != nil { // each value may need its own bitmap
 		return err
 	}
 	set, err := sketch.AppendIDSet(nil, values, options, c.work)
@@ -47,7 +48,7 @@ func idSetOf(c *call, i int) error {
 	return c.endRow()
 }
 
-// parseIDSetOptions reads 'sizeThresholdInBytes=1000;expectedInsertions=10000;fpp=0.01'.
+// parseIDSetOptions parses 'sizeThresholdInBytes=1000;expectedInsertions=10000;fpp=0.01'.
 func parseIDSetOptions(text string) (sketch.IDSetOptions, error) {
 	o := sketch.DefaultIDSetOptions
 	for setting := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
@@ -70,20 +71,20 @@ func parseIDSetOptions(text string) (sketch.IDSetOptions, error) {
 	return o, nil
 }
 
-// decodedIDs is a set of ids with the text that it was read from.
+// decodedIDs is a decoded ID set and its serialized form.
 type decodedIDs struct {
 	text []byte
 	set  *sketch.IDSet
 }
 
-// recentIDs keeps sets from one batch to the next: they may have megabytes, and to compare
-// their text is much less work than to read it.
+// recentIDs caches decoded sets across batches. A set can have megabytes, and comparing its text is
+// much cheaper than decoding it.
 var recentIDs = sync.Pool{New: func() any { return new(decodedIDs) }}
 
-// become makes d the set of a text, which must be one of values of a type.
+// become decodes text into d unless it is already cached, and checks that the set matches type of.
 func (d *decodedIDs) become(ctx *Context, text []byte, of schema.Type) (err error) {
 	if d.set == nil || !bytes.Equal(d.text, text) {
-		if err := ctx.Room(int64(times(len(text), 12))); err != nil { // a lone LONG has 22 bytes there, and a bitmap here
+		if err := ctx.Room(int64(times(len(text), 12))); err != nil { // an isolated LONG takes 22 bytes serialized, but a whole bitmap decoded
 			return err
 		}
 		var b []byte

@@ -14,7 +14,8 @@ func badAddress(text []byte, what string) error {
 	return sqlerr.New(sqlerr.InvalidText, "%.200q is not a valid %s", text, what)
 }
 
-// addrFunc makes a function of the address in argument 0, which has so many bits; any for 0.
+// addrFunc returns a row function that parses argument 0 as an address. bits is 32, 128, or 0 for
+// either.
 func addrFunc(bits int, f func(c *call, i int, a netip.Addr) error) rowFunc {
 	return func(c *call, i int) error {
 		a, err := netip.ParseAddr(c.str(0, i))
@@ -25,7 +26,7 @@ func addrFunc(bits int, f func(c *call, i int, a netip.Addr) error) rowFunc {
 	}
 }
 
-// subnetFunc makes a function of the subnet in argument 0, such as 10.0.0.0/8.
+// subnetFunc returns a row function that parses argument 0 as a subnet, such as 10.0.0.0/8.
 func subnetFunc(f func(c *call, i int, p netip.Prefix) error) rowFunc {
 	return func(c *call, i int) error {
 		p, err := memoize(c, func() (netip.Prefix, error) { return netip.ParsePrefix(c.str(0, i)) }, 0)
@@ -36,7 +37,7 @@ func subnetFunc(f func(c *call, i int, p netip.Prefix) error) rowFunc {
 	}
 }
 
-// addrText prints all of an IPv6 address in hexadecimal, also one that stands for one of IPv4.
+// addrText formats an address. Unlike netip, it prints IPv4-mapped addresses in hexadecimal.
 func addrText(a netip.Addr) string {
 	if b := a.As16(); a.Is4In6() {
 		return fmt.Sprintf("::ffff:%x:%x", binary.BigEndian.Uint16(b[12:]), binary.BigEndian.Uint16(b[14:]))
@@ -44,13 +45,13 @@ func addrText(a netip.Addr) string {
 	return a.String()
 }
 
-// masked returns the address of a subnet with each byte changed by that of its mask.
+// masked combines each byte of a subnet's address with its netmask, and formats the result.
 func masked(p netip.Prefix, f func(b, mask byte) byte) string {
 	b := p.Addr().AsSlice()
 	for k := range b {
 		b[k] = f(b[k], ^byte(0xff>>min(max(p.Bits()-8*k, 0), 8)))
 	}
-	a, _ := netip.AddrFromSlice(b) // it has the length of one
+	a, _ := netip.AddrFromSlice(b) // the length is unchanged
 	return addrText(a)
 }
 

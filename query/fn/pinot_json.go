@@ -17,7 +17,7 @@ import (
 // jsonArgs are the types in which Pinot's functions take a document.
 var jsonArgs = []string{"json", "jsonb", "text"}
 
-// pinotResults has the types that arguments of functions name, as signatures write them.
+// pinotResults maps Pinot's type names to those used in signatures.
 var pinotResults = map[string]string{
 	"INT": "int4", "LONG": "int8", "FLOAT": "float4", "DOUBLE": "float8", "BIG_DECIMAL": "numeric",
 	"BOOLEAN": "bool", "TIMESTAMP": "timestamp", "STRING": "text", "JSON": "json", "BYTES": "bytea",
@@ -33,8 +33,8 @@ func PinotType(name string) (schema.Type, bool) {
 	return t, ok
 }
 
-// PinotTypedArg is the position of the argument that says which type the result of a function
-// has, for those of which PinotIsTyped tells.
+// PinotTypedArg is the index of the argument that selects the result type, for functions that
+// satisfy PinotIsTyped.
 const PinotTypedArg = 2
 
 // PinotIsTyped reports whether the type of a function's result depends on the value of an argument.
@@ -43,12 +43,14 @@ func PinotIsTyped(name string) bool {
 		name == "jsonextractindex" || name == "datetimeconvert" || name == "datetimeconvertwindowhop"
 }
 
-// pinotVariants end the names of functions that Pinot has several times, with other parsers of JSON.
+// pinotVariants are the name suffixes with which Pinot selects another JSON parser. Here they are
+// aliases.
 var pinotVariants = []string{"fast", "firstmatch", "fory"}
 
 func pinotVariant(suffix string) bool { return suffix == "" || slices.Contains(pinotVariants, suffix) }
 
-// PinotTyped returns the name of the function that gives the type which the argument says.
+// PinotTyped returns the name of the function variant whose result type the argument value arg
+// selects.
 func PinotTyped(name, arg string) (string, error) {
 	if strings.HasPrefix(name, "datetimeconvert") {
 		f, err := parseConvertFormat(arg)
@@ -95,8 +97,8 @@ func registerPinotJSON(r *registry) {
 	}, "tojsonmapstr")
 }
 
-// registerJSONPaths makes the JSONPATH functions, which give a default for whatever is amiss
-// with a document.
+// registerJSONPaths registers the JSONPATH functions, which return a default for a missing or
+// invalid value.
 func registerJSONPaths(r *registry, doc string) {
 	for name, missing := range map[string]column.Value{
 		"jsonpathstring": column.NullValue(schema.Text),
@@ -140,8 +142,8 @@ func registerJSONPaths(r *registry, doc string) {
 	}
 }
 
-// stringsAtPath is JSONPATHSTRING in one loop, for what it mostly gets: a constant path of names and positions, and
-// documents that are too small for their memory and time to be watched.
+// stringsAtPath adds a fast path to JSONPATHSTRING for a constant path of keys and indexes, and
+// documents too small to need memory accounting.
 func stringsAtPath(byRow evalFunc) evalFunc {
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if !onlyVaries(args, 0) || heavy(args) == 1 || len(args[0].Data) > wideBytes/4 {
@@ -202,8 +204,8 @@ func appendCompact(dst *column.Vector, b []byte) {
 	dst.AppendBytes(b)
 }
 
-// atPath returns the JSON at the path of argument 1 in the document of argument 0, nil for nothing
-// and for null.
+// atPath evaluates the path in argument 1 on the document in argument 0. It returns nil for no
+// match and for JSON null.
 func (c *call) atPath(i int) ([]byte, error) {
 	if c.isNull(0, i) || c.isNull(1, i) {
 		return nil, nil
@@ -239,7 +241,8 @@ func extractScalar(c *call, i int) error {
 
 var extractArray = extractArrayOr((*call).endList)
 
-// extractArrayOr gives the items of the array at a path, another value as the only one.
+// extractArrayOr returns a row function that extracts the array at a path. Any other value becomes
+// a one-element array.
 func extractArrayOr(missing func(*call) error) rowFunc {
 	return func(c *call, i int) error {
 		v, err := c.atPath(i)
@@ -269,7 +272,8 @@ func extractArrayOr(missing func(*call) error) rowFunc {
 	}
 }
 
-// appendJSONAs appends a JSON value as one of the vector's type, or nothing with an error.
+// appendJSONAs converts a JSON value to the type of dst and appends it. On error it appends
+// nothing.
 func appendJSONAs(ctx *Context, dst *column.Vector, v []byte) error {
 	text, t := v, dst.Type
 	switch {
@@ -295,7 +299,7 @@ func appendJSONAs(ctx *Context, dst *column.Vector, v []byte) error {
 	case schema.Float32, schema.Float64:
 		x.F, err = parseDouble(text, "DOUBLE")
 	case schema.Bool:
-		n, _ := strconv.ParseFloat(string(text), 64) // what is no number is false, but for the word
+		n, _ := strconv.ParseFloat(string(text), 64) // non-numbers other than "true" are false
 		x = column.BoolValue(n != 0 || bytes.EqualFold(text, []byte("true")))
 	case schema.Bytea:
 		if x.B, err = hex.AppendDecode(nil, text); err != nil {
@@ -310,8 +314,8 @@ func appendJSONAs(ctx *Context, dst *column.Vector, v []byte) error {
 	return err
 }
 
-// extractKeys is JSONEXTRACTKEY(document, path, 'maxDepth=2;dotNotation=true'): the paths of
-// what a path finds.
+// extractKeys implements JSONEXTRACTKEY(document, path, 'maxDepth=2;dotNotation=true'), which
+// returns the paths of all matches.
 func extractKeys(c *call, i int) error {
 	depth, dotted := math.MaxInt, false
 	if len(c.args) > 2 {
@@ -346,7 +350,7 @@ func extractKeys(c *call, i int) error {
 
 var dotNotation = strings.NewReplacer("['", ".", "']", "", "[", ".", "]", "")
 
-// everything adds all that lies within a value, up to a depth, each before what lies within it.
+// everything adds all descendants of v down to a depth, in preorder.
 func (w *pathWalk) everything(v []byte, place string, depth int) {
 	eachChild(v, func(key []byte, at int, child []byte) {
 		if depth > 0 && w.err == nil {
@@ -378,7 +382,7 @@ func parseKeyOptions(text string) (depth int, dotted bool, err error) {
 	return depth, dotted, nil
 }
 
-// keyValuesToMap makes {"a":"1"} of [{"key":"a","value":1}].
+// keyValuesToMap converts [{"key":"a","value":1}] to {"a":"1"}.
 func keyValuesToMap(c *call, i int) error {
 	key, value := "key", "value"
 	if len(c.args) > 1 {
@@ -404,6 +408,6 @@ func keyValuesToMap(c *call, i int) error {
 		}
 		return true
 	})
-	b, _ := json.Marshal(m) // texts: it cannot fail
+	b, _ := json.Marshal(m) // cannot fail for strings
 	return c.putBytes(b)
 }

@@ -15,26 +15,26 @@ import (
 // length() at the end.
 type dollarPath struct {
 	steps []pathStep
-	// plain tells that the path is nothing but keys, names and positions in turn.
+	// plain is true if every step is a single key or index. The steps are then listed in keys.
 	plain bool
 	keys  []string
-	// several tells that the result is an array of what was found.
+	// several is true if the path can match several values, so that the result is an array.
 	several bool
 	length  bool
 }
 
 // pathStep chooses among the members or items of a value.
 type pathStep struct {
-	deep     bool // of the value and of all within it
+	deep     bool // recursive descent (..)
 	all      bool
 	names    []string
 	indexes  []int // negative ones count from the end
 	slice    bool
 	from, to int
-	anyOf    [][]pathTest // a filter: all tests of one of these hold
+	anyOf    [][]pathTest // a filter in disjunctive normal form
 }
 
-// pathTest compares what a path finds with a JSON literal; without op it asks that there is something.
+// pathTest compares the value at a path with a JSON literal. Without op, it tests for existence.
 type pathTest struct {
 	path    *dollarPath
 	op      string
@@ -82,7 +82,7 @@ func parseSteps(rest string) (*dollarPath, bool) {
 	return p, true
 }
 
-// parse reads the step at the beginning of a text and returns the rest.
+// parse parses the step at the beginning of a text and returns the rest.
 func (s *pathStep) parse(text string) (rest string, ok bool) {
 	dotted := false
 	if text, s.deep = strings.CutPrefix(text, ".."); !s.deep {
@@ -148,7 +148,7 @@ func parsePathTest(text string) (t pathTest, ok bool) {
 			literal := strings.TrimSpace(text[at+len(op):])
 			t.op, t.literal, text = op, []byte(literal), strings.TrimSpace(text[:at])
 			if s, quoted := unquotePath(literal); quoted {
-				t.literal = append([]byte{'"'}, s...) // the quote tells a string from a number
+				t.literal = append([]byte{'"'}, s...) // the quote distinguishes a string from a number
 			} else if _, err := strconv.ParseFloat(literal, 64); err != nil && literal != "true" && literal != "false" && literal != "null" {
 				return t, false
 			}
@@ -169,7 +169,7 @@ func unquotePath(s string) (string, bool) {
 	return strings.ReplaceAll(s[1:len(s)-1], `\`+s[:1], s[:1]), true
 }
 
-// indexOutside finds a text outside of quotes and brackets.
+// indexOutside is strings.Index, ignoring matches inside quotes and brackets.
 func indexOutside(s, what string) int {
 	depth, quote := 0, byte(0)
 	for i := 0; i < len(s); i++ {
@@ -203,14 +203,14 @@ func splitOutside(s, sep string) (parts []string) {
 // pathWalk is one search in a document.
 type pathWalk struct {
 	c     *call
-	found []byte // the items of an array, each behind a comma
-	// places, if not nil, gets where the values were found, in the place of them.
+	found []byte // the matches, each preceded by a comma
+	// places, if not nil, collects the paths of the matches instead of their values.
 	places *[]string
 	steps  int
 	err    error
 }
 
-// maxPathDepth is how deep .. looks into a document.
+// maxPathDepth limits recursive descent.
 const maxPathDepth = 1000
 
 // find returns the JSON text at the path, nil if there is nothing.
@@ -302,7 +302,7 @@ func (w *pathWalk) add(v []byte, place string) {
 	}
 }
 
-// below names a child, if places are asked for.
+// below returns the path of a child, or "" if paths are not collected.
 func (w *pathWalk) below(place string, key []byte, at int) string {
 	switch {
 	case w.places == nil:
@@ -313,7 +313,7 @@ func (w *pathWalk) below(place string, key []byte, at int) string {
 	return place + "[" + strconv.Itoa(at) + "]"
 }
 
-// takes reports whether a step other than by positions chooses a child, of which there are n.
+// takes reports whether the step selects one of n children. The caller handles index lists.
 func (s *pathStep) takes(c *call, key []byte, at, n int, child []byte) bool {
 	bound := func(x int) int {
 		if x < 0 {

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotMath makes arithmetic as Java has it: where PostgreSQL reports an error,
-// a DOUBLE becomes infinite or NaN.
+// registerPinotMath registers arithmetic with Java semantics: a DOUBLE becomes infinite or NaN
+// where PostgreSQL raises an error.
 func registerPinotMath(r *registry) {
 	registerPinotOperators(r)
 	registerPinotBits(r)
@@ -57,7 +57,8 @@ func registerPinotMath(r *registry) {
 	r.pinotRow("e() float8", func(c *call, _ int) error { return c.putF64(math.E) }, "euler")
 }
 
-// exactly returns the base overload with these types of arguments.
+// exactly returns the PostgreSQL overload with exactly these argument types. It panics if there is
+// none.
 func (r *registry) exactly(name string, args ...schema.Type) *Func {
 	at := slices.IndexFunc(r.base[name], func(o overload) bool { return slices.Equal(o.args, args) })
 	return r.base[name][at].fn
@@ -99,7 +100,7 @@ func registerPinotOperators(r *registry) {
 	registerPinotModulo(r)
 }
 
-// remainderOf is math.Mod, which is slow, and not needed for whole numbers.
+// remainderOf is math.Mod with a fast path for integral values.
 func remainderOf(a, b float64) float64 {
 	if x, y := int64(a), int64(b); float64(x) == a && float64(y) == b && x >= 0 && y > 0 && a < 1<<62 && b < 1<<62 {
 		return float64(x % y)
@@ -140,7 +141,8 @@ func registerPinotModulo(r *registry) {
 	r.wholeToo(r.pinot["moduloorzero"][0].fn)
 }
 
-// wholeToo lets a function of two LONGs take two INTs, for which one of DOUBLEs would be preferred.
+// wholeToo routes (INT, INT) calls to the LONG overload f. Resolution would otherwise prefer
+// DOUBLE.
 func (r *registry) wholeToo(f *Func) {
 	r.pinot[f.Name] = append(r.pinot[f.Name], overload{[]schema.Type{schema.Int32, schema.Int32}, f})
 }
@@ -154,8 +156,8 @@ func registerPinotBits(r *registry) {
 	unary(r, "byteswaplong(int8) int8", func(x int64) int64 { return int64(bits.ReverseBytes64(uint64(x))) })
 }
 
-// registerBitsOf makes the functions over the bits of one type. As in Java, shifts count
-// modulo its width.
+// registerBitsOf registers the functions on the bits of one type. As in Java, shifts count modulo
+// its width.
 func registerBitsOf[T int32 | int64, U uint32 | uint64](r *registry, t string, width int32) {
 	both, shifted := "("+t+","+t+") "+t, "("+t+",int4) "+t
 	dyadic(r, "bitand"+both, func(a, b T) T { return a & b })
@@ -184,8 +186,8 @@ func roundHalfUp(x float64) float64 {
 	return whole
 }
 
-// toScale cuts the shortest decimal form of x behind so many digits after the point; with
-// round, halves go away from zero. So 2.675 gives 2.68, though its double lies below it.
+// toScale truncates the shortest decimal form of x to scale fractional digits, or rounds it half
+// away from zero. For example, 2.675 rounds to 2.68 although the nearest double is below 2.675.
 func toScale(x float64, scale int, round bool) float64 {
 	if x-x != 0 {
 		return x
@@ -213,11 +215,12 @@ func toScale(x float64, scale int, round bool) float64 {
 		whole = -whole
 	}
 	text = strconv.AppendInt(append(strconv.AppendInt(buf[:0], whole, 10), 'e'), int64(-scale), 10)
-	y, _ := strconv.ParseFloat(string(text), 64) // beyond the range it is infinite
+	y, _ := strconv.ParseFloat(string(text), 64) // overflow yields an infinity
 	return y
 }
 
-// toPrecision rounds a decimal to so many digits, and then to a scale, halves to even: the end of SUMPRECISION.
+// toPrecision is the final step of SUMPRECISION. It rounds half to even, first to a precision and
+// then to a scale.
 func toPrecision(c *call, i int) error {
 	n, digits := c.num(0, i), int(c.i32(1, i))
 	if digits < 0 || len(c.args) > 2 && (c.i32(2, i) < 0 || c.i32(2, i) > schema.MostScale) {
@@ -234,7 +237,7 @@ func toPrecision(c *call, i int) error {
 	return nil
 }
 
-// roundHalfEven rounds the last digits of a number away.
+// roundHalfEven rounds off the last drop digits of n.
 func roundHalfEven(n column.Numeric, drop int) column.Numeric {
 	unit := column.Pow10(drop)
 	q, rest := new(big.Int).QuoRem(n.Coef, unit, new(big.Int))

@@ -7,13 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// PinotRefusal is a group of Pinot's functions and aggregations that do not exist here.
+// PinotRefusal is a group of Pinot functions and aggregations that Alluvium does not support.
 type PinotRefusal struct {
-	Names string // with spaces between them
-	Why   string // and what to do instead
+	Names string // separated by spaces
+	Why   string // the error hint
 }
 
-// PinotRefusals are all of them.
+// PinotRefusals lists the unsupported functions. The compatibility page is generated from it.
 var PinotRefusals = []PinotRefusal{
 	{"inSubquery inPartitionedSubquery", "Use x IN (SELECT …) instead."},
 	{"groovy", "Groovy scripts cannot be run. Write the expression in SQL instead."},
@@ -31,7 +31,7 @@ var pinotRefused = sync.OnceValue(func() map[string]string {
 	return m
 })
 
-// PinotRefuses returns the error for a function of PinotRefusals, nil for another name.
+// PinotRefuses returns an error with SQLSTATE 0A000 if name is listed in PinotRefusals.
 func PinotRefuses(name string) error {
 	if why, refused := pinotRefused()[PinotName(name)]; refused {
 		return sqlerr.Unsupported("function "+name).WithHint("%s", why)

@@ -26,7 +26,7 @@ func (c *call) pinotRegexp(i int) (*regex.Regexp, error) {
 	}, 1, 5)
 }
 
-// regexpExtract is REGEXPEXTRACT(text, pattern, group, default).
+// regexpExtract implements REGEXPEXTRACT(text, pattern, group, default).
 func regexpExtract(c *call, i int) error {
 	re, err := c.pinotRegexp(i)
 	if err != nil {
@@ -49,8 +49,8 @@ func regexpExtract(c *call, i int) error {
 	return c.putBytes(nil)
 }
 
-// pinotRegexpReplace is REGEXPREPLACE(text, pattern, replacement, from where, which match, flag). Without
-// the number of a match all are replaced, and only then does the replacement refer to groups.
+// pinotRegexpReplace implements REGEXPREPLACE(text, pattern, replacement, start, occurrence, flag).
+// Without an occurrence, it replaces all matches, and only then expands group references.
 func pinotRegexpReplace(c *call, i int) error {
 	re, err := c.pinotRegexp(i)
 	if err != nil {
@@ -102,8 +102,8 @@ func (c *call) substitute(re *regex.Regexp, src []byte, put func(m []int) error)
 	return c.endRow()
 }
 
-// expandJava appends a replacement in which $1 is a group, whatever follows the number of one
-// that exists, and a backslash takes the meaning from what follows it.
+// expandJava expands a Java replacement string. $n uses the longest run of digits that names a
+// group, and a backslash escapes the next character.
 func expandJava(dst []byte, re *regex.Regexp, template, src []byte, m []int) []byte {
 	digit := func(at int) bool { return at < len(template) && template[at] >= '0' && template[at] <= '9' }
 	for at := 0; at < len(template); at++ {

@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotSketches makes the functions of sketches in their raw forms. They take a sketch as
-// BYTES, or as the text in Base64 that its raw aggregation gives.
+// registerPinotSketches registers the functions on serialized sketches. A sketch is passed as
+// BYTES, or as the Base64 string that a raw aggregation returns.
 func registerPinotSketches(r *registry) {
 	r.sketchMaker("tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
 	r.sketchMaker("toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
 	r.sketchMaker("tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return freshCPC{sketch.NewCPC(n)} })
-	// Of one value, any size gives the same.
+	// The size does not affect the sketch of a single value.
 	r.sketchMaker("tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
 	r.pinotRow("fromull(bytea) bytea", func(c *call, i int) error {
 		s, registers := sketch.NewULL(sketch.DefaultULLPrecision), c.bytes(0, i)
@@ -26,7 +26,7 @@ func registerPinotSketches(r *registry) {
 		}
 		return c.putSketch(s)
 	})
-	r.pinotRow("fasthllbytes(text) bytea", func(c *call, i int) error { // FASTHLL has a character for each byte
+	r.pinotRow("fasthllbytes(text) bytea", func(c *call, i int) error { // FASTHLL stores one character per byte
 		for _, char := range string(c.bytes(0, i)) {
 			c.out.Data = append(c.out.Data, byte(char-129))
 		}
@@ -39,7 +39,7 @@ func registerPinotSketches(r *registry) {
 	r.pinotRow("cpcsketchtostring(any) text null", ofEncoded(sketch.DescribeCPC, (*call).putBytes))
 }
 
-// freshCPC is a sketch that is written as it is before a union.
+// freshCPC is a CPC sketch that is serialized in its unmerged form.
 type freshCPC struct{ *sketch.CPC }
 
 func (s freshCPC) Append(dst []byte) []byte { return s.AppendAdded(dst) }
@@ -56,7 +56,7 @@ func registerThetaFunctions(r *registry) {
 }
 
 func registerTupleFunctions(r *registry) {
-	for _, sig := range optional("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") { // any size gives the same
+	for _, sig := range optional("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") { // the size does not affect the result
 		r.pinotRow(sig, func(c *call, i int) error {
 			s := sketch.NewTuple(1, sketch.Sum)
 			if t := c.args[0].Type; !SketchCounts(t) {
@@ -136,7 +136,7 @@ func badSketch(k int, err error) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "argument %d is not a valid sketch of the expected type: %w", k+1, err)
 }
 
-// withSketch gives use the sketch in argument k. NULL is an empty one.
+// withSketch calls use with the serialized sketch in argument k. NULL is an empty sketch.
 func (c *call) withSketch(k, i int, use func(encoded []byte) error) (err error) {
 	var b []byte
 	switch v := c.args[k]; {
@@ -157,7 +157,7 @@ func (c *call) withSketch(k, i int, use func(encoded []byte) error) (err error) 
 	return nil
 }
 
-// ofEncoded is a function of one sketch.
+// ofEncoded returns a row function that applies f to one serialized sketch.
 func ofEncoded[T any](f func(encoded []byte) (T, error), put func(*call, T) error) rowFunc {
 	return func(c *call, i int) error {
 		return c.withSketch(0, i, func(b []byte) error {
@@ -171,7 +171,7 @@ func keep[S interface{ Keep([]byte, bool) error }](shared bool) func(S, []byte) 
 	return func(s S, b []byte) error { return s.Keep(b, shared) }
 }
 
-// combineSketches reads the first argument, and has next join each further one to it.
+// combineSketches returns a row function that folds its sketch arguments with next.
 func combineSketches[S sketch.Sketch](open func() S, next func(S, []byte) error, put func(*call, S) error) rowFunc {
 	return func(c *call, i int) error {
 		s := open()

@@ -35,7 +35,8 @@ func eachPinotFunc(f func(fn *Func, args []schema.Type)) {
 	}
 }
 
-// A fragment has a function by its name and types: one that is not found so would run at the broker.
+// A fragment identifies a function by name and argument types. A function that does not resolve to
+// itself could not be pushed down to servers.
 func TestPinotFunctionsAreFoundByServers(t *testing.T) {
 	eachPinotFunc(func(fn *Func, args []schema.Type) {
 		if found, castTo, err := Resolve(fn.Name, args, Pinot); err != nil || found != fn || !slices.Equal(castTo, args) {
@@ -72,8 +73,8 @@ func pinotSample(t schema.Type, k int) column.Value {
 	return v
 }
 
-// Rows get the same values together as alone, whichever arguments are constants, and rows that are
-// not wanted raise no error.
+// Batch evaluation must match row-by-row evaluation for any mix of constant arguments, and
+// unselected rows must not raise errors.
 func TestPinotFunctionsByVector(t *testing.T) {
 	const rows = 6
 	ctx := &Context{Context: context.Background(), Dialect: Pinot}
@@ -114,7 +115,8 @@ func TestPinotFunctionsByVector(t *testing.T) {
 	})
 }
 
-// The loops of DATEADD and JSONPATHSTRING give what single rows do, over the ends of months and for all kinds of values.
+// The fast paths of DATEADD and JSONPATHSTRING must match row-by-row evaluation, across month ends
+// and for all JSON kinds.
 func TestPinotLoops(t *testing.T) {
 	ctx := &Context{Context: context.Background(), Dialect: Pinot}
 	f := func(name string, args ...*column.Vector) {
@@ -164,7 +166,7 @@ func shown(ctx *Context, v *column.Vector, i int) string {
 	return fmt.Sprintf("%q", FormatValue(ctx, v.Value(i)))
 }
 
-// FuzzPinotTexts gives two texts to all functions that read something out of one.
+// FuzzPinotTexts calls every Pinot function that takes one or two strings.
 func FuzzPinotTexts(f *testing.F) {
 	f.Add(`{"a":[{"n":1},{"n":"x"}]}`, `$..a[?(@.n >= 1 || @['n'] == 'x')].length()`)
 	f.Add(`{"a":[1,`, "$.a[-1:][0,1].*")
@@ -192,7 +194,7 @@ func FuzzPinotTexts(f *testing.F) {
 	})
 }
 
-// BenchmarkPinotTwins has Pinot's functions beside those of SQL that do the same.
+// BenchmarkPinotTwins compares Pinot functions with their PostgreSQL equivalents.
 func BenchmarkPinotTwins(b *testing.B) {
 	const n = 4096
 	millis, times, numbers := column.New(schema.Int64, n), column.New(schema.Timestamp, n), column.New(schema.Float64, n)

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerPinotText makes Pinot's functions of texts. Positions count from 0 unless SQL has
-// the function, and in characters where Java counts halves of some.
+// registerPinotText registers Pinot's string functions. Positions are 0-based except in standard
+// SQL functions. They count code points, whereas Java counts UTF-16 code units.
 func registerPinotText(r *registry) {
 	registerPinotParts(r)
 	registerPinotSearch(r)
@@ -60,11 +60,11 @@ func (c *call) putRepeated(b, between []byte, n int) error {
 	return c.endRow()
 }
 
-// pinotPart registers a function that gives a part of its first argument.
+// pinotPart registers a function that returns a substring of its first argument.
 func (r *registry) pinotPart(sig string, part func(c *call, i int, b []byte) []byte, others ...string) {
 	fn := r.pinotRow(sig, func(c *call, i int) error { return c.putBytes(part(c, i, c.bytes(0, i))) }, others...)
 	byRow := fn.Eval
-	// A part cannot fail and takes no more room than the whole: with constant other arguments, no row needs a look.
+	// A substring cannot fail or outgrow its input, so the fast path needs no per-row checks.
 	fn.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if !onlyVaries(args, 0) || sel != nil || heavy(args) == 1 {
 			return byRow(ctx, args, n, sel, out)
@@ -80,7 +80,7 @@ func (r *registry) pinotPart(sig string, part func(c *call, i int, b []byte) []b
 	}
 }
 
-// between returns the characters from one position up to another; negative ones count from the end.
+// between returns characters [from, to). Negative positions count from the end.
 func between(b []byte, from, to int64) []byte {
 	if from < 0 || to < 0 {
 		n := int64(runeCount(b))
@@ -135,13 +135,13 @@ func registerPinotParts(r *registry) {
 			return b[at+len(sep):]
 		}
 	})
-	// TRIM takes control characters too, LTRIM and RTRIM all white space.
+	// TRIM also removes control characters. LTRIM and RTRIM remove only white space.
 	r.pinotPart("btrim(text) text", func(_ *call, _ int, b []byte) []byte {
 		return bytes.TrimFunc(b, func(r rune) bool { return r <= ' ' })
 	}, "trim")
 	r.pinotPart("ltrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimLeft(b, " \t\n\v\f\r") })
 	r.pinotPart("rtrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimRight(b, " \t\n\v\f\r") })
-	for _, name := range []string{"lpad", "rpad"} { // they never shorten
+	for _, name := range []string{"lpad", "rpad"} { // unlike in PostgreSQL, they never truncate
 		r.pinotRow(name+"(text,int4,text) text", func(c *call, i int) error {
 			b, fill := c.bytes(0, i), c.bytes(2, i)
 			if len(fill) == 0 {
@@ -190,7 +190,7 @@ func registerPinotSearch(r *registry) {
 	position("strpos(text,text) int4", func(_ *call, _ int, b, part []byte) int { return bytes.Index(b, part) })
 	position("strpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { return nthIndex(b, part, max(int(c.i32(2, i)), 0)) })
 	position("strrpos(text,text) int4", func(_ *call, _ int, b, part []byte) int { return bytes.LastIndex(b, part) })
-	position("strrpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { // not behind a position
+	position("strrpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { // the last match that starts at or before a position
 		if c.i32(2, i) < 0 {
 			return -1
 		}
@@ -207,9 +207,9 @@ func registerPinotSearch(r *registry) {
 	}
 }
 
-// eachSplit calls f with the parts between separators, white space for an empty one, until it returns
-// false. Separators in a row count as one, and those at the beginning not at all. With a limit above 0,
-// the part of that number is all the rest.
+// eachSplit calls f for each field until f returns false. An empty separator means white space.
+// Adjacent separators count as one, and leading ones are ignored. If limit > 0, field number limit
+// is the rest of the string.
 func eachSplit(b, sep []byte, limit int, f func(field []byte) bool) {
 	for n := 1; len(b) > 0; n++ {
 		at, width := 0, 0
@@ -269,7 +269,7 @@ func registerPinotSplit(r *registry) {
 
 var nullWord = []byte("null")
 
-// pinotSplitPart is SPLITPART(text, separator [, limit], position).
+// pinotSplitPart implements SPLITPART(text, separator [, limit], position).
 func pinotSplitPart(c *call, i int, b []byte) []byte {
 	sep, n, limit := c.bytes(1, i), int(c.i32(len(c.args)-1, i)), 0
 	if len(c.args) > 3 {
@@ -294,7 +294,8 @@ func pinotSplitPart(c *call, i int, b []byte) []byte {
 	return found
 }
 
-// nthField is a field of eachSplit for the usual separator, without its calls; nil for an empty one or none.
+// nthField is the fast path of eachSplit for a one-byte separator. It returns nil for an empty or
+// missing field.
 func nthField(b []byte, sep byte, n int) []byte {
 	for ; len(b) > 0; b = b[1:] {
 		if b[0] == sep {
@@ -312,7 +313,8 @@ func nthField(b []byte, sep byte, n int) []byte {
 	return nil
 }
 
-// affixes gives the beginnings, or the ends, of a text up to a length, each with a third argument on its outer side.
+// affixes returns a row function that lists the prefixes or suffixes up to a length. An optional
+// third argument is prepended to each prefix or appended to each suffix.
 func affixes(atEnd bool) rowFunc {
 	return func(c *call, i int) error {
 		b, size := c.bytes(0, i), 0
@@ -339,7 +341,7 @@ func affixes(atEnd bool) rowFunc {
 	}
 }
 
-// ngrams gives the distinct runs of characters of one or several texts, by length.
+// ngrams returns the distinct n-grams of one or more strings, shortest first for each string.
 func ngrams(c *call, i int) error {
 	texts := c.args[0].Slice(i, i+1)
 	if texts.Type.List {
@@ -392,7 +394,7 @@ func registerPinotLikeness(r *registry) {
 	})
 }
 
-// differences counts the positions at which two sequences differ; -1 if their lengths do.
+// differences returns the Hamming distance, or -1 if the lengths differ.
 func differences[T comparable](a, b []T) (n int32) {
 	if len(a) != len(b) {
 		return -1
@@ -413,7 +415,7 @@ func levenshtein(c *call, i int) error {
 	if times(len(a), len(b)) > maxEditCells {
 		return sqlerr.New("54000", "the strings are too long for levenshteinDistance")
 	}
-	if len(b) > len(a) && len(b) > smallBytes { // the row is as long as b
+	if len(b) > len(a) && len(b) > smallBytes { // memory use is proportional to len(b)
 		a, b = c.bytes(1, i), bytes.Runes(a)
 	}
 	row := c.ints(len(b) + 1)
@@ -430,9 +432,9 @@ func levenshtein(c *call, i int) error {
 	return c.putI32(int32(row[len(b)]))
 }
 
-// soundex is the American code of a name: its first letter and three digits.
+// soundex returns the American Soundex code: the first letter and three digits.
 func soundex(b []byte) []byte {
-	const digits = "0123012-02245501262301-202" // of A to Z; H and W do not part equal sounds
+	const digits = "0123012-02245501262301-202" // for A to Z; H and W do not separate equal codes
 	code, last := make([]byte, 0, 4), byte(0)
 	for _, c := range b {
 		if c &^= 0x20; c < 'A' || c > 'Z' || len(code) == 4 {

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// timeArgs are the types in which Pinot's time functions take a time: milliseconds since
-// 1970 as LONG, or a TIMESTAMP, which is taken as such.
+// timeArgs are the types of a time argument: LONG milliseconds since 1970, or a TIMESTAMP, which is
+// converted to them.
 var timeArgs = []string{"int8", "timestamp"}
 
 const msDay = usDay / 1000
@@ -53,11 +53,12 @@ func registerPinotTime(r *registry) {
 	registerPinotTimeLists(r)
 }
 
-// timeStep gives what a function makes of a time, from its other arguments in row i.
+// timeStep binds the other arguments of row i, and returns the function to apply to the time
+// argument.
 type timeStep func(c *call, i int) (func(ms int64) int64, error)
 
-// timeFunc registers a function of the time in argument k with a whole number as result. The
-// other arguments are mostly constants, and are then read once for all rows.
+// timeFunc registers an integer function of the time in argument k. If the other arguments are
+// constant, they are parsed once per batch.
 func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...string) *Func {
 	fn := r.pinotVec(sig, nil, others...)
 	fn.Eval = rowwise(fn, func(c *call, i int) error {
@@ -74,7 +75,7 @@ func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...strin
 	return fn
 }
 
-// timeLoop computes a function in one loop where nothing but the time in argument k varies, and else as it was computed.
+// timeLoop wraps a function's Eval with a fast path for batches in which only argument k varies.
 func timeLoop(fn *Func, k int, prepare timeStep) evalFunc {
 	byRow := fn.Eval
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
@@ -84,7 +85,7 @@ func timeLoop(fn *Func, k int, prepare timeStep) evalFunc {
 		f, err := prepare(&call{ctx: ctx, args: args}, 0)
 		switch {
 		case err != nil:
-			return byRow(ctx, args, n, sel, out) // which reports it if a row is wanted
+			return byRow(ctx, args, n, sel, out) // raises the error only if a row is live
 		case fn.Ret == schema.Int32:
 			mapMillis(sized[int32](out, fn.Ret, n), args[k], f)
 		default:
@@ -122,7 +123,7 @@ func (c *call) zoneArg(k, i int) (*time.Location, error) {
 	return LoadZone(c.str(k, i))
 }
 
-// parseJavaDuration reads ISO 8601 durations such as PT1H, as AGO does.
+// parseJavaDuration parses ISO 8601 durations such as PT1H, as AGO does.
 func parseJavaDuration(s string) (millis int64, err error) {
 	rest, negative := strings.CutPrefix(strings.ToUpper(s), "-")
 	iv, err := ParseInterval(rest)
@@ -147,8 +148,8 @@ func registerPinotEpochs(r *registry) {
 	}
 }
 
-// bucketed counts units of a size, in buckets of as many as argument 1 says; with back it
-// gives the first unit of the bucket in the place of its number.
+// bucketed converts a time to units of size ms, divided by the optional bucket width in argument 1.
+// If back is true, it returns the first unit of the bucket instead of the bucket number.
 func bucketed(size int64, back bool) timeStep {
 	return func(c *call, i int) (func(int64) int64, error) {
 		if len(c.args) == 1 {
@@ -199,7 +200,7 @@ func badPinotUnit(s string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "time unit %q not recognized", s)
 }
 
-// calendarUnit reads a unit that times can be cut to.
+// calendarUnit parses a truncation unit.
 func calendarUnit(s string) (timeField, error) {
 	f := timeFields[strings.ToLower(s)]
 	if f < fieldMilli || f > fieldMillennium {
@@ -208,7 +209,7 @@ func calendarUnit(s string) (timeField, error) {
 	return f, nil
 }
 
-// registerPinotTrunc makes DATETRUNC(unit, time, input unit, zone, output unit).
+// registerPinotTrunc registers DATETRUNC(unit, time, input unit, zone, output unit).
 func registerPinotTrunc(r *registry) {
 	prepare := func(c *call, i int) (func(int64) int64, error) {
 		unit, err := calendarUnit(c.str(0, i))
@@ -241,8 +242,8 @@ func registerPinotTrunc(r *registry) {
 	}
 }
 
-// inOneLoop gives a function of the time in argument k a loop without calls, for those constant
-// other arguments for which loop reports true. It changes the times in place.
+// inOneLoop adds a fast path for batches in which only the time in argument k varies. loop converts
+// the milliseconds in place, or returns false to fall back.
 func inOneLoop(fn *Func, k int, loop func(c *call, times []int64) bool) {
 	otherwise := fn.Eval
 	fn.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
@@ -261,7 +262,7 @@ func inOneLoop(fn *Func, k int, loop func(c *call, times []int64) bool) {
 	}
 }
 
-// onlyVaries reports whether all arguments but one are constants other than NULL.
+// onlyVaries reports whether argument k varies and all others are non-NULL constants.
 func onlyVaries(args []*column.Vector, k int) bool {
 	for j, a := range args {
 		if a.Const != (j != k) || a.Const && a.IsNull(0) {
@@ -271,7 +272,7 @@ func onlyVaries(args []*column.Vector, k int) bool {
 	return true
 }
 
-// truncLoop is DATETRUNC of milliseconds.
+// truncLoop implements DATETRUNC of milliseconds.
 func truncLoop(c *call, times []int64) bool {
 	unit, err := calendarUnit(c.str(0, 0))
 	loc, other := c.zoneArg(3, 0)
@@ -290,7 +291,8 @@ func truncLoop(c *call, times []int64) bool {
 	return true
 }
 
-// cutAll is truncFixed for many. Most times are not before the origin, and these are divided by a multiplication.
+// cutAll applies TruncFixed in place. For times at or after origin, it multiplies by the reciprocal
+// instead of dividing.
 func cutAll(times []int64, size, origin int64) {
 	inverse := math.MaxUint64 / uint64(size)
 	for i, t := range times {
@@ -409,13 +411,13 @@ func (s calendarStep) add(ms, n int64) int64 {
 	return addMonths(floorDiv(ms, msDay), int64(int32(n*s.months)))*msDay + floorMod(ms, msDay)
 }
 
-// adding is add for many times. The days of a month move alike, so that the calendar is asked once for those that follow
-// each other.
+// adding returns a function that adds n units. It caches the last month, so sequential times need
+// no calendar arithmetic.
 func (s calendarStep) adding(n int64) func(ms int64) int64 {
 	if s.months == 0 {
 		return func(ms int64) int64 { return ms + n*s.millis }
 	}
-	var first, days, moved, movedDays int64 // of the month that was seen last
+	var first, days, moved, movedDays int64 // first day and length of the cached source and target months
 	return func(ms int64) int64 {
 		day := floorDiv(ms, msDay)
 		if day < first || day >= first+days {
@@ -497,8 +499,8 @@ func periodMillis(text string) (int64, error) {
 	return 0, sqlerr.New(sqlerr.InvalidParameter, "invalid period %q", text)
 }
 
-// registerPinotTimeLists makes the functions whose names end in MV: each does with the
-// elements of one argument what the function without that ending does with a value.
+// registerPinotTimeLists registers the …MV functions, which apply a time function to each element
+// of a multi-value argument.
 func registerPinotTimeLists(r *registry) {
 	names := strings.Fields("ago fromdatetime fromiso8601 toiso8601 fromtimestamp totimestamp todatetime round")
 	for name := range pinotFields {

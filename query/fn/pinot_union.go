@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// unitedAtOnce is how many geometries are laid over each other. What lies inside of their union
-	// is then gone, and crosses nothing that comes later.
+	// unitedAtOnce is the fan-in of the cascaded union. Each union removes interior edges, which
+	// reduces the intersections at the next level.
 	unitedAtOnce = 8
-	// crossingBytes is about what an overlay takes for each point and each crossing.
+	// crossingBytes is the estimated memory of an overlay per vertex and per intersection.
 	crossingBytes = 2 << 10
 )
 
-// unionOf finishes ST_UNION: the union in the plane of the geometries of a list.
+// unionOf is the final step of ST_UNION: the planar union of an array of geometries.
 func unionOf(c *call, i int) error {
 	var encoded [][]byte
 	for v, j, to := c.span(0, i); j < to; j++ {
@@ -28,7 +28,7 @@ func unionOf(c *call, i int) error {
 			encoded = append(encoded, v.Bytes(j))
 		}
 	}
-	slices.SortFunc(encoded, bytes.Compare) // how crossings are rounded depends on the order
+	slices.SortFunc(encoded, bytes.Compare) // the rounding of intersections depends on the order
 	parts := make([]geo.Geometry, len(encoded))
 	for k, b := range encoded {
 		g, err := ParseGeo(b)
@@ -78,7 +78,8 @@ func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
 	return g, err
 }
 
-// layOver makes an error of the panics with which the library gives up on what rounding has made inconsistent.
+// layOver computes the union. The library panics if rounding makes the topology inconsistent, which
+// becomes an error here.
 func layOver(shapes []geom.Geometry) (union geom.Geometry, err error) {
 	defer func() {
 		if why := recover(); why != nil || err != nil {
@@ -88,7 +89,7 @@ func layOver(shapes []geom.Geometry) (union geom.Geometry, err error) {
 	return geom.UnionMany(shapes)
 }
 
-// linesOf gives the points of a geometry, those that follow each other together.
+// linesOf yields each point sequence and ring of a geometry.
 func linesOf(g *geo.Geometry) iter.Seq[[]geo.Point] {
 	return func(yield func([]geo.Point) bool) {
 		for _, line := range append([][]geo.Point{g.Points}, g.Rings...) {
@@ -106,8 +107,8 @@ func linesOf(g *geo.Geometry) iter.Seq[[]geo.Point] {
 	}
 }
 
-// roomForOverlay asks for the memory of an overlay. Its crossings can be the square of its points:
-// segments whose boxes overlap count as one.
+// roomForOverlay checks that memory for an overlay is available. The number of intersections can be
+// quadratic, and is estimated as the pairs of segments with overlapping bounding boxes.
 func roomForOverlay(ctx *Context, g *geo.Geometry) error {
 	type box struct{ left, right, bottom, top float64 }
 	var boxes []box

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// urlParts are the parts of a URL as they are written; nil for one that it has not.
+// urlParts holds the raw components of a URL. A missing component is nil.
 type urlParts struct{ scheme, user, host, port, path, query, fragment []byte }
 
-// parseURL takes a URL apart; ok is false for what Java takes for none: one with spaces, or a
-// percent sign that escapes nothing.
+// parseURL splits a URL. ok is false for input that Java rejects, such as spaces or an invalid
+// percent escape.
 func parseURL(b []byte) (u urlParts, ok bool) {
 	for k, c := range b {
 		if c <= ' ' || c == 0x7f || strings.IndexByte("\"<>\\^`{|}", c) >= 0 || c == '%' && (k+2 >= len(b) || !isHexDigit(b[k+1]) || !isHexDigit(b[k+2])) {
@@ -25,7 +25,7 @@ func parseURL(b []byte) (u urlParts, ok bool) {
 		if end == 0 || u.scheme[0]|0x20 < 'a' || u.scheme[0]|0x20 > 'z' || len(b) == 0 {
 			return u, false
 		}
-		if b[0] != '/' { // as mailto:…, which has no further parts
+		if b[0] != '/' { // an opaque URL, such as mailto:…
 			return u, true
 		}
 	}
@@ -43,7 +43,7 @@ func parseURL(b []byte) (u urlParts, ok bool) {
 
 func isHexDigit(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'f' }
 
-// parseAuthority leaves all parts out unless the host is a name of the DNS or an address.
+// parseAuthority sets user, host and port only if the host is a DNS name or an IP address.
 func (u *urlParts) parseAuthority(b []byte) {
 	var user, port []byte
 	if at := bytes.IndexByte(b, '@'); at >= 0 {
@@ -60,12 +60,12 @@ func (u *urlParts) parseAuthority(b []byte) {
 	}
 }
 
-// unescaped puts characters in the place of %XX.
+// unescaped decodes percent escapes.
 func unescaped(b []byte) []byte {
 	if bytes.IndexByte(b, '%') < 0 {
 		return b
 	}
-	s, _ := url.PathUnescape(string(b)) // parseURL saw that it can be done
+	s, _ := url.PathUnescape(string(b)) // validated by parseURL
 	return wellFormed([]byte(s))
 }
 
@@ -77,7 +77,7 @@ func labels(host []byte, n int) []byte {
 	return host
 }
 
-// significant returns a host's name from the first part on that says whose it is.
+// significant returns the host name from its first significant subdomain on.
 func significant(host []byte) []byte {
 	switch string(labels(host, 1)) {
 	case "com", "net", "org", "co":
@@ -88,7 +88,7 @@ func significant(host []byte) []byte {
 
 var www = []byte("www.")
 
-// registerPinotURLs makes the functions of URLs. Those that give a part give NULL if there is none.
+// registerPinotURLs registers the URL functions. Extracting a missing component returns NULL.
 func registerPinotURLs(r *registry) {
 	for name, part := range map[string]func(u urlParts) []byte{
 		"urlprotocol": func(u urlParts) []byte { return u.scheme }, "urldomain": func(u urlParts) []byte { return u.host },
@@ -219,7 +219,8 @@ func registerURLLists(r *registry) {
 	})
 }
 
-// putHierarchy ends a list with a path up to the end of each of its parts, behind a site.
+// putHierarchy appends site plus each prefix of path that ends at a segment boundary, and finishes
+// the array.
 func (c *call) putHierarchy(site, path []byte) error {
 	whole := append(site, bytes.TrimRight(unescaped(path), "/")...)
 	for end := len(site) + 1; end <= len(whole) && whole[len(site)] == '/'; end++ {
@@ -233,7 +234,8 @@ func (c *call) putHierarchy(site, path []byte) error {
 	return c.endList()
 }
 
-// registerURLCuts makes the functions that take a part out of a URL, and leave what is none as it is.
+// registerURLCuts registers the functions that remove a URL component. They return invalid URLs
+// unchanged.
 func registerURLCuts(r *registry) {
 	cut := func(sig string, change func(c *call, i int, u *urlParts, front []byte) []byte) {
 		r.pinotRow(sig, func(c *call, i int) error {

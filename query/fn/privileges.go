@@ -11,36 +11,37 @@ import (
 
 // Privileged is the part of Session that reports privileges. The user "" is the session's own.
 type Privileged interface {
-	// Allowed answers has_table_privilege and its like. known is false for a column that is not there.
+	// Allowed implements the has_…_privilege functions. known is false if the column does not
+	// exist.
 	Allowed(q PrivilegeQuestion) (allowed, known bool)
-	// HasRole answers pg_has_role; how is member, usage, set or admin.
+	// HasRole implements pg_has_role. how is member, usage, set or admin.
 	HasRole(user, role, how string) bool
-	// RowSecurity tells whether policies keep rows of a table from the session.
+	// RowSecurity reports whether row-level security applies to a table for this session.
 	RowSecurity(table uint32) bool
-	// Attribute returns one of the session's user.
+	// Attribute returns an attribute of the session's user.
 	Attribute(name string) (value string, ok bool)
-	// SessionUser is who has logged in, whatever role it has taken.
+	// SessionUser returns the user who logged in, regardless of SET ROLE.
 	SessionUser() string
 }
 
-// PrivilegeQuestion asks whether a user has a privilege, or with Option may grant it.
+// PrivilegeQuestion describes a test for a privilege, or for its grant option if Option is set.
 type PrivilegeQuestion struct {
 	User string
-	// Kind is that in the name of the function: table, any_column, schema, …
+	// Kind is the object kind in the function's name: table, any_column, schema, …
 	Kind   string
-	Object uint32 // 0 for kinds that have no ids
-	// Column is the name of one, or else Number its place from 1 on.
+	Object uint32 // 0 for kinds without OIDs
+	// Column identifies a column by name. If it is empty, Number is the 1-based position.
 	Column    string
 	Number    int
 	Privilege string // in lower case
 	Option    bool
 }
 
-// privileges are what may be granted on a kind of objects.
+// privileges lists the privileges of one kind of object.
 type privileges struct {
 	kind string
 	all  []string
-	// id is the type of names of such objects, if they are looked for.
+	// id is the reg type that resolves object names, or TypeInvalid if they are not resolved.
 	id schema.TypeID
 }
 
@@ -64,7 +65,7 @@ var privilegesOf = []privileges{
 	{"foreign_data_wrapper", onlyUsage, schema.TypeInvalid},
 }
 
-// registerPrivileges makes has_…_privilege.
+// registerPrivileges registers has_…_privilege.
 func registerPrivileges(r *registry) {
 	for i := range privilegesOf {
 		p := &privilegesOf[i]
@@ -103,9 +104,8 @@ func registerPrivileges(r *registry) {
 	})
 }
 
-// has appends whether a user has one of the privileges that the last argument lists. The
-// argument object names what they are for; a user may stand before it. An object id without
-// an object gives NULL.
+// has appends whether a user has any of the privileges listed in the last argument. object is the
+// index of the object argument, which an optional user precedes. An unknown OID yields NULL.
 func (p *privileges) has(c *call, i, object int) error {
 	return c.withSession(func(s Session) (err error) {
 		q := PrivilegeQuestion{Kind: p.kind}
@@ -146,7 +146,7 @@ func unknownPrivilege(word string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "unrecognized privilege type: %q", strings.TrimSpace(word))
 }
 
-// hasRole is pg_has_role.
+// hasRole implements pg_has_role.
 func hasRole(c *call, i int) error {
 	return c.withSession(func(s Session) (err error) {
 		n, user := len(c.args), ""
@@ -178,7 +178,7 @@ func hasRole(c *call, i int) error {
 func (c *call) role(i, arg int) (string, error) {
 	if c.args[arg].Kind() == schema.KindInt64 {
 		name, _ := c.ctx.Session.RoleName(uint32(c.i64(arg, i)))
-		return cmp.Or(name, "public"), nil // PostgreSQL grants unknown ones what everybody has
+		return cmp.Or(name, "public"), nil // as in PostgreSQL, an unknown OID has the privileges of PUBLIC
 	}
 	name := c.str(arg, i)
 	if _, ok := lookupRole(c.ctx, name); !ok && name != "public" {
@@ -187,7 +187,7 @@ func (c *call) role(i, arg int) (string, error) {
 	return name, nil
 }
 
-// object looks for the object of a privilege; a name must be one.
+// object resolves the object argument. An unknown name is an error, but an unknown OID is not.
 func (p *privileges) object(c *call, i, arg int) (oid uint32, there bool, err error) {
 	switch {
 	case p.id == schema.TypeInvalid:

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerRecord makes the functions of rows that are values. row(names, fields…) is
-// what ROW(…) and a table's name in an expression stand for; whole_row is the latter
-// where a join may have put NULLs in the place of a row.
+// registerRecord registers the record constructors and row_to_json. row(names, fields…)
+// implements ROW(…) and whole-row references. whole_row is the variant for the nullable side of
+// an outer join, and returns NULL if all fields are NULL.
 func registerRecord(r *registry) {
 	r.row("row(text[],any...) record stable null", func(c *call, i int) error {
 		return c.putRecord(i)
@@ -37,7 +37,7 @@ func (c *call) putRecord(i int) error {
 	names := c.list(0, i)
 	var b []byte
 	nested := false
-	for k := range min(names.N, len(c.args)-1) { // who calls it by name may give any
+	for k := range min(names.N, len(c.args)-1) { // the counts can differ in a direct call
 		b = column.AppendRecord(b, string(names.Bytes(k)), c.args[k+1].Value(i))
 		nested = nested || c.args[k+1].Type.ID == schema.TypeRecord
 	}

@@ -34,7 +34,7 @@ func compareRecords(ctx *Context, a, b []byte) (int, error) {
 	return 0, nil
 }
 
-// alikeValues converts two values to one type.
+// alikeValues casts two values to their common type.
 func alikeValues(ctx *Context, v, w column.Value) (column.Value, column.Value, error) {
 	if sameStorage(v.Type, w.Type) || sameStorage(w.Type, v.Type) {
 		return v, w, nil
@@ -51,7 +51,7 @@ func alikeValues(ctx *Context, v, w column.Value) (column.Value, column.Value, e
 	return v, w, err
 }
 
-// registerRecordCompare makes the comparisons of rows that are values.
+// registerRecordCompare registers the comparison operators on records.
 func registerRecordCompare(r *registry) {
 	for _, op := range comparisons {
 		f := func(c *call, i int) error {

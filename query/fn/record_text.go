@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// recordText returns the texts of the fields of (a,"b c",), nil for NULL, if there are n.
+// recordText splits a record literal such as (a,"b c",) into exactly n fields. A NULL field is nil.
 func recordText(s []byte, n int) ([][]byte, error) {
 	fail := func(detail string) ([][]byte, error) {
 		return nil, sqlerr.New(sqlerr.InvalidText, "malformed record literal: %q", s).WithDetail("%s", detail)
@@ -40,7 +40,8 @@ func recordText(s []byte, n int) ([][]byte, error) {
 	}
 }
 
-// recordField reads a field up to the comma or parenthesis behind it. ok is false where quotes are open.
+// recordField parses a field up to the next comma or closing parenthesis. ok is false for an
+// unterminated quote or escape.
 func recordField(s []byte) (field []byte, length int, ok bool) {
 	quoted := false
 	for i := 0; i < len(s); i++ {
@@ -67,8 +68,8 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 	return field, len(s), !quoted
 }
 
-// registerRecordText makes record_field(text, i, n): the text of field i of a row of n fields, which a cast to
-// the type of a table's rows takes apart.
+// registerRecordText registers record_field(text, i, n), which returns field i of a literal with n
+// fields. Casts to a table's row type use it.
 func registerRecordText(r *registry) {
 	r.row("record_field(text,int4,int4) text", func(c *call, i int) error {
 		fields, err := recordText(c.bytes(0, i), int(c.i32(2, i)))
@@ -81,8 +82,8 @@ func registerRecordText(r *registry) {
 		}
 		return c.putBytes(fields[at])
 	})
-	// json_member(document, name, base) is what json_populate_record gives to a column: the member of that
-	// name, or what the row has that it starts with.
+	// json_member(document, name, base) computes one column of json_populate_record: the named
+	// member, or base if it is missing.
 	for _, t := range []string{"json", "jsonb"} {
 		r.poly("json_member("+t+",text,any) stable null", func(args []schema.Type) schema.Type { return args[2] }, jsonMember)
 	}

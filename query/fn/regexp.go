@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
-// regexps keeps compiled patterns; it is emptied when it has grown too large.
+// regexps caches compiled patterns. The cache is cleared when it is full.
 var regexps struct {
 	sync.Mutex
 	m map[string]*regex.Regexp
@@ -45,7 +45,7 @@ func compileRegexp(pattern, flags string) (*regex.Regexp, error) {
 	return re, nil
 }
 
-// registerRegexp makes the operators and functions over regular expressions.
+// registerRegexp registers the operators and functions on regular expressions.
 func registerRegexp(r *registry) {
 	for _, op := range []struct {
 		name, flags string
@@ -81,14 +81,14 @@ func registerRegexp(r *registry) {
 	registerRegexpNth(r)
 }
 
-// flaggedRegexp is a pattern; global tells that g is among its flags.
+// flaggedRegexp is a compiled pattern and its g flag.
 type flaggedRegexp struct {
 	*regex.Regexp
 	global bool
 }
 
-// regexp returns the pattern of argument 1 with the flags of argument k, if there is
-// one; global tells that g is among them, which name says is allowed.
+// regexp compiles the pattern in argument 1 with the optional flags in argument k. If name is not
+// empty, the g flag is rejected with an error that names that function.
 func (c *call) regexp(i, k int, name string) (re *regex.Regexp, global bool, err error) {
 	from := []int{1, k}
 	if k >= len(c.args) {
@@ -158,7 +158,8 @@ func (c *call) putTexts(list []string) error {
 	return c.endList()
 }
 
-// endList closes a list row whose elements were appended to c.out.Elems.
+// endList finishes an array value whose elements were appended to c.Out.Elems. It fails if the
+// array is ragged.
 func (c *call) endList() error {
 	c.out.Offsets = append(c.out.Offsets, uint32(c.out.Elems.N))
 	c.out.N++
@@ -198,8 +199,8 @@ func regexpMatch(c *call, i int) error {
 	return c.endList()
 }
 
-// regexpSubstring is substring(text from pattern): the first group, or the
-// match when there is none.
+// regexpSubstring implements substring(text from pattern): the first group, or the match when there
+// is none.
 func regexpSubstring(c *call, i int) error {
 	re, _, err := c.regexp(i, 2, "")
 	if err != nil {
@@ -223,8 +224,8 @@ func (c *call) firstGroup(re *regex.Regexp, i int) error {
 	return c.putBytes(c.bytes(0, i)[m[0]:m[1]])
 }
 
-// splitRegexp cuts s at matches and appends the parts to out; an empty match at the
-// start, at the end or directly after another match cuts nothing.
+// splitRegexp splits s at matches and appends the parts to out. It ignores an empty match at the
+// start, at the end or directly after another match.
 func (c *call) splitRegexp(re *regex.Regexp, s []byte, out *column.Vector) error {
 	last := 0
 	err := re.All(s, 0, c.canceled(), func(m []int) (bool, error) {
@@ -250,9 +251,8 @@ func regexpSplit(c *call, i int) error {
 	return c.endList()
 }
 
-// similarPattern turns a SIMILAR TO pattern into a regular expression. An escaped double
-// quote separates the part that SUBSTRING … SIMILAR returns from those around it, which
-// take as little as they can before it and as much after.
+// similarPattern translates a SIMILAR TO pattern to a regular expression. Escaped double quotes
+// delimit the part that SUBSTRING … SIMILAR returns; the part before it is non-greedy.
 func similarPattern(pattern, escape string) (string, error) {
 	esc, err := escapeRune(escape)
 	if err != nil {
@@ -304,7 +304,7 @@ func similarRow(c *call, i int, escape string) error {
 	return c.putStr(text)
 }
 
-// similarSubstring is SUBSTRING(text SIMILAR pattern ESCAPE escape).
+// similarSubstring implements SUBSTRING(text SIMILAR pattern ESCAPE escape).
 func similarSubstring(c *call, i int) error {
 	text, err := similarPattern(c.str(1, i), c.str(2, i))
 	if err != nil {
@@ -374,8 +374,8 @@ func anyNullValue(args []column.Value) bool {
 	return false
 }
 
-// charOffset returns the position in bytes of character n, counted from 1; the length
-// of s for one beyond the end.
+// charOffset returns the byte offset of the 1-based character position n. It returns len(s) for one
+// past the end, and len(s)+1 beyond that.
 func charOffset(s []byte, n int32) int {
 	at := 0
 	for ; n > 1 && at < len(s); n-- {

@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
-// registerRegexpNth makes the functions that look at the matches from a place on, or
-// at the one of a number.
+// registerRegexpNth registers the functions that take a start position or an occurrence number.
 func registerRegexpNth(r *registry) {
 	r.row("regexp_replace(text,text,text) text", regexpReplace)
 	r.row("regexp_replace(text,text,text,text) text", regexpReplace)
@@ -61,7 +60,7 @@ func regexpReplaceNth(c *call, i int) error {
 	return c.replaceNth(re, i, start, n)
 }
 
-// replaceNth replaces match n from a place on, all for 0.
+// replaceNth replaces the nth match from byte offset start, or all matches if n is 0.
 func (c *call) replaceNth(re *regex.Regexp, i, start int, n int32) error {
 	src, repl := c.bytes(0, i), c.bytes(2, i)
 	if n == 1 {
@@ -90,8 +89,7 @@ func (c *call) replaceNth(re *regex.Regexp, i, start int, n int32) error {
 	return c.endRow()
 }
 
-// replacementRoom bounds the length of a replacement whose references stand for parts
-// of the match.
+// replacementRoom returns an upper bound on the length of the expanded replacement.
 func replacementRoom(repl []byte, m []int) int {
 	return len(repl) + times(bytes.Count(repl, []byte{'\\'}), m[1]-m[0])
 }
@@ -117,7 +115,7 @@ func (c *call) replaceFirst(re *regex.Regexp, src, repl []byte, start int) error
 	return c.endRow()
 }
 
-// startArg is the position in bytes of the character that argument k names.
+// startArg converts the character position in argument k to a byte offset.
 func (c *call) startArg(i, k int) (int, error) {
 	n, err := c.numberArg(i, k, "start", 1)
 	if err != nil || n <= 1 {
@@ -126,7 +124,7 @@ func (c *call) startArg(i, k int) (int, error) {
 	return charOffset(c.bytes(0, i), n), nil
 }
 
-// numberArg is argument k, 1 if there is none, and at least the smallest.
+// numberArg returns the optional argument k, which defaults to 1. Values below least are an error.
 func (c *call) numberArg(i, k int, name string, least int32) (int32, error) {
 	if k >= len(c.args) {
 		return 1, nil
@@ -156,8 +154,8 @@ func regexpCount(c *call, i int) error {
 	return err
 }
 
-// nth finds match argument 3 from character argument 2 on, and in it the group that
-// argument sub names; m is nil for none.
+// nth returns the byte range of the occurrence in argument 3, searching from the position in
+// argument 2. flags and sub are the indexes of the flags and subexpression arguments.
 func (c *call) nth(i, flags, sub int, name string) (from, to int, ok bool, err error) {
 	re, _, err := c.regexp(i, flags, name)
 	if err != nil {

@@ -10,12 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Pseudo types stand in Func.Args for "any type" and for types that must
-// agree. They never occur as the type of a value.
+// Pseudo-types are the polymorphic parameter types of function signatures. No value has one.
 var (
-	// anyType takes each argument as it is.
+	// anyType accepts any argument without a cast.
 	anyType = schema.Type{ID: schema.TypeInvalid, Length: 1}
-	// anyNonArray takes each argument that is no array.
+	// anyNonArray accepts any argument except an array.
 	anyNonArray = schema.Type{ID: schema.TypeInvalid, Length: 3}
 	// anyElement and anyArray must agree on one element type, the common type
 	// of all of them.
@@ -25,8 +24,8 @@ var (
 
 func isPseudo(t schema.Type) bool { return t.ID == schema.TypeInvalid }
 
-// typeNames maps PostgreSQL's internal type names to types; signatures are
-// written with them.
+// typeNames maps PostgreSQL's internal type names, which function signatures use, to types. It is
+// read-only.
 var typeNames = map[string]schema.Type{
 	"bool": schema.Bool, "int2": schema.Int16, "int4": schema.Int32, "int8": schema.Int64,
 	"float4": schema.Float32, "float8": schema.Float64, "numeric": schema.Numeric,
@@ -56,20 +55,23 @@ type evalFunc = func(ctx *Context, args []*column.Vector, n int, sel column.Bitm
 // setFunc is the type of Func.EvalSet.
 type setFunc = func(ctx *Context, args []column.Value) (*column.Batch, error)
 
-// overload is a signature that leads to a function. The signature may differ
-// from the function's own argument types, to which the arguments are then
-// cast: int4 + int8 is int8 + int8 after a cast, and takes part in resolution
-// as its own candidate, as in PostgreSQL.
+// overload is a candidate for overload resolution. Args may differ from Func.Args, in which case
+// the arguments are cast. For example, int4 + int8 is a candidate of its own, as in PostgreSQL, but
+// runs int8 + int8.
 type overload struct {
 	args []schema.Type
 	fn   *Func
 }
 
-// registry holds all overloads by name; pinot holds those that come before them
-// in the Pinot dialect, by their PinotName.
+// registry collects overloads while function families register them. It is not safe for concurrent
+// modification. A Registry cannot resolve calls: only package builtin does, with all families
+// registered.
+//
+// Base holds the PostgreSQL overloads by name. Pinot holds, by PinotName, the overloads that take
+// precedence in the Pinot dialect. Overloads are kept in registration order, which breaks ties.
 type registry struct {
 	base, pinot map[string][]overload
-	// spelled has the names of base by their PinotName, where the two differ.
+	// spelled maps a PinotName to the name in Base, where the two differ.
 	spelled map[string]string
 }
 
@@ -97,7 +99,7 @@ func (r *registry) lookup(name string, d Dialect) []overload {
 	return r.shared(name)
 }
 
-// shared returns the overloads of PostgreSQL's dialect that a name means in Pinot's.
+// shared returns the PostgreSQL overloads to which a name falls back in the Pinot dialect.
 func (r *registry) shared(name string) []overload {
 	if o := r.base[name]; o != nil {
 		return o
@@ -141,9 +143,9 @@ func Overloads(name string) []*Func {
 	return out
 }
 
-// parseSig reads "name(type,type,type...) result flags…". Flags are stable,
-// volatile, null (the function sees NULLs) and session. A result "setof (a
-// type, b type)" declares a set-returning function.
+// parseSig parses "name(type,type,type...) result flags". The flags are stable, volatile, null
+// (Func.NullCall) and session (Func.NeedsSession). The result "setof (a type, b type)" declares a
+// set-returning function. It panics on a malformed signature.
 func parseSig(sig string) *Func {
 	open, end := strings.Index(sig, "("), strings.Index(sig, ")")
 	f := &Func{Name: sig[:open]}
@@ -188,8 +190,8 @@ func (f *Func) applyFlags(words []string) {
 	}
 }
 
-// mustType reads a type name of a signature. The signatures are constants of
-// this package, read once at start and covered by its tests.
+// mustType parses a type name in a signature. It panics on an unknown name, because signatures are
+// constants.
 func mustType(name string) schema.Type {
 	base, list := strings.CutSuffix(name, "[]")
 	t, ok := typeNames[base]
@@ -202,7 +204,7 @@ func mustType(name string) schema.Type {
 	return t
 }
 
-// vec registers a vectorised overload.
+// vec registers a vectorized overload. See parseSig for the syntax of sig.
 func (r *registry) vec(sig string, eval evalFunc) *Func {
 	f := parseSig(sig)
 	f.Eval = eval
@@ -237,20 +239,20 @@ func (r *registry) put(f *Func) *Func {
 	return f
 }
 
-// also registers another signature that leads to f by casts.
+// also registers another signature for f. Its arguments are cast to those of f.
 func (r *registry) also(f *Func, args ...schema.Type) {
 	r.base[f.Name] = append(r.base[f.Name], overload{args: args, fn: f})
 }
 
-// alias gives all overloads of a name another name as well.
+// alias copies the overloads that name has so far to other names.
 func (r *registry) alias(name string, others ...string) {
 	for _, o := range others {
 		r.base[o] = append(r.base[o], r.base[name]...)
 	}
 }
 
-// inPinot gives overloads a name in the Pinot dialect, where the base overloads of that
-// name only get the calls that none of these takes.
+// inPinot registers functions under a name in the Pinot dialect. PostgreSQL overloads of that name
+// are only used if none of them matches.
 func (r *registry) inPinot(name string, fns ...*Func) {
 	for _, f := range fns {
 		r.pinot[name] = append(r.pinot[name], overload{args: f.Args, fn: f})

@@ -10,11 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Resolve picks the overload of a function or operator for argument types, by
-// PostgreSQL's rules: an exact match first, then what implicit casts reach,
-// where untyped literals take the other side's type. castTo is the type that
-// each argument must be cast to; it equals the argument's own type where the
-// function can read it as it is.
+// Resolve selects the overload of a function or operator by PostgreSQL's rules ("Type Conversion"
+// in its documentation): an exact match first, then the best candidate reachable by implicit casts.
+// castTo holds the type to which each argument must be cast, which is the argument's own type if no
+// cast is needed. The results are shared and must not be modified.
+//
+// The error has SQLSTATE 42883 if nothing matches, 42725 if the call is ambiguous, and 0A000 if
+// only PostgreSQL has a match.
 func Resolve(name string, args []schema.Type, d Dialect) (f *Func, castTo []schema.Type, err error) {
 	if len(args) == 0 || len(args) > 2 {
 		return resolve(name, args, d)
@@ -33,11 +35,10 @@ func Resolve(name string, args []schema.Type, d Dialect) (f *Func, castTo []sche
 	return f, castTo, err
 }
 
-// resolved keeps what operators and functions of one or two arguments resolve
-// to: generated statements have thousands of them that are all alike. Callers do
-// not change castTo.
+// resolved caches the resolution of calls with one or two arguments, because generated SQL can
+// contain thousands of identical operators.
 var (
-	resolved      sync.Map // of resolveKey to *resolution
+	resolved      sync.Map // resolveKey -> *resolution
 	resolvedCount atomic.Int32
 )
 
@@ -103,10 +104,10 @@ func isOperator(name string) bool {
 	return name != "" && strings.IndexByte("+-*/%^=<>~!@#&|?`", name[0]) >= 0
 }
 
-// candidate is an overload stretched to the number of arguments.
+// candidate is an overload whose variadic parameter is expanded to the number of arguments.
 type candidate struct {
 	overload
-	params []schema.Type // what each argument is matched against
+	params []schema.Type // one per argument
 }
 
 // candidates returns the overloads that could take the arguments by implicit
@@ -265,8 +266,7 @@ func exactMatch(name string, cands []candidate, types []schema.Type) *candidate 
 	return nil
 }
 
-// matchesExactly compares a parameter with an argument type; any array is one
-// that anyArray stands for.
+// matchesExactly reports whether arg has the type param. anyarray matches every array.
 func matchesExactly(param, arg schema.Type) bool {
 	return param == arg || param == anyArray && arg.List
 }
@@ -316,8 +316,9 @@ func mostPreferred(cands []candidate, types []schema.Type) []candidate {
 	})
 }
 
-// byUnknownCategory settles the positions of untyped literals by the category
-// that all candidates agree on there, text if any of them takes text.
+// byUnknownCategory narrows the candidates at each untyped literal. It selects the string category
+// if any candidate accepts it, or else the category that all candidates share, and then preferred
+// types.
 func byUnknownCategory(cands []candidate, types []schema.Type) []candidate {
 	for i, t := range types {
 		if t.ID != schema.TypeUnknown {

@@ -42,7 +42,7 @@ func TestResolve(t *testing.T) {
 	}
 	f("+", "int4 int4", "int4 int4", "int4")
 	f("+", "int4 int8", "int8 int8", "int8")
-	f("+", "int2 int4", "int2 int4", "int4") // one storage
+	f("+", "int2 int4", "int2 int4", "int4") // same storage kind
 	f("+", "int4 unknown", "int4 int4", "int4")
 	f("+", "unknown float8", "float8 float8", "float8")
 	f("+", "int4 numeric", "numeric numeric", "numeric")
@@ -62,7 +62,7 @@ func TestResolve(t *testing.T) {
 	f("=", "regclass oid", "regclass oid", "bool")
 	f("=", "oid unknown", "oid oid", "bool")
 	f("=", "timestamp date", "timestamp timestamp", "bool")
-	f("=", "numeric(10,2) numeric(12,2)", "numeric numeric", "bool") // kept as scaled int64
+	f("=", "numeric(10,2) numeric(12,2)", "numeric numeric", "bool") // stored as scaled int64
 	f("=", "unknown unknown", "text text", "bool")
 	f("=", "int4[] int8[]", "_int8 _int8", "bool")
 	f("||", "text unknown", "text text", "text")
@@ -112,7 +112,7 @@ func TestResolveErrors(t *testing.T) {
 	f("nosuchfunctionatall", "", sqlerr.UndefinedFunction, "")
 }
 
-// TestRegistry checks what every registered function must have.
+// TestRegistry checks the invariants of every registered function.
 func TestRegistry(t *testing.T) {
 	names := Names()
 	if len(names) < 400 {

@@ -11,30 +11,27 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// A result can be many times larger than its arguments, so what a function is
-// about to make is announced to the statement's account before it is made.
-// Small values cost nothing: they are bounded by the rows of a batch.
+// A result can be far larger than its arguments, as in repeat('x', 1e9), so a function reserves
+// memory in the statement's account before it allocates. Small values are not accounted, because
+// the batch size bounds their total.
 
 const (
-	// smallBytes is the size up to which nothing is announced.
+	// smallBytes is the largest allocation that needs no reservation.
 	smallBytes = 64 << 10
-	// wideBytes is what the results of several rows may take together.
+	// wideBytes bounds the total result size of a batch with more than one row.
 	wideBytes = 4 << 20
 	// maxValueBytes bounds one value, as in PostgreSQL.
 	maxValueBytes = 1<<30 - 1
-	// workFactor is what a function may take for each byte of large arguments
-	// without saying so.
+	// workFactor is the memory that is reserved automatically per byte of large arguments.
 	workFactor = 4
 )
 
-// ErrWide is returned when the rows of a batch are too wide to be computed
-// together. Who evaluates expressions computes fewer at a time then; one row
-// alone never fails so.
+// ErrWide is returned when the results of a batch are too large to compute together. The evaluator
+// then retries with fewer rows. A single row never fails with ErrWide.
 var ErrWide = sqlerr.New(sqlerr.OutOfMemory, "out of memory: the rows are too wide to process in one batch").
 	WithHint("Reduce the size of the values that the query computes.")
 
-// Canceled returns the error of a statement that was cancelled or is out of
-// time, nil while it may go on.
+// Canceled returns a SQL error if the statement was canceled or timed out. ctx may be nil.
 func (ctx *Context) Canceled() error {
 	if ctx == nil || ctx.Context == nil {
 		return nil
@@ -53,7 +50,8 @@ func (ctx *Context) Canceled() error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
 }
 
-// Room fails if n more bytes are not to be had, or if the statement ended.
+// Room fails if n more bytes exceed the memory limit or the statement was canceled. It holds no
+// reservation, and does not check sizes up to smallBytes.
 func (ctx *Context) Room(n int64) error {
 	if ctx == nil || n <= smallBytes {
 		return nil
@@ -68,7 +66,7 @@ func (ctx *Context) Room(n int64) error {
 	return nil
 }
 
-// times multiplies sizes; what does not fit is the largest number.
+// times multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.
 func times(a, b int) int {
 	if a > 0 && b > math.MaxInt64/4/a {
 		return math.MaxInt64 / 4
@@ -76,7 +74,8 @@ func times(a, b int) int {
 	return a * b
 }
 
-// room makes place for n more bytes of the result's data.
+// room prepares for appending n bytes to c.Out.Data, reserving memory if the buffer is large. It
+// can fail with ErrWide or a limit error.
 func (c *call) room(n int) error {
 	have := len(c.out.Data)
 	if have+n <= smallBytes || have+n <= cap(c.out.Data) {
@@ -85,7 +84,7 @@ func (c *call) room(n int) error {
 	if c.out.N > 0 && have+n > wideBytes {
 		return ErrWide
 	}
-	// Room that is doubled is asked for rarely, however small the steps.
+	// Doubling amortizes the reservations.
 	size := max(have+n, min(2*cap(c.out.Data), maxValueBytes))
 	if err := c.work(size - cap(c.out.Data)); err != nil {
 		return err
@@ -97,7 +96,8 @@ func (c *call) room(n int) error {
 	return nil
 }
 
-// work announces n bytes that the row's computation takes.
+// work reserves n bytes until the end of the current row. It fails if the memory limit is exceeded
+// or the statement was canceled.
 func (c *call) work(n int) error {
 	if n <= smallBytes || c.ctx == nil {
 		return nil
@@ -112,8 +112,8 @@ func (c *call) work(n int) error {
 	return nil
 }
 
-// rest takes back what a row announced: from here on who holds the result
-// counts it.
+// rest releases the row's reservations. From then on, the owner of the result accounts for it. Code
+// that creates its own Call must call Release.
 func (c *call) rest() {
 	if c.taken > 0 {
 		c.ctx.Memory.Give(c.taken)
@@ -121,8 +121,8 @@ func (c *call) rest() {
 	}
 }
 
-// heavy returns after how many rows arguments are worth a look, 0 for never: at
-// each row if some are large, now and then if only all together are.
+// heavy returns the number of rows between checks of argument sizes: 1 if single values may be
+// large, 16 if only the batch is large, and 0 for no checks.
 func heavy(args []*column.Vector) int {
 	every := 0
 	for _, a := range args {
@@ -157,8 +157,8 @@ func widest(v *column.Vector) int {
 	return int(most)
 }
 
-// before announces what a row with large arguments takes on its way, and ends
-// the batch if the rows before it are large enough together.
+// before reserves working memory for the arguments of row i. It returns ErrWide if the batch has
+// become too large.
 func (c *call) before(i int) error {
 	n := c.argBytes(i)
 	if c.out.N > 0 && resultBytes(c.out)+n > wideBytes {
@@ -167,7 +167,7 @@ func (c *call) before(i int) error {
 	return c.work(times(n, workFactor))
 }
 
-// argBytes is the size of the variable arguments of a row.
+// argBytes returns the total size of the variable-length arguments of row i.
 func (c *call) argBytes(i int) int {
 	n := 0
 	for k := range c.args {
@@ -176,8 +176,8 @@ func (c *call) argBytes(i int) int {
 	return n
 }
 
-// size is that of one argument, 0 for fixed widths. A wide numeric counts with its digits, which
-// printing or comparing it produces.
+// size returns the size of an argument in bytes, or 0 for a fixed-width type. A wide numeric counts
+// with its digits, which printing or comparing it produces.
 func (c *call) size(k, i int) int {
 	v := c.args[k]
 	switch v.Kind() {
@@ -195,7 +195,7 @@ func (c *call) size(k, i int) int {
 	return 0
 }
 
-// listBytes is the size of elements from..to of a list.
+// listBytes estimates the text length of elements [from, to) of an array vector.
 func listBytes(v *column.Vector, from, to int) int { return TextBytes(v.Elems, from, to) }
 
 // TextBytes estimates the length of the text of rows from..to-1, within a small factor. The text can
@@ -228,8 +228,7 @@ func TextBytes(v *column.Vector, from, to int) int {
 	return times(n, repeat)
 }
 
-// treeBytes is what the parts of a JSON text or an array take once they are
-// taken apart.
+// treeBytes estimates the memory that a JSON text or an array literal needs once parsed.
 func treeBytes(b []byte) int {
 	n := 0
 	for _, c := range b {
@@ -248,7 +247,8 @@ func resultBytes(v *column.Vector) int {
 	return n
 }
 
-// grown asks for room when a list that is being made has doubled.
+// grown accounts for a vector that is being built, doubling the reservation whenever the vector
+// outgrows it.
 func (c *call) grown(list *column.Vector) error {
 	n := int64(resultBytes(list) + 4*list.N)
 	if n <= max(smallBytes, c.taken) {

@@ -7,15 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A tid is PostgreSQL's place of a row: a block of 32 bits and an offset of 16, from 1 on.
-// Here it stands for the row's partition and number. The offset has the last offsetBits of a
-// number of idBits, which is one of these, with the leading bits that tell them apart:
+// In PostgreSQL a tid is a 32-bit block number and a 1-based 16-bit offset. Here it encodes a row's
+// partition and sequence number as an ID of idBits bits, whose low offsetBits form the offset. The
+// leading bits select the layout:
 //
-//	00        seq            a row that SQL wrote
-//	01        seq            one of the open transaction
-//	1         partition seq  a row of a stream
+//	00 seq            a row written by SQL
+//	01 seq            an uncommitted row of the current transaction
+//	1 partition seq   a row from a stream
 //
-// So the ids of a table that SQL writes ascend with the rows.
+// The tids of a table written by SQL therefore ascend in row order.
 const (
 	idBits        = 47
 	offsetBits    = 15
@@ -24,10 +24,10 @@ const (
 	streamBits    = idBits - 1 - partitionBits
 )
 
-// RowIDName is the function that makes the tid of a row of its partition and number.
+// RowIDName names the function that computes a row's tid from its partition and sequence number.
 const RowIDName = "ctid"
 
-// rowID returns the tid of a row; false if it has no room.
+// rowID returns the tid of a row, or false if the numbers do not fit.
 func rowID(partition, seq int64) (int64, bool) {
 	var id int64
 	ok := seq >= 0
@@ -44,7 +44,8 @@ func rowID(partition, seq int64) (int64, bool) {
 	return id>>offsetBits<<16 | id&(1<<offsetBits-1) + 1, ok
 }
 
-// RowOf returns the partition and number of the row that has a tid; false if none can.
+// RowOf decodes a tid into a partition and sequence number. ok is false if no row can have that
+// tid.
 func RowOf(tid int64) (partition, seq int64, ok bool) {
 	offset := tid&0xffff - 1
 	if offset < 0 || offset >= 1<<offsetBits {
@@ -63,8 +64,8 @@ func RowOf(tid int64) (partition, seq int64, ok bool) {
 	return schema.WritePartition, id, true
 }
 
-// registerRowID makes the function behind the column ctid. It is NULL for rows without a
-// number, those of batch loads, and for what has no room.
+// registerRowID registers the function that computes the ctid column. It returns NULL for
+// batch-loaded rows, which have no sequence number, and if the numbers do not fit.
 func registerRowID(r *registry) {
 	r.row(RowIDName+"(int4,int8) tid null", func(c *call, i int) error {
 		if c.isNull(0, i) || c.isNull(1, i) {
@@ -78,7 +79,7 @@ func registerRowID(r *registry) {
 	})
 }
 
-// parseTID reads (block,offset).
+// parseTID parses (block,offset).
 func parseTID(s string, t schema.Type) (int64, error) {
 	// As in PostgreSQL, whatever surrounds the parentheses is ignored. DuckDB sends quotes there.
 	_, inner, open := strings.Cut(s, "(")

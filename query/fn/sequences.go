@@ -4,16 +4,15 @@ import "github.com/alluviumdb/alluvium/internal/sqlerr"
 
 // Sequences is the part of Session that uses sequences, which are named by their object IDs.
 type Sequences interface {
-	// NextValue draws a number, which nobody else gets.
+	// NextValue implements nextval.
 	NextValue(ctx *Context, oid uint32) (int64, error)
-	// CurrentValue returns what the session drew last of a sequence, or of any for 0.
+	// CurrentValue implements currval, or lastval if oid is 0.
 	CurrentValue(oid uint32) (int64, error)
-	// SetValue makes value the last number, or the next one unless called.
+	// SetValue implements setval. If called is false, the next nextval returns value itself.
 	SetValue(ctx *Context, oid uint32, value int64, called bool) error
-	// SequenceState returns the last number that was given out; called is false if that is
-	// the first one, and still to come.
+	// SequenceState returns last_value and is_called of a sequence.
 	SequenceState(ctx *Context, oid uint32) (last int64, called bool, err error)
-	// SequenceOf returns the name of the sequence that numbers a column, "" for none.
+	// SequenceOf returns the name of the sequence of a serial or identity column, or "".
 	SequenceOf(table, column string) (string, error)
 }
 
@@ -24,7 +23,7 @@ func sequences(ctx *Context) (Sequences, error) {
 	return nil, sqlerr.Unsupported("using sequences in this context")
 }
 
-// SequenceState is that of the session.
+// SequenceState returns last_value and is_called of a sequence. It fails if ctx has no session.
 func SequenceState(ctx *Context, oid uint32) (last int64, called bool, err error) {
 	s, err := sequences(ctx)
 	if err != nil {

@@ -15,13 +15,13 @@ type Notifier interface {
 	ListeningChannels() []string
 }
 
-// ServerVersion is the PostgreSQL version whose behaviour is offered.
+// ServerVersion is the PostgreSQL version that Alluvium emulates.
 const ServerVersion = "15.0"
 
-// VersionText is the answer of version().
+// VersionText is the result of version().
 const VersionText = "PostgreSQL " + ServerVersion + " (Alluvium)"
 
-// registerSession makes the functions that answer about the session.
+// registerSession registers the session information functions.
 func registerSession(r *registry) {
 	user := func(c *call, i int) error { return c.putStr(c.ctx.User) }
 	for _, name := range []string{"current_user", "user", "current_role"} {
@@ -165,7 +165,7 @@ func registerBackend(r *registry) {
 	registerAdvisoryLocks(r)
 }
 
-// registerConstants makes functions that have one answer here.
+// registerConstants registers information functions that need no session. Most return a constant.
 func registerConstants(r *registry) {
 	r.row("pg_is_in_recovery() bool stable", func(c *call, i int) error { return c.putBool(false) })
 	r.row("pg_is_wal_replay_paused() bool stable", func(c *call, i int) error { return c.putBool(false) })
@@ -214,7 +214,7 @@ func registerConstants(r *registry) {
 	})
 }
 
-// sizePretty prints bytes as PostgreSQL does: each unit up to 10 times the next.
+// sizePretty implements pg_size_pretty, which switches to the next unit at 10,240.
 func sizePretty(n int64) string {
 	units := []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
 	limit := int64(10 * 1024)

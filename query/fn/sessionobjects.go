@@ -16,7 +16,7 @@ type Cursor struct {
 	Opened               time.Time
 }
 
-// PreparedStatement is a statement that a session keeps.
+// PreparedStatement is a row of pg_prepared_statements.
 type PreparedStatement struct {
 	Name, Text string
 	Params     []uint32 // OIDs of the parameters' types

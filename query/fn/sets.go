@@ -14,7 +14,7 @@ const maxSetRows = 10_000_000
 
 var errSetRows = sqlerr.New(sqlerr.OutOfMemory, "set-returning function would return more than %d rows", maxSetRows)
 
-// registerSets makes the functions that return rows.
+// registerSets registers the functions that return rows.
 func registerSets(r *registry) {
 	for _, t := range []string{"int4", "int8"} {
 		r.set("generate_series("+t+","+t+") setof (generate_series "+t+")", seriesInt)
@@ -46,8 +46,7 @@ var errSeriesEndless = sqlerr.Unsupported("a series of timestamps without a fini
 
 var errStepZero = sqlerr.New(sqlerr.InvalidParameter, "step size cannot equal zero")
 
-// seriesEnd asks, now and then, whether a series may go on: while there is memory
-// for twice its rows, and the statement has not ended.
+// seriesEnd checks the row limit, the memory limit and cancellation once every 65,536 rows.
 func seriesEnd(ctx *Context, out *column.Vector) error {
 	if out.N&0xffff != 0 {
 		return nil
@@ -117,7 +116,7 @@ func seriesNumeric(ctx *Context, args []column.Value) (*column.Batch, error) {
 	return oneColumn(out), nil
 }
 
-// seriesWide appends a series of numbers of any length.
+// seriesWide appends a series in arbitrary precision.
 func seriesWide(ctx *Context, out *column.Vector, args []column.Value) (*column.Batch, error) {
 	x, to, by := args[0].Numeric(), args[1].Numeric(), column.Numeric{Coef: big.NewInt(1)}
 	if len(args) > 2 {
@@ -150,8 +149,8 @@ func seriesWide(ctx *Context, out *column.Vector, args []column.Value) (*column.
 	return oneColumn(out), nil
 }
 
-// alike gives numbers the same scale if they all fit it: adding and comparing
-// them is cheap then.
+// alike rescales the numbers to a common scale if they all fit, which makes addition and comparison
+// cheap.
 func alike(list ...*column.Decimal) {
 	scale := uint8(0)
 	for _, d := range list {

@@ -5,24 +5,23 @@ import (
 	"strings"
 )
 
-// Styles are the session settings that decide how values are written as text and
-// which number of a date is the day. The zero value is PostgreSQL's default.
+// Styles holds the session settings that affect text input and output. The zero value is
+// PostgreSQL's default.
 type Styles struct {
 	Date     DateStyle
 	Order    DateOrder
 	Interval IntervalStyle
-	// Rounded is 1 - extra_float_digits where that is not positive: the digits by
-	// which floats are cut below their guaranteed precision, plus one. 0 prints
-	// the shortest exact text.
+	// Rounded is max(1 - extra_float_digits, 0). Zero selects the shortest text that round-trips;
+	// otherwise floats have Rounded-1 digits fewer than their guaranteed precision.
 	Rounded uint8
-	// EscapedBytea writes bytea in the old form, with octal escapes.
+	// EscapedBytea is true for bytea_output = escape.
 	EscapedBytea bool
 }
 
-// DateStyle is the form of dates and timestamps.
+// DateStyle is the output format of dates and timestamps.
 type DateStyle uint8
 
-// The forms of dates.
+// The date output formats.
 const (
 	DateISO      DateStyle = iota // 2024-01-02 03:04:05+00
 	DateSQL                       // 01/02/2024 03:04:05 UTC
@@ -30,20 +29,20 @@ const (
 	DateGerman                    // 02.01.2024 03:04:05 UTC
 )
 
-// DateOrder is the order of day, month and year in dates of numbers.
+// DateOrder is the order of day, month and year in numeric dates.
 type DateOrder uint8
 
-// The orders.
+// The field orders.
 const (
 	OrderMDY DateOrder = iota
 	OrderDMY
 	OrderYMD
 )
 
-// IntervalStyle is the form of intervals.
+// IntervalStyle is the output format of intervals.
 type IntervalStyle uint8
 
-// The forms of intervals.
+// The interval output formats.
 const (
 	IntervalPostgres IntervalStyle = iota // 1 year 2 mons 3 days 04:05:06
 	IntervalVerbose                       // @ 1 year 2 mons 3 days 4 hours 5 mins 6 secs
@@ -57,14 +56,13 @@ var (
 	intervalStyleNames = [...]string{"postgres", "postgres_verbose", "sql_standard", "iso_8601"}
 )
 
-// DateStyleText is the value of DateStyle that stands for the styles.
+// DateStyleText returns the value of the DateStyle setting, such as "ISO, MDY".
 func (s *Styles) DateStyleText() string {
 	return dateStyleNames[s.Date] + ", " + dateOrderNames[s.Order]
 }
 
-// SetDateStyle reads a value of DateStyle, which may name a form, an order, or
-// both; what it leaves out stays. It returns false for words without meaning and
-// for two that contradict each other.
+// SetDateStyle parses a DateStyle value, which may give a format, an order or both. An omitted part
+// is unchanged. It returns false for unknown or conflicting keywords.
 func (s *Styles) SetDateStyle(value string) bool {
 	next, form, order := *s, false, false
 	for _, w := range strings.Split(value, ",") {
@@ -110,7 +108,7 @@ func parseDateOrder(w string) (DateOrder, bool) {
 	return 0, false
 }
 
-// SetIntervalStyle reads a value of IntervalStyle.
+// SetIntervalStyle parses an IntervalStyle value and reports whether it is valid.
 func (s *Styles) SetIntervalStyle(value string) bool {
 	i := indexFold(intervalStyleNames[:], value)
 	if i < len(intervalStyleNames) {
@@ -119,7 +117,7 @@ func (s *Styles) SetIntervalStyle(value string) bool {
 	return i < len(intervalStyleNames)
 }
 
-// indexFold finds a word in any case; the length of the list means none.
+// indexFold returns the index of w ignoring case, or len(list) if it is missing.
 func indexFold(list []string, w string) int {
 	for i, x := range list {
 		if strings.EqualFold(x, w) {
@@ -132,8 +130,7 @@ func indexFold(list []string, w string) int {
 // StyleSettings are the names of the settings that Set reads.
 var StyleSettings = []string{"bytea_output", "datestyle", "extra_float_digits", "intervalstyle"}
 
-// Set takes over a setting of StyleSettings; false means that the value has no
-// meaning.
+// Set applies one of StyleSettings and reports whether the value is valid.
 func (s *Styles) Set(name, value string) bool {
 	switch name {
 	case "datestyle":
@@ -154,7 +151,7 @@ func (s *Styles) Set(name, value string) bool {
 	return false
 }
 
-// styles returns those of a context, which may be nil.
+// styles returns ctx.Styles, or the defaults if ctx is nil.
 func (ctx *Context) styles() Styles {
 	if ctx == nil {
 		return Styles{}
@@ -162,8 +159,8 @@ func (ctx *Context) styles() Styles {
 	return ctx.Styles
 }
 
-// AppendKey appends all of a context that decides the values of expressions
-// without functions of time or session: for the keys of caches.
+// AppendKey appends a cache key for the dialect, styles and time zone. They determine the value of
+// any expression that does not depend on the current time or the session.
 func (ctx *Context) AppendKey(dst []byte) []byte {
 	st := &ctx.Styles
 	dst = append(dst, byte(ctx.Dialect), byte(st.Date), byte(st.Order), byte(st.Interval), st.Rounded, boolByte(st.EscapedBytea))

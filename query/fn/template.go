@@ -27,7 +27,7 @@ var tplFields = []string{
 // maxTemplate bounds the text of a template, in bytes.
 const maxTemplate = 8 << 10
 
-// longestField is the length of the longest of them.
+// longestField is the maximum length in tplFields.
 const longestField = 5
 
 // templates caches parsed templates by their text, up to maxTemplates.
@@ -38,7 +38,7 @@ var (
 
 const maxTemplates = 1000
 
-// checkTemplate refuses a template that is too long.
+// checkTemplate rejects a template that is too long.
 func checkTemplate(s string) error {
 	if len(s) > maxTemplate {
 		return sqlerr.New("54000", "format template is too long (%d bytes, maximum %d)", len(s), maxTemplate)
@@ -82,7 +82,7 @@ func scanTemplate(s string) []tplToken {
 		case strings.HasPrefix(upper, "FX"):
 			s = s[2:]
 			continue
-		case strings.HasPrefix(upper, "TM"): // names of the language, which are not padded
+		case strings.HasPrefix(upper, "TM"): // localized names, which are not padded
 			local = true
 			s = s[2:]
 			continue
@@ -125,7 +125,7 @@ func fieldAt(upper string) string {
 	return ""
 }
 
-// quotedText reads up to the closing quote; a backslash takes the next byte.
+// quotedText reads up to the closing quote. A backslash escapes the next byte.
 func quotedText(s string) (text, rest string) {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {

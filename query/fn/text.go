@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerText makes length, case, parts and padding.
+// registerText registers the length, case, substring, padding and concatenation functions.
 func registerText(r *registry) {
 	chars := func(c *call, i int) error { return c.putI32(int32(runeCount(c.bytes(0, i)))) }
 	for _, name := range []string{"length", "char_length", "character_length"} {
@@ -94,8 +94,8 @@ func reverse(c *call, i int) error {
 	return c.endRow()
 }
 
-// substring returns count characters from position start, which counts from 1
-// and may lie before the text.
+// substring returns count characters of b from the 1-based position start, which may be less than
+// 1.
 func substring(b []byte, start, count int64) []byte {
 	end := start + count
 	start = max(start, 1)
@@ -151,7 +151,7 @@ func right(c *call, i int) error {
 	return c.putBytes(b[runePrefix(b, max(skip, 0)):])
 }
 
-// registerTrim makes btrim, ltrim and rtrim.
+// registerTrim registers btrim, ltrim and rtrim.
 func registerTrim(r *registry) {
 	for name, f := range map[string]func([]byte, string) []byte{
 		"btrim": bytes.Trim, "trim": bytes.Trim, "ltrim": bytes.TrimLeft, "rtrim": bytes.TrimRight,
@@ -196,7 +196,7 @@ func registerPad(r *registry) {
 	r.row("repeat(text,int4) text", repeat)
 }
 
-// pad fills b with fill to n characters, or cuts it.
+// pad appends b, padded with fill or truncated to n characters.
 func (c *call) pad(b []byte, n int, fill []byte, onLeft bool) error {
 	n = max(n, 0)
 	missing, unit := n-runeCount(b), runeCount(fill)
@@ -228,7 +228,7 @@ func repeat(c *call, i int) error {
 	if err := c.room(size); err != nil {
 		return err
 	}
-	// What is there is doubled, so that a short text costs no step per copy.
+	// Doubling the output takes O(log n) copies.
 	from := len(c.out.Data)
 	end := from + size
 	c.out.Data = append(c.out.Data, b...)
@@ -238,7 +238,7 @@ func repeat(c *call, i int) error {
 	return c.endRow()
 }
 
-// registerConcat makes || and the functions that print values of any type.
+// registerConcat registers || and the functions that print values of any type.
 func registerConcat(r *registry) {
 	r.row("||(text,text) text", func(c *call, i int) error {
 		return c.join(c.bytes(0, i), c.bytes(1, i))
@@ -262,7 +262,7 @@ func registerConcat(r *registry) {
 	r.row("concat_ws(text,any...) text stable null", concatWS)
 }
 
-// join appends two texts as one.
+// join appends the concatenation of a and b as one value.
 func (c *call) join(a, b []byte) error {
 	if err := c.room(len(a) + len(b)); err != nil {
 		return err
@@ -308,7 +308,7 @@ func concatWS(c *call, i int) error {
 	return c.endRow()
 }
 
-// registerTextMore makes replacement, splitting, encoding and quoting.
+// registerTextMore registers the replacement, splitting, encoding and quoting functions.
 func registerTextMore(r *registry) {
 	r.row("replace(text,text,text) text", func(c *call, i int) error {
 		from := c.bytes(1, i)
@@ -369,7 +369,7 @@ func (c *call) replace(b, from, to []byte) error {
 	return c.endRow()
 }
 
-// dropped in a translation stands for characters without a counterpart.
+// dropped marks the characters that translate deletes.
 const dropped = rune(-1)
 
 func translate(c *call, i int) error {
@@ -397,8 +397,8 @@ func translate(c *call, i int) error {
 	return c.endRow()
 }
 
-// translation maps each character of from to the one at its place in to; the
-// first place of a character counts.
+// translation maps each character of from to the one at the same position in to. The first
+// occurrence wins.
 func translation(from string, to []rune) map[rune]rune {
 	out := map[rune]rune{}
 	k := 0
@@ -534,8 +534,8 @@ func overlay(c *call, i int, n int64) error {
 	return c.endRow()
 }
 
-// QuoteIdent writes an identifier so that SQL reads it back: in quotes unless
-// it is lower case and no keyword.
+// QuoteIdent implements quote_ident. It quotes s unless s is a lower-case identifier and not a
+// reserved word.
 func QuoteIdent(s string) string {
 	plainIdent := s != "" && !reservedWords[s]
 	for i := range len(s) {

@@ -5,13 +5,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerTextMatch makes text_match(text, query).
+// registerTextMatch registers text_match(text, query).
 func registerTextMatch(r *registry) {
 	r.row("text_match(text,text) bool", textMatch)
 	r.alias("text_match", "textmatch")
 }
 
-// ParseTextMatch reads the query of text_match.
+// ParseTextMatch parses the query of text_match.
 func ParseTextMatch(query string) (*fulltext.Query, error) {
 	q, err := fulltext.Parse(query)
 	if err != nil {

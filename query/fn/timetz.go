@@ -9,16 +9,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A value of type timetz is the time of day in UTC, in microseconds and above by a day
-// so that it is never negative, and the zone in seconds west of UTC: big-endian, so that
-// bytes are in the order of PostgreSQL's comparisons.
+// A timetz value is stored as the UTC time of day in microseconds, plus one day to keep it
+// positive, and the zone offset in seconds west of UTC. Both are big-endian, so that byte order
+// equals PostgreSQL's sort order.
 
 func appendTimeTZ(dst []byte, local, east int64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(local-east*usSecond+usDay))
 	return binary.BigEndian.AppendUint32(dst, uint32(-east)^1<<31)
 }
 
-// timeTZOf returns the local time of day and the zone in seconds east of UTC.
+// timeTZOf decodes a timetz into the local time of day in microseconds and the offset in seconds
+// east of UTC.
 func timeTZOf(b []byte) (local, east int64) {
 	if len(b) != 12 {
 		return 0, 0
@@ -114,8 +115,8 @@ func castTimeTZ(c *castArgs) error {
 	})
 }
 
-// registerTimePrecision makes the functions that round a time to so many digits of its
-// seconds: what timestamp(0) and CURRENT_TIME(3) come to.
+// registerTimePrecision registers OVERLAPS, and the functions that round fractional seconds for
+// timestamp(0) or CURRENT_TIME(3).
 func registerTimePrecision(r *registry) {
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
 		r.row(t+"("+t+",int4) "+t, func(c *call, i int) error {
@@ -133,8 +134,8 @@ func registerTimePrecision(r *registry) {
 
 const infinityMicros = 1<<63 - 1
 
-// overlapsRow is OVERLAPS: whether two periods, whose ends may stand in any order, have a
-// point in common. With one end unknown the answer may still be certain.
+// overlapsRow implements OVERLAPS. The endpoints of a period may be in either order, and the result
+// can be known even if one is NULL.
 func overlapsRow(c *call, i int) error {
 	type end struct {
 		at    int64
@@ -161,7 +162,7 @@ func overlapsRow(c *call, i int) error {
 			return c.null()
 		}
 		return c.putBool(true)
-	case !e2.known: // s1 is later, nobody knows whether the other lasts so long
+	case !e2.known: // period 1 starts later, and the end of period 2 is unknown
 		return c.null()
 	case s1.at < e2.at:
 		return c.putBool(true)

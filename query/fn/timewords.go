@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// wordKind is what a part of a date-time literal looks like.
+// wordKind is the lexical class of a token in a date-time literal.
 type wordKind uint8
 
 const (
@@ -29,7 +29,7 @@ func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 func isAlpha(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80 }
 func isBlank(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
-// span returns how many bytes from i on satisfy f.
+// span returns the index of the first byte at or after i that does not satisfy f, or len(s).
 func span(s string, i int, f func(byte) bool) int {
 	n := i
 	for n < len(s) && f(s[n]) {
@@ -38,7 +38,7 @@ func span(s string, i int, f func(byte) bool) int {
 	return n
 }
 
-// scanTimeWords cuts a literal into words; punctuation between them is dropped.
+// scanTimeWords tokenizes a literal, dropping the punctuation between tokens.
 func scanTimeWords(s string) ([]timeWord, bool) {
 	var out []timeWord
 	for i := 0; i < len(s); {
@@ -127,8 +127,8 @@ func scanName(s string, i int) (int, wordKind) {
 	}), wordDate
 }
 
-// isTimeName reports whether a word means something by itself, so that digits may
-// follow it: T040506, J2451187, jan8.
+// isTimeName reports whether a word is a keyword that digits may directly follow, as in T040506,
+// J2451187 or jan8.
 func isTimeName(low string) bool {
 	switch low {
 	case "t", "j", "jd", "julian", "am", "pm", "ad", "bc", "at", "on", "z":
@@ -185,8 +185,8 @@ func (p *timeParser) word(w timeWord) (fieldSet, error) {
 	return p.name(w.text)
 }
 
-// dateWord reads a date, or after a date a time glued to its zone (040506-08) or
-// the name of a zone.
+// dateWord parses a date. After a date, the token is a time with an offset (040506-08) or a zone
+// name.
 func (p *timeParser) dateWord(w string) (fieldSet, error) {
 	if p.label == "" && p.have&(haveMonth|haveDay) != haveMonth|haveDay {
 		return p.date(w)
@@ -248,7 +248,7 @@ func (p *timeParser) date(w string) (fieldSet, error) {
 		set |= f
 	}
 	if (p.have|set)&^(haveZone|haveYearDay) != haveDate {
-		return 0, p.bad() // nothing but a zone may stand before a date
+		return 0, p.bad() // only a zone may precede a date
 	}
 	return set, nil
 }
@@ -295,8 +295,7 @@ func (p *timeParser) numberWord(w string) (fieldSet, error) {
 	return p.number(w, have)
 }
 
-// number gives one number the meaning that it can have beside the fields that are
-// there, which DateStyle decides for the first ones.
+// number assigns a number to a field, based on the fields already seen and on DateStyle.
 func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	whole, frac, point := strings.Cut(w, ".")
 	if point {
@@ -452,8 +451,8 @@ func (p *timeParser) name(w string) (fieldSet, error) {
 	return haveZone, nil
 }
 
-// monthName takes a month's name; a number that was taken for the month is the
-// day then.
+// monthName sets the month from its name. A number that was assumed to be the month becomes the
+// day.
 func (p *timeParser) monthName(m int) (fieldSet, error) {
 	set := haveMonth
 	if p.have&haveMonth != 0 && !p.named && p.have&haveDay == 0 && p.month >= 1 && p.month <= 31 {

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// registerToChar makes the functions that print and read by templates.
+// registerToChar registers to_char, to_timestamp, to_date and to_number.
 func registerToChar(r *registry) {
 	r.row("to_char(timestamp,text) text", func(c *call, i int) error { return c.charOf(c.i64(0, i), c.str(1, i), time.UTC, false) })
 	r.row("to_char(timestamptz,text) text stable", func(c *call, i int) error {

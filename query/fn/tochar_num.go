@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerNumberChar makes to_char and to_number over number templates.
+// registerNumberChar registers to_char and to_number on number templates.
 func registerNumberChar(r *registry) {
 	for _, t := range []string{"int4", "int8", "float4", "float8", "numeric"} {
 		r.row("to_char("+t+",text) text", func(c *call, i int) error {
@@ -47,7 +47,7 @@ type numFormat struct {
 	roman     bool
 	lower     bool   // rn
 	sign      string // "", S, MI, SG, PL, PR
-	signFirst bool   // S stands before the digits
+	signFirst bool   // S precedes the digits
 	point     bool
 }
 
@@ -204,7 +204,7 @@ func specialText(x float64, f *numFormat) (text string, neg bool, err error) {
 	return "Infinity", x < 0, nil
 }
 
-// print lays a rounded number out.
+// print formats a rounded number.
 func (f *numFormat) print(text string, neg bool) string {
 	switch {
 	case f.roman:
@@ -264,7 +264,7 @@ func roman(n int) string {
 	return b.String()
 }
 
-// numPrinter walks the template with the digits at hand.
+// numPrinter fills a number template with digits.
 type numPrinter struct {
 	f           *numFormat
 	whole, frac string

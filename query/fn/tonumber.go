@@ -90,8 +90,7 @@ func (r *numReader) run() {
 	}
 }
 
-// literal passes one character of the text for each of the template, whether or
-// not they are the same.
+// literal skips one input character per template character, without comparing them.
 func (r *numReader) literal(t string) {
 	for range utf8.RuneCountInString(t) {
 		if r.end() {
@@ -102,7 +101,7 @@ func (r *numReader) literal(t string) {
 	}
 }
 
-// skip passes up to n characters that are no part of a number.
+// skip skips up to n characters that cannot be part of a number.
 func (r *numReader) skip(n int) {
 	for range n {
 		if r.end() || strings.IndexByte("0123456789.,+-", r.s[r.pos]) >= 0 {
@@ -122,8 +121,8 @@ func (r *numReader) signAt(t string) {
 	}
 }
 
-// digit reads a digit or the point, and a sign before the first digit or behind
-// the last one. The caller passes the character.
+// digit reads a digit or the decimal point, and a leading or trailing sign. The caller advances
+// past the character.
 func (r *numReader) digit(t string) {
 	if r.s[r.pos] == ' ' {
 		r.pos++

@@ -9,13 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// zoneOffset is an offset that a text gave, in seconds east of UTC.
+// zoneOffset is an optional offset from the input, in seconds east of UTC.
 type zoneOffset struct {
 	set  bool
 	secs int64
 }
 
-// templateReader reads a text by a template.
+// templateReader parses a date-time string according to a template.
 type templateReader struct {
 	s      string
 	full   string
@@ -47,7 +47,7 @@ type templateReader struct {
 	step int64
 }
 
-// readTemplate is to_timestamp and to_date: the local time that s gives.
+// readTemplate parses s for to_timestamp and to_date, and returns the local time.
 func readTemplate(s, template string) (int64, zoneOffset, error) {
 	r := templateReader{s: s, full: s, julian: -1}
 	tokens, err := parseTemplate(template)
@@ -93,8 +93,8 @@ func firstWord(s string) string {
 	return s
 }
 
-// token reads one field; glued tells that another follows without a separator,
-// so that numbers end at their width.
+// token parses one field. glued is true if digits follow without a separator, so that the field has
+// a fixed width.
 func (r *templateReader) token(t tplToken, glued bool) error {
 	if t.field == "" {
 		r.literal(t.written)
@@ -243,7 +243,7 @@ func (r *templateReader) offset(t tplToken) error {
 	return nil
 }
 
-// widths bound the digits of a field that another follows directly.
+// tplWidths holds the number of digits of each numeric field when no separator follows it.
 var tplWidths = map[string]int{
 	"YYYY": 4, "IYYY": 4, "YYY": 3, "YY": 2, "Y": 1, "IYY": 3, "IY": 2, "I": 1, "MM": 2, "DD": 2, "DDD": 3, "IDDD": 3, "D": 1,
 	"ID": 1, "HH": 2, "HH12": 2, "HH24": 2, "MI": 2, "SS": 2, "MS": 3, "US": 6, "WW": 2, "IW": 2, "W": 1, "Q": 1, "CC": 2,

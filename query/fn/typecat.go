@@ -72,8 +72,8 @@ func Preferred(t schema.Type) bool {
 	return false
 }
 
-// plain drops the modifiers of a type and makes SYMBOL text: what overload
-// resolution compares.
+// plain removes type modifiers and maps SYMBOL to text. Overload resolution compares types in this
+// form.
 func plain(t schema.Type) schema.Type {
 	if t.ID == schema.TypeInvalid {
 		return t
@@ -85,17 +85,17 @@ func plain(t schema.Type) schema.Type {
 	return p
 }
 
-// castContext says how a conversion may happen.
+// castContext is the context in which a cast is allowed, like pg_cast.castcontext.
 type castContext uint8
 
 const (
 	castNone     castContext = iota
 	castExplicit             // only by CAST
 	castAssign               // also by storing into a column
-	castImplicit             // also on its own
+	castImplicit             // also implicitly in expressions
 )
 
-// numRank orders the numeric types by PostgreSQL's implicit casts.
+// numRank orders the numeric types by PostgreSQL's implicit casts. It returns 0 for other types.
 func numRank(t schema.Type) int {
 	switch t.ID {
 	case schema.TypeInt16:
@@ -124,11 +124,11 @@ func isStringType(id schema.TypeID) bool {
 	return false
 }
 
-// contextOf returns how from converts to to, modifiers set aside.
+// contextOf returns the context of the cast between two types, ignoring modifiers.
 func contextOf(from, to schema.Type) castContext {
 	if a, ok := to.Array(); ok {
 		if to = a; from.List {
-			from.More = a.More // the value tells whether it has as many
+			from.More = a.More // the dimensions are checked on the value
 		}
 	}
 	from, _ = from.Array()
@@ -202,7 +202,7 @@ func scalarContext(from, to schema.Type) castContext {
 	return otherContext(f, t)
 }
 
-// furtherCasts are PostgreSQL's casts among the types that few tables have.
+// furtherCasts lists the casts between less common types.
 var furtherCasts = map[[2]schema.TypeID]castContext{
 	{schema.TypeRegproc, schema.TypeRegprocedure}: castImplicit, {schema.TypeRegprocedure, schema.TypeRegproc}: castImplicit,
 	{schema.TypeRegoper, schema.TypeRegoperator}: castImplicit, {schema.TypeRegoperator, schema.TypeRegoper}: castImplicit,
@@ -261,7 +261,7 @@ func otherContext(f, t schema.TypeID) castContext {
 	case isStringType(f):
 		return castExplicit
 	case f == schema.TypeJSON && t == schema.TypeJSONB:
-		return castImplicit // PostgreSQL: by assignment; here columns that were made as jsonb are json
+		return castImplicit // assignment in PostgreSQL; here a column declared as jsonb can have type json
 	case f == schema.TypeJSONB && t == schema.TypeJSON:
 		return castAssign
 	case f == schema.TypeBool && t == schema.TypeInt32, f == schema.TypeInt32 && t == schema.TypeBool:
@@ -274,8 +274,7 @@ func otherContext(f, t schema.TypeID) castContext {
 	return castNone
 }
 
-// CanCast reports whether from converts to to: on its own, or with explicit
-// also by CAST.
+// CanCast reports whether an implicit cast exists or, if explicit is true, any cast.
 func CanCast(from, to schema.Type, explicit bool) bool {
 	c := contextOf(from, to)
 	return c == castImplicit || explicit && c != castNone
@@ -314,10 +313,9 @@ func sameStorage(from, to schema.Type) bool {
 	return f == t || f.ID == schema.TypeCIDR && t.ID == schema.TypeInet || f.IsBits() && t.IsBits() && to.Length == 0
 }
 
-// CommonType returns the type that the branches of CASE, COALESCE, IN, VALUES
-// or UNION are converted to, by PostgreSQL's rules: the first one, unless it is no
-// preferred type and converts to a later one that does not convert back. ok is false
-// when there is none. All-unknown gives text.
+// CommonType resolves the result type of CASE, COALESCE, IN, VALUES or UNION by PostgreSQL's rules.
+// The first type wins, unless it is not a preferred type and has a one-way implicit cast to a later
+// type. If all types are unknown, the result is text. It returns false if there is no common type.
 func CommonType(types []schema.Type) (schema.Type, bool) {
 	if t, same := allSame(types); same && t.ID != schema.TypeUnknown {
 		return t, true

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// sqlTypeNames are the spellings of types in SQL beside PostgreSQL's internal names.
+// sqlTypeNames holds the SQL spellings of types that differ from the internal names.
 var sqlTypeNames = map[string]schema.Type{
 	"boolean": schema.Bool, "smallint": schema.Int16, "int": schema.Int32, "integer": schema.Int32,
 	"bigint": schema.Int64, "real": schema.Float32, "double precision": schema.Float64,
@@ -19,7 +19,7 @@ var sqlTypeNames = map[string]schema.Type{
 	"time with time zone": {ID: schema.TypeTimeTZ}, "bit varying": {ID: schema.TypeVarbit}, `"char"`: {ID: schema.TypeInternalChar}, "char": {ID: schema.TypeChar, Length: 1},
 }
 
-// typesByOID holds every type and array type by PostgreSQL's object id.
+// typesByOID holds every type and array type by PostgreSQL's OID.
 var typesByOID = sync.OnceValue(func() map[uint32]schema.Type {
 	m := map[uint32]schema.Type{}
 	for _, t := range AllTypes() {
@@ -59,15 +59,14 @@ func InternalName(t schema.Type) string {
 	return t.String()
 }
 
-// TypeByOID returns the type with PostgreSQL's object id.
+// TypeByOID returns the type with PostgreSQL's OID.
 func TypeByOID(oid uint32) (schema.Type, bool) {
 	t, ok := typesByOID()[oid]
 	return t, ok
 }
 
-// ParseTypeName reads a SQL type name with modifiers and [], such as
-// "numeric(10,2)", "text[]", "pg_catalog.int4" or "timestamp with time zone".
-// Unquoted names are taken in any case.
+// ParseTypeName parses a SQL type name with modifiers and [], such as "numeric(10,2)", "text[]",
+// "pg_catalog.int4" or "timestamp with time zone". Unquoted names are taken in any case.
 func ParseTypeName(s string) (schema.Type, bool) {
 	s = strings.Join(strings.Fields(strings.ToLower(s)), " ")
 	s = strings.TrimPrefix(s, "pg_catalog.")
@@ -107,7 +106,7 @@ func lookupTypeName(name string) (schema.Type, bool) {
 	return schema.Type{}, false
 }
 
-// splitModifiers takes "(10,2)" out of a name: it may stand before "with time zone".
+// splitModifiers removes modifiers such as "(10,2)" from a name. They may precede "with time zone".
 func splitModifiers(s string) (name string, mods []int, ok bool) {
 	open := strings.IndexByte(s, '(')
 	if open < 0 {
@@ -154,8 +153,8 @@ func numericType(t schema.Type, mods []int) (schema.Type, bool) {
 	return schema.NumericOf(mods[0], scale), scale >= -schema.MostScale && scale <= schema.MostScale
 }
 
-// FormatType is PostgreSQL's format_type: the SQL name of a type by object id
-// and modifier; typmod -1 means none.
+// FormatType is PostgreSQL's format_type: the SQL name of a type by OID and modifier; typmod -1
+// means none.
 func FormatType(oid uint32, typmod int32) (string, bool) {
 	t, ok := TypeByOID(oid)
 	if !ok {
@@ -164,7 +163,7 @@ func FormatType(oid uint32, typmod int32) (string, bool) {
 		}
 		return "", false
 	}
-	if t.List && typmod < -1 { // as the catalog shows columns of several dimensions, for pg_dump
+	if t.List && typmod < -1 { // the catalog encodes array dimensions this way, for pg_dump
 		return t.String() + strings.Repeat("[]", min(int(-1-typmod), schema.MaxDimensions)), true
 	}
 	if t.TakesTimePrecision() && typmod >= 0 {

@@ -10,8 +10,7 @@ import (
 
 var normalForms = map[string]norm.Form{"NFC": norm.NFC, "NFD": norm.NFD, "NFKC": norm.NFKC, "NFKD": norm.NFKD}
 
-// registerUnicode makes normalize and IS NORMALIZED, and operators of text that are
-// other names.
+// registerUnicode registers normalize and IS NORMALIZED.
 func registerUnicode(r *registry) {
 	form := func(c *call, i int) (norm.Form, error) {
 		if len(c.args) < 2 {

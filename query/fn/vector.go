@@ -7,11 +7,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// VectorSimilarity is the name of Pinot's condition that a row is among the nearest to a vector. Planning adds
-// two arguments to its three: the distance and the dimensions of the column's index.
+// VectorSimilarity names Pinot's k-nearest-neighbor predicate. The planner adds two arguments to
+// its three: the distance metric and the dimensions of the column's index.
 const VectorSimilarity = "vector_similarity"
 
-// registerVectors makes the functions of vectors. Their names are Pinot's, and those of pgvector beside them.
+// registerVectors registers the vector functions under the names of Pinot and pgvector.
 func registerVectors(r *registry) {
 	pair := func(sig string, f func(a, b []float32) float64) {
 		r.row(sig+"(float4[],float4[]) float8", func(c *call, i int) error {
@@ -53,13 +53,14 @@ func registerVectors(r *registry) {
 	}
 }
 
-// MisplacedSimilarity is the error for a VECTOR_SIMILARITY that is asked of single rows, which cannot tell.
+// MisplacedSimilarity returns the error for a VECTOR_SIMILARITY call that would have to be
+// evaluated row by row.
 func MisplacedSimilarity() error {
 	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, and its arguments must be a real[] table column, a constant vector and a constant row count").
 		WithHint("Use ORDER BY l2_distance(…) LIMIT k to find the nearest neighbors in other cases.")
 }
 
-// DimensionsDiffer is the error for vectors of two lengths.
+// DimensionsDiffer returns the error for vectors of different lengths.
 func DimensionsDiffer(a, b int) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "different vector dimensions %d and %d", a, b)
 }
@@ -71,7 +72,8 @@ func twoVectors(c *call, i int) (a, b []float32, err error) {
 	return a, b, err
 }
 
-// VectorDistance returns a number that rises with the distance of two vectors of one length.
+// VectorDistance returns a ranking score that increases with the distance of two vectors of equal
+// length.
 func VectorDistance(by schema.Distance, a, b []float32) float64 {
 	switch by {
 	case schema.DistanceCosine:

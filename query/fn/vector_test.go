@@ -72,8 +72,8 @@ func picked(n int, set ...int) column.Bitmap {
 	return b
 }
 
-// TestErrorsOnlyForSelectedRows checks that a row that nobody wants raises no
-// error, nor one with a NULL argument.
+// TestErrorsOnlyForSelectedRows checks that unselected rows and rows with a NULL argument raise no
+// errors.
 func TestErrorsOnlyForSelectedRows(t *testing.T) {
 	maxInt := int64(1<<63 - 1)
 	f := func(name string, bad int, args ...*column.Vector) {
@@ -124,8 +124,7 @@ func TestErrorsOnlyForSelectedRows(t *testing.T) {
 	f("to_date", 1, texts("2024-01-02", "x"), texts("YYYY-MM-DD", "YYYY"))
 }
 
-// TestConstArguments compares each function of constant arguments with the
-// same over plain ones.
+// TestConstArguments checks that constant and flat vectors give the same results.
 func TestConstArguments(t *testing.T) {
 	f := func(name string, args ...*column.Vector) {
 		t.Helper()
@@ -170,8 +169,8 @@ func TestConstArguments(t *testing.T) {
 	f("extract", texts("hour", "day"), ints(schema.Timestamp, 1_718_454_645_000_000, 5))
 }
 
-// TestFieldsComeRound compares the fields of times with the range that they are said to have,
-// and as whole numbers with what is computed row by row.
+// TestFieldsComeRound checks that cyclic fields are within FieldRange, and that the scaled fast
+// path matches row-by-row evaluation.
 func TestFieldsComeRound(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	times := column.New(schema.Timestamp, 0)
@@ -312,7 +311,7 @@ func BenchmarkFunctions(b *testing.B) {
 	b.Run("lower", func(b *testing.B) { benchmarkFunc(b, "lower", s) })
 }
 
-// TestTruncCursor compares the loop that remembers with the one that does not.
+// TestTruncCursor compares cached with uncached truncation.
 func TestTruncCursor(t *testing.T) {
 	for _, zone := range []string{"UTC", "America/New_York", "Europe/Paris", "Asia/Kolkata", "America/Sao_Paulo", "Australia/Lord_Howe"} {
 		loc, err := LoadZone(zone)

@@ -17,8 +17,8 @@ import (
 // size is bounded by the zones that exist.
 var zones sync.Map // string -> *time.Location
 
-// abbreviations are the zone names without a place that PostgreSQL knows by
-// default and that are in use; offsets in seconds east of UTC.
+// abbreviations maps the common zone abbreviations of PostgreSQL's default set to seconds east of
+// UTC. It is read-only.
 var abbreviations = map[string]int{
 	"UTC": 0, "UT": 0, "GMT": 0, "Z": 0, "ZULU": 0, "WET": 0, "WEST": 3600, "BST": 3600,
 	"CET": 3600, "CEST": 7200, "MEZ": 3600, "MESZ": 7200, "EET": 7200, "EEST": 10800, "MSK": 10800,
@@ -153,7 +153,7 @@ func posixZone(name string) (*time.Location, bool) {
 	return time.FixedZone(strings.ToUpper(name[:end]), -secs), ok
 }
 
-// titleZone spells a zone name as the database does: Europe/Paris, America/New_York.
+// titleZone capitalizes a name as the IANA database does: Europe/Paris, America/New_York.
 func titleZone(name string) string {
 	b := []byte(strings.ToLower(name))
 	start := true
@@ -166,7 +166,7 @@ func titleZone(name string) string {
 	return string(b)
 }
 
-// parseOffset reads [+-]hh[:mm[:ss]] or [+-]hhmm.
+// parseOffset parses [+-]hh[:mm[:ss]] or [+-]hhmm.
 func parseOffset(s string) (secs int, ok bool) {
 	if len(s) < 2 || s[0] != '+' && s[0] != '-' {
 		return 0, false
@@ -236,15 +236,15 @@ func fromLocal(loc *time.Location, local int64) int64 {
 	return ts
 }
 
-// zoneCursor finds offsets of instants that follow each other: it keeps the
-// period in which the last offset holds.
+// zoneCursor looks up the UTC offsets of mostly sequential instants. It caches the period in which
+// the last offset is valid.
 type zoneCursor struct {
 	loc    *time.Location
 	lo, hi int64 // the period, microseconds; empty at first
 	off    int64 // seconds east of UTC
 }
 
-// at returns the offset at an instant.
+// at returns the offset at an instant, in seconds east of UTC.
 func (z *zoneCursor) at(ts int64) int64 {
 	if ts >= z.lo && ts < z.hi {
 		return z.off

@@ -22,10 +22,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// The files of testdata hold expressions with what PostgreSQL answers. -rewrite
-// asks a PostgreSQL server that psql reaches by its environment variables
-// (database, zone UTC); what we answer otherwise on purpose is in files whose
-// names begin with "own".
+// The testdata files hold expressions and PostgreSQL's results. -rewrite regenerates them with
+// psql, which connects according to its environment variables. Intentional differences are in the
+// files whose names begin with "own".
 var rewrite = flag.Bool("rewrite", false, "ask PostgreSQL for the expected results of testdata")
 
 const statementTime = 1_718_454_645_123_456 // 2024-06-15 12:30:45.123456 UTC
@@ -93,7 +92,7 @@ func evaluate(expr, zone string, pinot bool) string {
 	return text
 }
 
-// oops shows the message of an error that has no SQLSTATE of its own.
+// oops returns the message of an internal error, and "" for other errors.
 func oops(err error) string {
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		return " " + err.Error()

@@ -13,10 +13,8 @@ import (
 )
 
 var (
-	errDivZero       = sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 	errFloatOverflow = sqlerr.New(sqlerr.NumericOutOfRange, "value out of range: overflow")
 	errFloatUnder    = sqlerr.New(sqlerr.NumericOutOfRange, "value out of range: underflow")
-	errNumericRange  = sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")
 )
 
 // arith holds the implementations of a binary operator for each numeric type.
@@ -314,3 +312,19 @@ func absU(x int64) uint64 {
 	}
 	return uint64(x)
 }
+
+// addOverflows reports whether x+y overflows int64.
+func addOverflows(x, y int64) bool {
+	s := x + y
+	return (x^s)&(y^s) < 0
+}
+
+// subOverflows reports whether x-y overflows int64.
+func subOverflows(x, y int64) bool {
+	s := x - y
+	return (x^y)&(x^s) < 0
+}
+
+var errDivZero = sqlerr.New(sqlerr.DivisionByZero, "division by zero")
+
+var errNumericRange = sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")

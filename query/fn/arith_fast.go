@@ -103,11 +103,9 @@ func (op arithOp) apply(x, y int64) int64 {
 func (op arithOp) overflows(x, y int64) bool {
 	switch op {
 	case opAdd:
-		s := x + y
-		return (x^s)&(y^s) < 0
+		return addOverflows(x, y)
 	case opSub:
-		s := x - y
-		return (x^y)&(x^s) < 0
+		return subOverflows(x, y)
 	}
 	return mulOverflows(x, y)
 }

@@ -11,8 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-func itoa(n int64) string { return strconv.FormatInt(n, 10) }
-
 // Describer is the part of Session that returns the definitions and sizes of catalog objects.
 type Describer interface {
 	// IndexDef returns the definition of an index; for column n > 0 the text
@@ -85,9 +83,10 @@ func registerCatalogInfo(r *registry) {
 			if name, ok := s.RoleName(uint32(c.i64(0, i))); ok {
 				return c.putStr(name)
 			}
-			return c.putStr("unknown (OID=" + itoa(c.i64(0, i)) + ")")
+			return c.putStr("unknown (OID=" + strconv.FormatInt(c.i64(0, i), 10) + ")")
 		})
 	})
+	r.set("pg_get_keywords() setof (word text, catcode char, barelabel bool, catdesc text, baredesc text)", keywordSet)
 	r.set("pg_timezone_names() setof (name text, abbrev text, utc_offset interval, is_dst bool) stable", timezoneNames)
 	r.set("pg_partition_ancestors(regclass) setof (relid regclass)", partitionAncestors)
 	r.set("pg_partition_tree(regclass) setof (relid regclass, parentrelid regclass, isleaf bool, level int4)", emptySet)

@@ -68,13 +68,6 @@ func registerAdministration(r *registry) {
 			return c.putI64(c.i64(0, i) + sign.by*n)
 		})
 	}
-	for _, op := range comparisons[:2] {
-		for _, other := range []string{"xid", "int4"} {
-			r.row(op.name+"(xid,"+other+") bool", func(c *call, i int) error {
-				return c.putBool((uint32(c.i64(0, i)) == uint32(c.args[1].Value(i).I)) == (op.op == opEQ))
-			})
-		}
-	}
 	r.row("pg_current_xact_id() xid8 stable", func(c *call, i int) error { return c.putI64(1) })
 	r.row("pg_notification_queue_usage() float8 stable", func(c *call, i int) error { return c.putF64(0) })
 	for _, sig := range []string{
@@ -83,9 +76,8 @@ func registerAdministration(r *registry) {
 		"pg_tablespace_databases(oid) setof (pg_tablespace_databases oid)",
 		"pg_sequence_parameters(oid) setof (start_value int8, minimum_value int8, maximum_value int8, increment int8, cycle_option bool, cache_size int8, data_type oid)",
 	} {
-		f := parseSig(sig)
+		f := r.set(sig, nil)
 		f.EvalSet = emptyOf(f.SetCols)
-		r.put(f)
 	}
 	r.row("oidvectortypes(oidvector) text stable", func(c *call, i int) error {
 		l := c.list(0, i)

@@ -302,3 +302,23 @@ func sameScale(a, b *column.Vector) (column.Decimal, bool) {
 	k, err := k.Rescale(first.Scale)
 	return k, err == nil && !k.IsWide()
 }
+
+// registerPatternOps registers the bytewise string comparisons ~<~, ~<=~, ~>~ and ~>=~.
+func registerPatternOps(r *registry) {
+	for _, c := range comparisons {
+		if c.op != opEQ && c.op != opNE {
+			r.vec("~"+c.name+"~(text,text) bool", compareEval(c.op))
+		}
+	}
+}
+
+// registerXIDCompare registers = and <> for transaction IDs.
+func registerXIDCompare(r *registry) {
+	for _, op := range comparisons[:2] {
+		for _, other := range []string{"xid", "int4"} {
+			r.row(op.name+"(xid,"+other+") bool", func(c *call, i int) error {
+				return c.putBool((uint32(c.i64(0, i)) == uint32(c.args[1].Value(i).I)) == (op.op == opEQ))
+			})
+		}
+	}
+}

@@ -145,7 +145,7 @@ func diffRow(c *call, i int) error {
 	if !finite(a) || !finite(b) {
 		return sqlerr.New(sqlerr.DatetimeOverflow, "cannot subtract infinite timestamps")
 	}
-	if opSub.overflows(a, b) {
+	if subOverflows(a, b) {
 		return errIntervalRange
 	}
 	d := a - b
@@ -234,7 +234,7 @@ func negInterval(iv column.Interval) (column.Interval, error) {
 
 func addIntervals(a, b column.Interval) (column.Interval, error) {
 	months, days := int64(a.Months)+int64(b.Months), int64(a.Days)+int64(b.Days)
-	if months != int64(int32(months)) || days != int64(int32(days)) || opAdd.overflows(a.Micros, b.Micros) {
+	if months != int64(int32(months)) || days != int64(int32(days)) || addOverflows(a.Micros, b.Micros) {
 		return a, errIntervalRange
 	}
 	return column.Interval{Months: int32(months), Days: int32(days), Micros: a.Micros + b.Micros}, nil
@@ -271,7 +271,10 @@ type wideInterval struct{ months, days, micros int64 }
 // narrow returns the interval, or an error if it is out of range.
 func (iv *wideInterval) narrow() (column.Interval, error) {
 	out := column.Interval{Months: int32(iv.months), Days: int32(iv.days), Micros: iv.micros}
-	return out, errIf(int64(out.Months) != iv.months || int64(out.Days) != iv.days, errIntervalRange)
+	if int64(out.Months) != iv.months || int64(out.Days) != iv.days {
+		return out, errIntervalRange
+	}
+	return out, nil
 }
 
 func justifyRow(justify func(*wideInterval)) rowFunc {
@@ -332,7 +335,7 @@ func intervalToField(c *call, i int) error {
 		step := int64(powersOfTen[6-min(max(c.i32(2, i), 0), 6)])
 		rest := iv.Micros % step
 		away := 2 * rest / step * step
-		if iv.Micros -= rest; opAdd.overflows(iv.Micros, away) {
+		if iv.Micros -= rest; addOverflows(iv.Micros, away) {
 			return errIntervalRange
 		}
 		iv.Micros += away

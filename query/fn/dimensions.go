@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -95,7 +96,7 @@ func CheckShape(l *column.Vector) error {
 func bounds(l *column.Vector, first int32) string {
 	var b strings.Builder
 	for _, n := range Lengths(l) {
-		b.WriteString("[" + itoa(int64(first)) + ":" + itoa(int64(first)+int64(n)-1) + "]")
+		b.WriteString("[" + strconv.FormatInt(int64(first), 10) + ":" + strconv.FormatInt(int64(first)+int64(n)-1, 10) + "]")
 	}
 	return b.String()
 }

@@ -49,7 +49,6 @@ func registerEncoding(r *registry) {
 		}
 		return c.putStr(s)
 	})
-	registerDegrees(r)
 }
 
 // unistr replaces \XXXX, \+XXXXXX, \uXXXX and \UXXXXXXXX by the characters they stand for.

@@ -112,13 +112,6 @@ func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
 	return true
 }
 
-func firstErr(err error, f func() error) error {
-	if err != nil {
-		return err
-	}
-	return f()
-}
-
 // fieldState describes a field of an infinite timestamp: stateNull, or ±1 for an infinity. It is 0
 // for an ordinary value.
 type fieldState int
@@ -143,7 +136,7 @@ func fieldReader(t schema.Type) fieldFunc {
 			x, scale := clockField(f, c.i64(1, i))
 			return x, scale, 0, nil
 		case schema.TypeTimeTZ:
-			local, east := timeTZOf(c.bytes(1, i))
+			local, east := TimeTZ(c.bytes(1, i))
 			x, scale := timestampField(f, local, east)
 			if f <= fieldHour {
 				x, scale = clockField(f, local) // handles 24:00

@@ -1,9 +1,9 @@
 package fn
 
 import (
-	"bytes"
 	"context"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,7 +98,7 @@ func FuzzLike(f *testing.F) {
 	f.Add("aab", "%a_")
 	f.Add("a%b", `a\%b`)
 	f.Fuzz(func(t *testing.T, s, pattern string) {
-		if len(s) > 30 || len(pattern) > 12 || bytes.ContainsRune([]byte(s+pattern), '\uFFFD') || !validText(s) || !validText(pattern) {
+		if len(s) > 30 || len(pattern) > 12 || strings.ContainsRune(s, '\uFFFD') || strings.ContainsRune(pattern, '\uFFFD') {
 			return
 		}
 		p, err := CompileLike(pattern, '\\', false)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -225,7 +226,7 @@ func (c *call) putGeo(k, i int, geography bool) error {
 // evalDistance implements st_distance. It has a fast path for the common case of a point column and
 // a constant point, which reads only the coordinates.
 func evalDistance(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
-	out.Reset(typeNames["float8"])
+	out.Reset(schema.Float64)
 	c := call{ctx: ctx, args: args, out: out}
 	if n > 1 && allConst(args) {
 		return evalConst(distanceFunc, distanceAt, &c, n, sel)

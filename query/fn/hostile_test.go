@@ -113,7 +113,7 @@ func concreteTypes(f *Func) (lists [][]schema.Type) {
 		counts = append(counts, len(f.Args)+1)
 	}
 	for _, n := range counts {
-		params, _ := stretch(overload{f.Args, f}, n)
+		params, _ := stretch(overload{args: f.Args, fn: f}, n)
 		for _, element := range polymorphicTypes {
 			types := slices.Clone(params)
 			for i, p := range params {

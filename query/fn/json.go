@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -15,11 +16,11 @@ import (
 // registerJSON registers the operators and functions on json and jsonb.
 func registerJSON(r *registry) {
 	for _, t := range []string{"json", "jsonb"} {
-		r.row("->("+t+",text) "+t, func(c *call, i int) error { return c.putJSON(jsonField(c.bytes(0, i), c.str(1, i))) })
-		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return c.putJSON(jsonElement(c.bytes(0, i), int(c.i32(1, i)))) })
-		r.row("->>("+t+",text) text", func(c *call, i int) error { return c.putJSONText(jsonField(c.bytes(0, i), c.str(1, i))) })
+		r.row("->("+t+",text) "+t, func(c *call, i int) error { return c.putJSON(jsontext.Field(c.bytes(0, i), c.str(1, i))) })
+		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return c.putJSON(jsontext.Element(c.bytes(0, i), int(c.i32(1, i)))) })
+		r.row("->>("+t+",text) text", func(c *call, i int) error { return c.putJSONText(jsontext.Field(c.bytes(0, i), c.str(1, i))) })
 		r.row("->>("+t+",int4) text", func(c *call, i int) error {
-			return c.putJSONText(jsonElement(c.bytes(0, i), int(c.i32(1, i))))
+			return c.putJSONText(jsontext.Element(c.bytes(0, i), int(c.i32(1, i))))
 		})
 		r.row("#>("+t+",text[]) "+t, func(c *call, i int) error { return c.putJSON(jsonPath(c.bytes(0, i), c.listTexts(1, i))) })
 		r.row("#>>("+t+",text[]) text", func(c *call, i int) error {
@@ -72,7 +73,7 @@ func (c *call) putJSONText(b []byte) error {
 	case b == nil || string(b) == "null":
 		return c.null()
 	case b[0] == '"':
-		return c.putBytes(unquoteJSON(b))
+		return c.putBytes(jsontext.Unquote(b))
 	}
 	return c.putBytes(b)
 }
@@ -119,13 +120,13 @@ func jsonPath(b []byte, path []string) []byte {
 		}
 		switch b[0] {
 		case '{':
-			b = jsonField(b, step)
+			b = jsontext.Field(b, step)
 		case '[':
 			n, err := strconv.Atoi(strings.TrimSpace(step))
 			if err != nil {
 				return nil
 			}
-			b = jsonElement(b, n)
+			b = jsontext.Element(b, n)
 		default:
 			return nil
 		}
@@ -135,7 +136,7 @@ func jsonPath(b []byte, path []string) []byte {
 
 func jsonArrayLength(c *call, i int) error {
 	n := int32(0)
-	if !eachItem(c.bytes(0, i), func([]byte) bool { n++; return true }) {
+	if !jsontext.EachItem(c.bytes(0, i), func([]byte) bool { n++; return true }) {
 		if jsonKind(c.bytes(0, i)) == "object" {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot get array length of a non-array")
 		}
@@ -307,19 +308,19 @@ func (c *call) anyContains(l []any, x any) (bool, error) {
 }
 
 func jsonHas(b []byte, key string) bool {
-	if jsonField(b, key) != nil {
+	if jsontext.Field(b, key) != nil {
 		return true
 	}
 	found := false
-	eachItem(b, func(v []byte) bool {
-		found = v[0] == '"' && string(unquoteJSON(v)) == key
+	jsontext.EachItem(b, func(v []byte) bool {
+		found = v[0] == '"' && string(jsontext.Unquote(v)) == key
 		return !found
 	})
 	if found {
 		return true
 	}
 	b = bytes.TrimSpace(b)
-	return len(b) > 0 && b[0] == '"' && string(unquoteJSON(b)) == key
+	return len(b) > 0 && b[0] == '"' && string(jsontext.Unquote(b)) == key
 }
 
 // jsonHasOf implements ?& (all) and ?| (any) in a single pass over the document.
@@ -334,13 +335,13 @@ func jsonHasOf(b []byte, keys []string, all bool) bool {
 		return len(wanted) > 0 && (all || len(wanted) == n)
 	}
 	b = bytes.TrimSpace(b)
-	text := func(v []byte) bool { return v[0] != '"' || more(unquoteJSON(v)) }
+	text := func(v []byte) bool { return v[0] != '"' || more(jsontext.Unquote(v)) }
 	switch {
 	case len(b) == 0 || n == 0:
 	case b[0] == '{':
-		eachMember(b, func(key, _ []byte) bool { return text(key) })
+		jsontext.EachMember(b, func(key, _ []byte) bool { return text(key) })
 	case b[0] == '[':
-		eachItem(b, text)
+		jsontext.EachItem(b, text)
 	default:
 		text(b)
 	}
@@ -353,7 +354,7 @@ func registerJSONSets(r *registry, t string) {
 	items := func(asText bool, out schema.Type) setFunc {
 		return func(_ *Context, args []column.Value) (*column.Batch, error) {
 			v := column.New(out, 0)
-			if !args[0].Null && !eachItem(args[0].B, func(b []byte) bool { appendItem(v, b, asText); return true }) {
+			if !args[0].Null && !jsontext.EachItem(args[0].B, func(b []byte) bool { appendItem(v, b, asText); return true }) {
 				return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot extract elements from %s", article(jsonKind(args[0].B)))
 			}
 			return oneColumn(v), nil
@@ -367,8 +368,8 @@ func registerJSONSets(r *registry, t string) {
 			if args[0].Null {
 				return &column.Batch{Cols: []*column.Vector{keys, vals}}, nil
 			}
-			ok := eachMember(args[0].B, func(k, b []byte) bool {
-				keys.AppendBytes(unquoteJSON(k))
+			ok := jsontext.EachMember(args[0].B, func(k, b []byte) bool {
+				keys.AppendBytes(jsontext.Unquote(k))
 				appendItem(vals, b, asText)
 				return true
 			})
@@ -408,7 +409,7 @@ func appendItem(v *column.Vector, b []byte, asText bool) {
 	case string(b) == "null":
 		v.AppendNull()
 	case b[0] == '"':
-		v.AppendBytes(unquoteJSON(b))
+		v.AppendBytes(jsontext.Unquote(b))
 	default:
 		v.AppendBytes(b)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -414,7 +415,7 @@ func registerJSONObject(r *registry) {
 			return c.putBytes(b)
 		}
 		out := []byte{'['}
-		eachItem(b, func(v []byte) bool {
+		jsontext.EachItem(b, func(v []byte) bool {
 			if len(out) > 1 {
 				out = append(out, ",\n "...)
 			}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -82,7 +83,7 @@ func recordRows(ctx *Context, b *column.Batch, cols []SetCol, base []column.Valu
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot call %s on %s", name, article(jsonKind(o)))
 		}
 		for i, c := range cols {
-			member := jsonField(o, c.Name)
+			member := jsontext.Field(o, c.Name)
 			if member == nil && base != nil {
 				b.Cols[i].Append(base[i])
 				continue
@@ -100,7 +101,7 @@ func recordRows(ctx *Context, b *column.Batch, cols []SetCol, base []column.Valu
 		return add(doc)
 	}
 	var failed error
-	if !eachItem(doc, func(o []byte) bool { failed = add(o); return failed == nil }) && failed == nil {
+	if !jsontext.EachItem(doc, func(o []byte) bool { failed = add(o); return failed == nil }) && failed == nil {
 		return sqlerr.New(sqlerr.InvalidParameter, "cannot call %s on %s", name, article(jsonKind(doc)))
 	}
 	return failed
@@ -119,7 +120,7 @@ func jsonAs(ctx *Context, b []byte, t schema.Type) (column.Value, error) {
 		}
 		list := column.New(t.Elem(), 0)
 		var failed error
-		eachItem(b, func(item []byte) bool {
+		jsontext.EachItem(b, func(item []byte) bool {
 			v, err := jsonAs(ctx, item, t.Elem())
 			failed = err
 			list.Append(v)
@@ -131,7 +132,22 @@ func jsonAs(ctx *Context, b []byte, t schema.Type) (column.Value, error) {
 	case t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB:
 		return ParseText(ctx, b, t)
 	case b[0] == '"':
-		b = unquoteJSON(b)
+		b = jsontext.Unquote(b)
 	}
 	return ParseText(ctx, b, t)
+}
+
+// registerJSONRecord registers the conversions between JSON and records.
+func registerJSONRecord(r *registry) {
+	toJSON := func(c *call, i int) error {
+		pretty := len(c.args) > 1 && c.bool(1, i)
+		return c.putBytes(appendRecordAsJSON(nil, c.ctx, c.bytes(0, i), pretty))
+	}
+	r.row("row_to_json(record) json stable", toJSON)
+	r.row("row_to_json(record,bool) json stable", toJSON)
+	// json_member(document, name, base) computes one column of json_populate_record: the named
+	// member, or base if it is missing.
+	for _, t := range []string{"json", "jsonb"} {
+		r.poly("json_member("+t+",text,any) stable null", func(args []schema.Type) schema.Type { return args[2] }, jsonMember)
+	}
 }

@@ -238,3 +238,15 @@ func log10(x float64) float64 {
 	}
 	return y
 }
+
+// registerPrefixOperators registers |/, ||/ and @ as aliases of sqrt, cbrt and abs.
+func registerPrefixOperators(r *registry) {
+	for _, f := range []struct{ op, name string }{{"|/", "sqrt"}, {"||/", "cbrt"}} {
+		for _, o := range r.base[f.name] {
+			if o.args[0] == mustType("float8") {
+				r.base[f.op] = append(r.base[f.op], o)
+			}
+		}
+	}
+	r.alias("abs", "@")
+}

@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"cmp"
 	"math"
 	"math/big"
 	"strconv"
@@ -141,7 +142,7 @@ func logNumeric(base, n column.Numeric) (column.Numeric, error) {
 	if base.IsNaN() || n.IsNaN() {
 		return column.Numeric{}, nil
 	}
-	if err := firstErr(checkLog(base), func() error { return checkLog(n) }); err != nil {
+	if err := cmp.Or(checkLog(base), checkLog(n)); err != nil {
 		return n, err
 	}
 	if base.IsSpecial() || n.IsSpecial() {

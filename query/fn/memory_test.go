@@ -180,7 +180,7 @@ func repeatsAnother(f *Func) bool {
 	case strings.HasSuffix(name, "mv") || strings.HasSuffix(name, "mvreverse"):
 		return name != "todatetimemv" && name != "uniquengramsmv"
 	}
-	return slices.Contains(f.Args, schema.Timestamp) || pinotFields[name] != 0 && name != "hour"
+	return slices.Contains(f.Args, schema.Timestamp) || IsPinotField(name) && name != "hour"
 }
 
 func argText(args []column.Value) string {

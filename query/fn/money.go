@@ -10,10 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-var (
-	errMoneyRange = sqlerr.New(sqlerr.NumericOutOfRange, "money out of range")
-	moneyType     = schema.Type{ID: schema.TypeMoney}
-)
+var errMoneyRange = sqlerr.New(sqlerr.NumericOutOfRange, "money out of range")
 
 // parseMoney parses $1,234.56, -$5 and (5.25), rounding to hundredths.
 func parseMoney(s string) (int64, error) {
@@ -128,3 +125,5 @@ func addExact(a, b int64) (sum int64, ok bool) {
 	sum = a + b
 	return sum, (sum > a) == (b > 0)
 }
+
+var moneyType = schema.Type{ID: schema.TypeMoney}

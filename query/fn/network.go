@@ -25,8 +25,8 @@ func appendInet(dst []byte, p netip.Prefix) []byte {
 	return append(dst, p.Addr().AsSlice()...)
 }
 
-// inetOf decodes a stored inet or cidr value. It returns the zero prefix if b is malformed.
-func inetOf(b []byte) netip.Prefix {
+// Inet decodes a stored inet or cidr value. It returns the zero prefix if b is malformed.
+func Inet(b []byte) netip.Prefix {
 	if len(b) != 10 && len(b) != 34 {
 		return netip.Prefix{}
 	}
@@ -34,9 +34,6 @@ func inetOf(b []byte) netip.Prefix {
 	addr, _ := netip.AddrFromSlice(b[size+2:])
 	return netip.PrefixFrom(addr, int(b[size+1]))
 }
-
-// Inet returns the address of a value of type inet or cidr with the bits of its network.
-func Inet(b []byte) netip.Prefix { return inetOf(b) }
 
 // parseInet parses an address with an optional prefix length. A cidr may omit trailing octets.
 func parseInet(s string, t schema.Type) ([]byte, error) {
@@ -89,14 +86,12 @@ func wholeIPv4(text string, bits *string, has *bool) string {
 // formatInet appends the text of an inet or cidr value. The prefix length is omitted for a single
 // inet host.
 func formatInet(dst []byte, t schema.Type, b []byte) []byte {
-	p := inetOf(b)
+	p := Inet(b)
 	if t.ID == schema.TypeInet && p.Bits() == p.Addr().BitLen() {
-		return append(dst, inetHost(p.Addr())...)
+		return append(dst, p.Addr().String()...)
 	}
-	return append(dst, inetHost(p.Addr())+"/"+strconv.Itoa(p.Bits())...)
+	return append(dst, p.Addr().String()+"/"+strconv.Itoa(p.Bits())...)
 }
-
-func inetHost(a netip.Addr) string { return a.String() }
 
 // parseMAC parses 6 or 8 bytes in any of the usual forms.
 func parseMAC(s string, t schema.Type) ([]byte, error) {
@@ -137,18 +132,18 @@ func formatMAC(dst, b []byte) []byte {
 
 // registerNetwork registers the functions and operators on addresses.
 func registerNetwork(r *registry) {
-	prefix := func(c *call, i int) netip.Prefix { return inetOf(c.bytes(0, i)) }
-	r.row("host(inet) text", func(c *call, i int) error { return c.putStr(inetHost(prefix(c, i).Addr())) })
+	prefix := func(c *call, i int) netip.Prefix { return Inet(c.bytes(0, i)) }
+	r.row("host(inet) text", func(c *call, i int) error { return c.putStr(prefix(c, i).Addr().String()) })
 	r.row("text(inet) text", func(c *call, i int) error {
 		p := prefix(c, i)
-		return c.putStr(inetHost(p.Addr()) + "/" + strconv.Itoa(p.Bits()))
+		return c.putStr(p.Addr().String() + "/" + strconv.Itoa(p.Bits()))
 	})
 	r.row("abbrev(inet) text", func(c *call, i int) error {
 		return c.putBytes(formatInet(nil, schema.Type{ID: schema.TypeInet}, c.bytes(0, i)))
 	})
 	r.row("abbrev(cidr) text", func(c *call, i int) error {
 		p := prefix(c, i)
-		text := inetHost(p.Addr())
+		text := p.Addr().String()
 		if p.Addr().Is4() {
 			text = strings.Join(strings.Split(text, ".")[:max((p.Bits()+7)/8, 1)], ".")
 		}
@@ -206,7 +201,7 @@ func registerNetwork(r *registry) {
 		eitherWayHolds bool
 	}{{"<<", false, true, false}, {"<<=", false, false, false}, {">>", true, true, false}, {">>=", true, false, false}, {"&&", false, false, true}} {
 		r.row(op.name+"(inet,inet) bool", func(c *call, i int) error {
-			a, b := inetOf(c.bytes(0, i)), inetOf(c.bytes(1, i))
+			a, b := Inet(c.bytes(0, i)), Inet(c.bytes(1, i))
 			if op.swap {
 				a, b = b, a
 			}
@@ -243,11 +238,11 @@ func registerInetArithmetic(r *registry) {
 		a, _ := netip.AddrFromSlice(b)
 		return c.putBytes(appendInet(nil, netip.PrefixFrom(a, p.Bits())))
 	}
-	r.row("+(inet,int8) inet", func(c *call, i int) error { return move(c, inetOf(c.bytes(0, i)), c.i64(1, i)) })
-	r.row("+(int8,inet) inet", func(c *call, i int) error { return move(c, inetOf(c.bytes(1, i)), c.i64(0, i)) })
-	r.row("-(inet,int8) inet", func(c *call, i int) error { return move(c, inetOf(c.bytes(0, i)), -c.i64(1, i)) })
+	r.row("+(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), c.i64(1, i)) })
+	r.row("+(int8,inet) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(1, i)), c.i64(0, i)) })
+	r.row("-(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), -c.i64(1, i)) })
 	r.row("-(inet,inet) int8", func(c *call, i int) error {
-		a, b := inetOf(c.bytes(0, i)).Addr().AsSlice(), inetOf(c.bytes(1, i)).Addr().AsSlice()
+		a, b := Inet(c.bytes(0, i)).Addr().AsSlice(), Inet(c.bytes(1, i)).Addr().AsSlice()
 		if len(a) != len(b) {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot subtract inet values of different sizes")
 		}
@@ -280,7 +275,7 @@ func registerInetBits(r *registry) {
 		f    func(a, b byte) byte
 	}{{"&", func(a, b byte) byte { return a & b }}, {"|", func(a, b byte) byte { return a | b }}} {
 		r.row(op.name+"(inet,inet) inet", func(c *call, i int) error {
-			p, q := inetOf(c.bytes(0, i)), inetOf(c.bytes(1, i))
+			p, q := Inet(c.bytes(0, i)), Inet(c.bytes(1, i))
 			a, b := p.Addr().AsSlice(), q.Addr().AsSlice()
 			if len(a) != len(b) {
 				return sqlerr.New(sqlerr.InvalidParameter, "cannot combine inet values of different sizes")
@@ -292,7 +287,7 @@ func registerInetBits(r *registry) {
 		})
 	}
 	r.row("~(inet) inet", func(c *call, i int) error {
-		p := inetOf(c.bytes(0, i))
+		p := Inet(c.bytes(0, i))
 		a := p.Addr().AsSlice()
 		for k := range a {
 			a[k] = ^a[k]
@@ -304,7 +299,7 @@ func registerInetBits(r *registry) {
 // castToNetwork converts inet to cidr by clearing the host bits.
 func castToNetwork(c *castArgs) error {
 	return c.each(func(i int) error {
-		c.out.AppendBytes(appendInet(nil, inetOf(c.v.Bytes(i)).Masked()))
+		c.out.AppendBytes(appendInet(nil, Inet(c.v.Bytes(i)).Masked()))
 		return nil
 	})
 }

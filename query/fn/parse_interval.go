@@ -86,14 +86,18 @@ func (p *intervalParser) result() (column.Interval, error) {
 	if p.overflow || slices.ContainsFunc([]int64{p.years, p.months, p.days}, func(n int64) bool { return n != int64(int32(n)) }) {
 		return column.Interval{}, sqlerr.New(codeIntervalOverflow, "interval field value out of range: %q", p.text)
 	}
-	iv := wideInterval{12*p.years + p.months, p.days, p.micros}
-	return iv.narrow()
+	months := 12*p.years + p.months
+	iv := column.Interval{Months: int32(months), Days: int32(p.days), Micros: p.micros}
+	if int64(iv.Months) != months {
+		return iv, errIntervalRange
+	}
+	return iv, nil
 }
 
 // accumulate adds n × scale to a field.
 func (p *intervalParser) accumulate(field *int64, n, scale int64) {
 	product := n * scale
-	p.overflow = p.overflow || product/scale != n || opAdd.overflows(*field, product)
+	p.overflow = p.overflow || product/scale != n || addOverflows(*field, product)
 	*field += product
 }
 

@@ -38,19 +38,19 @@ func registerPinot(r *registry) {
 
 // pinotVec registers a vectorized function of the Pinot dialect under one or more names.
 func (r *registry) pinotVec(sig string, eval evalFunc, others ...string) *Func {
-	fn := parseSig(sig)
-	fn.Eval = eval
-	for _, name := range append(others, fn.Name) {
-		r.inPinot(name, fn)
+	def := parseSig(sig)
+	def.Eval = eval
+	for _, name := range append(others, def.Name) {
+		r.inPinot(name, def)
 	}
-	return fn
+	return def
 }
 
 // pinotRow is pinotVec for a function that is computed row by row.
 func (r *registry) pinotRow(sig string, f rowFunc, others ...string) *Func {
-	fn := r.pinotVec(sig, nil, others...)
-	fn.Eval = rowwise(fn, f)
-	return fn
+	def := r.pinotVec(sig, nil, others...)
+	def.Eval = rowwise(def, f)
+	return def
 }
 
 // optional returns the signatures of a function whose last arguments may be left out.
@@ -69,7 +69,7 @@ func registerPinotBool(r *registry) {
 		list := r.base[op]
 		for _, o := range list {
 			if len(o.args) == 2 && o.args[0] == schema.Bool && o.args[1] == schema.Bool {
-				list = append(slices.Clone(list), overload{[]schema.Type{schema.Bool, schema.Int32}, o.fn}, overload{[]schema.Type{schema.Int32, schema.Bool}, o.fn})
+				list = append(slices.Clone(list), overload{args: []schema.Type{schema.Bool, schema.Int32}, fn: o.fn}, overload{args: []schema.Type{schema.Int32, schema.Bool}, fn: o.fn})
 				break
 			}
 		}
@@ -165,9 +165,9 @@ func sized[T fixed](out *column.Vector, t schema.Type, n int) []T {
 
 // unary registers a vectorized one-argument function that cannot fail.
 func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
-	fn := r.pinotVec(sig, nil, others...)
-	fn.Eval = func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-		a, sa, dst := slice[A](args[0]), step(args[0]), sized[R](out, fn.Ret, n)
+	def := r.pinotVec(sig, nil, others...)
+	def.Eval = func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+		a, sa, dst := slice[A](args[0]), step(args[0]), sized[R](out, def.Ret, n)
 		for i := range dst {
 			dst[i] = f(a[i*sa])
 		}
@@ -177,7 +177,8 @@ func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
 
 // dyadic registers a vectorized two-argument function that cannot fail.
 func dyadic[A, B, R fixed](r *registry, sig string, f func(A, B) R, others ...string) {
-	r.pinotVec(sig, dyadicEval(parseSig(sig).Ret, f), others...)
+	def := r.pinotVec(sig, nil, others...)
+	def.Eval = dyadicEval(def.Ret, f)
 }
 
 func dyadicEval[A, B, R fixed](ret schema.Type, f func(A, B) R) evalFunc {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -120,13 +121,13 @@ func registerJSONPaths(r *registry, doc string) {
 		}
 		t := InternalName(missing.Type)
 		for _, sig := range optional(name, doc+",text", t+" null", t) {
-			fn := r.pinotRow(sig, f)
-			if name == "jsonpathstring" && len(fn.Args) == 2 {
-				fn.Eval = stringsAtPath(fn.Eval)
-				r.inPinot("jsonpath", fn)
+			def := r.pinotRow(sig, f)
+			if name == "jsonpathstring" && len(def.Args) == 2 {
+				def.Eval = stringsAtPath(def.Eval)
+				r.inPinot("jsonpath", def)
 			}
 			for _, variant := range pinotVariants {
-				r.inPinot(name+variant, fn)
+				r.inPinot(name+variant, def)
 			}
 		}
 	}
@@ -164,7 +165,7 @@ func stringsAtPath(byRow evalFunc) evalFunc {
 			case len(v) == 0 || string(v) == "null":
 				out.AppendNull()
 			case v[0] == '"':
-				out.AppendBytes(unquoteJSON(v))
+				out.AppendBytes(jsontext.Unquote(v))
 			default:
 				appendCompact(out, v)
 			}
@@ -261,7 +262,7 @@ func extractArrayOr(missing func(*call) error) rowFunc {
 			return err == nil
 		}
 		if v[0] == '[' {
-			eachItem(v, add)
+			jsontext.EachItem(v, add)
 		} else {
 			add(v)
 		}
@@ -281,10 +282,10 @@ func appendJSONAs(ctx *Context, dst *column.Vector, v []byte) error {
 		appendCompact(dst, v)
 		return nil
 	case t == schema.Text:
-		dst.AppendBytes(unquoteJSON(v))
+		dst.AppendBytes(jsontext.Unquote(v))
 		return nil
 	case v[0] == '"':
-		text = unquoteJSON(v)
+		text = jsontext.Unquote(v)
 	case t.IsNumeric() && string(v) == "true":
 		text = []byte("1")
 	case t.IsNumeric() && string(v) == "false":
@@ -397,12 +398,12 @@ func keyValuesToMap(c *call, i int) error {
 	}
 	text := func(v []byte) string {
 		if len(v) > 0 && v[0] == '"' {
-			v = unquoteJSON(v)
+			v = jsontext.Unquote(v)
 		}
 		return string(v)
 	}
 	m := map[string]string{}
-	eachItem(doc, func(item []byte) bool {
+	jsontext.EachItem(doc, func(item []byte) bool {
 		if k := jsonPath(item, []string{key}); k != nil {
 			m[text(k)] = text(jsonPath(item, []string{value}))
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -239,9 +240,9 @@ func eachChild(v []byte, f func(key []byte, at int, child []byte)) {
 	switch {
 	case len(v) == 0:
 	case v[0] == '{':
-		eachMember(v, func(key, child []byte) bool { f(key, -1, child); return true })
+		jsontext.EachMember(v, func(key, child []byte) bool { f(key, -1, child); return true })
 	case v[0] == '[':
-		eachItem(v, func(child []byte) bool { f(nil, at, child); at++; return true })
+		jsontext.EachItem(v, func(child []byte) bool { f(nil, at, child); at++; return true })
 	}
 }
 
@@ -275,7 +276,7 @@ func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 			want += n
 		}
 		if v[0] == '[' && want >= 0 && want < n {
-			w.walk(steps[1:], jsonElement(v, want), w.below(place, nil, want), depth+1)
+			w.walk(steps[1:], jsontext.Element(v, want), w.below(place, nil, want), depth+1)
 		}
 	}
 	eachChild(v, func(key []byte, at int, child []byte) {
@@ -294,7 +295,7 @@ func (w *pathWalk) add(v []byte, place string) {
 		*w.places = append(*w.places, "$"+place)
 		size = len(*w.places) * (len(place) + 16)
 	}
-	if int64(size) > max(smallBytes, w.c.taken) {
+	if int64(size) > max(smallBytes, w.c.Reserved()) {
 		w.err = w.c.work(2 * size)
 	}
 	if w.places == nil && w.err == nil {
@@ -308,7 +309,7 @@ func (w *pathWalk) below(place string, key []byte, at int) string {
 	case w.places == nil:
 		return ""
 	case at < 0:
-		return place + "['" + string(unquoteJSON(key)) + "']"
+		return place + "['" + string(jsontext.Unquote(key)) + "']"
 	}
 	return place + "[" + strconv.Itoa(at) + "]"
 }
@@ -327,7 +328,7 @@ func (s *pathStep) takes(c *call, key []byte, at, n int, child []byte) bool {
 	case s.anyOf != nil:
 		return s.passes(c, child)
 	}
-	return s.all || at < 0 && s.names != nil && string(unquoteJSON(key)) == s.names[0]
+	return s.all || at < 0 && s.names != nil && string(jsontext.Unquote(key)) == s.names[0]
 }
 
 func (s *pathStep) passes(c *call, v []byte) bool {
@@ -348,7 +349,7 @@ func (t *pathTest) holds(c *call, v []byte) bool {
 	case err == nil && other == nil:
 		order = cmp.Compare(x, y)
 	case v[0] == '"' && t.literal[0] == '"':
-		order = bytes.Compare(unquoteJSON(v), t.literal[1:])
+		order = bytes.Compare(jsontext.Unquote(v), t.literal[1:])
 	default:
 		comparable = bytes.Equal(v, t.literal)
 	}

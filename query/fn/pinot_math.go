@@ -144,7 +144,7 @@ func registerPinotModulo(r *registry) {
 // wholeToo routes (INT, INT) calls to the LONG overload f. Resolution would otherwise prefer
 // DOUBLE.
 func (r *registry) wholeToo(f *Func) {
-	r.pinot[f.Name] = append(r.pinot[f.Name], overload{[]schema.Type{schema.Int32, schema.Int32}, f})
+	r.pinot[f.Name] = append(r.pinot[f.Name], overload{args: []schema.Type{schema.Int32, schema.Int32}, fn: f})
 }
 
 func registerPinotBits(r *registry) {

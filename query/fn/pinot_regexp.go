@@ -22,7 +22,7 @@ func (c *call) pinotRegexp(i int) (*regex.Regexp, error) {
 		if len(c.args) > 5 && c.str(5, i) == "i" {
 			flags = "i"
 		}
-		return compileRegexp(c.str(1, i), flags)
+		return CompileRegexp(c.str(1, i), flags)
 	}, 1, 5)
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // eachPinotFunc calls f with each function of the Pinot dialect once, and the types that it takes.
-func eachPinotFunc(f func(fn *Func, args []schema.Type)) {
+func eachPinotFunc(f func(def *Func, args []schema.Type)) {
 	seen := map[*Func]bool{}
 	for _, list := range std().pinot {
 		for _, o := range list {
@@ -38,9 +38,9 @@ func eachPinotFunc(f func(fn *Func, args []schema.Type)) {
 // A fragment identifies a function by name and argument types. A function that does not resolve to
 // itself could not be pushed down to servers.
 func TestPinotFunctionsAreFoundByServers(t *testing.T) {
-	eachPinotFunc(func(fn *Func, args []schema.Type) {
-		if found, castTo, err := Resolve(fn.Name, args, Pinot); err != nil || found != fn || !slices.Equal(castTo, args) {
-			t.Errorf("%s: %v", signature(fn.Name, args), err)
+	eachPinotFunc(func(def *Func, args []schema.Type) {
+		if found, castTo, err := Resolve(def.Name, args, Pinot); err != nil || found != def || !slices.Equal(castTo, args) {
+			t.Errorf("%s: %v", signature(def.Name, args), err)
 		}
 	})
 }
@@ -78,8 +78,8 @@ func pinotSample(t schema.Type, k int) column.Value {
 func TestPinotFunctionsByVector(t *testing.T) {
 	const rows = 6
 	ctx := &Context{Context: context.Background(), Dialect: Pinot}
-	eachPinotFunc(func(fn *Func, types []schema.Type) {
-		for round := 0; round < testutil.Scale(4, 2*len(pinotTexts)) && fn.Volatility != Volatile && len(types) > 0; round++ {
+	eachPinotFunc(func(def *Func, types []schema.Type) {
+		for round := 0; round < testutil.Scale(4, 2*len(pinotTexts)) && def.Volatility != Volatile && len(types) > 0; round++ {
 			args := make([]*column.Vector, len(types))
 			for k, typ := range types {
 				if args[k] = column.NewConst(pinotSample(typ, round/2+k), rows); k == round%len(types) {
@@ -96,19 +96,19 @@ func TestPinotFunctionsByVector(t *testing.T) {
 				for _, a := range args {
 					row = append(row, column.NewConst(a.Value(i), 1))
 				}
-				if fn.Eval(ctx, row, 1, nil, &out) == nil {
+				if def.Eval(ctx, row, 1, nil, &out) == nil {
 					sel.Set(i)
 					want[i] = shown(ctx, &out, 0)
 				}
 			}
-			if err := fn.Eval(ctx, args, rows, sel, &out); fn.Name == "idsetof" && errors.Is(err, ErrWide) {
+			if err := def.Eval(ctx, args, rows, sel, &out); def.Name == "idsetof" && errors.Is(err, ErrWide) {
 				return // its Bloom filters have megabytes
 			} else if err != nil || out.N != rows {
-				t.Fatalf("%s, round %d: %d rows, %v", signature(fn.Name, types), round, out.N, err)
+				t.Fatalf("%s, round %d: %d rows, %v", signature(def.Name, types), round, out.N, err)
 			}
 			for i := range rows {
 				if sel.Get(i) && shown(ctx, &out, i) != want[i] {
-					t.Fatalf("%s, round %d: row %d is %s, alone %s", signature(fn.Name, types), round, i, shown(ctx, &out, i), want[i])
+					t.Fatalf("%s, round %d: row %d is %s, alone %s", signature(def.Name, types), round, i, shown(ctx, &out, i), want[i])
 				}
 			}
 		}
@@ -126,16 +126,16 @@ func TestPinotLoops(t *testing.T) {
 			types = append(types, a.Type)
 		}
 		var all, one column.Vector
-		fn, _, err := Resolve(name, types, Pinot)
+		def, _, err := Resolve(name, types, Pinot)
 		if err == nil {
-			err = fn.Eval(ctx, args, args[0].N, nil, &all)
+			err = def.Eval(ctx, args, args[0].N, nil, &all)
 		}
 		for i := 0; err == nil && i < args[0].N; i++ {
 			var row []*column.Vector
 			for _, a := range args {
 				row = append(row, column.NewConst(a.Value(i), 1))
 			}
-			if err = fn.Eval(ctx, row, 1, nil, &one); err == nil && shown(ctx, &all, i) != shown(ctx, &one, 0) {
+			if err = def.Eval(ctx, row, 1, nil, &one); err == nil && shown(ctx, &all, i) != shown(ctx, &one, 0) {
 				t.Fatalf("%s: row %d is %s, alone %s", name, i, shown(ctx, &all, i), shown(ctx, &one, 0))
 			}
 		}
@@ -145,7 +145,7 @@ func TestPinotLoops(t *testing.T) {
 	}
 	times := column.New(schema.Int64, 0)
 	for i := range int64(1200) {
-		times.Append(column.IntValue(schema.Int64, (i-300)*(msDay-1)*(1-i%50/49*9)))
+		times.Append(column.IntValue(schema.Int64, (i-300)*(usDay/1000-1)*(1-i%50/49*9)))
 	}
 	for _, unit := range []string{"hour", "month", "quarter", "year"} {
 		for _, n := range []int64{1, -13} {
@@ -174,9 +174,9 @@ func FuzzPinotTexts(f *testing.F) {
 	f.Add(`{"type":"Feature","geometry":{"type":"MultiPoint","coordinates":[[1,2]]}}`, "(.)")
 	f.Add("AgMDAAAazJMBAAAAAAAAAF8QMpCXB8wn", "AQMDAAAezJM=")
 	var readers []*Func
-	eachPinotFunc(func(fn *Func, args []schema.Type) {
+	eachPinotFunc(func(def *Func, args []schema.Type) {
 		if len(args) > 0 && len(args) < 3 && !slices.ContainsFunc(args, func(t schema.Type) bool { return t != schema.Text }) {
-			readers = append(readers, fn)
+			readers = append(readers, def)
 		}
 	})
 	f.Fuzz(func(t *testing.T, first, second string) {
@@ -184,11 +184,11 @@ func FuzzPinotTexts(f *testing.F) {
 			return
 		}
 		args := []*column.Vector{texts(first), texts(second)}
-		for _, fn := range readers {
+		for _, def := range readers {
 			var out column.Vector
-			err := fn.Eval(&Context{Context: context.Background()}, args[:len(fn.Args)], 1, nil, &out)
+			err := def.Eval(&Context{Context: context.Background()}, args[:len(def.Args)], 1, nil, &out)
 			if err == nil && (out.N != 1 || out.Type == schema.Text && !validText(string(out.Bytes(0)))) {
-				t.Errorf("%s gives %d rows: %q", fn.Name, out.N, out.Data)
+				t.Errorf("%s gives %d rows: %q", def.Name, out.N, out.Data)
 			}
 		}
 	})
@@ -215,10 +215,10 @@ func BenchmarkPinotTwins(b *testing.B) {
 			for _, a := range args {
 				types = append(types, a.Type)
 			}
-			fn, _, err := Resolve(name, types, d)
+			def, _, err := Resolve(name, types, d)
 			ctx, out := &Context{Context: context.Background(), Dialect: d}, &column.Vector{}
 			for err == nil && b.Loop() {
-				err = fn.Eval(ctx, args, n, nil, out)
+				err = def.Eval(ctx, args, n, nil, out)
 			}
 			if err != nil {
 				b.Fatal(err)

@@ -62,14 +62,14 @@ func (c *call) putRepeated(b, between []byte, n int) error {
 
 // pinotPart registers a function that returns a substring of its first argument.
 func (r *registry) pinotPart(sig string, part func(c *call, i int, b []byte) []byte, others ...string) {
-	fn := r.pinotRow(sig, func(c *call, i int) error { return c.putBytes(part(c, i, c.bytes(0, i))) }, others...)
-	byRow := fn.Eval
+	def := r.pinotRow(sig, func(c *call, i int) error { return c.putBytes(part(c, i, c.bytes(0, i))) }, others...)
+	byRow := def.Eval
 	// A substring cannot fail or outgrow its input, so the fast path needs no per-row checks.
-	fn.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+	def.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if !onlyVaries(args, 0) || sel != nil || heavy(args) == 1 {
 			return byRow(ctx, args, n, sel, out)
 		}
-		out.Reset(fn.Ret)
+		out.Reset(def.Ret)
 		c, v := &call{ctx: ctx, args: args}, args[0]
 		for i := range n {
 			out.Data = append(out.Data, part(c, 0, v.Data[v.Offsets[i]:v.Offsets[i+1]])...)

@@ -60,24 +60,24 @@ type timeStep func(c *call, i int) (func(ms int64) int64, error)
 // timeFunc registers an integer function of the time in argument k. If the other arguments are
 // constant, they are parsed once per batch.
 func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...string) *Func {
-	fn := r.pinotVec(sig, nil, others...)
-	fn.Eval = rowwise(fn, func(c *call, i int) error {
+	def := r.pinotVec(sig, nil, others...)
+	def.Eval = rowwise(def, func(c *call, i int) error {
 		f, err := prepare(c, i)
 		switch {
 		case err != nil:
 			return err
-		case fn.Ret == schema.Int32:
+		case def.Ret == schema.Int32:
 			return c.putI32(int32(f(c.millisAt(k, i))))
 		}
 		return c.putI64(f(c.millisAt(k, i)))
 	})
-	fn.Eval = timeLoop(fn, k, prepare)
-	return fn
+	def.Eval = timeLoop(def, k, prepare)
+	return def
 }
 
 // timeLoop wraps a function's Eval with a fast path for batches in which only argument k varies.
-func timeLoop(fn *Func, k int, prepare timeStep) evalFunc {
-	byRow := fn.Eval
+func timeLoop(def *Func, k int, prepare timeStep) evalFunc {
+	byRow := def.Eval
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if !onlyVaries(args, k) {
 			return byRow(ctx, args, n, sel, out)
@@ -86,10 +86,10 @@ func timeLoop(fn *Func, k int, prepare timeStep) evalFunc {
 		switch {
 		case err != nil:
 			return byRow(ctx, args, n, sel, out) // raises the error only if a row is live
-		case fn.Ret == schema.Int32:
-			mapMillis(sized[int32](out, fn.Ret, n), args[k], f)
+		case def.Ret == schema.Int32:
+			mapMillis(sized[int32](out, def.Ret, n), args[k], f)
 		default:
-			mapMillis(sized[int64](out, fn.Ret, n), args[k], f)
+			mapMillis(sized[int64](out, def.Ret, n), args[k], f)
 		}
 		return nil
 	}
@@ -244,11 +244,11 @@ func registerPinotTrunc(r *registry) {
 
 // inOneLoop adds a fast path for batches in which only the time in argument k varies. loop converts
 // the milliseconds in place, or returns false to fall back.
-func inOneLoop(fn *Func, k int, loop func(c *call, times []int64) bool) {
-	otherwise := fn.Eval
-	fn.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+func inOneLoop(def *Func, k int, loop func(c *call, times []int64) bool) {
+	otherwise := def.Eval
+	def.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if onlyVaries(args, k) {
-			times := sized[int64](out, fn.Ret, n)
+			times := sized[int64](out, def.Ret, n)
 			if copy(times, args[k].Int64s); isTimestamp(args[k].Type) {
 				for i, us := range times {
 					times[i] = floorDiv(us, 1000)
@@ -527,9 +527,9 @@ func registerPinotTimeLists(r *registry) {
 func (r *registry) overElements(name, single string, k int) {
 	for _, o := range r.pinot[single] {
 		at := (k + len(o.args)) % len(o.args)
-		fn := &Func{Name: name, Args: slices.Clone(o.args), Ret: o.fn.Ret.AsList(), Volatility: o.fn.Volatility}
-		fn.Args[at] = fn.Args[at].AsList()
-		fn.Eval = rowwise(fn, func(c *call, i int) error {
+		def := &Func{Name: name, Args: slices.Clone(o.args), Ret: o.fn.Ret.AsList(), Volatility: o.fn.Volatility}
+		def.Args[at] = def.Args[at].AsList()
+		def.Eval = rowwise(def, func(c *call, i int) error {
 			e, ok := c.memo.(*elementCall)
 			if !ok {
 				e = &elementCall{views: make([]column.Vector, len(c.args)), args: make([]*column.Vector, len(c.args))}
@@ -537,7 +537,7 @@ func (r *registry) overElements(name, single string, k int) {
 			}
 			return e.row(c, i, o.fn, at)
 		})
-		r.inPinot(name, fn)
+		r.inPinot(name, def)
 	}
 }
 

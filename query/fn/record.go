@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// registerRecord registers the record constructors and row_to_json. row(names, fields…)
+// registerRecord registers the record constructors. row(names, fields…)
 // implements ROW(…) and whole-row references. whole_row is the variant for the nullable side of
 // an outer join, and returns NULL if all fields are NULL.
 func registerRecord(r *registry) {
@@ -24,12 +24,6 @@ func registerRecord(r *registry) {
 		}
 		return c.null()
 	})
-	toJSON := func(c *call, i int) error {
-		pretty := len(c.args) > 1 && c.bool(1, i)
-		return c.putBytes(appendRecordAsJSON(nil, c.ctx, c.bytes(0, i), pretty))
-	}
-	r.row("row_to_json(record) json stable", toJSON)
-	r.row("row_to_json(record,bool) json stable", toJSON)
 }
 
 // putRecord appends the row of arguments 1…, named by argument 0.

@@ -3,7 +3,7 @@ package fn
 import (
 	"bytes"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -82,11 +82,6 @@ func registerRecordText(r *registry) {
 		}
 		return c.putBytes(fields[at])
 	})
-	// json_member(document, name, base) computes one column of json_populate_record: the named
-	// member, or base if it is missing.
-	for _, t := range []string{"json", "jsonb"} {
-		r.poly("json_member("+t+",text,any) stable null", func(args []schema.Type) schema.Type { return args[2] }, jsonMember)
-	}
 }
 
 func jsonMember(c *call, i int) error {
@@ -95,7 +90,7 @@ func jsonMember(c *call, i int) error {
 		if kind := jsonKind(c.bytes(0, i)); kind != "object" {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot call populate_composite on %s", article(kind))
 		}
-		b = jsonField(c.bytes(0, i), c.str(1, i))
+		b = jsontext.Field(c.bytes(0, i), c.str(1, i))
 	}
 	if b == nil {
 		c.out.AppendFrom(c.args[2], i)

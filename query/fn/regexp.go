@@ -21,10 +21,6 @@ var regexps struct {
 // CompileRegexp compiles PostgreSQL's (ARE) pattern; flags are those of regexp
 // functions.
 func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
-	return compileRegexp(pattern, flags)
-}
-
-func compileRegexp(pattern, flags string) (*regex.Regexp, error) {
 	key := flags + "\x00" + pattern
 	regexps.Lock()
 	re := regexps.m[key]
@@ -52,7 +48,7 @@ func registerRegexp(r *registry) {
 		not         bool
 	}{{"~", "", false}, {"!~", "", true}, {"~*", "i", false}, {"!~*", "i", true}} {
 		f := func(c *call, i int) error {
-			re, err := memoize(c, func() (*regex.Regexp, error) { return compileRegexp(c.str(1, i), op.flags) }, 1)
+			re, err := memoize(c, func() (*regex.Regexp, error) { return CompileRegexp(c.str(1, i), op.flags) }, 1)
 			if err != nil {
 				return err
 			}
@@ -94,11 +90,11 @@ func (c *call) regexp(i, k int, name string) (re *regex.Regexp, global bool, err
 	if k >= len(c.args) {
 		from = from[:1]
 	}
-	f, err := memoize(c, func() (flaggedRegexp, error) { return c.compileRegexp(i, k, name) }, from...)
+	f, err := memoize(c, func() (flaggedRegexp, error) { return c.compileRegexpArg(i, k, name) }, from...)
 	return f.Regexp, f.global, err
 }
 
-func (c *call) compileRegexp(i, k int, name string) (f flaggedRegexp, err error) {
+func (c *call) compileRegexpArg(i, k int, name string) (f flaggedRegexp, err error) {
 	flags := ""
 	if k < len(c.args) {
 		flags = c.str(k, i)
@@ -112,7 +108,7 @@ func (c *call) compileRegexp(i, k int, name string) (f flaggedRegexp, err error)
 		}
 		return f, err
 	}
-	f.Regexp, err = compileRegexp(c.str(1, i), flags)
+	f.Regexp, err = CompileRegexp(c.str(1, i), flags)
 	return f, err
 }
 
@@ -310,7 +306,7 @@ func similarSubstring(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	re, err := compileRegexp(text, "")
+	re, err := CompileRegexp(text, "")
 	if err != nil {
 		return err
 	}
@@ -325,7 +321,7 @@ func setRegexp(args []column.Value) (re *regex.Regexp, global bool, err error) {
 		global = strings.Contains(flags, "g")
 		flags = strings.ReplaceAll(flags, "g", "")
 	}
-	re, err = compileRegexp(string(args[1].B), flags)
+	re, err = CompileRegexp(string(args[1].B), flags)
 	return re, global, err
 }
 

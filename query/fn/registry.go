@@ -43,7 +43,7 @@ var typeNames = map[string]schema.Type{
 	"xid": {ID: schema.TypeXID}, "cid": {ID: schema.TypeCID}, "xid8": {ID: schema.TypeXID8}, "pg_lsn": {ID: schema.TypePGLSN},
 	"tid": {ID: schema.TypeTID}, "aclitem": {ID: schema.TypeACLItem}, "pg_node_tree": {ID: schema.TypePGNodeTree},
 	"cstring": {ID: schema.TypeCString}, "refcursor": {ID: schema.TypeRefcursor}, "jsonpath": {ID: schema.TypeJSONPath},
-	"timetz": {ID: schema.TypeTimeTZ}, "money": moneyType, "bit": {ID: schema.TypeBit}, "varbit": {ID: schema.TypeVarbit}, "inet": {ID: schema.TypeInet},
+	"timetz": {ID: schema.TypeTimeTZ}, "money": {ID: schema.TypeMoney}, "bit": {ID: schema.TypeBit}, "varbit": {ID: schema.TypeVarbit}, "inet": {ID: schema.TypeInet},
 	"cidr": {ID: schema.TypeCIDR}, "macaddr": {ID: schema.TypeMacaddr}, "macaddr8": {ID: schema.TypeMacaddr8},
 	"void": {ID: schema.TypeVoid}, "record": {ID: schema.TypeRecord}, "unknown": schema.Unknown,
 	"any": anyType, "anynonarray": anyNonArray, "anyelement": anyElement, "anyarray": anyArray,
@@ -75,14 +75,35 @@ type registry struct {
 	spelled map[string]string
 }
 
+// NewRegistry returns an empty registry.
+func NewRegistry() *registry {
+	return &registry{base: map[string][]overload{}, pinot: map[string][]overload{}}
+}
+
+// families lists every function family. The order is significant: overloads of one name are kept
+// in registration order, which breaks ties in resolution and is visible in the catalog.
+var families = []func(*registry){
+	familyCmp,
+	familyMath,
+	familyText,
+	registerCastFuncs,
+	familyTime,
+	registerToChar,
+	familyArray,
+	familyJSON,
+	registerVectors,
+	registerGeo,
+	registerNetwork,
+	familyBinary,
+	registerMoney,
+	familySys,
+	registerPinot, // last, because it reuses overloads of the other families
+}
+
+// std returns the complete registry, which is built on first use and never modified.
 var std = sync.OnceValue(func() *registry {
-	r := &registry{base: map[string][]overload{}, pinot: map[string][]overload{}}
-	for _, family := range []func(*registry){
-		registerCompare, registerArith, registerNumericMath, registerMath, registerText,
-		registerTextMore, registerHashText, registerLike, registerRegexp, registerFormat, registerCastFuncs,
-		registerDateTime, registerTimeBucket, registerDateArith, registerDateMake, registerToChar, registerConditional,
-		registerArray, registerJSON, registerJSONChange, registerJSONPath, registerJSONMatch, registerJSONOrder, registerTextMatch, registerVectors, registerGeo, registerSets, registerRecord, registerRecordText, registerNetwork, registerBitStrings, registerMoney, registerEncoding, registerBytea, registerDivisors, registerUnicode, registerTimePrecision, registerRecordCompare, registerRowID, registerAdministration, registerSession, registerHistory, registerCatalogInfo, registerPinot,
-	} {
+	r := NewRegistry()
+	for _, family := range families {
 		family(r)
 	}
 	return r
@@ -257,4 +278,78 @@ func (r *registry) inPinot(name string, fns ...*Func) {
 	for _, f := range fns {
 		r.pinot[name] = append(r.pinot[name], overload{args: f.Args, fn: f})
 	}
+}
+
+// familyCmp adds the functions of this package to r.
+func familyCmp(r *registry) {
+	registerCompare(r)
+	registerRecordCompare(r)
+	registerXIDCompare(r)
+	registerPatternOps(r)
+	registerConditional(r)
+}
+
+// familyMath adds the functions of this package to r.
+func familyMath(r *registry) {
+	registerArith(r)
+	registerNumericMath(r)
+	registerMath(r)
+	registerDegrees(r)
+	registerDivisors(r)
+	registerPrefixOperators(r)
+}
+
+// familyText adds the functions of this package to r.
+func familyText(r *registry) {
+	registerText(r)
+	registerTextMore(r)
+	registerHashText(r)
+	registerLike(r)
+	registerRegexp(r)
+	registerFormat(r)
+	registerTextMatch(r)
+	registerEncoding(r)
+	registerUnicode(r)
+}
+
+// familyTime adds the functions of this package to r.
+func familyTime(r *registry) {
+	registerDateTime(r)
+	registerTimeBucket(r)
+	registerDateArith(r)
+	registerDateMake(r)
+	registerTimePrecision(r)
+}
+
+// familyArray adds the functions of this package to r.
+func familyArray(r *registry) {
+	registerArray(r)
+	registerSets(r)
+	registerRecord(r)
+	registerRecordText(r)
+}
+
+// familyJSON adds the functions of this package to r.
+func familyJSON(r *registry) {
+	registerJSON(r)
+	registerJSONChange(r)
+	registerJSONPath(r)
+	registerJSONMatch(r)
+	registerJSONOrder(r)
+	registerJSONRecord(r)
+}
+
+// familyBinary adds the functions of this package to r.
+func familyBinary(r *registry) {
+	registerBitStrings(r)
+	registerBytea(r)
+}
+
+// familySys adds the functions of this package to r.
+func familySys(r *registry) {
+	registerRowID(r)
+	registerAdministration(r)
+	registerSession(r)
+	registerHistory(r)
+	registerCatalogInfo(r)
 }

@@ -24,7 +24,7 @@ func typesOf(t *testing.T, list string) []schema.Type {
 func TestResolve(t *testing.T) {
 	f := func(name, args, wantCast, wantResult string) {
 		t.Helper()
-		fn, castTo, err := Resolve(name, typesOf(t, args), Postgres)
+		def, castTo, err := Resolve(name, typesOf(t, args), Postgres)
 		if err != nil {
 			t.Errorf("%s(%s): %v", name, args, err)
 			return
@@ -36,7 +36,7 @@ func TestResolve(t *testing.T) {
 		if got := strings.Join(casts, " "); got != wantCast {
 			t.Errorf("%s(%s) casts to %s, want %s", name, args, got, wantCast)
 		}
-		if got := InternalName(fn.ResultType(castTo)); got != wantResult {
+		if got := InternalName(def.ResultType(castTo)); got != wantResult {
 			t.Errorf("%s(%s) gives %s, want %s", name, args, got, wantResult)
 		}
 	}
@@ -132,10 +132,23 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
+func parseTypes(t *testing.T, list string) []schema.Type {
+	t.Helper()
+	var out []schema.Type
+	for _, name := range strings.Fields(list) {
+		typ, ok := ParseTypeName(name)
+		if !ok {
+			t.Fatalf("no type %q", name)
+		}
+		out = append(out, typ)
+	}
+	return out
+}
+
 func TestCommonType(t *testing.T) {
 	f := func(list, want string) {
 		t.Helper()
-		got, ok := CommonType(typesOf(t, list))
+		got, ok := CommonType(parseTypes(t, list))
 		if !ok {
 			got = schema.Type{ID: schema.TypeVoid}
 		}
@@ -171,7 +184,7 @@ func TestCommonType(t *testing.T) {
 func TestCanCast(t *testing.T) {
 	f := func(from, to string, implicit, explicit bool) {
 		t.Helper()
-		a, b := typesOf(t, from)[0], typesOf(t, to)[0]
+		a, b := parseTypes(t, from)[0], parseTypes(t, to)[0]
 		if got := CanCast(a, b, false); got != implicit {
 			t.Errorf("CanCast(%s, %s) = %v", from, to, got)
 		}

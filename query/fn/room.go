@@ -256,3 +256,6 @@ func (c *call) grown(list *column.Vector) error {
 	}
 	return c.work(int(2*n - c.taken))
 }
+
+// Reserved returns the number of bytes that the current row has reserved.
+func (c *call) Reserved() int64 { return c.taken }

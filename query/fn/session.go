@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
@@ -225,7 +226,7 @@ func sizePretty(n int64) string {
 			if half {
 				n = halfRounded(n)
 			}
-			return itoa(n) + " " + name
+			return strconv.FormatInt(n, 10) + " " + name
 		}
 		// Keep one bit for rounding.
 		if u == 0 {

@@ -1,12 +1,14 @@
 package fn
 
 import (
+	"cmp"
+	"math"
+	"math/big"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"math"
-	"math/big"
 )
 
 // maxSetRows bounds the rows that one call of a set-returning function gives.
@@ -33,7 +35,6 @@ func registerSets(r *registry) {
 	r.set("_pg_expandarray(int2[]) setof (x int2, n int4)", expandArray)
 	r.set("_pg_expandarray(int4[]) setof (x int4, n int4)", expandArray)
 	r.set("_pg_expandarray(text[]) setof (x text, n int4)", expandArray)
-	r.set("pg_get_keywords() setof (word text, catcode char, barelabel bool, catdesc text, baredesc text)", keywordSet)
 	r.set("string_to_table(text,text) setof (string_to_table text)", stringToTable)
 	r.set("string_to_table(text,text,text) setof (string_to_table text)", stringToTable)
 }
@@ -193,7 +194,7 @@ func seriesTime(ctx *Context, args []column.Value) (*column.Batch, error) {
 		}
 		next, err := shift(loc, x, iv, 1)
 		if err != nil || next == x {
-			return nil, firstErr(err, func() error { return errTSRange })
+			return nil, cmp.Or[error](err, errTSRange)
 		}
 		x = next
 	}

@@ -162,8 +162,11 @@ func (ctx *Context) styles() Styles {
 // AppendKey appends a cache key for the dialect, styles and time zone. They determine the value of
 // any expression that does not depend on the current time or the session.
 func (ctx *Context) AppendKey(dst []byte) []byte {
-	st := &ctx.Styles
-	dst = append(dst, byte(ctx.Dialect), byte(st.Date), byte(st.Order), byte(st.Interval), st.Rounded, boolByte(st.EscapedBytea))
+	st, escaped := &ctx.Styles, byte(0)
+	if st.EscapedBytea {
+		escaped = 1
+	}
+	dst = append(dst, byte(ctx.Dialect), byte(st.Date), byte(st.Order), byte(st.Interval), st.Rounded, escaped)
 	return append(append(dst, ctx.Zone...), 0)
 }
 

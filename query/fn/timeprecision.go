@@ -12,7 +12,7 @@ const roundingOrigin = 946_684_800_000_000
 // roundMicros rounds a number of microseconds to a number of fractional digits of a second. Ties
 // are rounded away from origin.
 func roundMicros(us int64, digits int32, origin int64) int64 {
-	if us == infinityMicros || us == -infinityMicros-1 {
+	if !finite(us) {
 		return us
 	}
 	step := int64(1)
@@ -53,8 +53,8 @@ func RoundTimes(v *column.Vector, digits int) *column.Vector {
 	for i := range values.N {
 		if !values.IsNull(i) {
 			b := values.Bytes(i)
-			local, east := timeTZOf(b)
-			copy(b, appendTimeTZ(nil, roundMicros(local, int32(digits), 0), east))
+			local, east := TimeTZ(b)
+			copy(b, AppendTimeTZ(nil, roundMicros(local, int32(digits), 0), east))
 		}
 	}
 	return out

@@ -13,27 +13,20 @@ import (
 // positive, and the zone offset in seconds west of UTC. Both are big-endian, so that byte order
 // equals PostgreSQL's sort order.
 
-func appendTimeTZ(dst []byte, local, east int64) []byte {
+func AppendTimeTZ(dst []byte, local, east int64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(local-east*usSecond+usDay))
 	return binary.BigEndian.AppendUint32(dst, uint32(-east)^1<<31)
 }
 
-// timeTZOf decodes a timetz into the local time of day in microseconds and the offset in seconds
+// TimeTZ decodes a timetz into the local time of day in microseconds and the offset in seconds
 // east of UTC.
-func timeTZOf(b []byte) (local, east int64) {
+func TimeTZ(b []byte) (local, east int64) {
 	if len(b) != 12 {
 		return 0, 0
 	}
 	east = -int64(int32(binary.BigEndian.Uint32(b[8:]) ^ 1<<31))
 	return int64(binary.BigEndian.Uint64(b)) - usDay + east*usSecond, east
 }
-
-// TimeTZ returns the local time of day, in microseconds, of a value of type timetz and
-// its zone in seconds east of UTC.
-func TimeTZ(b []byte) (local, east int64) { return timeTZOf(b) }
-
-// AppendTimeTZ appends a value of type timetz.
-func AppendTimeTZ(dst []byte, local, east int64) []byte { return appendTimeTZ(dst, local, east) }
 
 func parseTimeTZ(ctx *Context, s string) ([]byte, error) {
 	p := timeParser{text: s, typ: schema.Time, ctx: ctx}
@@ -60,7 +53,7 @@ func parseTimeTZ(ctx *Context, s string) ([]byte, error) {
 			east = (wall - fromLocal(zone, wall)) / usSecond
 		}
 	}
-	return appendTimeTZ(nil, local, east), nil
+	return AppendTimeTZ(nil, local, east), nil
 }
 
 // zoneNow returns the seconds east of UTC that a zone has at the statement's time.
@@ -74,7 +67,7 @@ func zoneNow(ctx *Context, zone *time.Location) int64 {
 }
 
 func formatTimeTZ(dst, b []byte) []byte {
-	local, east := timeTZOf(b)
+	local, east := TimeTZ(b)
 	dst = appendTime(dst, local)
 	sign := byte('+')
 	if east < 0 {
@@ -98,7 +91,7 @@ func castTimeTZ(c *castArgs) error {
 	}
 	return c.each(func(i int) error {
 		if c.v.Type.ID == schema.TypeTimeTZ {
-			local, _ := timeTZOf(c.v.Bytes(i))
+			local, _ := TimeTZ(c.v.Bytes(i))
 			c.out.Append(column.IntValue(c.to, local))
 			return nil
 		}
@@ -110,7 +103,7 @@ func castTimeTZ(c *castArgs) error {
 		} else {
 			east = zoneNow(c.ctx, zone)
 		}
-		c.out.AppendBytes(appendTimeTZ(nil, local, east))
+		c.out.AppendBytes(AppendTimeTZ(nil, local, east))
 		return nil
 	})
 }
@@ -124,15 +117,13 @@ func registerTimePrecision(r *registry) {
 		})
 	}
 	r.row("timetz(timetz,int4) timetz", func(c *call, i int) error {
-		local, east := timeTZOf(c.bytes(0, i))
-		return c.putBytes(appendTimeTZ(nil, roundMicros(local, c.i32(1, i), 0), east))
+		local, east := TimeTZ(c.bytes(0, i))
+		return c.putBytes(AppendTimeTZ(nil, roundMicros(local, c.i32(1, i), 0), east))
 	})
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
 		r.row("overlaps("+t+","+t+","+t+","+t+") bool null", overlapsRow)
 	}
 }
-
-const infinityMicros = 1<<63 - 1
 
 // overlapsRow implements OVERLAPS. The endpoints of a period may be in either order, and the result
 // can be known even if one is NULL.

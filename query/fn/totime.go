@@ -115,7 +115,7 @@ func (r *templateReader) field(t tplToken, glued bool) error {
 		return r.monthName(t)
 	case "DAY", "DY":
 		n := 0
-		for n < len(r.s) && isIdentByte(r.s[n], true) {
+		for n < len(r.s) && (isAlpha(r.s[n]) || r.s[n] == '_') {
 			n++
 		}
 		r.s = r.s[n:]
@@ -388,7 +388,7 @@ func (r *templateReader) outOfRange() error {
 func (r *templateReader) value() (int64, error) {
 	if r.h12 {
 		if r.h < 1 || r.h > 12 {
-			return 0, sqlerr.New(sqlerr.InvalidDatetime, "hour %q is invalid for the 12-hour clock", itoa(int64(r.h))).
+			return 0, sqlerr.New(sqlerr.InvalidDatetime, "hour %q is invalid for the 12-hour clock", strconv.FormatInt(int64(r.h), 10)).
 				WithHint("Use the 24-hour clock, or give an hour between 1 and 12.")
 		}
 		if r.h == 12 && r.pm != 0 {

@@ -56,9 +56,6 @@ func categoryOf(t schema.Type) category {
 	return catUser
 }
 
-// Category returns PostgreSQL's typcategory letter of a type, for the catalog.
-func Category(t schema.Type) byte { return byte(categoryOf(t)) }
-
 // Preferred reports whether a type is the preferred one of its category.
 func Preferred(t schema.Type) bool {
 	if t.List {
@@ -325,7 +322,7 @@ func CommonType(types []schema.Type) (schema.Type, bool) {
 		if t.ID == schema.TypeUnknown {
 			continue
 		}
-		t = generalise(t)
+		t = plain(t)
 		switch {
 		case best.ID == schema.TypeInvalid:
 			best = t
@@ -346,9 +343,6 @@ func CommonType(types []schema.Type) (schema.Type, bool) {
 	}
 	return best, true
 }
-
-// generalise drops modifiers that need not agree.
-func generalise(t schema.Type) schema.Type { return plain(t) }
 
 func allSame(types []schema.Type) (schema.Type, bool) {
 	for _, t := range types {

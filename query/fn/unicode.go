@@ -38,17 +38,4 @@ func registerUnicode(r *registry) {
 			return c.putBool(f.IsNormal(c.bytes(0, i)))
 		})
 	}
-	for _, c := range comparisons {
-		if c.op != opEQ && c.op != opNE {
-			r.vec("~"+c.name+"~(text,text) bool", compareEval(c.op))
-		}
-	}
-	for _, f := range []struct{ op, name string }{{"|/", "sqrt"}, {"||/", "cbrt"}} {
-		for _, o := range r.base[f.name] {
-			if o.args[0] == mustType("float8") {
-				r.base[f.op] = append(r.base[f.op], o)
-			}
-		}
-	}
-	r.alias("abs", "@")
 }

@@ -248,13 +248,13 @@ func TestNoAllocations(t *testing.T) {
 		for i, v := range args {
 			types[i] = v.Type
 		}
-		fn, _, err := Resolve(name, types, Postgres)
+		def, _, err := Resolve(name, types, Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}
 		out := &column.Vector{}
 		allocs := testing.AllocsPerRun(20, func() {
-			if err := fn.Eval(ctx, args, n, nil, out); err != nil {
+			if err := def.Eval(ctx, args, n, nil, out); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -276,7 +276,7 @@ func benchmarkFunc(b *testing.B, name string, args ...*column.Vector) {
 	for i, v := range args {
 		types[i] = v.Type
 	}
-	fn, _, err := Resolve(name, types, Postgres)
+	def, _, err := Resolve(name, types, Postgres)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -284,7 +284,7 @@ func benchmarkFunc(b *testing.B, name string, args ...*column.Vector) {
 	b.SetBytes(int64(args[0].N))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := fn.Eval(ctx, args, args[0].N, nil, out); err != nil {
+		if err := def.Eval(ctx, args, args[0].N, nil, out); err != nil {
 			b.Fatal(err)
 		}
 	}

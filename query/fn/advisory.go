@@ -34,7 +34,7 @@ func registerAdvisoryLocks(r *registry) {
 				} else {
 					l.Key = c.i64(0, i)
 				}
-				return c.withSession(func(s Session) error { return f(c, s, l) })
+				return withSession(c, func(s Session) error { return f(c, s, l) })
 			})
 		}
 	}
@@ -62,7 +62,7 @@ func registerAdvisoryLocks(r *registry) {
 		register("pg_advisory_unlock"+suffix, "bool", session, unlock)
 	}
 	r.row("pg_advisory_unlock_all() void volatile session", func(c *call, _ int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			s.AdvisoryUnlockAll()
 			return c.putStr("")
 		})

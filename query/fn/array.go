@@ -93,8 +93,8 @@ func registerArraySearch(r *registry) {
 		}
 		return c.null()
 	})
-	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(0, i)), Flat(c.list(1, i))) })
-	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(1, i)), Flat(c.list(0, i))) })
+	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return putContainsAll(c, Flat(c.list(0, i)), Flat(c.list(1, i))) })
+	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return putContainsAll(c, Flat(c.list(1, i)), Flat(c.list(0, i))) })
 	r.row("&&(anyarray,anyarray) bool", func(c *call, i int) error {
 		a, b := Flat(c.list(0, i)), Flat(c.list(1, i))
 		for k := range a.N {
@@ -168,7 +168,7 @@ func holdsElement(list, v *column.Vector, i int) bool {
 
 // putContainsAll appends whether every element of part occurs in whole. A NULL element never
 // matches.
-func (c *call) putContainsAll(whole, part *column.Vector) error {
+func putContainsAll(c *call, whole, part *column.Vector) error {
 	for k := range part.N {
 		if err := c.spend(whole.N); err != nil {
 			return err
@@ -289,7 +289,7 @@ func stringToArray(c *call, i int) error {
 		return c.null()
 	}
 	s := c.str(0, i)
-	if err := c.parts(s, c.args[1], i); err != nil {
+	if err := reserveParts(c, s, c.args[1], i); err != nil {
 		return err
 	}
 	var parts []string
@@ -319,9 +319,9 @@ func stringToArray(c *call, i int) error {
 // partBytes is the estimated memory overhead of each part of a split string.
 const partBytes = 32
 
-// parts reserves memory for splitting s at a separator, or into characters if the separator is NULL
+// reserveParts reserves memory for splitting s at a separator, or into characters if the separator is NULL
 // or empty.
-func (c *call) parts(s string, sep *column.Vector, i int) error {
+func reserveParts(c *call, s string, sep *column.Vector, i int) error {
 	n := len(s)
 	if !sep.IsNull(i) && len(sep.Bytes(i)) > 0 {
 		n = strings.Count(s, string(sep.Bytes(i))) + 1

@@ -44,7 +44,7 @@ const (
 )
 
 // describer returns the session. Only a broker has one.
-func (c *call) describer() (Describer, bool) {
+func describer(c *call) (Describer, bool) {
 	if c.ctx == nil || c.ctx.Session == nil {
 		return nil, false
 	}
@@ -79,7 +79,7 @@ func registerCatalogInfo(r *registry) {
 		return c.putStr(name)
 	})
 	r.row("pg_get_userbyid(oid) name session", func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			if name, ok := s.RoleName(uint32(c.i64(0, i))); ok {
 				return c.putStr(name)
 			}
@@ -111,7 +111,7 @@ func emptyOf(cols []SetCol) setFunc {
 
 func registerVisible(r *registry) {
 	r.row("pg_table_is_visible(oid) bool session", func(c *call, i int) error {
-		return c.withSession(func(s Session) error { return c.putBool(s.TableVisible(uint32(c.i64(0, i)))) })
+		return withSession(c, func(s Session) error { return c.putBool(s.TableVisible(uint32(c.i64(0, i)))) })
 	})
 	for _, what := range []string{"type", "function", "operator", "opclass", "opfamily", "collation", "conversion",
 		"ts_config", "ts_dict", "ts_parser", "ts_template", "statistics_obj"} {
@@ -138,7 +138,7 @@ func registerDefinitions(r *registry) {
 		if len(c.args) > 1 {
 			n = int(c.i32(1, i))
 		}
-		if d, ok := c.describer(); ok {
+		if d, ok := describer(c); ok {
 			if s, ok := d.IndexDef(uint32(c.i64(0, i)), n); ok {
 				return c.putStr(s)
 			}
@@ -148,7 +148,7 @@ func registerDefinitions(r *registry) {
 	r.row("pg_get_indexdef(oid) text session", index)
 	r.row("pg_get_indexdef(oid,int4,bool) text session", index)
 	constraint := func(c *call, i int) error {
-		if d, ok := c.describer(); ok {
+		if d, ok := describer(c); ok {
 			if s, ok := d.ConstraintDef(uint32(c.i64(0, i))); ok {
 				return c.putStr(s)
 			}
@@ -158,7 +158,7 @@ func registerDefinitions(r *registry) {
 	r.row("pg_get_constraintdef(oid) text session", constraint)
 	r.row("pg_get_constraintdef(oid,bool) text session", constraint)
 	viewDef := func(c *call, oid uint32) error {
-		if d, ok := c.describer(); ok {
+		if d, ok := describer(c); ok {
 			if s, ok := d.ViewDef(oid); ok {
 				return c.putStr(s)
 			}
@@ -184,7 +184,7 @@ func registerDefinitions(r *registry) {
 			if sub > 0 {
 				n = c.i32(sub, i)
 			}
-			if d, ok := c.describer(); ok {
+			if d, ok := describer(c); ok {
 				if s, ok := d.Description(uint32(c.i64(0, i)), n); ok {
 					return c.putStr(s)
 				}
@@ -197,7 +197,7 @@ func registerDefinitions(r *registry) {
 		"pg_get_function_result(oid) text": FunctionResult, "pg_get_functiondef(oid) text": FunctionDefinition,
 	} {
 		r.row(sig+" session", func(c *call, i int) error {
-			if d, ok := c.describer(); ok {
+			if d, ok := describer(c); ok {
 				if s, ok := d.FunctionText(uint32(c.i64(0, i)), part); ok {
 					return c.putStr(s)
 				}
@@ -234,7 +234,7 @@ func registerNothing(r *registry) {
 
 func registerSizes(r *registry) {
 	relation := func(c *call, i int) error {
-		if d, ok := c.describer(); ok {
+		if d, ok := describer(c); ok {
 			return c.putI64(d.RelationBytes(uint32(c.i64(0, i))))
 		}
 		return c.putI64(0)
@@ -246,7 +246,7 @@ func registerSizes(r *registry) {
 	r.row("pg_indexes_size(regclass) int8 session", func(c *call, i int) error { return c.putI64(0) })
 	r.row("pg_tablespace_size(oid) int8 session", func(c *call, i int) error { return c.putI64(0) })
 	database := func(c *call, i int) error {
-		if d, ok := c.describer(); ok {
+		if d, ok := describer(c); ok {
 			return c.putI64(d.DatabaseBytes())
 		}
 		return c.putI64(0)

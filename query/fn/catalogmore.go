@@ -26,9 +26,9 @@ func registerAdministration(r *registry) {
 		r.row(sig+" stable", func(c *call, i int) error { return c.putBool(false) })
 	}
 	zero32 := func(c *call, i int) error { return c.putI32(0) }
-	r.row("pg_column_is_updatable(regclass,int2,bool) bool session", func(c *call, i int) error { return c.putBool(c.takesWrites(i)) })
+	r.row("pg_column_is_updatable(regclass,int2,bool) bool session", func(c *call, i int) error { return c.putBool(isUpdatable(c, i)) })
 	r.row("pg_relation_is_updatable(regclass,bool) int4 session", func(c *call, i int) error {
-		if !c.takesWrites(i) {
+		if !isUpdatable(c, i) {
 			return c.putI32(0)
 		}
 		return c.putI32(1<<2 | 1<<3 | 1<<4) // UPDATE, INSERT, DELETE
@@ -45,7 +45,7 @@ func registerAdministration(r *registry) {
 	r.row("pg_blocking_pids(int4) int4[] stable", func(c *call, i int) error { return c.endList() })
 	r.row("pg_safe_snapshot_blocking_pids(int4) int4[] stable", func(c *call, i int) error { return c.endList() })
 	r.row("pg_export_snapshot() text volatile", func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			if name, _ := s.Setting("last_snapshot"); name != "" {
 				return c.putStr(name)
 			}
@@ -87,7 +87,7 @@ func registerAdministration(r *registry) {
 		}
 		return c.putStr(strings.Join(names, ", "))
 	})
-	r.row("pg_size_bytes(text) int8", func(c *call, i int) error { return c.putSizeBytes(c.str(0, i)) })
+	r.row("pg_size_bytes(text) int8", func(c *call, i int) error { return putSizeBytes(c, c.str(0, i)) })
 	for _, name := range []string{"pg_index_has_property(regclass,text)", "pg_index_column_has_property(regclass,int4,text)", "pg_indexam_has_property(oid,text)"} {
 		r.row(name+" bool stable", null)
 	}
@@ -95,9 +95,9 @@ func registerAdministration(r *registry) {
 	registerIdentify(r)
 }
 
-// takesWrites reports whether the relation in argument 0 is updatable.
-func (c *call) takesWrites(i int) bool {
-	d, ok := c.describer()
+// isUpdatable reports whether the relation in argument 0 is updatable.
+func isUpdatable(c *call, i int) bool {
+	d, ok := describer(c)
 	return ok && d.TakesWrites(uint32(c.i64(0, i)))
 }
 
@@ -112,7 +112,7 @@ func registerACL(r *registry) {
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidParameter, "unrecognized object type abbreviation: %s", c.str(0, i))
 		}
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			owner, _ := s.RoleName(uint32(c.i64(1, i)))
 			var list []string
 			if p[0] != "" {
@@ -155,7 +155,7 @@ func registerIdentify(r *registry) {
 }
 
 // putSizeBytes implements pg_size_bytes for a size such as "1.5 GB".
-func (c *call) putSizeBytes(s string) error {
+func putSizeBytes(c *call, s string) error {
 	text := strings.TrimSpace(s)
 	end := strings.IndexFunc(text, func(r rune) bool { return r != '.' && r != '-' && r != '+' && (r < '0' || r > '9') })
 	number, unit := text, ""

@@ -67,7 +67,7 @@ func registerDatePlus(r *registry) {
 		if err != nil {
 			return err
 		}
-		return c.putShifted(time.UTC, ts, iv, sign)
+		return putShifted(c, time.UTC, ts, iv, sign)
 	}
 	r.row("+(date,interval) timestamp", func(c *call, i int) error { return plus(c, c.i32(0, i), c.iv(1, i), 1) })
 	r.row("+(interval,date) timestamp", func(c *call, i int) error { return plus(c, c.i32(1, i), c.iv(0, i), 1) })
@@ -75,16 +75,16 @@ func registerDatePlus(r *registry) {
 }
 
 func registerStampPlus(r *registry) {
-	r.row("+(timestamp,interval) timestamp", func(c *call, i int) error { return c.putShifted(time.UTC, c.i64(0, i), c.iv(1, i), 1) })
-	r.row("+(interval,timestamp) timestamp", func(c *call, i int) error { return c.putShifted(time.UTC, c.i64(1, i), c.iv(0, i), 1) })
-	r.row("-(timestamp,interval) timestamp", func(c *call, i int) error { return c.putShifted(time.UTC, c.i64(0, i), c.iv(1, i), -1) })
+	r.row("+(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(0, i), c.iv(1, i), 1) })
+	r.row("+(interval,timestamp) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(1, i), c.iv(0, i), 1) })
+	r.row("-(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(0, i), c.iv(1, i), -1) })
 	zoned := func(k, iv int, sign int64) rowFunc {
 		return func(c *call, i int) error {
 			loc, err := sessionZone(c.ctx)
 			if err != nil {
 				return err
 			}
-			return c.putShifted(loc, c.i64(k, i), c.iv(iv, i), sign)
+			return putShifted(c, loc, c.i64(k, i), c.iv(iv, i), sign)
 		}
 	}
 	r.row("+(timestamptz,interval) timestamptz stable", zoned(0, 1, 1))
@@ -106,7 +106,7 @@ func registerStampPlus(r *registry) {
 }
 
 // putShifted appends ts + sign*iv.
-func (c *call) putShifted(loc *time.Location, ts int64, iv column.Interval, sign int64) error {
+func putShifted(c *call, loc *time.Location, ts int64, iv column.Interval, sign int64) error {
 	ts, err := shift(loc, ts, iv, sign)
 	c.putI64(ts)
 	return err
@@ -183,7 +183,7 @@ func age(a, b int64) column.Interval {
 }
 
 func ageToday(c *call, i int) error {
-	return c.nowLocal(func(now int64) error {
+	return nowLocal(c, func(now int64) error {
 		ts := c.i64(0, i)
 		if c.args[0].Type.OID() == 1184 {
 			loc, err := sessionZone(c.ctx)
@@ -211,13 +211,13 @@ func registerIntervalArith(r *registry) {
 		c.putIv(iv)
 		return err
 	})
-	r.row("*(interval,float8) interval", func(c *call, i int) error { return c.scaled(c.iv(0, i), c.f64(1, i), 1) })
-	r.row("*(float8,interval) interval", func(c *call, i int) error { return c.scaled(c.iv(1, i), c.f64(0, i), 1) })
+	r.row("*(interval,float8) interval", func(c *call, i int) error { return putScaledInterval(c, c.iv(0, i), c.f64(1, i), 1) })
+	r.row("*(float8,interval) interval", func(c *call, i int) error { return putScaledInterval(c, c.iv(1, i), c.f64(0, i), 1) })
 	r.row("/(interval,float8) interval", func(c *call, i int) error {
 		if c.f64(1, i) == 0 {
 			return errDivZero
 		}
-		return c.scaled(c.iv(0, i), 1, c.f64(1, i))
+		return putScaledInterval(c, c.iv(0, i), 1, c.f64(1, i))
 	})
 	r.row("justify_hours(interval) interval", justifyRow((*wideInterval).justifyHours))
 	r.row("justify_days(interval) interval", justifyRow((*wideInterval).justifyDays))
@@ -240,9 +240,9 @@ func addIntervals(a, b column.Interval) (column.Interval, error) {
 	return column.Interval{Months: int32(months), Days: int32(days), Micros: a.Micros + b.Micros}, nil
 }
 
-// scaled multiplies an interval by f and divides it by d: fractions of months become
+// putScaledInterval multiplies an interval by f and divides it by d: fractions of months become
 // days, fractions of days become time.
-func (c *call) scaled(iv column.Interval, f, d float64) error {
+func putScaledInterval(c *call, iv column.Interval, f, d float64) error {
 	months, days := float64(iv.Months)*f/d, float64(iv.Days)*f/d
 	us := float64(iv.Micros) * f / d
 	if math.IsNaN(f/d) || math.Abs(months) > math.MaxInt32 || math.Abs(days) > math.MaxInt32 || math.Abs(us) > 9.2e18 {

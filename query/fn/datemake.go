@@ -20,15 +20,15 @@ func registerDateMake(r *registry) {
 		return err
 	})
 	r.row("make_timestamp(int4,int4,int4,int4,int4,float8) timestamp", func(c *call, i int) error {
-		ts, err := c.makeStamp(i)
+		ts, err := makeTimestamp(c, i)
 		c.putI64(ts)
 		return err
 	})
 	r.row("make_timestamptz(int4,int4,int4,int4,int4,float8) timestamptz stable", func(c *call, i int) error {
-		return c.makeZoned(i, c.ctx.Zone)
+		return makeTimestampTZ(c, i, c.ctx.Zone)
 	})
 	r.row("make_timestamptz(int4,int4,int4,int4,int4,float8,text) timestamptz", func(c *call, i int) error {
-		return c.makeZoned(i, c.str(6, i))
+		return makeTimestampTZ(c, i, c.str(6, i))
 	})
 	registerMakeInterval(r)
 	r.row("to_timestamp(float8) timestamptz", func(c *call, i int) error {
@@ -64,7 +64,7 @@ func makeTime(h, m int32, s float64) (int64, error) {
 	return int64(h)*usHour + int64(m)*usMinute + int64(math.Round(s*float64(usSecond))), nil
 }
 
-func (c *call) makeStamp(i int) (int64, error) {
+func makeTimestamp(c *call, i int) (int64, error) {
 	day, err := makeDay(c.i32(0, i), c.i32(1, i), c.i32(2, i))
 	if err != nil {
 		return 0, err
@@ -79,8 +79,8 @@ func (c *call) makeStamp(i int) (int64, error) {
 	return day*usDay + us, nil
 }
 
-func (c *call) makeZoned(i int, zone string) error {
-	ts, err := c.makeStamp(i)
+func makeTimestampTZ(c *call, i int, zone string) error {
+	ts, err := makeTimestamp(c, i)
 	if err != nil {
 		return err
 	}

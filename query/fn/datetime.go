@@ -146,10 +146,10 @@ func registerDateTime(r *registry) {
 	r.row("date_trunc(text,interval) interval", truncIntervalRow)
 	r.vec("date_bin(interval,timestamp,timestamp) timestamp", dateBin(schema.Timestamp))
 	r.vec("date_bin(interval,timestamptz,timestamptz) timestamptz", dateBin(schema.TimestampTZ))
-	r.row("timezone(text,timestamp) timestamptz", func(c *call, i int) error { return c.atZone(i, fromLocal) })
-	r.row("timezone(text,timestamptz) timestamp", func(c *call, i int) error { return c.atZone(i, toLocal) })
-	r.row("timezone(interval,timestamp) timestamptz", func(c *call, i int) error { return c.atOffset(i, -1) })
-	r.row("timezone(interval,timestamptz) timestamp", func(c *call, i int) error { return c.atOffset(i, 1) })
+	r.row("timezone(text,timestamp) timestamptz", func(c *call, i int) error { return atZone(c, i, fromLocal) })
+	r.row("timezone(text,timestamptz) timestamp", func(c *call, i int) error { return atZone(c, i, toLocal) })
+	r.row("timezone(interval,timestamp) timestamptz", func(c *call, i int) error { return atOffset(c, i, -1) })
+	r.row("timezone(interval,timestamptz) timestamp", func(c *call, i int) error { return atOffset(c, i, 1) })
 	for _, t := range []string{"date", "timestamp", "timestamptz", "interval"} {
 		r.row("isfinite("+t+") bool", isFinite)
 	}
@@ -162,12 +162,12 @@ func registerNow(r *registry) {
 		r.row(name+"() timestamptz stable", now)
 	}
 	r.row("clock_timestamp() timestamptz stable", now)
-	r.row("localtimestamp() timestamp stable", func(c *call, i int) error { return c.nowLocal(c.putI64) })
+	r.row("localtimestamp() timestamp stable", func(c *call, i int) error { return nowLocal(c, c.putI64) })
 	r.row("current_date() date stable", func(c *call, i int) error {
-		return c.nowLocal(func(ts int64) error { return c.putI32(tsToDate(ts)) })
+		return nowLocal(c, func(ts int64) error { return c.putI32(tsToDate(ts)) })
 	})
 	timeOnly := func(c *call, i int) error {
-		return c.nowLocal(func(ts int64) error {
+		return nowLocal(c, func(ts int64) error {
 			_, us := dayOf(ts)
 			return c.putI64(us)
 		})
@@ -179,7 +179,7 @@ func registerNow(r *registry) {
 	})
 }
 
-func (c *call) nowLocal(put func(int64) error) error {
+func nowLocal(c *call, put func(int64) error) error {
 	loc, err := sessionZone(c.ctx)
 	if err != nil {
 		return err
@@ -362,7 +362,7 @@ func binError(iv column.Interval) error {
 }
 
 // atZone is AT TIME ZONE with a zone name.
-func (c *call) atZone(i int, shift func(*time.Location, int64) int64) error {
+func atZone(c *call, i int, shift func(*time.Location, int64) int64) error {
 	loc, err := memoize(c, func() (*time.Location, error) { return LoadZone(c.str(0, i)) }, 0)
 	if err != nil {
 		return err
@@ -373,7 +373,7 @@ func (c *call) atZone(i int, shift func(*time.Location, int64) int64) error {
 }
 
 // atOffset is AT TIME ZONE with an interval.
-func (c *call) atOffset(i int, sign int64) error {
+func atOffset(c *call, i int, sign int64) error {
 	iv, ts := c.iv(0, i), c.i64(1, i)
 	if iv.Months != 0 || iv.Days != 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "interval time zone %q must not include months or days", string(appendInterval(nil, IntervalPostgres, iv)))

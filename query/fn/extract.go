@@ -150,7 +150,7 @@ func fieldReader(t schema.Type) fieldFunc {
 			x, scale := intervalField(f, iv)
 			return x, scale, 0, nil
 		}
-		ts, offset, err := c.timeArg(i, t)
+		ts, offset, err := timeArg(c, i, t)
 		if err != nil {
 			return 0, 0, 0, err
 		}
@@ -166,7 +166,7 @@ func fieldReader(t schema.Type) fieldFunc {
 }
 
 // timeArg reads argument 1 as a local timestamp with its offset in seconds.
-func (c *call) timeArg(i int, t schema.Type) (ts, offset int64, err error) {
+func timeArg(c *call, i int, t schema.Type) (ts, offset int64, err error) {
 	if t.ID == schema.TypeDate {
 		ts, err = dateToTS(c.i32(1, i))
 		return ts, 0, err

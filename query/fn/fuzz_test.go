@@ -148,7 +148,7 @@ func FuzzTemplate(f *testing.F) {
 		out := column.New(schema.Text, 1)
 		c := call{ctx: &Context{}, out: out}
 		if ts > minTS && ts < maxTSus {
-			if err := c.charOf(ts, template, time.UTC, true); err != nil {
+			if err := putFormattedTime(&c, ts, template, time.UTC, true); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -39,7 +39,7 @@ func registerGeoMakers(r *registry) {
 		geography bool
 	}{{"st_geom", false}, {"st_geog", true}} {
 		r.row(g.prefix+"fromtext(text) bytea", geoFromText(g.geography))
-		r.row(g.prefix+"fromwkb(bytea) bytea", func(c *call, i int) error { return c.putGeo(0, i, g.geography) })
+		r.row(g.prefix+"fromwkb(bytea) bytea", func(c *call, i int) error { return putGeo(c, 0, i, g.geography) })
 	}
 	r.alias("st_geogfromtext", "st_geographyfromtext")
 	r.alias("st_geomfromtext", "st_geometryfromtext")
@@ -53,8 +53,8 @@ func registerGeoMakers(r *registry) {
 		}
 		return c.putBytes(g.AppendBytes(nil))
 	})
-	r.row("to_geometry(bytea) bytea", func(c *call, i int) error { return c.putGeo(0, i, false) })
-	r.row("to_spherical_geography(bytea) bytea", func(c *call, i int) error { return c.putGeo(0, i, true) })
+	r.row("to_geometry(bytea) bytea", func(c *call, i int) error { return putGeo(c, 0, i, false) })
+	r.row("to_spherical_geography(bytea) bytea", func(c *call, i int) error { return putGeo(c, 0, i, true) })
 	r.alias("to_geometry", "togeometry")
 	r.alias("to_spherical_geography", "tosphericalgeography")
 }
@@ -73,7 +73,7 @@ func geoFromText(geography bool) rowFunc {
 func registerGeoTexts(r *registry) {
 	text := func(sig string, f func(c *call, g *geo.Geometry) []byte) {
 		r.row(sig, func(c *call, i int) error {
-			g, err := c.geo(0, i)
+			g, err := geometryArg(c, 0, i)
 			if err != nil {
 				return err
 			}
@@ -94,7 +94,7 @@ func registerGeoTexts(r *registry) {
 func registerGeoMeasures(r *registry) {
 	coordinate := func(sig string, of func(p geo.Point) float64) {
 		r.row(sig, func(c *call, i int) error {
-			p, ok, err := c.point(0, i)
+			p, ok, err := pointArg(c, 0, i)
 			if err != nil || !ok {
 				c.filler()
 				return err
@@ -105,7 +105,7 @@ func registerGeoMeasures(r *registry) {
 	coordinate("st_x(bytea) float8", func(p geo.Point) float64 { return p.X })
 	coordinate("st_y(bytea) float8", func(p geo.Point) float64 { return p.Y })
 	r.row("st_area(bytea) float8", func(c *call, i int) error {
-		g, err := c.geo(0, i)
+		g, err := geometryArg(c, 0, i)
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func registerGeoMeasures(r *registry) {
 	r.vec("st_distance(bytea,bytea) float8", evalDistance)
 	related := func(sig string, f func(a, b *geo.Geometry) (bool, error)) {
 		r.row(sig, func(c *call, i int) error {
-			a, b, err := c.geoPair(i)
+			a, b, err := geoPair(c, i)
 			if err != nil {
 				return err
 			}
@@ -162,14 +162,14 @@ func ParseGeo(b []byte) (*geo.Geometry, error) {
 	return g, nil
 }
 
-// geo decodes row i of argument k as a geometry.
-func (c *call) geo(k, i int) (*geo.Geometry, error) { return ParseGeo(c.bytes(k, i)) }
+// geometryArg decodes row i of argument k as a geometry.
+func geometryArg(c *call, k, i int) (*geo.Geometry, error) { return ParseGeo(c.bytes(k, i)) }
 
 // constGeos caches the decoded constant arguments of a binary function.
 type constGeos [2]*geo.Geometry
 
 // geoPair decodes both arguments. A constant is decoded once per batch.
-func (c *call) geoPair(i int) (a, b *geo.Geometry, err error) {
+func geoPair(c *call, i int) (a, b *geo.Geometry, err error) {
 	// Two shapes are compared edge by edge, without checks for cancellation.
 	const pointBytes, maxEdgePairs = 16, 1 << 30
 	if times(c.size(0, i)/pointBytes, c.size(1, i)/pointBytes) > maxEdgePairs {
@@ -185,7 +185,7 @@ func (c *call) geoPair(i int) (a, b *geo.Geometry, err error) {
 		if pair[k] != nil {
 			continue
 		}
-		if pair[k], err = c.geo(k, i); err != nil {
+		if pair[k], err = geometryArg(c, k, i); err != nil {
 			return nil, nil, err
 		}
 		if c.args[k].Const {
@@ -195,8 +195,8 @@ func (c *call) geoPair(i int) (a, b *geo.Geometry, err error) {
 	return pair[0], pair[1], nil
 }
 
-// point reads a point; ok is false when it is empty.
-func (c *call) point(k, i int) (p geo.Point, ok bool, err error) {
+// pointArg reads a point; ok is false when it is empty.
+func pointArg(c *call, k, i int) (p geo.Point, ok bool, err error) {
 	b := c.bytes(k, i)
 	if p, _, ok = geo.ReadPoint(b); ok {
 		return p, true, nil
@@ -214,8 +214,8 @@ func (c *call) point(k, i int) (p geo.Point, ok bool, err error) {
 }
 
 // putGeo appends argument k, converted to a geography or a geometry.
-func (c *call) putGeo(k, i int, geography bool) error {
-	g, err := c.geo(k, i)
+func putGeo(c *call, k, i int, geography bool) error {
+	g, err := geometryArg(c, k, i)
 	if err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func anyLive(args []*column.Vector, sel column.Bitmap, n int) bool {
 }
 
 func distanceAt(c *call, i int) error {
-	a, b, err := c.geoPair(i)
+	a, b, err := geoPair(c, i)
 	if err != nil {
 		return err
 	}

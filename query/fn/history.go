@@ -36,7 +36,7 @@ func registerHistory(r *registry) {
 		return c.putBool(true)
 	})
 	r.row("erasures_since_tag(text) int8[] session", func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			list, err := s.ErasuresSinceTag(c.str(0, i))
 			if err != nil {
 				return err

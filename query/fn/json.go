@@ -16,26 +16,26 @@ import (
 // registerJSON registers the operators and functions on json and jsonb.
 func registerJSON(r *registry) {
 	for _, t := range []string{"json", "jsonb"} {
-		r.row("->("+t+",text) "+t, func(c *call, i int) error { return c.putJSON(jsontext.Field(c.bytes(0, i), c.str(1, i))) })
-		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return c.putJSON(jsontext.Element(c.bytes(0, i), int(c.i32(1, i)))) })
-		r.row("->>("+t+",text) text", func(c *call, i int) error { return c.putJSONText(jsontext.Field(c.bytes(0, i), c.str(1, i))) })
+		r.row("->("+t+",text) "+t, func(c *call, i int) error { return putJSON(c, jsontext.Field(c.bytes(0, i), c.str(1, i))) })
+		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return putJSON(c, jsontext.Element(c.bytes(0, i), int(c.i32(1, i)))) })
+		r.row("->>("+t+",text) text", func(c *call, i int) error { return putJSONText(c, jsontext.Field(c.bytes(0, i), c.str(1, i))) })
 		r.row("->>("+t+",int4) text", func(c *call, i int) error {
-			return c.putJSONText(jsontext.Element(c.bytes(0, i), int(c.i32(1, i))))
+			return putJSONText(c, jsontext.Element(c.bytes(0, i), int(c.i32(1, i))))
 		})
-		r.row("#>("+t+",text[]) "+t, func(c *call, i int) error { return c.putJSON(jsonPath(c.bytes(0, i), c.listTexts(1, i))) })
+		r.row("#>("+t+",text[]) "+t, func(c *call, i int) error { return putJSON(c, jsonPath(c.bytes(0, i), stringArrayArg(c, 1, i))) })
 		r.row("#>>("+t+",text[]) text", func(c *call, i int) error {
-			return c.putJSONText(jsonPath(c.bytes(0, i), c.listTexts(1, i)))
+			return putJSONText(c, jsonPath(c.bytes(0, i), stringArrayArg(c, 1, i)))
 		})
-		r.row(t+"_extract_path("+t+",text...) "+t, func(c *call, i int) error { return c.putJSON(jsonPath(c.bytes(0, i), c.texts(1, i))) })
+		r.row(t+"_extract_path("+t+",text...) "+t, func(c *call, i int) error { return putJSON(c, jsonPath(c.bytes(0, i), stringArgs(c, 1, i))) })
 		r.row(t+"_extract_path_text("+t+",text...) text", func(c *call, i int) error {
-			return c.putJSONText(jsonPath(c.bytes(0, i), c.texts(1, i)))
+			return putJSONText(c, jsonPath(c.bytes(0, i), stringArgs(c, 1, i)))
 		})
 		r.row(t+"_typeof("+t+") text", func(c *call, i int) error { return c.putStr(jsonKind(c.bytes(0, i))) })
 		r.row(t+"_array_length("+t+") int4", jsonArrayLength)
 		r.row(t+"_build_object(any...) "+t+" stable null", jsonBuildObject)
 		r.row(t+"_build_array(any...) "+t+" stable null", jsonBuildArray)
 		r.row("to_"+t+"(any) "+t+" stable", func(c *call, i int) error {
-			return c.putBuilt(appendAsJSON(nil, c.ctx, c.args[0], i))
+			return putBuilt(c, appendAsJSON(nil, c.ctx, c.args[0], i))
 		})
 		registerJSONSets(r, t)
 	}
@@ -51,7 +51,7 @@ func registerJSON(r *registry) {
 		}
 	}
 	r.row("array_to_json(anyarray) json stable", func(c *call, i int) error {
-		return c.putBuilt(appendAsJSON(nil, c.ctx, c.args[0], i))
+		return putBuilt(c, appendAsJSON(nil, c.ctx, c.args[0], i))
 	})
 	r.row("@>(jsonb,jsonb) bool", func(c *call, i int) error { return containsRow(c, c.bytes(0, i), c.bytes(1, i)) })
 	r.row("<@(jsonb,jsonb) bool", func(c *call, i int) error { return containsRow(c, c.bytes(1, i), c.bytes(0, i)) })
@@ -60,7 +60,7 @@ func registerJSON(r *registry) {
 }
 
 // putJSON appends a JSON value, or NULL if b is nil.
-func (c *call) putJSON(b []byte) error {
+func putJSON(c *call, b []byte) error {
 	if b == nil {
 		return c.null()
 	}
@@ -68,7 +68,7 @@ func (c *call) putJSON(b []byte) error {
 }
 
 // putJSONText appends a value as text: strings without quotes, null as NULL.
-func (c *call) putJSONText(b []byte) error {
+func putJSONText(c *call, b []byte) error {
 	switch {
 	case b == nil || string(b) == "null":
 		return c.null()
@@ -79,7 +79,7 @@ func (c *call) putJSONText(b []byte) error {
 }
 
 // putBuilt appends generated JSON, canonicalized if the result type is jsonb.
-func (c *call) putBuilt(b []byte) error {
+func putBuilt(c *call, b []byte) error {
 	if c.out.Type.ID == schema.TypeJSONB {
 		err := c.work(treeBytes(b))
 		if err != nil {
@@ -92,7 +92,7 @@ func (c *call) putBuilt(b []byte) error {
 	return c.putBytes(b)
 }
 
-func (c *call) listTexts(k, i int) []string {
+func stringArrayArg(c *call, k, i int) []string {
 	l := c.list(k, i)
 	out := make([]string, l.N)
 	for j := range out {
@@ -101,8 +101,8 @@ func (c *call) listTexts(k, i int) []string {
 	return out
 }
 
-// texts returns the text arguments from k on.
-func (c *call) texts(k, i int) []string {
+// stringArgs returns the text arguments from k on.
+func stringArgs(c *call, k, i int) []string {
 	var out []string
 	for ; k < len(c.args); k++ {
 		out = append(out, c.str(k, i))
@@ -162,7 +162,7 @@ func jsonBuildObject(c *call, i int) error {
 		b = append(b, " : "...)
 		b = appendAsJSON(b, c.ctx, c.args[k+1], i)
 	}
-	return c.putBuilt(append(b, '}'))
+	return putBuilt(c, append(b, '}'))
 }
 
 func jsonBuildArray(c *call, i int) error {
@@ -173,7 +173,7 @@ func jsonBuildArray(c *call, i int) error {
 		}
 		b = appendAsJSON(b, c.ctx, a, i)
 	}
-	return c.putBuilt(append(b, ']'))
+	return putBuilt(c, append(b, ']'))
 }
 
 // appendAsJSON prints row i of a vector as JSON.
@@ -251,7 +251,7 @@ func containsRow(c *call, whole, part []byte) error {
 			b = []any{b}
 		}
 	}
-	contains, err := c.jsonContains(a, b)
+	contains, err := jsonContains(c, a, b)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func containsRow(c *call, whole, part []byte) error {
 }
 
 // jsonContains reports whether a @> b.
-func (c *call) jsonContains(a, b any) (bool, error) {
+func jsonContains(c *call, a, b any) (bool, error) {
 	switch b := b.(type) {
 	case jsonb.Object:
 		o, ok := a.(jsonb.Object)
@@ -271,7 +271,7 @@ func (c *call) jsonContains(a, b any) (bool, error) {
 			if err := c.spend(len(o)); err != nil || !found {
 				return false, err
 			}
-			if ok, err := c.jsonContains(v, m.Value); !ok {
+			if ok, err := jsonContains(c, v, m.Value); !ok {
 				return false, err
 			}
 		}
@@ -282,7 +282,7 @@ func (c *call) jsonContains(a, b any) (bool, error) {
 			return false, nil
 		}
 		for _, x := range b {
-			if ok, err := c.anyContains(l, x); !ok {
+			if ok, err := anyContains(c, l, x); !ok {
 				return false, err
 			}
 		}
@@ -295,12 +295,12 @@ func (c *call) jsonContains(a, b any) (bool, error) {
 	return bytes.Equal(keyA, keyB), nil
 }
 
-func (c *call) anyContains(l []any, x any) (bool, error) {
+func anyContains(c *call, l []any, x any) (bool, error) {
 	if err := c.spend(len(l)); err != nil {
 		return false, err
 	}
 	for _, e := range l {
-		if ok, err := c.jsonContains(e, x); ok || err != nil {
+		if ok, err := jsonContains(c, e, x); ok || err != nil {
 			return ok, err
 		}
 	}

@@ -42,7 +42,7 @@ func registerJSONChange(r *registry) {
 			if err != nil {
 				return nil, badJSON("jsonb")
 			}
-			p := pathEdit{path: c.listTexts(1, i), elements: c.list(1, i), now: now, mode: mode, create: true}
+			p := pathEdit{path: stringArrayArg(c, 1, i), elements: c.list(1, i), now: now, mode: mode, create: true}
 			switch {
 			case len(c.args) <= 3:
 			case mode == pathInsert:
@@ -59,12 +59,12 @@ func registerJSONChange(r *registry) {
 	}
 	for _, name := range []string{"#-", "jsonb_delete_path"} {
 		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) {
-			return (&pathEdit{path: c.listTexts(1, i), elements: c.list(1, i), mode: pathDelete}).apply, nil
+			return (&pathEdit{path: stringArrayArg(c, 1, i), elements: c.list(1, i), mode: pathDelete}).apply, nil
 		})
 	}
 	for _, name := range []string{"-", "jsonb_delete"} {
 		edit(name+"(jsonb,text) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteKeys(c.str(1, i)), nil })
-		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteKeys(c.listTexts(1, i)...), nil })
+		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteKeys(stringArrayArg(c, 1, i)...), nil })
 		edit(name+"(jsonb,int4) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteElement(int(c.i32(1, i))), nil })
 	}
 	for _, name := range []string{"||", "jsonb_concat"} {
@@ -104,7 +104,7 @@ func registerJSONChange(r *registry) {
 		all  bool
 	}{{"?|", false}, {"?&", true}, {"jsonb_exists_any", false}, {"jsonb_exists_all", true}} {
 		r.row(op.name+"(jsonb,text[]) bool", func(c *call, i int) error {
-			return c.putBool(jsonHasOf(c.bytes(0, i), c.listTexts(1, i), op.all))
+			return c.putBool(jsonHasOf(c.bytes(0, i), stringArrayArg(c, 1, i), op.all))
 		})
 	}
 	r.row("jsonb_contains(jsonb,jsonb) bool", func(c *call, i int) error { return containsRow(c, c.bytes(0, i), c.bytes(1, i)) })
@@ -390,7 +390,7 @@ func registerJSONObject(r *registry) {
 					b = append(b, "null"...)
 				}
 			}
-			return c.putBuilt(append(b, '}'))
+			return putBuilt(c, append(b, '}'))
 		}
 		r.row(t+"_object(text[]) "+t, func(c *call, i int) error {
 			l := c.list(0, i)
@@ -458,7 +458,7 @@ func registerJSONAggregates(r *registry) {
 					}
 					b = append(b, item...)
 				}
-				return c.putBuilt(append(b, end.close...))
+				return putBuilt(c, append(b, end.close...))
 			})
 		}
 	}

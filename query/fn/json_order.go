@@ -11,6 +11,6 @@ func registerJSONOrder(r *registry) {
 		if err := c.work(treeBytes(doc)); err != nil {
 			return err
 		}
-		return c.putBuilt(jsonb.AppendOrderKey(make([]byte, 0, len(doc)+8), doc))
+		return putBuilt(c, jsonb.AppendOrderKey(make([]byte, 0, len(doc)+8), doc))
 	})
 }

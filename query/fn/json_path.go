@@ -34,7 +34,7 @@ type pathCall struct {
 	opts  []exec.Option
 }
 
-func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
+func newPathCall(c *call, i int, silent, zone bool) (*pathCall, error) {
 	if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ var pathErrorCodes = []struct{ part, code string }{
 var shortZoneOffset = regexp.MustCompile(`format is not recognized: ".*:\d\d(\.\d+)? ?[+-]\d(:\d\d)?"$`)
 
 // pathError attaches a SQLSTATE to an error from the jsonpath library.
-func (c *call) pathError(err error) error {
+func pathError(c *call, err error) error {
 	if canceled := c.ctx.Canceled(); canceled != nil {
 		return canceled
 	}
@@ -195,7 +195,7 @@ func registerJSONPath(r *registry) {
 	truth := func(match, silent, zone bool) rowFunc {
 		return func(c *call, i int) (err error) {
 			defer recoverNumberRange(&err)
-			p, err := c.pathCall(i, silent, zone)
+			p, err := newPathCall(c, i, silent, zone)
 			if err != nil {
 				return err
 			}
@@ -208,7 +208,7 @@ func registerJSONPath(r *registry) {
 			case errors.Is(err, exec.NULL):
 				return c.null()
 			case err != nil:
-				return c.pathError(err)
+				return pathError(c, err)
 			}
 			return c.putBool(ok)
 		}
@@ -223,13 +223,13 @@ func registerJSONPath(r *registry) {
 			r.row("jsonb_path_match"+zone+args+" bool", truth(true, false, zone != ""))
 			query := func(c *call, i int) (_ []any, err error) {
 				defer recoverNumberRange(&err)
-				p, err := c.pathCall(i, false, zone != "")
+				p, err := newPathCall(c, i, false, zone != "")
 				if err != nil {
 					return nil, err
 				}
 				list, err := p.path.Query(c.ctx, p.value, p.opts...)
 				if err != nil && !errors.Is(err, exec.NULL) {
-					return nil, c.pathError(err)
+					return nil, pathError(c, err)
 				}
 				for _, v := range list {
 					if f, ok := v.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) {

@@ -75,12 +75,12 @@ func castMoneyToNumeric(c *castArgs) error {
 
 // registerMoney registers the operators of money.
 func registerMoney(r *registry) {
-	r.row("+(money,money) money", func(c *call, i int) error { return c.putMoney(addExact(c.i64(0, i), c.i64(1, i))) })
+	r.row("+(money,money) money", func(c *call, i int) error { return putMoneySum(c, c.i64(0, i), c.i64(1, i)) })
 	r.row("-(money,money) money", func(c *call, i int) error {
 		if c.i64(1, i) == math.MinInt64 {
 			return errMoneyRange
 		}
-		return c.putMoney(addExact(c.i64(0, i), -c.i64(1, i)))
+		return putMoneySum(c, c.i64(0, i), -c.i64(1, i))
 	})
 	round := func(c *call, f float64) error {
 		if f = math.RoundToEven(f); f != f || f < math.MinInt64 || f >= math.MaxInt64 {
@@ -113,17 +113,11 @@ func registerMoney(r *registry) {
 	})
 }
 
-func (c *call) putMoney(x int64, ok bool) error {
-	if !ok {
+var moneyType = schema.Type{ID: schema.TypeMoney}
+
+func putMoneySum(c *call, a, b int64) error {
+	if addOverflows(a, b) {
 		return errMoneyRange
 	}
-	return c.putI64(x)
+	return c.putI64(a + b)
 }
-
-// addExact adds two numbers; ok is false where the sum does not fit.
-func addExact(a, b int64) (sum int64, ok bool) {
-	sum = a + b
-	return sum, (sum > a) == (b > 0)
-}
-
-var moneyType = schema.Type{ID: schema.TypeMoney}

@@ -85,7 +85,7 @@ func registerPinotBool(r *registry) {
 // to BYTES.
 func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool) {
 	best := math.MaxInt
-	for _, o := range std().lookup(canonicalName(name), Pinot) {
+	for _, o := range lookup(std(), canonicalName(name), Pinot) {
 		want, fits := stretch(o, len(args))
 		cost := 0
 		for i := 0; fits && i < len(want); i++ {

@@ -21,8 +21,8 @@ func registerPinotArrays(r *registry) {
 			"arraydistinct(T[]) T[]": distinctElements, "arrayunion(T[],T[]) T[]": distinctElements,
 			"arrayreverse(T[]) T[]": reverseElements, "arraysort(T[]) T[]": sortElements, "arrayremove(T[],T) T[]": removeElement,
 			"arrayslice(T[],int4,int4) T[]": sliceElements, "arrayelementat(T[],int4) T": elementAt, "arrayindexesof(T[],T) int4[]": indexesOf,
-			"arrayindexof(T[],T) int4":  func(c *call, i int) error { return c.putI32(int32(c.elementIndex(i, 0))) },
-			"arraycontains(T[],T) bool": func(c *call, i int) error { return c.putBool(c.elementIndex(i, 0) >= 0) },
+			"arrayindexof(T[],T) int4":  func(c *call, i int) error { return c.putI32(int32(elementIndex(c, i, 0))) },
+			"arraycontains(T[],T) bool": func(c *call, i int) error { return c.putBool(elementIndex(c, i, 0) >= 0) },
 		} {
 			r.pinotRow(signature.Replace(sig), f)
 		}
@@ -82,7 +82,7 @@ func sumOf[T int32 | int64 | float64](list []T) (sum T) {
 	return sum
 }
 
-func (c *call) appendElements(v *column.Vector, from, to int) {
+func appendElements(c *call, v *column.Vector, from, to int) {
 	for j := from; j < to; j++ {
 		c.out.Elems.AppendFrom(v, j)
 	}
@@ -90,8 +90,10 @@ func (c *call) appendElements(v *column.Vector, from, to int) {
 
 func joinLists(first, second int) rowFunc {
 	return func(c *call, i int) error {
-		c.appendElements(c.span(first, i))
-		c.appendElements(c.span(second, i))
+		for _, k := range [...]int{first, second} {
+			v, from, to := c.span(k, i)
+			appendElements(c, v, from, to)
+		}
 		return c.endList()
 	}
 }
@@ -154,7 +156,7 @@ func sortElements(c *call, i int) error {
 }
 
 // elementIndex returns the first index at or after start of argument 1 in argument 0, or -1.
-func (c *call) elementIndex(i, start int) int {
+func elementIndex(c *call, i, start int) int {
 	v, from, to := c.span(0, i)
 	for j := from + start; j < to; j++ {
 		if !v.IsNull(j) && sameElement(v, j, c.args[1], at(c.args[1], i)) {
@@ -165,7 +167,7 @@ func (c *call) elementIndex(i, start int) int {
 }
 
 func indexesOf(c *call, i int) error {
-	for j := c.elementIndex(i, 0); j >= 0; j = c.elementIndex(i, j+1) {
+	for j := elementIndex(c, i, 0); j >= 0; j = elementIndex(c, i, j+1) {
 		c.out.Elems.Append(column.IntValue(schema.Int32, int64(j)))
 	}
 	return c.endList()
@@ -174,11 +176,11 @@ func indexesOf(c *call, i int) error {
 // removeElement removes the first occurrence of a value.
 func removeElement(c *call, i int) error {
 	v, from, to := c.span(0, i)
-	if j := c.elementIndex(i, 0); j >= 0 {
-		c.appendElements(v, from, from+j)
+	if j := elementIndex(c, i, 0); j >= 0 {
+		appendElements(c, v, from, from+j)
 		from += j + 1
 	}
-	c.appendElements(v, from, to)
+	appendElements(c, v, from, to)
 	return c.endList()
 }
 
@@ -190,18 +192,18 @@ func sliceElements(c *call, i int) error {
 	if start < 0 || start > end || start > to-from {
 		return sqlerr.New("2202E", "array of %d elements cannot be sliced from %d to %d", to-from, start, end)
 	}
-	if err := c.listRoom(end - start); err != nil {
+	if err := reserveElements(c, end-start); err != nil {
 		return err
 	}
-	c.appendElements(v, from+start, min(from+end, to))
+	appendElements(c, v, from+start, min(from+end, to))
 	for range end - (to - from) {
 		c.out.Elems.Append(column.Value{Type: v.Type, Null: v.Type.IsText()})
 	}
 	return c.endList()
 }
 
-// listRoom reserves memory for n fixed-width elements.
-func (c *call) listRoom(n int) error {
+// reserveElements reserves memory for n fixed-width elements.
+func reserveElements(c *call, n int) error {
 	size := times(n, 8)
 	switch {
 	case size > maxValueBytes:
@@ -233,7 +235,7 @@ func generateArray(c *call, i int) error {
 	if !(n >= 0) || math.IsInf(n, 0) {
 		return sqlerr.New(sqlerr.InvalidParameter, "the end value cannot be reached from the start value with this step")
 	}
-	if err := c.listRoom(int(min(n, math.MaxInt32))); err != nil {
+	if err := reserveElements(c, int(min(n, math.MaxInt32))); err != nil {
 		return err
 	}
 	for range int(n) {
@@ -292,7 +294,7 @@ func mapValue(c *call, i int) error {
 		return sqlerr.New(sqlerr.DatatypeMismatch, "the third argument of mapValue must be a multi-value column")
 	}
 	v, from, to := c.span(2, i)
-	j := c.elementIndex(i, 0)
+	j := elementIndex(c, i, 0)
 	if j < 0 || from+j >= to {
 		return c.null()
 	}

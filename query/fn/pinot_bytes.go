@@ -23,11 +23,11 @@ import (
 // registerPinotBytes registers the conversions from and to BYTES.
 func registerPinotBytes(r *registry) {
 	for name, charset := range map[string]string{"utf8": "UTF-8", "ascii": "US-ASCII"} {
-		r.pinotRow("to"+name+"(text) bytea", func(c *call, i int) error { return c.putEncoded(c.bytes(0, i), charset) })
-		r.pinotRow("from"+name+"(bytea) text", func(c *call, i int) error { return c.putDecoded(c.bytes(0, i), charset) })
+		r.pinotRow("to"+name+"(text) bytea", func(c *call, i int) error { return putEncoded(c, c.bytes(0, i), charset) })
+		r.pinotRow("from"+name+"(bytea) text", func(c *call, i int) error { return putDecoded(c, c.bytes(0, i), charset) })
 	}
-	r.pinotRow("tobytes(text,text) bytea", func(c *call, i int) error { return c.putEncoded(c.bytes(0, i), strings.ToUpper(c.str(1, i))) })
-	r.pinotRow("frombytes(bytea,text) text", func(c *call, i int) error { return c.putDecoded(c.bytes(0, i), strings.ToUpper(c.str(1, i))) })
+	r.pinotRow("tobytes(text,text) bytea", func(c *call, i int) error { return putEncoded(c, c.bytes(0, i), strings.ToUpper(c.str(1, i))) })
+	r.pinotRow("frombytes(bytea,text) text", func(c *call, i int) error { return putDecoded(c, c.bytes(0, i), strings.ToUpper(c.str(1, i))) })
 	for _, sig := range []string{"tobase64(bytea) text", "base64encode(bytea) bytea"} {
 		r.pinotRow(sig, func(c *call, i int) error {
 			c.out.Data = base64.StdEncoding.AppendEncode(c.out.Data, c.bytes(0, i))
@@ -83,7 +83,7 @@ func below(b []byte, limit, other rune) []byte {
 	}, b)
 }
 
-func (c *call) putEncoded(b []byte, charset string) error {
+func putEncoded(c *call, b []byte, charset string) error {
 	switch charset {
 	case "UTF-8", "UTF8":
 		return c.putBytes(b)
@@ -99,7 +99,7 @@ func (c *call) putEncoded(b []byte, charset string) error {
 	return c.putBytes(b)
 }
 
-func (c *call) putDecoded(b []byte, charset string) error {
+func putDecoded(c *call, b []byte, charset string) error {
 	switch {
 	case charset == "UTF-8" || charset == "UTF8":
 	case charset == "US-ASCII" || charset == "ASCII":
@@ -153,7 +153,7 @@ func bytesToDecimal(c *call, i int) error {
 }
 
 // uuidArg reads argument 0, which is a UUID, its 16 bytes or its text.
-func (c *call) uuidArg(i int) (uuid.UUID, bool) {
+func uuidArg(c *call, i int) (uuid.UUID, bool) {
 	b := c.bytes(0, i)
 	if c.args[0].Type.IsText() {
 		u, err := uuid.ParseBytes(b)
@@ -166,7 +166,7 @@ func (c *call) uuidArg(i int) (uuid.UUID, bool) {
 func registerPinotUUIDs(r *registry) {
 	of := func(f func(c *call, u uuid.UUID) error) rowFunc {
 		return func(c *call, i int) error {
-			u, ok := c.uuidArg(i)
+			u, ok := uuidArg(c, i)
 			if !ok {
 				return badValue(c.bytes(0, i), "UUID")
 			}
@@ -181,13 +181,13 @@ func registerPinotUUIDs(r *registry) {
 		r.pinotRow("uuidversion("+t+") int4", of(func(c *call, u uuid.UUID) error { return c.putI32(int32(u.Version())) }))
 		r.pinotRow("uuidtimestamp("+t+") int8", of(uuidTimestamp))
 		r.pinotRow("isuuid("+t+") bool", func(c *call, i int) error {
-			_, ok := c.uuidArg(i)
+			_, ok := uuidArg(c, i)
 			return c.putBool(ok)
 		})
 	}
 	r.inPinot("fromuuidbytes", r.pinot["uuidtostring"][1].fn)
 	r.pinotRow("touuidbytes(text) bytea", func(c *call, i int) error {
-		if u, ok := c.uuidArg(i); ok {
+		if u, ok := uuidArg(c, i); ok {
 			return c.putBytes(u[:])
 		}
 		return c.null()

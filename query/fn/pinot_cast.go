@@ -40,7 +40,7 @@ func registerPinotCasts(r *registry) {
 		c.out.Data = AppendPinotTimestamp(c.out.Data, c.i64(0, i))
 		return c.endRow()
 	})
-	r.pinotRow("bytestohex(bytea) text", func(c *call, i int) error { return c.putHex(c.bytes(0, i)) })
+	r.pinotRow("bytestohex(bytea) text", func(c *call, i int) error { return putHex(c, c.bytes(0, i)) })
 	r.pinotRow("hextobytes(text) bytea", func(c *call, i int) (err error) {
 		if c.out.Data, err = hex.AppendDecode(c.out.Data, c.bytes(0, i)); err != nil {
 			return badValue(c.bytes(0, i), "BYTES (expected hexadecimal digits)")
@@ -49,7 +49,7 @@ func registerPinotCasts(r *registry) {
 	})
 }
 
-func (c *call) putHex(b []byte) error {
+func putHex(c *call, b []byte) error {
 	c.out.Data = hex.AppendEncode(c.out.Data, b)
 	return c.endRow()
 }

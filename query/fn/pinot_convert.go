@@ -19,7 +19,7 @@ func registerPinotConvert(r *registry) {
 		for _, sig := range optional("todatetime", t+",text", "text", "text") {
 			r.pinotRow(sig, toDateTime)
 		}
-		r.timeFunc("timeconvert("+t+",text,text) int8", 0, timeConvert)
+		registerTimeFunc(r, "timeconvert("+t+",text,text) int8", 0, timeConvert)
 		for _, sig := range optional("datetimeconvertlong", t+",text,text,text", "int8", "text") {
 			inOneLoop(r.pinotRow(sig, dateTimeConvert), 0, convertLoop)
 		}
@@ -96,9 +96,9 @@ func javaPattern(pattern string, loc *time.Location, compile func(pattern, zone 
 }
 
 // patternArg is argument 1, a date pattern, in the zone of argument 2 if there is one.
-func (c *call) patternArg(i int, compile func(pattern, zone string) (*timetext.Pattern, error)) (*timetext.Pattern, error) {
+func patternArg(c *call, i int, compile func(pattern, zone string) (*timetext.Pattern, error)) (*timetext.Pattern, error) {
 	return memoize(c, func() (*timetext.Pattern, error) {
-		loc, err := c.zoneArg(2, i)
+		loc, err := zoneArg(c, 2, i)
 		if err != nil {
 			return nil, err
 		}
@@ -107,16 +107,16 @@ func (c *call) patternArg(i int, compile func(pattern, zone string) (*timetext.P
 }
 
 func toDateTime(c *call, i int) error {
-	p, err := c.patternArg(i, timetext.CompileFormat)
+	p, err := patternArg(c, i, timetext.CompileFormat)
 	if err != nil {
 		return err
 	}
-	c.out.Data = p.Append(c.out.Data, c.millisAt(0, i)*1000)
+	c.out.Data = p.Append(c.out.Data, millisAt(c, 0, i)*1000)
 	return c.endRow()
 }
 
 func fromDateTime(c *call, i int) error {
-	p, err := c.patternArg(i, timetext.CompilePattern)
+	p, err := patternArg(c, i, timetext.CompilePattern)
 	if err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func newTimeConverter(c *call, i int, zoned bool) (t *timeConverter, err error) 
 	t.grain = max(t.unit.toMillis(t.size), 1)
 	switch {
 	case zoned && len(c.args) > 4:
-		t.clock, err = c.zoneArg(4, i)
+		t.clock, err = zoneArg(c, 4, i)
 	case t.out.pattern != nil:
 		t.clock = t.out.zone
 	}
@@ -278,7 +278,7 @@ func (t *timeConverter) read(c *call, i int) (int64, error) {
 	case c.args[0].Type.IsText():
 		text = c.bytes(0, i)
 	case t.in.pattern == nil:
-		return t.in.millis(c.millisAt(0, i)), nil
+		return t.in.millis(millisAt(c, 0, i)), nil
 	default:
 		text = strconv.AppendInt(nil, c.i64(0, i), 10)
 	}
@@ -337,7 +337,7 @@ func windowHop(c *call, i int) error {
 	ms, err := t.read(c, i)
 	for back := ms % t.grain; back < window && err == nil; back += t.grain {
 		t.write(c.out.Elems, ms-back)
-		err = c.grownList()
+		err = trackListGrowth(c)
 	}
 	if err != nil {
 		return err
@@ -345,9 +345,9 @@ func windowHop(c *call, i int) error {
 	return c.endList()
 }
 
-// grownList accounts for an array result while it grows. It returns ErrWide if the batch has become
+// trackListGrowth accounts for an array result while it grows. It returns ErrWide if the batch has become
 // too large.
-func (c *call) grownList() error {
+func trackListGrowth(c *call) error {
 	if c.out.N > 0 && resultBytes(c.out) > wideBytes {
 		return ErrWide
 	}

@@ -17,7 +17,7 @@ func funnelFields(c *call, i int) error {
 	for k := 1; k < len(c.args); k++ {
 		c.out.Data = append(c.out.Data, 0, 0, 0, 0)
 		from := len(c.out.Data)
-		c.printStored(k, i)
+		printStored(c, k, i)
 		binary.LittleEndian.PutUint32(c.out.Data[from-4:], uint32(len(c.out.Data)-from))
 	}
 	return c.endRow()
@@ -25,10 +25,10 @@ func funnelFields(c *call, i int) error {
 
 // printStored formats an argument as Java formats Pinot's stored value: timestamps as milliseconds,
 // booleans as 1 and 0.
-func (c *call) printStored(k, i int) {
+func printStored(c *call, k, i int) {
 	switch v := c.args[k]; {
 	case v.IsNull(i) || v.Type.List:
-		c.printArg(k, i)
+		appendArgText(c, k, i)
 	case v.Type.ID == schema.TypeFloat64:
 		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.f64(k, i), 64)
 	case v.Type.ID == schema.TypeFloat32:
@@ -38,7 +38,7 @@ func (c *call) printStored(k, i int) {
 	case v.Type.ID == schema.TypeBool:
 		c.out.Data = append(c.out.Data, '0'+boolByte(c.bool(k, i)))
 	default:
-		c.printArg(k, i)
+		appendArgText(c, k, i)
 	}
 }
 

@@ -13,12 +13,12 @@ const maxDiskRadius = 500
 
 func registerPinotH3(r *registry) {
 	r.pinotRow("geotoh3(float8,float8,int4) int8", func(c *call, i int) error {
-		return c.putCell(geo.Point{X: c.f64(0, i), Y: c.f64(1, i)}, c.i32(2, i))
+		return putCell(c, geo.Point{X: c.f64(0, i), Y: c.f64(1, i)}, c.i32(2, i))
 	})
 	r.pinotRow("geotoh3(bytea,int4) int8", func(c *call, i int) error {
 		p, _, ok := geo.ReadPoint(c.bytes(0, i))
 		if !ok {
-			g, err := c.geo(0, i)
+			g, err := geometryArg(c, 0, i)
 			if err != nil {
 				return err
 			}
@@ -26,7 +26,7 @@ func registerPinotH3(r *registry) {
 				return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the H3 cell of an empty geometry")
 			}
 		}
-		return c.putCell(p, c.i32(1, i))
+		return putCell(c, p, c.i32(1, i))
 	})
 	r.pinotRow("griddistance(int8,int8) int8", func(c *call, i int) error {
 		if c.i64(0, i) == c.i64(1, i) {
@@ -50,7 +50,7 @@ func firstPoint(g *geo.Geometry) (p geo.Point, ok bool) {
 	return p, false
 }
 
-func (c *call) putCell(p geo.Point, resolution int32) error {
+func putCell(c *call, p geo.Point, resolution int32) error {
 	cell, err := h3.CellAt(p.Y, p.X, int(resolution))
 	if err != nil {
 		return geoError(err)
@@ -75,7 +75,7 @@ func gridDisk(c *call, i int) error {
 	for _, cell := range cells {
 		c.out.Elems.Append(column.IntValue(schema.Int64, int64(cell)))
 	}
-	if err := c.grownList(); err != nil {
+	if err := trackListGrowth(c); err != nil {
 		return err
 	}
 	return c.endList()

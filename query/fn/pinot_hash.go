@@ -32,15 +32,15 @@ func registerPinotHashes(r *registry) {
 		"md5":    func(b []byte) []byte { s := md5.Sum(b); return s[:] },
 		"md2":    md2,
 	} {
-		r.pinotRow(name+"(bytea) text", func(c *call, i int) error { return c.putHex(digest(c.bytes(0, i))) })
+		r.pinotRow(name+"(bytea) text", func(c *call, i int) error { return putHex(c, digest(c.bytes(0, i))) })
 	}
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
-	r.hash32("adler32", adler32.Checksum, false)
-	r.hash32("crc32", crc32.ChecksumIEEE, false)
-	r.hash32("crc32c", func(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }, false)
-	r.hash32("murmurhash2", func(b []byte) uint32 { return sketch.Murmur2(b, 0x9747b28c) }, true)
+	registerHash32(r, "adler32", adler32.Checksum, false)
+	registerHash32(r, "crc32", crc32.ChecksumIEEE, false)
+	registerHash32(r, "crc32c", func(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }, false)
+	registerHash32(r, "murmurhash2", func(b []byte) uint32 { return sketch.Murmur2(b, 0x9747b28c) }, true)
 	for name, xorFirst := range map[string]bool{"fnv1": false, "fnv1a": true} {
-		r.hash32(name+"hash32", func(b []byte) uint32 { return fnvOf[uint32](b, 0x811c9dc5, 0x01000193, xorFirst) }, true)
+		registerHash32(r, name+"hash32", func(b []byte) uint32 { return fnvOf[uint32](b, 0x811c9dc5, 0x01000193, xorFirst) }, true)
 		for _, sig := range []string{"hash64(bytea) int8", "hash64utf8(text) int8"} {
 			r.pinotRow(name+sig, func(c *call, i int) error {
 				return c.putI64(int64(fnvOf[uint64](c.bytes(0, i), 0xcbf29ce484222325, 0x100000001b3, xorFirst)))
@@ -51,8 +51,8 @@ func registerPinotHashes(r *registry) {
 	registerCity(r)
 }
 
-// hash32 registers name(bytea) and, if utf8 is true, nameUTF8(text).
-func (r *registry) hash32(name string, hash func([]byte) uint32, utf8 bool) {
+// registerHash32 registers name(bytea) and, if utf8 is true, nameUTF8(text).
+func registerHash32(r *registry, name string, hash func([]byte) uint32, utf8 bool) {
 	f := func(c *call, i int) error { return c.putI32(int32(hash(c.bytes(0, i)))) }
 	r.pinotRow(name+"(bytea) int4", f)
 	if utf8 {
@@ -71,7 +71,7 @@ func fnvOf[T uint32 | uint64](b []byte, h, prime T, xorFirst bool) T {
 	return h
 }
 
-func (c *call) putWords(order binary.AppendByteOrder, first, second uint64) error {
+func putWords(c *call, order binary.AppendByteOrder, first, second uint64) error {
 	c.out.Data = order.AppendUint64(order.AppendUint64(c.out.Data, first), second)
 	return c.endRow()
 }
@@ -95,7 +95,7 @@ func registerMurmur(r *registry) {
 	r.pinotRow("murmurhash3bit64(bytea,int4) int8", func(c *call, i int) error { h, _ := final(c, i); return c.putI64(int64(h)) })
 	r.pinotRow("murmurhash3bit128(bytea,int4) bytea", func(c *call, i int) error {
 		first, second := final(c, i)
-		return c.putWords(binary.LittleEndian, first, second)
+		return putWords(c, binary.LittleEndian, first, second)
 	})
 	upper := func(c *call, i int) int32 { h, _ := earlyMurmur3(c.bytes(0, i), c.i32(1, i)); return int32(h >> 32) }
 	r.pinotRow("murmurhash3x64bit32(bytea,int4) int4", func(c *call, i int) error { return c.putI32(upper(c, i)) })
@@ -103,7 +103,7 @@ func registerMurmur(r *registry) {
 	r.pinotRow("murmurhash3x64bit64(bytea,int4) int8", func(c *call, i int) error { return c.putI64(int64(upper(c, i))) })
 	r.pinotRow("murmurhash3x64bit128(bytea,int4) bytea", func(c *call, i int) error {
 		first, second := earlyMurmur3(c.bytes(0, i), c.i32(1, i))
-		return c.putWords(binary.BigEndian, first, second)
+		return putWords(c, binary.BigEndian, first, second)
 	})
 }
 
@@ -144,7 +144,7 @@ func registerCity(r *registry) {
 	}
 	r.pinotRow("cityhash128(bytea) bytea", func(c *call, i int) error {
 		h := city.Hash128(c.bytes(0, i))
-		return c.putWords(binary.BigEndian, h.Low, h.High)
+		return putWords(c, binary.BigEndian, h.Low, h.High)
 	})
 }
 

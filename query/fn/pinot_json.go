@@ -90,7 +90,7 @@ func registerPinotJSON(r *registry) {
 	r.pinotRow("jsonformat(any) text stable", func(c *call, i int) error {
 		switch t := c.args[0].Type; {
 		case t == schema.JSON || t == schema.JSONB:
-			return c.putCompact(c.bytes(0, i))
+			return putCompact(c, c.bytes(0, i))
 		case t.IsText():
 			return c.putBytes(c.bytes(0, i))
 		}
@@ -107,7 +107,7 @@ func registerJSONPaths(r *registry, doc string) {
 		"jsonpathdouble": column.FloatValue(schema.Float64, math.NaN()),
 	} {
 		f := func(c *call, i int) error {
-			v, err := c.atPath(i)
+			v, err := atPath(c, i)
 			switch {
 			case err != nil || v != nil && appendJSONAs(c.ctx, c.out, v) == nil:
 			case len(c.args) > 2:
@@ -132,7 +132,7 @@ func registerJSONPaths(r *registry, doc string) {
 		}
 	}
 	r.pinotRow("jsonpathexists("+doc+",text) bool", func(c *call, i int) error {
-		v, err := c.atPath(i)
+		v, err := atPath(c, i)
 		c.putBool(v != nil)
 		return err
 	})
@@ -181,7 +181,7 @@ func registerJSONDocuments(r *registry, doc string) {
 			if !json.Valid(b) || strings.IndexByte(begins, b[0]) < 0 {
 				return c.null()
 			}
-			return c.putCompact(b)
+			return putCompact(c, b)
 		})
 	}
 	r.pinotRow("isjson("+doc+") bool", func(c *call, i int) error { return c.putBool(json.Valid(c.bytes(0, i))) })
@@ -189,7 +189,7 @@ func registerJSONDocuments(r *registry, doc string) {
 	r.pinotRow("jsonkeyvaluearraytomap("+doc+",text,text) json", keyValuesToMap)
 }
 
-func (c *call) putCompact(b []byte) error {
+func putCompact(c *call, b []byte) error {
 	appendCompact(c.out, b)
 	return nil
 }
@@ -207,7 +207,7 @@ func appendCompact(dst *column.Vector, b []byte) {
 
 // atPath evaluates the path in argument 1 on the document in argument 0. It returns nil for no
 // match and for JSON null.
-func (c *call) atPath(i int) ([]byte, error) {
+func atPath(c *call, i int) ([]byte, error) {
 	if c.isNull(0, i) || c.isNull(1, i) {
 		return nil, nil
 	}
@@ -223,7 +223,7 @@ func (c *call) atPath(i int) ([]byte, error) {
 }
 
 // appendDefault appends the fourth argument of JSONEXTRACTSCALAR, NULL if there is none.
-func (c *call) appendDefault(dst *column.Vector, i int) {
+func appendDefault(c *call, dst *column.Vector, i int) {
 	if len(c.args) > 3 {
 		dst.AppendFrom(c.args[3], i)
 	} else {
@@ -232,9 +232,9 @@ func (c *call) appendDefault(dst *column.Vector, i int) {
 }
 
 func extractScalar(c *call, i int) error {
-	v, err := c.atPath(i)
+	v, err := atPath(c, i)
 	if v == nil || err != nil {
-		c.appendDefault(c.out, i)
+		appendDefault(c, c.out, i)
 		return err
 	}
 	return appendJSONAs(c.ctx, c.out, v)
@@ -246,7 +246,7 @@ var extractArray = extractArrayOr((*call).endList)
 // a one-element array.
 func extractArrayOr(missing func(*call) error) rowFunc {
 	return func(c *call, i int) error {
-		v, err := c.atPath(i)
+		v, err := atPath(c, i)
 		if err != nil {
 			return err
 		}
@@ -255,7 +255,7 @@ func extractArrayOr(missing func(*call) error) rowFunc {
 		}
 		add := func(item []byte) bool {
 			if len(item) == 0 || string(item) == "null" {
-				c.appendDefault(c.out.Elems, i)
+				appendDefault(c, c.out.Elems, i)
 			} else {
 				err = appendJSONAs(c.ctx, c.out.Elems, item)
 			}

@@ -137,13 +137,13 @@ func registerPinotModulo(r *registry) {
 		c.putI64(m)
 		return err
 	})
-	r.wholeToo(f)
-	r.wholeToo(r.pinot["moduloorzero"][0].fn)
+	acceptInts(r, f)
+	acceptInts(r, r.pinot["moduloorzero"][0].fn)
 }
 
-// wholeToo routes (INT, INT) calls to the LONG overload f. Resolution would otherwise prefer
+// acceptInts routes (INT, INT) calls to the LONG overload f. Resolution would otherwise prefer
 // DOUBLE.
-func (r *registry) wholeToo(f *Func) {
+func acceptInts(r *registry, f *Func) {
 	r.pinot[f.Name] = append(r.pinot[f.Name], overload{args: []schema.Type{schema.Int32, schema.Int32}, fn: f})
 }
 

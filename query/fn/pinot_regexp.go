@@ -16,7 +16,7 @@ func registerPinotRegexp(r *registry) {
 }
 
 // pinotRegexp compiles the pattern of argument 1.
-func (c *call) pinotRegexp(i int) (*regex.Regexp, error) {
+func pinotRegexp(c *call, i int) (*regex.Regexp, error) {
 	return memoize(c, func() (*regex.Regexp, error) {
 		flags := ""
 		if len(c.args) > 5 && c.str(5, i) == "i" {
@@ -28,7 +28,7 @@ func (c *call) pinotRegexp(i int) (*regex.Regexp, error) {
 
 // regexpExtract implements REGEXPEXTRACT(text, pattern, group, default).
 func regexpExtract(c *call, i int) error {
-	re, err := c.pinotRegexp(i)
+	re, err := pinotRegexp(c, i)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func regexpExtract(c *call, i int) error {
 // pinotRegexpReplace implements REGEXPREPLACE(text, pattern, replacement, start, occurrence, flag).
 // Without an occurrence, it replaces all matches, and only then expands group references.
 func pinotRegexpReplace(c *call, i int) error {
-	re, err := c.pinotRegexp(i)
+	re, err := pinotRegexp(c, i)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func pinotRegexpReplace(c *call, i int) error {
 		only = int(c.i32(4, i))
 	}
 	n, groups := -1, bytes.Count(template, []byte("$"))
-	return c.substitute(re, src, func(m []int) error {
+	return substitute(c, re, src, func(m []int) error {
 		if err := c.room(len(template) + times(groups+1, m[1]-m[0])); err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func pinotRegexpReplace(c *call, i int) error {
 }
 
 // substitute appends src with each match replaced by what put appends.
-func (c *call) substitute(re *regex.Regexp, src []byte, put func(m []int) error) error {
+func substitute(c *call, re *regex.Regexp, src []byte, put func(m []int) error) error {
 	last := 0
 	err := re.AllLeftmostFirst(src, c.canceled(), func(m []int) error {
 		if err := c.room(m[0] - last); err != nil {

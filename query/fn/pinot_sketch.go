@@ -14,17 +14,17 @@ import (
 // registerPinotSketches registers the functions on serialized sketches. A sketch is passed as
 // BYTES, or as the Base64 string that a raw aggregation returns.
 func registerPinotSketches(r *registry) {
-	r.sketchMaker("tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
-	r.sketchMaker("toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
-	r.sketchMaker("tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return freshCPC{sketch.NewCPC(n)} })
+	registerSketchBuilder(r, "tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
+	registerSketchBuilder(r, "toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
+	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return freshCPC{sketch.NewCPC(n)} })
 	// The size does not affect the sketch of a single value.
-	r.sketchMaker("tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
+	registerSketchBuilder(r, "tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
 	r.pinotRow("fromull(bytea) bytea", func(c *call, i int) error {
 		s, registers := sketch.NewULL(sketch.DefaultULLPrecision), c.bytes(0, i)
 		if err := s.Merge(append([]byte{byte(bits.Len(uint(len(registers) / 2)))}, registers...)); err != nil {
 			return badSketch(0, err)
 		}
-		return c.putSketch(s)
+		return putSerialized(c, s)
 	})
 	r.pinotRow("fasthllbytes(text) bytea", func(c *call, i int) error { // FASTHLL stores one character per byte
 		for _, char := range string(c.bytes(0, i)) {
@@ -65,7 +65,7 @@ func registerTupleFunctions(r *registry) {
 			if !c.isNull(0, i) && !c.isNull(1, i) {
 				s.AddValue(c.args[0], i, c.i32(1, i))
 			}
-			return c.putSketch(s)
+			return putSerialized(c, s)
 		})
 	}
 	for mode, values := range map[string]func(a, b int32) int32{
@@ -81,10 +81,10 @@ func registerTupleFunctions(r *registry) {
 				return sqlerr.New(sqlerr.InvalidParameter, "the first argument of a sketch union (nominal entries) must be greater than 0")
 			}
 			s := of(1 << bits.Len32(uint32(c.i32(0, i)-1)))()
-			if err := cmp.Or(c.withSketch(1, i, s.Merge), c.withSketch(2, i, s.Merge)); err != nil {
+			if err := cmp.Or(withSketch(c, 1, i, s.Merge), withSketch(c, 2, i, s.Merge)); err != nil {
 				return err
 			}
-			return c.putSketch(s)
+			return putSerialized(c, s)
 		})
 		r.pinotRow(name+"intersect(any,any) bytea null", combineSketches(of(math.MaxInt32), keep[*sketch.Tuple](true), putSketch))
 		if mode == "sum" {
@@ -94,8 +94,8 @@ func registerTupleFunctions(r *registry) {
 	}
 }
 
-// sketchMaker registers a function that gives the sketch of one value, with an optional size.
-func (r *registry) sketchMaker(name, sizeName string, least, usual, most int, open func(size int) sketch.Sketch) {
+// registerSketchBuilder registers a function that gives the sketch of one value, with an optional size.
+func registerSketchBuilder(r *registry, name, sizeName string, least, usual, most int, open func(size int) sketch.Sketch) {
 	for _, sig := range optional(name, "anynonarray", "bytea null", "int4") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			size := usual
@@ -111,12 +111,12 @@ func (r *registry) sketchMaker(name, sizeName string, least, usual, most int, op
 			} else if !v.IsNull(i) {
 				s.Add(v, i)
 			}
-			return c.putSketch(s)
+			return putSerialized(c, s)
 		})
 	}
 }
 
-func (c *call) putSketch(s sketch.Sketch) error {
+func putSerialized(c *call, s sketch.Sketch) error {
 	if err := c.room(int(s.Bytes())); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *call) putSketch(s sketch.Sketch) error {
 	return c.endRow()
 }
 
-func putSketch[S sketch.Sketch](c *call, s S) error    { return c.putSketch(s) }
+func putSketch[S sketch.Sketch](c *call, s S) error    { return putSerialized(c, s) }
 func putEstimate[S sketch.Counter](c *call, s S) error { return c.putI64(s.Estimate()) }
 
 // SketchCounts reports whether raw sketches hash the values of a type as Pinot does.
@@ -137,7 +137,7 @@ func badSketch(k int, err error) error {
 }
 
 // withSketch calls use with the serialized sketch in argument k. NULL is an empty sketch.
-func (c *call) withSketch(k, i int, use func(encoded []byte) error) (err error) {
+func withSketch(c *call, k, i int, use func(encoded []byte) error) (err error) {
 	var b []byte
 	switch v := c.args[k]; {
 	case v.IsNull(i):
@@ -160,7 +160,7 @@ func (c *call) withSketch(k, i int, use func(encoded []byte) error) (err error) 
 // ofEncoded returns a row function that applies f to one serialized sketch.
 func ofEncoded[T any](f func(encoded []byte) (T, error), put func(*call, T) error) rowFunc {
 	return func(c *call, i int) error {
-		return c.withSketch(0, i, func(b []byte) error {
+		return withSketch(c, 0, i, func(b []byte) error {
 			result, err := f(b)
 			return cmp.Or(err, put(c, result))
 		})
@@ -175,9 +175,9 @@ func keep[S interface{ Keep([]byte, bool) error }](shared bool) func(S, []byte) 
 func combineSketches[S sketch.Sketch](open func() S, next func(S, []byte) error, put func(*call, S) error) rowFunc {
 	return func(c *call, i int) error {
 		s := open()
-		err := c.withSketch(0, i, s.Merge)
+		err := withSketch(c, 0, i, s.Merge)
 		for k := 1; k < len(c.args) && err == nil; k++ {
-			err = c.withSketch(k, i, func(b []byte) error { return next(s, b) })
+			err = withSketch(c, k, i, func(b []byte) error { return next(s, b) })
 		}
 		if err != nil {
 			return err

@@ -20,20 +20,20 @@ func registerPinotText(r *registry) {
 	registerPinotSplit(r)
 	registerPinotLikeness(r)
 	registerPinotRegexp(r)
-	r.pinotRow("concat(text,text) text", func(c *call, i int) error { return c.join(c.bytes(0, i), c.bytes(1, i)) })
+	r.pinotRow("concat(text,text) text", func(c *call, i int) error { return putConcat(c, c.bytes(0, i), c.bytes(1, i)) })
 	r.pinotRow("concat(text,text,text) text", func(c *call, i int) error {
 		c.out.Data = append(c.out.Data, c.bytes(0, i)...)
-		return c.join(c.bytes(2, i), c.bytes(1, i))
+		return putConcat(c, c.bytes(2, i), c.bytes(1, i))
 	})
-	r.pinotRow("remove(text,text) text", func(c *call, i int) error { return c.replace(c.bytes(0, i), c.bytes(1, i), nil) })
-	r.pinotRow("space(int4) text", func(c *call, i int) error { return c.putRepeated([]byte(" "), nil, int(c.i32(0, i))) })
+	r.pinotRow("remove(text,text) text", func(c *call, i int) error { return putReplaced(c, c.bytes(0, i), c.bytes(1, i), nil) })
+	r.pinotRow("space(int4) text", func(c *call, i int) error { return putRepeated(c, []byte(" "), nil, int(c.i32(0, i))) })
 	r.inPinot("repeat", r.exactly("repeat", schema.Text, schema.Int32))
 	r.pinotRow("repeat(text,text,int4) text", func(c *call, i int) error {
-		return c.putRepeated(c.bytes(0, i), c.bytes(1, i), int(c.i32(2, i)))
+		return putRepeated(c, c.bytes(0, i), c.bytes(1, i), int(c.i32(2, i)))
 	})
 	r.pinotRow("initcap(text) text", func(c *call, i int) error {
 		begins := true
-		return c.putMapped(c.bytes(0, i), func(r rune) rune {
+		return putMapped(c, c.bytes(0, i), func(r rune) rune {
 			change := unicode.ToLower
 			if begins {
 				change = unicode.ToUpper
@@ -47,7 +47,7 @@ func registerPinotText(r *registry) {
 	})
 }
 
-func (c *call) putRepeated(b, between []byte, n int) error {
+func putRepeated(c *call, b, between []byte, n int) error {
 	if err := c.room(times(len(b)+len(between), max(n, 0))); err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func (c *call) putRepeated(b, between []byte, n int) error {
 	return c.endRow()
 }
 
-// pinotPart registers a function that returns a substring of its first argument.
-func (r *registry) pinotPart(sig string, part func(c *call, i int, b []byte) []byte, others ...string) {
+// registerSubstring registers a function that returns a substring of its first argument.
+func registerSubstring(r *registry, sig string, part func(c *call, i int, b []byte) []byte, others ...string) {
 	def := r.pinotRow(sig, func(c *call, i int) error { return c.putBytes(part(c, i, c.bytes(0, i))) }, others...)
 	byRow := def.Eval
 	// A substring cannot fail or outgrow its input, so the fast path needs no per-row checks.
@@ -98,31 +98,31 @@ const toTheEnd = 1 << 40
 
 func registerPinotParts(r *registry) {
 	arg := func(c *call, k, i int) int64 { return int64(c.i32(k, i)) }
-	r.pinotPart("substr(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, arg(c, 1, i), toTheEnd) })
-	r.pinotPart("substr(text,int4,int4) text", func(c *call, i int, b []byte) []byte {
+	registerSubstring(r, "substr(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, arg(c, 1, i), toTheEnd) })
+	registerSubstring(r, "substr(text,int4,int4) text", func(c *call, i int, b []byte) []byte {
 		if arg(c, 2, i) == -1 {
 			return between(b, arg(c, 1, i), toTheEnd)
 		}
 		return between(b, arg(c, 1, i), arg(c, 2, i))
 	})
-	r.pinotPart("substring(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, arg(c, 1, i)-1, toTheEnd) })
-	r.pinotPart("substring(text,int4,int4) text", func(c *call, i int, b []byte) []byte {
+	registerSubstring(r, "substring(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, arg(c, 1, i)-1, toTheEnd) })
+	registerSubstring(r, "substring(text,int4,int4) text", func(c *call, i int, b []byte) []byte {
 		return between(b, arg(c, 1, i)-1, arg(c, 1, i)-1+arg(c, 2, i))
 	})
-	r.pinotPart("leftsubstr(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, 0, max(arg(c, 1, i), 0)) }, "left")
-	r.pinotPart("rightsubstr(text,int4) text", func(c *call, i int, b []byte) []byte {
+	registerSubstring(r, "leftsubstr(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, 0, max(arg(c, 1, i), 0)) }, "left")
+	registerSubstring(r, "rightsubstr(text,int4) text", func(c *call, i int, b []byte) []byte {
 		if arg(c, 1, i) <= 0 {
 			return nil
 		}
 		return between(b, -arg(c, 1, i), toTheEnd)
 	}, "right")
-	r.pinotPart("firstline(text) text", func(_ *call, _ int, b []byte) []byte {
+	registerSubstring(r, "firstline(text) text", func(_ *call, _ int, b []byte) []byte {
 		if end := bytes.IndexAny(b, "\r\n"); end >= 0 {
 			return b[:end]
 		}
 		return b
 	})
-	r.pinotPart("substringindex(text,text,int4) text", func(c *call, i int, b []byte) []byte {
+	registerSubstring(r, "substringindex(text,text,int4) text", func(c *call, i int, b []byte) []byte {
 		sep, n := c.bytes(1, i), int(c.i32(2, i))
 		switch at := nthIndex(b, sep, n); {
 		case n == 0 || len(sep) == 0:
@@ -136,18 +136,18 @@ func registerPinotParts(r *registry) {
 		}
 	})
 	// TRIM also removes control characters. LTRIM and RTRIM remove only white space.
-	r.pinotPart("btrim(text) text", func(_ *call, _ int, b []byte) []byte {
+	registerSubstring(r, "btrim(text) text", func(_ *call, _ int, b []byte) []byte {
 		return bytes.TrimFunc(b, func(r rune) bool { return r <= ' ' })
 	}, "trim")
-	r.pinotPart("ltrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimLeft(b, " \t\n\v\f\r") })
-	r.pinotPart("rtrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimRight(b, " \t\n\v\f\r") })
+	registerSubstring(r, "ltrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimLeft(b, " \t\n\v\f\r") })
+	registerSubstring(r, "rtrim(text) text", func(_ *call, _ int, b []byte) []byte { return bytes.TrimRight(b, " \t\n\v\f\r") })
 	for _, name := range []string{"lpad", "rpad"} { // unlike in PostgreSQL, they never truncate
 		r.pinotRow(name+"(text,int4,text) text", func(c *call, i int) error {
 			b, fill := c.bytes(0, i), c.bytes(2, i)
 			if len(fill) == 0 {
 				fill = []byte(" ")
 			}
-			return c.pad(b, max(int(c.i32(1, i)), runeCount(b)), fill, name == "lpad")
+			return putPadded(c, b, max(int(c.i32(1, i)), runeCount(b)), fill, name == "lpad")
 		})
 	}
 }
@@ -253,7 +253,7 @@ func registerPinotSplit(r *registry) {
 		}, "stringtoarray")
 	}
 	for _, sig := range optional("splitpart", "text,text,int4", "text", "int4") {
-		r.pinotPart(sig, pinotSplitPart)
+		registerSubstring(r, sig, pinotSplitPart)
 	}
 	for name, atEnd := range map[string]bool{"prefixes": false, "suffixes": true} {
 		r.pinotRow(name+"(text,int4) text[]", affixes(atEnd))
@@ -333,7 +333,7 @@ func affixes(atEnd bool) rowFunc {
 				buf = append(append(buf[:0], mark...), b[:size]...)
 			}
 			c.out.Elems.AppendBytes(buf)
-			if err := c.grownList(); err != nil {
+			if err := trackListGrowth(c); err != nil {
 				return err
 			}
 		}
@@ -356,7 +356,7 @@ func ngrams(c *call, i int) error {
 					seen[string(b[from:to])] = true
 					c.out.Elems.AppendBytes(b[from:to])
 				}
-				if err := c.grownList(); err != nil {
+				if err := trackListGrowth(c); err != nil {
 					return err
 				}
 				if to == len(b) {

@@ -44,7 +44,7 @@ func registerPinotTime(r *registry) {
 		c.out.Data = time.UnixMilli(c.i64(0, i)).UTC().AppendFormat(c.out.Data, layout)
 		return c.endRow()
 	})
-	r.timeFunc("round(int8,int8) int8", 0, bucketed(1, true))
+	registerTimeFunc(r, "round(int8,int8) int8", 0, bucketed(1, true))
 	registerPinotEpochs(r)
 	registerPinotTrunc(r)
 	registerPinotFields(r)
@@ -57,9 +57,9 @@ func registerPinotTime(r *registry) {
 // argument.
 type timeStep func(c *call, i int) (func(ms int64) int64, error)
 
-// timeFunc registers an integer function of the time in argument k. If the other arguments are
+// registerTimeFunc registers an integer function of the time in argument k. If the other arguments are
 // constant, they are parsed once per batch.
-func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...string) *Func {
+func registerTimeFunc(r *registry, sig string, k int, prepare timeStep, others ...string) *Func {
 	def := r.pinotVec(sig, nil, others...)
 	def.Eval = rowwise(def, func(c *call, i int) error {
 		f, err := prepare(c, i)
@@ -67,9 +67,9 @@ func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...strin
 		case err != nil:
 			return err
 		case def.Ret == schema.Int32:
-			return c.putI32(int32(f(c.millisAt(k, i))))
+			return c.putI32(int32(f(millisAt(c, k, i))))
 		}
-		return c.putI64(f(c.millisAt(k, i)))
+		return c.putI64(f(millisAt(c, k, i)))
 	})
 	def.Eval = timeLoop(def, k, prepare)
 	return def
@@ -108,7 +108,7 @@ func mapMillis[T int32 | int64](dst []T, times *column.Vector, f func(int64) int
 }
 
 // millisAt reads a time argument: a LONG of milliseconds or a timestamp.
-func (c *call) millisAt(k, i int) int64 {
+func millisAt(c *call, k, i int) int64 {
 	if isTimestamp(c.args[k].Type) {
 		return floorDiv(c.i64(k, i), 1000)
 	}
@@ -116,7 +116,7 @@ func (c *call) millisAt(k, i int) int64 {
 }
 
 // zoneArg reads an optional argument that names a zone; UTC without it.
-func (c *call) zoneArg(k, i int) (*time.Location, error) {
+func zoneArg(c *call, k, i int) (*time.Location, error) {
 	if k >= len(c.args) {
 		return time.UTC, nil
 	}
@@ -139,9 +139,9 @@ func parseJavaDuration(s string) (millis int64, err error) {
 func registerPinotEpochs(r *registry) {
 	for name, size := range map[string]int64{"seconds": 1000, "minutes": 60_000, "hours": 3_600_000, "days": msDay} {
 		for _, t := range timeArgs {
-			r.timeFunc("toepoch"+name+"("+t+") int8", 0, bucketed(size, false))
-			r.timeFunc("toepoch"+name+"rounded("+t+",int8) int8", 0, bucketed(size, true))
-			r.timeFunc("toepoch"+name+"bucket("+t+",int8) int8", 0, bucketed(size, false))
+			registerTimeFunc(r, "toepoch"+name+"("+t+") int8", 0, bucketed(size, false))
+			registerTimeFunc(r, "toepoch"+name+"rounded("+t+",int8) int8", 0, bucketed(size, true))
+			registerTimeFunc(r, "toepoch"+name+"bucket("+t+",int8) int8", 0, bucketed(size, false))
 		}
 		unary(r, "fromepoch"+name+"(int8) int8", func(x int64) int64 { return x * size })
 		dyadic(r, "fromepoch"+name+"bucket(int8,int8) int8", func(x, bucket int64) int64 { return x * bucket * size })
@@ -228,7 +228,7 @@ func registerPinotTrunc(r *registry) {
 				return nil, err
 			}
 		}
-		loc, err := c.zoneArg(3, i)
+		loc, err := zoneArg(c, 3, i)
 		cut := truncMillis(unit, loc)
 		if in == out && in == (timeUnit{1, 1}) {
 			return cut, err
@@ -237,7 +237,7 @@ func registerPinotTrunc(r *registry) {
 	}
 	for _, t := range timeArgs {
 		for _, sig := range optional("datetrunc", "text,"+t, "int8", "text", "text", "text") {
-			inOneLoop(r.timeFunc(sig, 1, prepare), 1, truncLoop)
+			inOneLoop(registerTimeFunc(r, sig, 1, prepare), 1, truncLoop)
 		}
 	}
 }
@@ -275,7 +275,7 @@ func onlyVaries(args []*column.Vector, k int) bool {
 // truncLoop implements DATETRUNC of milliseconds.
 func truncLoop(c *call, times []int64) bool {
 	unit, err := calendarUnit(c.str(0, 0))
-	loc, other := c.zoneArg(3, 0)
+	loc, other := zoneArg(c, 3, 0)
 	inMillis := func(k int) bool { return k >= len(c.args) || strings.EqualFold(c.str(k, 0), "MILLISECONDS") }
 	if err != nil || other != nil || !inMillis(2) || !inMillis(4) {
 		return false
@@ -328,14 +328,14 @@ func registerPinotFields(r *registry) {
 	for name, f := range pinotFields {
 		for _, t := range timeArgs {
 			for _, sig := range optional(name, t, "int4", "text") {
-				r.timeFunc(sig, 0, func(c *call, i int) (func(int64) int64, error) {
-					loc, err := c.zoneArg(1, i)
+				registerTimeFunc(r, sig, 0, func(c *call, i int) (func(int64) int64, error) {
+					loc, err := zoneArg(c, 1, i)
 					return fieldOfMillis(f, loc), err
 				})
 			}
 		}
 	}
-	r.timeFunc("extractfield(text,int8) int4", 1, func(c *call, i int) (func(int64) int64, error) {
+	registerTimeFunc(r, "extractfield(text,int8) int4", 1, func(c *call, i int) (func(int64) int64, error) {
 		f, ok := pinotFields[strings.ToLower(c.str(0, i))]
 		if !ok {
 			return nil, badPinotUnit(c.str(0, i))
@@ -347,7 +347,7 @@ func registerPinotFields(r *registry) {
 	} {
 		for _, sig := range optional(name, "text", "int4", "int8") {
 			r.pinotRow(sig, func(c *call, i int) error {
-				loc, err := c.zoneArg(0, i)
+				loc, err := zoneArg(c, 0, i)
 				if err != nil {
 					return err
 				}
@@ -396,7 +396,7 @@ var monthsOfUnit = map[timeField]int64{fieldMonth: 1, fieldQuarter: 3, fieldYear
 // calendarStep is the length of a unit: in months or in milliseconds.
 type calendarStep struct{ months, millis int64 }
 
-func (c *call) stepArg(i int) (calendarStep, error) {
+func stepArg(c *call, i int) (calendarStep, error) {
 	s, err := memoize(c, func() (*calendarStep, error) {
 		f, err := calendarUnit(c.str(0, i))
 		return &calendarStep{monthsOfUnit[f], truncSizes[f] / 1000}, err
@@ -449,18 +449,18 @@ func (s calendarStep) between(from, to int64) int64 {
 
 func registerPinotCalendar(r *registry) {
 	add := r.pinotRow("timestampadd(text,int8,int8) int8", func(c *call, i int) error {
-		s, err := c.stepArg(i)
+		s, err := stepArg(c, i)
 		if err != nil {
 			return err
 		}
 		return c.putI64(s.add(c.i64(2, i), c.i64(1, i)))
 	}, "dateadd")
 	add.Eval = timeLoop(add, 2, func(c *call, i int) (func(int64) int64, error) {
-		s, err := c.stepArg(i)
+		s, err := stepArg(c, i)
 		return s.adding(c.i64(1, i)), err
 	})
 	r.pinotRow("timestampdiff(text,int8,int8) int8", func(c *call, i int) error {
-		s, err := c.stepArg(i)
+		s, err := stepArg(c, i)
 		if err != nil {
 			return err
 		}
@@ -471,8 +471,8 @@ func registerPinotCalendar(r *registry) {
 		if err != nil {
 			return err
 		}
-		origin := c.millisAt(2, i)
-		return c.putI64((origin + (c.millisAt(1, i)-origin)/width*width) * 1000)
+		origin := millisAt(c, 2, i)
+		return c.putI64((origin + (millisAt(c, 1, i)-origin)/width*width) * 1000)
 	})
 }
 
@@ -510,21 +510,21 @@ func registerPinotTimeLists(r *registry) {
 		names = append(names, "toepoch"+unit, "toepoch"+unit+"rounded", "toepoch"+unit+"bucket", "fromepoch"+unit, "fromepoch"+unit+"bucket")
 	}
 	for _, name := range names {
-		r.overElements(name+"mv", name, 0)
+		registerElementwise(r, name+"mv", name, 0)
 	}
-	r.overElements("datetruncmv", "datetrunc", 1)
-	r.overElements("timezonehourmv", "timezonehour", -1)
-	r.overElements("timezoneminutemv", "timezoneminute", -1)
+	registerElementwise(r, "datetruncmv", "datetrunc", 1)
+	registerElementwise(r, "timezonehourmv", "timezonehour", -1)
+	registerElementwise(r, "timezoneminutemv", "timezoneminute", -1)
 	for _, of := range []string{"date", "timestamp"} {
-		r.overElements(of+"addmv", "timestampadd", 2)
-		r.overElements(of+"diffmv", "timestampdiff", 1)
-		r.overElements(of+"diffmvreverse", "timestampdiff", 2)
+		registerElementwise(r, of+"addmv", "timestampadd", 2)
+		registerElementwise(r, of+"diffmv", "timestampdiff", 1)
+		registerElementwise(r, of+"diffmvreverse", "timestampdiff", 2)
 	}
 }
 
-// overElements registers a function that applies another to the elements of argument k, the
+// registerElementwise registers a function that applies another to the elements of argument k, the
 // last for -1.
-func (r *registry) overElements(name, single string, k int) {
+func registerElementwise(r *registry, name, single string, k int) {
 	for _, o := range r.pinot[single] {
 		at := (k + len(o.args)) % len(o.args)
 		def := &Func{Name: name, Args: slices.Clone(o.args), Ret: o.fn.Ret.AsList(), Volatility: o.fn.Volatility}

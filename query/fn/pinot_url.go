@@ -173,7 +173,7 @@ func (u urlParts) netloc() []byte {
 }
 
 // eachParameter calls f with each parameter of the URL in argument 0, unescaped.
-func (c *call) eachParameter(i int, f func(whole, name, value []byte)) {
+func eachParameter(c *call, i int, f func(whole, name, value []byte)) {
 	if u, ok := parseURL(c.bytes(0, i)); ok && u.query != nil {
 		for p := range bytes.SplitSeq(bytes.TrimRight(unescaped(u.query), "&"), []byte("&")) {
 			name, value, _ := bytes.Cut(p, []byte("="))
@@ -186,7 +186,7 @@ func registerURLLists(r *registry) {
 	r.pinotRow("extracturlparameter(text,text) text", func(c *call, i int) error {
 		var first []byte
 		found := false
-		c.eachParameter(i, func(_, name, value []byte) {
+		eachParameter(c, i, func(_, name, value []byte) {
 			if !found && bytes.Equal(name, c.bytes(1, i)) {
 				first, found = value, true
 			}
@@ -194,11 +194,11 @@ func registerURLLists(r *registry) {
 		return c.putBytes(first)
 	})
 	r.pinotRow("extracturlparameters(text) text[]", func(c *call, i int) error {
-		c.eachParameter(i, func(whole, _, _ []byte) { c.out.Elems.AppendBytes(whole) })
+		eachParameter(c, i, func(whole, _, _ []byte) { c.out.Elems.AppendBytes(whole) })
 		return c.endList()
 	})
 	r.pinotRow("extracturlparameternames(text) text[]", func(c *call, i int) error {
-		c.eachParameter(i, func(_, name, _ []byte) { c.out.Elems.AppendBytes(name) })
+		eachParameter(c, i, func(_, name, _ []byte) { c.out.Elems.AppendBytes(name) })
 		return c.endList()
 	})
 	r.pinotRow("urlhierarchy(text) text[]", func(c *call, i int) error {
@@ -208,25 +208,25 @@ func registerURLLists(r *registry) {
 		}
 		site := slices.Concat(u.scheme, []byte("://"), u.host)
 		c.out.Elems.AppendBytes(site)
-		return c.putHierarchy(site, u.path)
+		return putHierarchy(c, site, u.path)
 	})
 	r.pinotRow("urlpathhierarchy(text) text[]", func(c *call, i int) error {
 		u, ok := parseURL(c.bytes(0, i))
 		if !ok {
 			return c.endList()
 		}
-		return c.putHierarchy(nil, u.path[max(bytes.IndexByte(u.path, '/'), 0):])
+		return putHierarchy(c, nil, u.path[max(bytes.IndexByte(u.path, '/'), 0):])
 	})
 }
 
 // putHierarchy appends site plus each prefix of path that ends at a segment boundary, and finishes
 // the array.
-func (c *call) putHierarchy(site, path []byte) error {
+func putHierarchy(c *call, site, path []byte) error {
 	whole := append(site, bytes.TrimRight(unescaped(path), "/")...)
 	for end := len(site) + 1; end <= len(whole) && whole[len(site)] == '/'; end++ {
 		if end == len(whole) || whole[end] == '/' {
 			c.out.Elems.AppendBytes(whole[:end])
-			if err := c.grownList(); err != nil {
+			if err := trackListGrowth(c); err != nil {
 				return err
 			}
 		}

@@ -85,7 +85,7 @@ func registerPrivileges(r *registry) {
 	}
 	for _, sig := range []string{"(oid)", "(text)"} {
 		r.row("row_security_active"+sig+" bool session", func(c *call, i int) error {
-			return c.withSession(func(p Session) error {
+			return withSession(c, func(p Session) error {
 				table, _, err := privilegesOf[0].object(c, i, 0)
 				if err != nil {
 					return err
@@ -95,7 +95,7 @@ func registerPrivileges(r *registry) {
 		})
 	}
 	r.row("user_attribute(text) text session", func(c *call, i int) error {
-		return c.withSession(func(p Session) error {
+		return withSession(c, func(p Session) error {
 			if value, ok := p.Attribute(c.str(0, i)); ok {
 				return c.putStr(value)
 			}
@@ -107,10 +107,10 @@ func registerPrivileges(r *registry) {
 // has appends whether a user has any of the privileges listed in the last argument. object is the
 // index of the object argument, which an optional user precedes. An unknown OID yields NULL.
 func (p *privileges) has(c *call, i, object int) error {
-	return c.withSession(func(s Session) (err error) {
+	return withSession(c, func(s Session) (err error) {
 		q := PrivilegeQuestion{Kind: p.kind}
 		if object > 0 {
-			if q.User, err = c.role(i, 0); err != nil {
+			if q.User, err = roleArg(c, i, 0); err != nil {
 				return err
 			}
 		}
@@ -148,14 +148,14 @@ func unknownPrivilege(word string) error {
 
 // hasRole implements pg_has_role.
 func hasRole(c *call, i int) error {
-	return c.withSession(func(s Session) (err error) {
+	return withSession(c, func(s Session) (err error) {
 		n, user := len(c.args), ""
 		if n == 3 {
-			if user, err = c.role(i, 0); err != nil {
+			if user, err = roleArg(c, i, 0); err != nil {
 				return err
 			}
 		}
-		role, err := c.role(i, n-2)
+		role, err := roleArg(c, i, n-2)
 		if err != nil {
 			return err
 		}
@@ -174,8 +174,8 @@ func hasRole(c *call, i int) error {
 	})
 }
 
-// role returns the name of the role that an argument names.
-func (c *call) role(i, arg int) (string, error) {
+// roleArg returns the name of the role that an argument names.
+func roleArg(c *call, i, arg int) (string, error) {
 	if c.args[arg].Kind() == schema.KindInt64 {
 		name, _ := c.ctx.Session.RoleName(uint32(c.i64(arg, i)))
 		return cmp.Or(name, "public"), nil // as in PostgreSQL, an unknown OID has the privileges of PUBLIC

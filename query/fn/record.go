@@ -14,12 +14,12 @@ import (
 // an outer join, and returns NULL if all fields are NULL.
 func registerRecord(r *registry) {
 	r.row("row(text[],any...) record stable null", func(c *call, i int) error {
-		return c.putRecord(i)
+		return putRecord(c, i)
 	})
 	r.row("whole_row(text[],any...) record stable null", func(c *call, i int) error {
 		for k := 1; k < len(c.args); k++ {
 			if !c.isNull(k, i) {
-				return c.putRecord(i)
+				return putRecord(c, i)
 			}
 		}
 		return c.null()
@@ -27,7 +27,7 @@ func registerRecord(r *registry) {
 }
 
 // putRecord appends the row of arguments 1…, named by argument 0.
-func (c *call) putRecord(i int) error {
+func putRecord(c *call, i int) error {
 	names := c.list(0, i)
 	var b []byte
 	nested := false

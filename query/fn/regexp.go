@@ -83,18 +83,18 @@ type flaggedRegexp struct {
 	global bool
 }
 
-// regexp compiles the pattern in argument 1 with the optional flags in argument k. If name is not
+// regexpArg compiles the pattern in argument 1 with the optional flags in argument k. If name is not
 // empty, the g flag is rejected with an error that names that function.
-func (c *call) regexp(i, k int, name string) (re *regex.Regexp, global bool, err error) {
+func regexpArg(c *call, i, k int, name string) (re *regex.Regexp, global bool, err error) {
 	from := []int{1, k}
 	if k >= len(c.args) {
 		from = from[:1]
 	}
-	f, err := memoize(c, func() (flaggedRegexp, error) { return c.compileRegexpArg(i, k, name) }, from...)
+	f, err := memoize(c, func() (flaggedRegexp, error) { return compileRegexpArg(c, i, k, name) }, from...)
 	return f.Regexp, f.global, err
 }
 
-func (c *call) compileRegexpArg(i, k int, name string) (f flaggedRegexp, err error) {
+func compileRegexpArg(c *call, i, k int, name string) (f flaggedRegexp, err error) {
 	flags := ""
 	if k < len(c.args) {
 		flags = c.str(k, i)
@@ -113,7 +113,7 @@ func (c *call) compileRegexpArg(i, k int, name string) (f flaggedRegexp, err err
 }
 
 func regexpLike(c *call, i int) error {
-	re, _, err := c.regexp(i, 2, "regexp_like")
+	re, _, err := regexpArg(c, i, 2, "regexp_like")
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func appendGroups(dst *column.Vector, src []byte, m []int) {
 }
 
 func regexpMatch(c *call, i int) error {
-	re, _, err := c.regexp(i, 2, "regexp_match")
+	re, _, err := regexpArg(c, i, 2, "regexp_match")
 	if err != nil {
 		return err
 	}
@@ -198,14 +198,14 @@ func regexpMatch(c *call, i int) error {
 // regexpSubstring implements substring(text from pattern): the first group, or the match when there
 // is none.
 func regexpSubstring(c *call, i int) error {
-	re, _, err := c.regexp(i, 2, "")
+	re, _, err := regexpArg(c, i, 2, "")
 	if err != nil {
 		return err
 	}
-	return c.firstGroup(re, i)
+	return firstGroup(c, re, i)
 }
 
-func (c *call) firstGroup(re *regex.Regexp, i int) error {
+func firstGroup(c *call, re *regex.Regexp, i int) error {
 	m := make([]int, 2*(re.Groups()+1))
 	if ok, err := re.Find(c.bytes(0, i), 0, m, c.canceled()); !ok {
 		c.null()
@@ -222,7 +222,7 @@ func (c *call) firstGroup(re *regex.Regexp, i int) error {
 
 // splitRegexp splits s at matches and appends the parts to out. It ignores an empty match at the
 // start, at the end or directly after another match.
-func (c *call) splitRegexp(re *regex.Regexp, s []byte, out *column.Vector) error {
+func splitRegexp(c *call, re *regex.Regexp, s []byte, out *column.Vector) error {
 	last := 0
 	err := re.All(s, 0, c.canceled(), func(m []int) (bool, error) {
 		if m[0] >= len(s) || m[1] <= last {
@@ -237,11 +237,11 @@ func (c *call) splitRegexp(re *regex.Regexp, s []byte, out *column.Vector) error
 }
 
 func regexpSplit(c *call, i int) error {
-	re, _, err := c.regexp(i, 2, "regexp_split_to_array")
+	re, _, err := regexpArg(c, i, 2, "regexp_split_to_array")
 	if err != nil {
 		return err
 	}
-	if err := c.splitRegexp(re, c.bytes(0, i), c.out.Elems); err != nil {
+	if err := splitRegexp(c, re, c.bytes(0, i), c.out.Elems); err != nil {
 		return err
 	}
 	return c.endList()
@@ -310,7 +310,7 @@ func similarSubstring(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	return c.firstGroup(re, i)
+	return firstGroup(c, re, i)
 }
 
 // setRegexp compiles the pattern and flags of a set-returning function.
@@ -354,7 +354,7 @@ func regexpSplitToTable(ctx *Context, args []column.Value) (*column.Batch, error
 		}
 		c := call{ctx: ctx}
 		defer c.rest()
-		if err := c.splitRegexp(re, args[0].B, out); err != nil {
+		if err := splitRegexp(&c, re, args[0].B, out); err != nil {
 			return nil, err
 		}
 	}

@@ -27,7 +27,7 @@ func registerRegexpNth(r *registry) {
 }
 
 func regexpReplace(c *call, i int) error {
-	re, global, err := c.regexp(i, 3, "")
+	re, global, err := regexpArg(c, i, 3, "")
 	if err != nil {
 		return err
 	}
@@ -35,19 +35,19 @@ func regexpReplace(c *call, i int) error {
 	if global {
 		n = 0
 	}
-	return c.replaceNth(re, i, 0, n)
+	return replaceNth(c, re, i, 0, n)
 }
 
 func regexpReplaceNth(c *call, i int) error {
-	re, global, err := c.regexp(i, 5, "")
+	re, global, err := regexpArg(c, i, 5, "")
 	if err != nil {
 		return err
 	}
-	start, err := c.startArg(i, 3)
+	start, err := startArg(c, i, 3)
 	if err != nil {
 		return err
 	}
-	n, err := c.numberArg(i, 4, "n", 0)
+	n, err := numberArg(c, i, 4, "n", 0)
 	if len(c.args) == 4 || err == nil && len(c.args) < 5 {
 		n = 1
 		if global {
@@ -57,14 +57,14 @@ func regexpReplaceNth(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	return c.replaceNth(re, i, start, n)
+	return replaceNth(c, re, i, start, n)
 }
 
 // replaceNth replaces the nth match from byte offset start, or all matches if n is 0.
-func (c *call) replaceNth(re *regex.Regexp, i, start int, n int32) error {
+func replaceNth(c *call, re *regex.Regexp, i, start int, n int32) error {
 	src, repl := c.bytes(0, i), c.bytes(2, i)
 	if n == 1 {
-		return c.replaceFirst(re, src, repl, start)
+		return replaceFirst(c, re, src, repl, start)
 	}
 	last, count := 0, int32(0)
 	err := re.All(src, start, c.canceled(), func(m []int) (bool, error) {
@@ -94,7 +94,7 @@ func replacementRoom(repl []byte, m []int) int {
 	return len(repl) + times(bytes.Count(repl, []byte{'\\'}), m[1]-m[0])
 }
 
-func (c *call) replaceFirst(re *regex.Regexp, src, repl []byte, start int) error {
+func replaceFirst(c *call, re *regex.Regexp, src, repl []byte, start int) error {
 	m := c.ints(2 * (re.Groups() + 1))
 	found := false
 	if start <= len(src) {
@@ -116,8 +116,8 @@ func (c *call) replaceFirst(re *regex.Regexp, src, repl []byte, start int) error
 }
 
 // startArg converts the character position in argument k to a byte offset.
-func (c *call) startArg(i, k int) (int, error) {
-	n, err := c.numberArg(i, k, "start", 1)
+func startArg(c *call, i, k int) (int, error) {
+	n, err := numberArg(c, i, k, "start", 1)
 	if err != nil || n <= 1 {
 		return 0, err
 	}
@@ -125,7 +125,7 @@ func (c *call) startArg(i, k int) (int, error) {
 }
 
 // numberArg returns the optional argument k, which defaults to 1. Values below least are an error.
-func (c *call) numberArg(i, k int, name string, least int32) (int32, error) {
+func numberArg(c *call, i, k int, name string, least int32) (int32, error) {
 	if k >= len(c.args) {
 		return 1, nil
 	}
@@ -137,11 +137,11 @@ func (c *call) numberArg(i, k int, name string, least int32) (int32, error) {
 }
 
 func regexpCount(c *call, i int) error {
-	re, _, err := c.regexp(i, 3, "regexp_count")
+	re, _, err := regexpArg(c, i, 3, "regexp_count")
 	if err != nil {
 		return err
 	}
-	start, err := c.startArg(i, 2)
+	start, err := startArg(c, i, 2)
 	if err != nil {
 		return err
 	}
@@ -154,24 +154,24 @@ func regexpCount(c *call, i int) error {
 	return err
 }
 
-// nth returns the byte range of the occurrence in argument 3, searching from the position in
+// nthMatch returns the byte range of the occurrence in argument 3, searching from the position in
 // argument 2. flags and sub are the indexes of the flags and subexpression arguments.
-func (c *call) nth(i, flags, sub int, name string) (from, to int, ok bool, err error) {
-	re, _, err := c.regexp(i, flags, name)
+func nthMatch(c *call, i, flags, sub int, name string) (from, to int, ok bool, err error) {
+	re, _, err := regexpArg(c, i, flags, name)
 	if err != nil {
 		return 0, 0, false, err
 	}
-	start, err := c.startArg(i, 2)
+	start, err := startArg(c, i, 2)
 	if err != nil {
 		return 0, 0, false, err
 	}
-	n, err := c.numberArg(i, 3, "n", 1)
+	n, err := numberArg(c, i, 3, "n", 1)
 	if err != nil {
 		return 0, 0, false, err
 	}
 	group := 0
 	if sub < len(c.args) {
-		g, err := c.numberArg(i, sub, "subexpr", 0)
+		g, err := numberArg(c, i, sub, "subexpr", 0)
 		if err != nil {
 			return 0, 0, false, err
 		}
@@ -194,7 +194,7 @@ func (c *call) nth(i, flags, sub int, name string) (from, to int, ok bool, err e
 }
 
 func regexpSubstr(c *call, i int) error {
-	from, to, ok, err := c.nth(i, 4, 5, "regexp_substr")
+	from, to, ok, err := nthMatch(c, i, 4, 5, "regexp_substr")
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func regexpSubstr(c *call, i int) error {
 }
 
 func regexpInstr(c *call, i int) error {
-	from, to, ok, err := c.nth(i, 5, 6, "regexp_instr")
+	from, to, ok, err := nthMatch(c, i, 5, 6, "regexp_instr")
 	if err != nil {
 		return err
 	}

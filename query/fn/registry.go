@@ -110,18 +110,18 @@ var std = sync.OnceValue(func() *registry {
 })
 
 // lookup returns the overloads of a name in a dialect.
-func (r *registry) lookup(name string, d Dialect) []overload {
+func lookup(r *registry, name string, d Dialect) []overload {
 	if d != Pinot {
 		return r.base[name]
 	}
 	if o := r.pinot[PinotName(name)]; o != nil {
 		return o
 	}
-	return r.shared(name)
+	return postgresFallback(r, name)
 }
 
-// shared returns the PostgreSQL overloads to which a name falls back in the Pinot dialect.
-func (r *registry) shared(name string) []overload {
+// postgresFallback returns the PostgreSQL overloads to which a name falls back in the Pinot dialect.
+func postgresFallback(r *registry, name string) []overload {
 	if o := r.base[name]; o != nil {
 		return o
 	}
@@ -129,7 +129,7 @@ func (r *registry) shared(name string) []overload {
 }
 
 // Exists reports whether a dialect has a function or operator of that name.
-func Exists(name string, d Dialect) bool { return std().lookup(strings.ToLower(name), d) != nil }
+func Exists(name string, d Dialect) bool { return lookup(std(), strings.ToLower(name), d) != nil }
 
 // ReturnsSet reports whether the function of that name, in lower case, returns a set.
 func ReturnsSet(name string) bool {

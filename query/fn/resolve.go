@@ -58,9 +58,9 @@ type resolution struct {
 
 func resolve(name string, args []schema.Type, d Dialect) (f *Func, castTo []schema.Type, err error) {
 	name = canonicalName(name)
-	f, castTo, err = resolveAmong(std().lookup(name, d), name, args, d)
+	f, castTo, err = resolveAmong(lookup(std(), name, d), name, args, d)
 	if err != nil && d == Pinot {
-		if f, castTo, other := resolveAmong(std().shared(name), name, args, d); other == nil {
+		if f, castTo, other := resolveAmong(postgresFallback(std(), name), name, args, d); other == nil {
 			return f, castTo, nil
 		}
 	}
@@ -423,11 +423,11 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 			WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 	}
 	e := sqlerr.New(sqlerr.UndefinedFunction, "%s does not exist", sig)
-	if std().lookup(name, d) == nil {
+	if lookup(std(), name, d) == nil {
 		if err := UnsupportedName(name); err != nil {
 			return err
 		}
-		if std().lookup(name, Pinot) != nil {
+		if lookup(std(), name, Pinot) != nil {
 			return e.WithHint("This is a Pinot function. Use SET dialect = pinot to make it available.")
 		}
 		if near, ok := sqlerr.Nearest(name, functionNames(d)); ok {
@@ -439,5 +439,5 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 
 // functionNames returns the names of functions that a dialect knows.
 func functionNames(d Dialect) []string {
-	return slices.DeleteFunc(Names(), func(n string) bool { return isOperator(n) || std().lookup(n, d) == nil })
+	return slices.DeleteFunc(Names(), func(n string) bool { return isOperator(n) || lookup(std(), n, d) == nil })
 }

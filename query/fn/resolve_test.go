@@ -120,7 +120,7 @@ func TestRegistry(t *testing.T) {
 	}
 	for _, name := range names {
 		for _, d := range []Dialect{Postgres, Pinot} {
-			for _, o := range std().lookup(name, d) {
+			for _, o := range lookup(std(), name, d) {
 				if (o.fn.Eval == nil) == (o.fn.EvalSet == nil) || o.fn.Set != (o.fn.EvalSet != nil) {
 					t.Errorf("%s: a function has one of Eval and EvalSet", name)
 				}

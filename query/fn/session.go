@@ -36,12 +36,12 @@ func registerSession(r *registry) {
 	})
 	r.row("version() text stable", func(c *call, i int) error { return c.putStr(VersionText) })
 	database := func(c *call, i int) error {
-		return c.withSession(func(s Session) error { return c.putStr(s.Database()) })
+		return withSession(c, func(s Session) error { return c.putStr(s.Database()) })
 	}
 	r.row("current_database() name session", database)
 	r.row("current_catalog() name session", database)
 	r.row("current_schema() name session", func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			for _, name := range s.SearchPath() {
 				if _, exists := s.LookupRegnamespace(QuoteIdent(name)); exists {
 					return c.putStr(name)
@@ -57,7 +57,7 @@ func registerSession(r *registry) {
 }
 
 // withSession calls f with the session, which only a broker has.
-func (c *call) withSession(f func(Session) error) error {
+func withSession(c *call, f func(Session) error) error {
 	if c.ctx == nil || c.ctx.Session == nil {
 		return sqlerr.Unsupported("calling a session function in this context")
 	}
@@ -65,7 +65,7 @@ func (c *call) withSession(f func(Session) error) error {
 }
 
 func currentSchemas(c *call, i int) error {
-	return c.withSession(func(s Session) error {
+	return withSession(c, func(s Session) error {
 		var list []string
 		path := s.SearchPath()
 		explicit := false
@@ -86,7 +86,7 @@ func currentSchemas(c *call, i int) error {
 
 func registerSettings(r *registry) {
 	get := func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			v, ok := s.Setting(strings.ToLower(c.str(0, i)))
 			switch {
 			case ok:
@@ -100,7 +100,7 @@ func registerSettings(r *registry) {
 	r.row("current_setting(text) text session", get)
 	r.row("current_setting(text,bool) text session", get)
 	set := r.row("set_config(text,text,bool) text session null", func(c *call, i int) error {
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			if c.isNull(0, i) {
 				return sqlerr.New("22004", "SET requires parameter name")
 			}
@@ -121,11 +121,11 @@ func registerSettings(r *registry) {
 
 func registerBackend(r *registry) {
 	r.row("pg_backend_pid() int4 session", func(c *call, i int) error {
-		return c.withSession(func(s Session) error { return c.putI32(s.BackendPID()) })
+		return withSession(c, func(s Session) error { return c.putI32(s.BackendPID()) })
 	})
 	for name, session := range map[string]bool{"pg_cancel_backend": false, "pg_terminate_backend": true} {
 		f := r.row(name+"(int4) bool session", func(c *call, i int) error {
-			return c.withSession(func(s Session) error { return c.putBool(s.EndBackend(c.i32(0, i), session)) })
+			return withSession(c, func(s Session) error { return c.putBool(s.EndBackend(c.i32(0, i), session)) })
 		})
 		f.Volatility = Volatile
 	}
@@ -146,7 +146,7 @@ func registerBackend(r *registry) {
 			}
 			return c.str(arg, i)
 		}
-		return c.withSession(func(s Session) error {
+		return withSession(c, func(s Session) error {
 			if err := s.Notify(text(0), text(1)); err != nil {
 				return err
 			}

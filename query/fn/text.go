@@ -30,8 +30,8 @@ func registerText(r *registry) {
 	r.row("octet_length(bpchar) int4", size)
 	r.row("octet_length(bytea) int4", size)
 	r.row("bit_length(text) int4", func(c *call, i int) error { return c.putI32(int32(8 * len(c.bytes(0, i)))) })
-	r.row("lower(text) text", func(c *call, i int) error { return c.putMapped(c.bytes(0, i), unicode.ToLower) })
-	r.row("upper(text) text", func(c *call, i int) error { return c.putMapped(c.bytes(0, i), unicode.ToUpper) })
+	r.row("lower(text) text", func(c *call, i int) error { return putMapped(c, c.bytes(0, i), unicode.ToLower) })
+	r.row("upper(text) text", func(c *call, i int) error { return putMapped(c, c.bytes(0, i), unicode.ToUpper) })
 	r.row("initcap(text) text", initcap)
 	r.row("reverse(text) text", reverse)
 	for _, name := range []string{"substring", "substr"} {
@@ -52,7 +52,7 @@ func registerText(r *registry) {
 }
 
 // putMapped appends b with each letter mapped; ASCII takes a fast path.
-func (c *call) putMapped(b []byte, f func(rune) rune) error {
+func putMapped(c *call, b []byte, f func(rune) rune) error {
 	dst := c.out.Data
 	for len(b) > 0 {
 		if b[0] < utf8.RuneSelf {
@@ -74,7 +74,7 @@ func (c *call) putMapped(b []byte, f func(rune) rune) error {
 
 func initcap(c *call, i int) error {
 	inWord := false
-	return c.putMapped(c.bytes(0, i), func(r rune) rune {
+	return putMapped(c, c.bytes(0, i), func(r rune) rune {
 		start := !inWord
 		inWord = unicode.IsLetter(r) || unicode.IsDigit(r)
 		if start && inWord {
@@ -188,16 +188,16 @@ func trimRunes(b []byte, cutset string, left, right bool) []byte {
 func registerPad(r *registry) {
 	for _, name := range []string{"lpad", "rpad"} {
 		onLeft := name == "lpad"
-		r.row(name+"(text,int4) text", func(c *call, i int) error { return c.pad(c.bytes(0, i), int(c.i32(1, i)), []byte(" "), onLeft) })
+		r.row(name+"(text,int4) text", func(c *call, i int) error { return putPadded(c, c.bytes(0, i), int(c.i32(1, i)), []byte(" "), onLeft) })
 		r.row(name+"(text,int4,text) text", func(c *call, i int) error {
-			return c.pad(c.bytes(0, i), int(c.i32(1, i)), c.bytes(2, i), onLeft)
+			return putPadded(c, c.bytes(0, i), int(c.i32(1, i)), c.bytes(2, i), onLeft)
 		})
 	}
 	r.row("repeat(text,int4) text", repeat)
 }
 
-// pad appends b, padded with fill or truncated to n characters.
-func (c *call) pad(b []byte, n int, fill []byte, onLeft bool) error {
+// putPadded appends b, padded with fill or truncated to n characters.
+func putPadded(c *call, b []byte, n int, fill []byte, onLeft bool) error {
 	n = max(n, 0)
 	missing, unit := n-runeCount(b), runeCount(fill)
 	if missing <= 0 || unit == 0 {
@@ -241,29 +241,29 @@ func repeat(c *call, i int) error {
 // registerConcat registers || and the functions that print values of any type.
 func registerConcat(r *registry) {
 	r.row("||(text,text) text", func(c *call, i int) error {
-		return c.join(c.bytes(0, i), c.bytes(1, i))
+		return putConcat(c, c.bytes(0, i), c.bytes(1, i))
 	})
 	r.row("||(bytea,bytea) bytea", func(c *call, i int) error {
-		return c.join(c.bytes(0, i), c.bytes(1, i))
+		return putConcat(c, c.bytes(0, i), c.bytes(1, i))
 	})
 	printed := func(c *call, i int) error {
-		c.castArg(0, i)
-		c.castArg(1, i)
+		castArg(c, 0, i)
+		castArg(c, 1, i)
 		return c.endRow()
 	}
 	r.row("||(text,anynonarray) text stable", printed)
 	r.row("||(anynonarray,text) text stable", printed)
 	r.row("concat(any...) text stable null", func(c *call, i int) error {
 		for k := range c.args {
-			c.printArg(k, i)
+			appendArgText(c, k, i)
 		}
 		return c.endRow()
 	})
 	r.row("concat_ws(text,any...) text stable null", concatWS)
 }
 
-// join appends the concatenation of a and b as one value.
-func (c *call) join(a, b []byte) error {
+// putConcat appends the concatenation of a and b as one value.
+func putConcat(c *call, a, b []byte) error {
 	if err := c.room(len(a) + len(b)); err != nil {
 		return err
 	}
@@ -271,20 +271,20 @@ func (c *call) join(a, b []byte) error {
 	return c.endRow()
 }
 
-// printArg appends the text of an argument to the result's data; a boolean is
+// appendArgText appends the text of an argument to the result's data; a boolean is
 // t or f.
-func (c *call) printArg(k, i int) {
+func appendArgText(c *call, k, i int) {
 	c.out.Data = FormatText(c.out.Data, c.ctx, c.args[k], i)
 }
 
 // castArg appends an argument as CAST to text prints it: a boolean is true or
 // false.
-func (c *call) castArg(k, i int) {
+func castArg(c *call, k, i int) {
 	if v := c.args[k]; v.Kind() == schema.KindBool {
 		c.out.Data = strconv.AppendBool(c.out.Data, c.bool(k, i))
 		return
 	}
-	c.printArg(k, i)
+	appendArgText(c, k, i)
 }
 
 func concatWS(c *call, i int) error {
@@ -303,7 +303,7 @@ func concatWS(c *call, i int) error {
 			c.out.Data = append(c.out.Data, c.bytes(0, i)...)
 		}
 		first = false
-		c.printArg(k, i)
+		appendArgText(c, k, i)
 	}
 	return c.endRow()
 }
@@ -315,7 +315,7 @@ func registerTextMore(r *registry) {
 		if len(from) == 0 {
 			return c.putBytes(c.bytes(0, i))
 		}
-		return c.replace(c.bytes(0, i), from, c.bytes(2, i))
+		return putReplaced(c, c.bytes(0, i), from, c.bytes(2, i))
 	})
 	r.row("translate(text,text,text) text", translate)
 	r.row("split_part(text,text,int4) text", splitPart)
@@ -354,8 +354,8 @@ func registerTextMore(r *registry) {
 	r.row("overlay(text,text,int4,int4) text", func(c *call, i int) error { return overlay(c, i, int64(c.i32(3, i))) })
 }
 
-// replace appends b with each from replaced by to.
-func (c *call) replace(b, from, to []byte) error {
+// putReplaced appends b with each from replaced by to.
+func putReplaced(c *call, b, from, to []byte) error {
 	n := bytes.Count(b, from)
 	if err := c.room(len(b) - n*len(from) + times(n, len(to))); err != nil {
 		return err

@@ -10,17 +10,17 @@ import (
 
 // registerToChar registers to_char, to_timestamp, to_date and to_number.
 func registerToChar(r *registry) {
-	r.row("to_char(timestamp,text) text", func(c *call, i int) error { return c.charOf(c.i64(0, i), c.str(1, i), time.UTC, false) })
+	r.row("to_char(timestamp,text) text", func(c *call, i int) error { return putFormattedTime(c, c.i64(0, i), c.str(1, i), time.UTC, false) })
 	r.row("to_char(timestamptz,text) text stable", func(c *call, i int) error {
 		loc, err := sessionZone(c.ctx)
 		if err != nil {
 			return err
 		}
-		return c.charOf(c.i64(0, i), c.str(1, i), loc, true)
+		return putFormattedTime(c, c.i64(0, i), c.str(1, i), loc, true)
 	})
 	r.row("to_char(interval,text) text", func(c *call, i int) error {
 		p := fieldsOfInterval(c.iv(0, i))
-		return c.putTemplate(p, c.str(1, i))
+		return putTemplate(c, p, c.str(1, i))
 	})
 	r.row("to_timestamp(text,text) timestamptz stable", func(c *call, i int) error {
 		ts, off, err := readTemplate(c.str(0, i), c.str(1, i))
@@ -55,7 +55,7 @@ type timeParts struct {
 	interval bool
 }
 
-func (c *call) charOf(ts int64, template string, loc *time.Location, zoned bool) error {
+func putFormattedTime(c *call, ts int64, template string, loc *time.Location, zoned bool) error {
 	if !finite(ts) || template == "" {
 		return c.null()
 	}
@@ -67,11 +67,11 @@ func (c *call) charOf(ts int64, template string, loc *time.Location, zoned bool)
 	}
 	p.day, p.us = dayOf(ts)
 	p.y, p.m, p.d = civil(p.day)
-	return c.putTemplate(&p, template)
+	return putTemplate(c, &p, template)
 }
 
 // putTemplate prints a time by a template.
-func (c *call) putTemplate(p *timeParts, template string) error {
+func putTemplate(c *call, p *timeParts, template string) error {
 	tokens, err := parseTemplate(template)
 	if err != nil {
 		return err

@@ -260,7 +260,7 @@ var ofTheSystem = map[string]access.Privileges{
 }
 
 // Allowed answers has_table_privilege and its like. known is false for a column that is not there.
-func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeQuestion) (allowed, known bool) {
+func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeCheck) (allowed, known bool) {
 	want, _ := access.Named(q.Privilege)
 	o, protected := c.Protected(q.Object)
 	if q.Kind == "database" {

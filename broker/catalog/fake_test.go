@@ -201,7 +201,7 @@ func (s fakeSession) HasRole(_, _, _ string) bool           { return true }
 func (s fakeSession) RowSecurity(uint32) bool               { return false }
 func (s fakeSession) Attribute(string) (string, bool)       { return "", false }
 func (s fakeSession) SessionUser() string                   { return "admin" }
-func (s fakeSession) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
+func (s fakeSession) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return s.c.Allowed(s.c.Access().OfRole(q.User), q)
 }
 func (s fakeSession) RegtypeName(oid uint32) (string, bool)     { return s.c.RegtypeName(oid) }

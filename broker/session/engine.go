@@ -62,7 +62,7 @@ type Privileges interface {
 	Access() *access.Model
 	Protected(oid uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object
-	Allowed(*access.Rights, fn.PrivilegeQuestion) (allowed, known bool)
+	Allowed(*access.Rights, fn.PrivilegeCheck) (allowed, known bool)
 	SeesFigures(rights *access.Rights, oid uint32) bool
 	MadeOf(oid uint32) ([]access.Object, *plan.Relation, error)
 	KeyedBelow(ids []uint32) *schema.Table

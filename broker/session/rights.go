@@ -173,7 +173,7 @@ func (s *Session) rightsOf(user string) *access.Rights {
 }
 
 // Allowed implements fn.Privileged.
-func (f sessionFuncs) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
+func (f sessionFuncs) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return f.s.catalog().Allowed(f.s.rightsOf(q.User), q)
 }
 

@@ -82,7 +82,7 @@ var (
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) }}
 )
 
-func hashed(t schema.Type) (schema.Type, bool) { return t, fn.SketchCounts(t) }
+func hashed(t schema.Type) (schema.Type, bool) { return t, fn.SketchSupportsType(t) }
 
 func countedAs(to schema.Type, accept func(schema.Type) bool) func(schema.Type) (schema.Type, bool) {
 	return func(t schema.Type) (schema.Type, bool) { return to, !t.List && accept(t) }

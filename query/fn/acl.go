@@ -34,7 +34,7 @@ func explodeACL(ctx *Context, args []column.Value) (*column.Batch, error) {
 		to, rest, _ := strings.Cut(string(items.Bytes(i)), "=")
 		letters, by, _ := strings.Cut(rest, "/")
 		const rowBytes = 40
-		if err := ctx.Room(int64(name.N+len(letters)) * rowBytes); err != nil {
+		if err := ctx.CheckMemory(int64(name.N+len(letters)) * rowBytes); err != nil {
 			return nil, err
 		}
 		grantorID, granteeID := role(by), role(to)

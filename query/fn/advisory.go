@@ -30,9 +30,9 @@ func registerAdvisoryLocks(r *registry) {
 			r.row(name+args+result+" volatile session", func(c *call, i int) error {
 				l := mode
 				if l.Pair = len(c.args) == 2; l.Pair {
-					l.Key = int64(c.i32(0, i))<<32 | int64(uint32(c.i32(1, i)))
+					l.Key = int64(c.Int32(0, i))<<32 | int64(uint32(c.Int32(1, i)))
 				} else {
-					l.Key = c.i64(0, i)
+					l.Key = c.Int64(0, i)
 				}
 				return withSession(c, func(s Session) error { return f(c, s, l) })
 			})

@@ -44,24 +44,24 @@ func registerArith(r *registry) {
 func (a arith) register(r *registry) {
 	same := map[schema.Type]*Func{}
 	same[schema.Int16] = r.row(a.name+"(int2,int2) int2", func(c *call, i int) error {
-		x, err := a.int32(int64(c.i32(0, i)), int64(c.i32(1, i)))
+		x, err := a.int32(int64(c.Int32(0, i)), int64(c.Int32(1, i)))
 		if err == nil && x != int64(int16(x)) {
-			err = errIntRange(schema.Int16)
+			err = IntRangeError(schema.Int16)
 		}
-		c.putI32(int32(x))
+		c.PutInt32(int32(x))
 		return err
 	})
 	same[schema.Int32] = r.row(a.name+"(int4,int4) int4", func(c *call, i int) error {
-		x, err := a.int32(int64(c.i32(0, i)), int64(c.i32(1, i)))
+		x, err := a.int32(int64(c.Int32(0, i)), int64(c.Int32(1, i)))
 		if err == nil && x != int64(int32(x)) {
-			err = errIntRange(schema.Int32)
+			err = IntRangeError(schema.Int32)
 		}
-		c.putI32(int32(x))
+		c.PutInt32(int32(x))
 		return err
 	})
 	same[schema.Int64] = r.row(a.name+"(int8,int8) int8", func(c *call, i int) error {
-		x, err := a.int64(c.i64(0, i), c.i64(1, i))
-		c.putI64(x)
+		x, err := a.int64(c.Int64(0, i), c.Int64(1, i))
+		c.PutInt64(x)
 		return err
 	})
 	same[schema.Numeric] = r.row(a.name+"(numeric,numeric) numeric", a.dec.row)
@@ -73,24 +73,24 @@ func (a arith) register(r *registry) {
 
 func (a arith) registerFloats(r *registry, same map[schema.Type]*Func) {
 	same[schema.Float32] = r.row(a.name+"(float4,float4) float4", func(c *call, i int) error {
-		x, err := a.float(float64(c.f32(0, i)), float64(c.f32(1, i)))
+		x, err := a.float(float64(c.Float32(0, i)), float64(c.Float32(1, i)))
 		if err == nil && math.IsInf(float64(float32(x)), 0) && !math.IsInf(x, 0) {
 			err = errFloatOverflow
 		}
-		c.putF32(float32(x))
+		c.PutFloat32(float32(x))
 		return err
 	})
 	same[schema.Float64] = r.row(a.name+"(float8,float8) float8", func(c *call, i int) error {
-		x, err := a.float(c.f64(0, i), c.f64(1, i))
-		c.putF64(x)
+		x, err := a.float(c.Float64(0, i), c.Float64(1, i))
+		c.PutFloat64(x)
 		return err
 	})
 }
 
 func registerCrossPairs(r *registry, same map[schema.Type]*Func) {
-	for _, p := range crossPairs {
+	for _, p := range MixedNumericPairs {
 		if f := same[p[2]]; f != nil {
-			r.also(f, p[0], p[1])
+			r.AddSignature(f, p[0], p[1])
 		}
 	}
 }
@@ -100,7 +100,7 @@ func divInt(x, y int64) (int64, error) {
 	case y == 0:
 		return 0, errDivZero
 	case y == -1 && x == math.MinInt64:
-		return 0, errIntRange(schema.Int64)
+		return 0, IntRangeError(schema.Int64)
 	}
 	return x / y, nil
 }
@@ -142,17 +142,17 @@ type numericOp struct {
 }
 
 func (op numericOp) row(c *call, i int) error {
-	x, y := c.dec(0, i), c.dec(1, i)
+	x, y := c.Decimal(0, i), c.Decimal(1, i)
 	if !x.IsWide() && !y.IsWide() {
 		d, err := op.narrow(x, y)
 		if err == nil {
-			return c.putDec(d)
+			return c.PutDecimal(d)
 		}
 		if !errors.Is(err, column.ErrNumericOverflow) {
 			return err
 		}
 	}
-	return c.putNum(op.wide(c.num(0, i), c.num(1, i)))
+	return c.PutNumeric(op.wide(c.Numeric(0, i), c.Numeric(1, i)))
 }
 
 // exact adapts a function that cannot fail to the signature of numericOp.wide.
@@ -221,47 +221,47 @@ func remainder(x, y column.Numeric) (column.Numeric, error) {
 // registerUnary registers unary minus and plus.
 func registerUnary(r *registry) {
 	r.row("-(int2) int2", func(c *call, i int) error {
-		if c.i32(0, i) == math.MinInt16 {
-			return errIntRange(schema.Int16)
+		if c.Int32(0, i) == math.MinInt16 {
+			return IntRangeError(schema.Int16)
 		}
-		return c.putI32(-c.i32(0, i))
+		return c.PutInt32(-c.Int32(0, i))
 	})
 	r.row("-(int4) int4", func(c *call, i int) error {
-		if c.i32(0, i) == math.MinInt32 {
-			return errIntRange(schema.Int32)
+		if c.Int32(0, i) == math.MinInt32 {
+			return IntRangeError(schema.Int32)
 		}
-		return c.putI32(-c.i32(0, i))
+		return c.PutInt32(-c.Int32(0, i))
 	})
 	r.row("-(int8) int8", func(c *call, i int) error {
-		if c.i64(0, i) == math.MinInt64 {
-			return errIntRange(schema.Int64)
+		if c.Int64(0, i) == math.MinInt64 {
+			return IntRangeError(schema.Int64)
 		}
-		return c.putI64(-c.i64(0, i))
+		return c.PutInt64(-c.Int64(0, i))
 	})
-	r.row("-(float4) float4", func(c *call, i int) error { return c.putF32(-c.f32(0, i)) })
-	r.row("-(float8) float8", func(c *call, i int) error { return c.putF64(-c.f64(0, i)) })
+	r.row("-(float4) float4", func(c *call, i int) error { return c.PutFloat32(-c.Float32(0, i)) })
+	r.row("-(float8) float8", func(c *call, i int) error { return c.PutFloat64(-c.Float64(0, i)) })
 	r.row("-(numeric) numeric", func(c *call, i int) error {
-		d := c.dec(0, i)
+		d := c.Decimal(0, i)
 		if d.IsWide() {
-			return c.putNum(negNumeric(c.num(0, i)), nil)
+			return c.PutNumeric(negNumeric(c.Numeric(0, i)), nil)
 		}
 		d.Coef = d.Coef.Neg()
-		return c.putDec(d)
+		return c.PutDecimal(d)
 	}).Scaled = scaledNeg
 	r.row("-(interval) interval", func(c *call, i int) error {
-		iv, err := negInterval(c.iv(0, i))
-		c.putIv(iv)
+		iv, err := negInterval(c.Interval(0, i))
+		c.PutInterval(iv)
 		return err
 	})
 	for _, t := range []string{"int2", "int4", "int8", "float4", "float8", "numeric"} {
-		r.poly("+("+t+")", sameAsFirst, func(c *call, i int) error {
+		r.poly("+("+t+")", FirstArgType, func(c *call, i int) error {
 			c.out.AppendFrom(c.args[0], i)
 			return nil
 		})
 	}
 }
 
-func sameAsFirst(args []schema.Type) schema.Type { return args[0] }
+func FirstArgType(args []schema.Type) schema.Type { return args[0] }
 
 // registerBits registers the bit operators.
 func registerBits(r *registry) {
@@ -276,37 +276,37 @@ func registerBits(r *registry) {
 	for _, op := range ops {
 		for _, t := range []string{"int2", "int4"} {
 			r.row(op.name+"("+t+","+t+") "+t, func(c *call, i int) error {
-				return c.putI32(int32(op.f(int64(c.i32(0, i)), int64(c.i32(1, i)))))
+				return c.PutInt32(int32(op.f(int64(c.Int32(0, i)), int64(c.Int32(1, i)))))
 			})
 		}
 		r.row(op.name+"(int8,int8) int8", func(c *call, i int) error {
-			return c.putI64(op.f(c.i64(0, i), c.i64(1, i)))
+			return c.PutInt64(op.f(c.Int64(0, i), c.Int64(1, i)))
 		})
 	}
 	for _, t := range []string{"int2", "int4"} {
-		r.row("~("+t+") "+t, func(c *call, i int) error { return c.putI32(^c.i32(0, i)) })
+		r.row("~("+t+") "+t, func(c *call, i int) error { return c.PutInt32(^c.Int32(0, i)) })
 	}
-	r.row("~(int8) int8", func(c *call, i int) error { return c.putI64(^c.i64(0, i)) })
+	r.row("~(int8) int8", func(c *call, i int) error { return c.PutInt64(^c.Int64(0, i)) })
 	registerShifts(r)
 }
 
 func registerShifts(r *registry) {
-	r.row("<<(int2,int4) int2", func(c *call, i int) error { return c.putI32(int32(int16(c.i32(0, i) << (c.i32(1, i) & 31)))) })
-	r.row("<<(int4,int4) int4", func(c *call, i int) error { return c.putI32(c.i32(0, i) << (c.i32(1, i) & 31)) })
-	r.row("<<(int8,int4) int8", func(c *call, i int) error { return c.putI64(c.i64(0, i) << (c.i32(1, i) & 63)) })
-	r.row(">>(int2,int4) int2", func(c *call, i int) error { return c.putI32(c.i32(0, i) >> (c.i32(1, i) & 31)) })
-	r.row(">>(int4,int4) int4", func(c *call, i int) error { return c.putI32(c.i32(0, i) >> (c.i32(1, i) & 31)) })
-	r.row(">>(int8,int4) int8", func(c *call, i int) error { return c.putI64(c.i64(0, i) >> (c.i32(1, i) & 63)) })
+	r.row("<<(int2,int4) int2", func(c *call, i int) error { return c.PutInt32(int32(int16(c.Int32(0, i) << (c.Int32(1, i) & 31)))) })
+	r.row("<<(int4,int4) int4", func(c *call, i int) error { return c.PutInt32(c.Int32(0, i) << (c.Int32(1, i) & 31)) })
+	r.row("<<(int8,int4) int8", func(c *call, i int) error { return c.PutInt64(c.Int64(0, i) << (c.Int32(1, i) & 63)) })
+	r.row(">>(int2,int4) int2", func(c *call, i int) error { return c.PutInt32(c.Int32(0, i) >> (c.Int32(1, i) & 31)) })
+	r.row(">>(int4,int4) int4", func(c *call, i int) error { return c.PutInt32(c.Int32(0, i) >> (c.Int32(1, i) & 31)) })
+	r.row(">>(int8,int4) int8", func(c *call, i int) error { return c.PutInt64(c.Int64(0, i) >> (c.Int32(1, i) & 63)) })
 }
 
 // mulOverflows reports whether x*y overflows int64.
 func mulOverflows(x, y int64) bool {
-	hi, lo := bits.Mul64(absU(x), absU(y))
+	hi, lo := bits.Mul64(AbsUint64(x), AbsUint64(y))
 	neg := (x < 0) != (y < 0)
 	return hi != 0 || lo > math.MaxInt64 && !(neg && lo == 1<<63)
 }
 
-func absU(x int64) uint64 {
+func AbsUint64(x int64) uint64 {
 	if x < 0 {
 		return -uint64(x)
 	}

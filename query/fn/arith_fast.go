@@ -37,9 +37,9 @@ func registerFastArith(r *registry) {
 	}
 }
 
-// step returns 0 for a constant vector and 1 otherwise, so that a loop can index either with
+// Stride returns 0 for a constant vector and 1 otherwise, so that a loop can index either with
 // i*stride without a branch.
-func step(v *column.Vector) int {
+func Stride(v *column.Vector) int {
 	if v.Const {
 		return 0
 	}
@@ -55,7 +55,7 @@ func intArith(op arithOp, lo, hi int64) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(t)
 		out.Resize(n)
-		a, b, sa, sb := args[0].Int32s, args[1].Int32s, step(args[0]), step(args[1])
+		a, b, sa, sb := args[0].Int32s, args[1].Int32s, Stride(args[0]), Stride(args[1])
 		dst := out.Int32s
 		bad := false
 		switch op {
@@ -81,7 +81,7 @@ func intArith(op arithOp, lo, hi int64) evalFunc {
 		if !bad {
 			return nil
 		}
-		return firstLive(args, sel, n, errIntRange(t), func(i int) bool {
+		return ErrorIfLive(args, sel, n, IntRangeError(t), func(i int) bool {
 			x := op.apply(int64(a[i*sa]), int64(b[i*sb]))
 			return x < lo || x > hi
 		})
@@ -110,10 +110,10 @@ func (op arithOp) overflows(x, y int64) bool {
 	return mulOverflows(x, y)
 }
 
-// firstLive returns err if bad is true for any of the n rows for which IsLive is true.
-func firstLive(args []*column.Vector, sel column.Bitmap, n int, err error, bad func(i int) bool) error {
+// ErrorIfLive returns err if bad is true for any of the n rows for which IsLive is true.
+func ErrorIfLive(args []*column.Vector, sel column.Bitmap, n int, err error, bad func(i int) bool) error {
 	for i := range n {
-		if live(args, sel, i) && bad(i) {
+		if IsLive(args, sel, i) && bad(i) {
 			return err
 		}
 	}
@@ -130,8 +130,8 @@ func int64Arith(op arithOp) evalFunc {
 		if !loop(out.Int64s, int64Operand(args[0]), int64Operand(args[1])) {
 			return nil
 		}
-		a, b, sa, sb := args[0].Int64s, args[1].Int64s, step(args[0]), step(args[1])
-		return firstLive(args, sel, n, errIntRange(schema.Int64), func(i int) bool {
+		a, b, sa, sb := args[0].Int64s, args[1].Int64s, Stride(args[0]), Stride(args[1])
+		return ErrorIfLive(args, sel, n, IntRangeError(schema.Int64), func(i int) bool {
 			return op.overflows(a[i*sa], b[i*sb])
 		})
 	}
@@ -149,7 +149,7 @@ func float64Arith(op arithOp) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Float64)
 		out.Resize(n)
-		a, b, sa, sb := args[0].Float64s, args[1].Float64s, step(args[0]), step(args[1])
+		a, b, sa, sb := args[0].Float64s, args[1].Float64s, Stride(args[0]), Stride(args[1])
 		floatLoop(op, a, b, sa, sb, out.Float64s)
 		return checkFloats(op, args, a, b, sa, sb, sel, out.Float64s)
 	}
@@ -159,7 +159,7 @@ func float32Arith(op arithOp) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Float32)
 		out.Resize(n)
-		a, b, sa, sb := args[0].Float32s, args[1].Float32s, step(args[0]), step(args[1])
+		a, b, sa, sb := args[0].Float32s, args[1].Float32s, Stride(args[0]), Stride(args[1])
 		floatLoop(op, a, b, sa, sb, out.Float32s)
 		return checkFloats(op, args, a, b, sa, sb, sel, out.Float32s)
 	}
@@ -190,7 +190,7 @@ func checkFloats[T float32 | float64](op arithOp, args []*column.Vector, a, b []
 			continue
 		}
 		x, y := float64(a[i*sa]), float64(b[i*sb])
-		if !live(args, sel, i) {
+		if !IsLive(args, sel, i) {
 			continue
 		}
 		if _, err := checkFloat(float64(z), x, y, op != opMul || x == 0 || y == 0); err != nil {

@@ -13,37 +13,37 @@ import (
 func registerArray(r *registry) {
 	bound := func(lower bool) rowFunc {
 		return func(c *call, i int) error {
-			n := length(c.list(0, i), c.i32(1, i))
+			n := DimensionLength(c.list(0, i), c.Int32(1, i))
 			if n == 0 {
-				return c.null()
+				return c.PutNull()
 			}
 			first := firstIndex(c.args[0].Type)
 			if lower {
-				return c.putI32(first)
+				return c.PutInt32(first)
 			}
-			return c.putI32(first + n - 1)
+			return c.PutInt32(first + n - 1)
 		}
 	}
 	r.row("array_lower(anyarray,int4) int4", bound(true))
 	r.row("array_upper(anyarray,int4) int4", bound(false))
 	r.row("array_length(anyarray,int4) int4", func(c *call, i int) error {
-		if n := length(c.list(0, i), c.i32(1, i)); n > 0 {
-			return c.putI32(n)
+		if n := DimensionLength(c.list(0, i), c.Int32(1, i)); n > 0 {
+			return c.PutInt32(n)
 		}
-		return c.null()
+		return c.PutNull()
 	})
-	r.row("cardinality(anyarray) int4", func(c *call, i int) error { return c.putI32(int32(Flat(c.list(0, i)).N)) })
+	r.row("cardinality(anyarray) int4", func(c *call, i int) error { return c.PutInt32(int32(Flat(c.list(0, i)).N)) })
 	r.row("array_ndims(anyarray) int4", func(c *call, i int) error {
 		if n := len(Lengths(c.list(0, i))); n > 0 {
-			return c.putI32(int32(n))
+			return c.PutInt32(int32(n))
 		}
-		return c.null()
+		return c.PutNull()
 	})
 	r.row("array_dims(anyarray) text", func(c *call, i int) error {
 		if c.list(0, i).N == 0 {
-			return c.null()
+			return c.PutNull()
 		}
-		return c.putStr(bounds(c.list(0, i), firstIndex(c.args[0].Type)))
+		return c.putStr(formatBounds(c.list(0, i), firstIndex(c.args[0].Type)))
 	})
 	registerArraySearch(r)
 	registerArrayShape(r)
@@ -68,40 +68,40 @@ func firstIndex(t schema.Type) int32 {
 func registerArraySearch(r *registry) {
 	r.row("array_position(anyarray,anyelement) int4 null", func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		l := c.list(0, i)
 		for k := range l.N {
 			if sameElement(l, k, c.args[1], i) {
-				return c.putI32(int32(k) + firstIndex(c.args[0].Type))
+				return c.PutInt32(int32(k) + firstIndex(c.args[0].Type))
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	})
 	r.row("array_position(anyarray,anyelement,int4) int4 null", func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		if c.isNull(2, i) {
 			return sqlerr.New("22004", "initial position must not be null")
 		}
 		l, first := c.list(0, i), int(firstIndex(c.args[0].Type))
-		for k := max(int(c.i32(2, i))-first, 0); k < l.N; k++ {
+		for k := max(int(c.Int32(2, i))-first, 0); k < l.N; k++ {
 			if sameElement(l, k, c.args[1], i) {
-				return c.putI32(int32(k + first))
+				return c.PutInt32(int32(k + first))
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	})
 	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return putContainsAll(c, Flat(c.list(0, i)), Flat(c.list(1, i))) })
 	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return putContainsAll(c, Flat(c.list(1, i)), Flat(c.list(0, i))) })
 	r.row("&&(anyarray,anyarray) bool", func(c *call, i int) error {
 		a, b := Flat(c.list(0, i)), Flat(c.list(1, i))
 		for k := range a.N {
-			if err := c.spend(b.N); err != nil {
+			if err := c.CountSteps(b.N); err != nil {
 				return err
 			}
-			if !a.IsNull(k) && holdsElement(b, a, k) {
+			if !a.IsNull(k) && containsElement(b, a, k) {
 				return c.putBool(true)
 			}
 		}
@@ -113,7 +113,7 @@ func registerArraySearch(r *registry) {
 func registerArrayShape(r *registry) {
 	r.row("array_positions(anyarray,anyelement) int4[] null", func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		l := c.list(0, i)
 		for k := range l.N {
@@ -124,7 +124,7 @@ func registerArrayShape(r *registry) {
 		return c.endList()
 	})
 	r.poly("trim_array(anyarray,int4)", arrayOfFirst, func(c *call, i int) error {
-		l, n := c.list(0, i), int(c.i32(1, i))
+		l, n := c.list(0, i), int(c.Int32(1, i))
 		if n < 0 || n > l.N {
 			return sqlerr.New("2202E", "number of elements to trim must be between 0 and %d", l.N)
 		}
@@ -141,7 +141,7 @@ func registerArrayShape(r *registry) {
 		}
 		if dims.N == 1 {
 			n := int(dims.Int32s[0])
-			if err := c.work(times(max(n, 0), 16+c.size(0, i))); err != nil {
+			if err := c.Reserve(MulSize(max(n, 0), 16+c.ArgSize(0, i))); err != nil {
 				return err
 			}
 			for range n {
@@ -157,7 +157,7 @@ func sameElement(a *column.Vector, i int, b *column.Vector, j int) bool {
 	return kernel.CompareRows(a, i, b, j) == 0
 }
 
-func holdsElement(list, v *column.Vector, i int) bool {
+func containsElement(list, v *column.Vector, i int) bool {
 	for k := range list.N {
 		if !list.IsNull(k) && sameElement(list, k, v, i) {
 			return true
@@ -170,10 +170,10 @@ func holdsElement(list, v *column.Vector, i int) bool {
 // matches.
 func putContainsAll(c *call, whole, part *column.Vector) error {
 	for k := range part.N {
-		if err := c.spend(whole.N); err != nil {
+		if err := c.CountSteps(whole.N); err != nil {
 			return err
 		}
-		if part.IsNull(k) || !holdsElement(whole, part, k) {
+		if part.IsNull(k) || !containsElement(whole, part, k) {
 			return c.putBool(false)
 		}
 	}
@@ -212,7 +212,7 @@ func registerArrayBuild(r *registry) {
 	for _, name := range []string{"array_cat", "||"} {
 		r.poly(name+"(anyarray,anyarray) null", arrayOfFirst, func(c *call, i int) error {
 			if c.isNull(0, i) && c.isNull(1, i) {
-				return c.null()
+				return c.PutNull()
 			}
 			for k := range 2 {
 				if !c.isNull(k, i) {
@@ -224,7 +224,7 @@ func registerArrayBuild(r *registry) {
 	}
 	r.poly("array_remove(anyarray,anyelement) null", arrayOfFirst, func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		l := c.list(0, i)
 		for k := range l.N {
@@ -236,13 +236,13 @@ func registerArrayBuild(r *registry) {
 	})
 	r.poly("array_replace(anyarray,anyelement,anyelement) null", arrayOfFirst, func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		l := c.list(0, i)
 		for k := range l.N {
 			if sameElement(l, k, c.args[1], i) {
 				c.out.Elems.AppendFrom(c.args[2], i)
-				if err := c.grown(c.out.Elems); err != nil {
+				if err := c.TrackGrowth(c.out.Elems); err != nil {
 					return err
 				}
 			} else {
@@ -255,15 +255,15 @@ func registerArrayBuild(r *registry) {
 
 func arrayToString(c *call, i int) error {
 	if c.isNull(0, i) || c.isNull(1, i) {
-		return c.null()
+		return c.PutNull()
 	}
 	l, sep := Flat(c.list(0, i)), c.bytes(1, i)
 	nullText := len(c.args) > 2 && !c.isNull(2, i)
 	between := len(sep)
 	if nullText {
-		between += c.size(2, i)
+		between += c.ArgSize(2, i)
 	}
-	if err := c.room(times(l.N, between) + 2*c.size(0, i)); err != nil {
+	if err := c.GrowOutput(MulSize(l.N, between) + 2*c.ArgSize(0, i)); err != nil {
 		return err
 	}
 	first := true
@@ -286,7 +286,7 @@ func arrayToString(c *call, i int) error {
 
 func stringToArray(c *call, i int) error {
 	if c.isNull(0, i) {
-		return c.null()
+		return c.PutNull()
 	}
 	s := c.str(0, i)
 	if err := reserveParts(c, s, c.args[1], i); err != nil {
@@ -326,7 +326,7 @@ func reserveParts(c *call, s string, sep *column.Vector, i int) error {
 	if !sep.IsNull(i) && len(sep.Bytes(i)) > 0 {
 		n = strings.Count(s, string(sep.Bytes(i))) + 1
 	}
-	return c.work(times(n, partBytes))
+	return c.Reserve(MulSize(n, partBytes))
 }
 
 // parseIdent implements parse_ident. In non-strict mode, characters after the last identifier are
@@ -341,5 +341,5 @@ func parseIdent(c *call, i int) error {
 	if !ok {
 		return invalidIdent(c.str(0, i))
 	}
-	return c.putTexts(parts)
+	return c.PutStrings(parts)
 }

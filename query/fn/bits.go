@@ -106,22 +106,22 @@ func registerBitStrings(r *registry) {
 		}
 		return c.putBytes(out)
 	})
-	r.row("<<(bit,int4) bit", func(c *call, i int) error { return c.putBytes(shiftBits(c.bytes(0, i), int(c.i32(1, i)))) })
-	r.row(">>(bit,int4) bit", func(c *call, i int) error { return c.putBytes(shiftBits(c.bytes(0, i), -int(c.i32(1, i)))) })
+	r.row("<<(bit,int4) bit", func(c *call, i int) error { return c.putBytes(shiftBits(c.bytes(0, i), int(c.Int32(1, i)))) })
+	r.row(">>(bit,int4) bit", func(c *call, i int) error { return c.putBytes(shiftBits(c.bytes(0, i), -int(c.Int32(1, i)))) })
 	r.row("||(varbit,varbit) varbit", func(c *call, i int) error { return c.putBytes(append(bytes.Clone(c.bytes(0, i)), c.bytes(1, i)...)) })
-	size := func(c *call, i int) error { return c.putI32(int32(len(c.bytes(0, i)))) }
+	size := func(c *call, i int) error { return c.PutInt32(int32(len(c.bytes(0, i)))) }
 	r.row("length(bit) int4", size)
 	r.row("bit_length(bit) int4", size)
-	r.row("octet_length(bit) int4", func(c *call, i int) error { return c.putI32(int32(len(c.bytes(0, i))+7) / 8) })
-	r.row("bit_count(bit) int8", func(c *call, i int) error { return c.putI64(int64(bytes.Count(c.bytes(0, i), []byte{'1'}))) })
+	r.row("octet_length(bit) int4", func(c *call, i int) error { return c.PutInt32(int32(len(c.bytes(0, i))+7) / 8) })
+	r.row("bit_count(bit) int8", func(c *call, i int) error { return c.PutInt64(int64(bytes.Count(c.bytes(0, i), []byte{'1'}))) })
 	r.row("bit_count(bytea) int8", func(c *call, i int) error {
 		n := 0
 		for _, b := range c.bytes(0, i) {
 			n += bits.OnesCount8(b)
 		}
-		return c.putI64(int64(n))
+		return c.PutInt64(int64(n))
 	})
-	r.row("position(bit,bit) int4", func(c *call, i int) error { return c.putI32(int32(bytes.Index(c.bytes(1, i), c.bytes(0, i)) + 1)) })
+	r.row("position(bit,bit) int4", func(c *call, i int) error { return c.PutInt32(int32(bytes.Index(c.bytes(1, i), c.bytes(0, i)) + 1)) })
 	r.row("substring(bit,int4) bit", subsequence)
 	r.row("substring(bit,int4,int4) bit", subsequence)
 	registerSingleBits(r)
@@ -141,54 +141,54 @@ func shiftBits(b []byte, by int) []byte {
 
 func registerSingleBits(r *registry) {
 	r.row("get_bit(bit,int4) int4", func(c *call, i int) error {
-		b, k := c.bytes(0, i), int(c.i32(1, i))
+		b, k := c.bytes(0, i), int(c.Int32(1, i))
 		if k < 0 || k >= len(b) {
 			return errBitIndex(int64(k), int64(len(b)))
 		}
-		return c.putI32(int32(b[k] - '0'))
+		return c.PutInt32(int32(b[k] - '0'))
 	})
 	r.row("set_bit(bit,int4,int4) bit", func(c *call, i int) error {
-		b, k := bytes.Clone(c.bytes(0, i)), int(c.i32(1, i))
+		b, k := bytes.Clone(c.bytes(0, i)), int(c.Int32(1, i))
 		if k < 0 || k >= len(b) {
 			return errBitIndex(int64(k), int64(len(b)))
 		}
-		if c.i32(2, i)&^1 != 0 {
+		if c.Int32(2, i)&^1 != 0 {
 			return sqlerr.New(sqlerr.InvalidParameter, "new bit must be 0 or 1")
 		}
-		b[k] = '0' + byte(c.i32(2, i))
+		b[k] = '0' + byte(c.Int32(2, i))
 		return c.putBytes(b)
 	})
 	r.row("get_bit(bytea,int8) int4", func(c *call, i int) error {
-		b, k := c.bytes(0, i), c.i64(1, i)
+		b, k := c.bytes(0, i), c.Int64(1, i)
 		if k < 0 || k >= 8*int64(len(b)) {
 			return sqlerr.New("2202E", "index %d out of valid range, 0..%d", k, 8*int64(len(b))-1)
 		}
-		return c.putI32(int32(b[k/8] >> (k % 8) & 1))
+		return c.PutInt32(int32(b[k/8] >> (k % 8) & 1))
 	})
 	r.row("set_bit(bytea,int8,int4) bytea", func(c *call, i int) error {
-		b, k := bytes.Clone(c.bytes(0, i)), c.i64(1, i)
+		b, k := bytes.Clone(c.bytes(0, i)), c.Int64(1, i)
 		if k < 0 || k >= 8*int64(len(b)) {
 			return sqlerr.New("2202E", "index %d out of valid range, 0..%d", k, 8*int64(len(b))-1)
 		}
-		if c.i32(2, i)&^1 != 0 {
+		if c.Int32(2, i)&^1 != 0 {
 			return sqlerr.New(sqlerr.InvalidParameter, "new bit must be 0 or 1")
 		}
-		b[k/8] = b[k/8]&^(1<<(k%8)) | byte(c.i32(2, i))<<(k%8)
+		b[k/8] = b[k/8]&^(1<<(k%8)) | byte(c.Int32(2, i))<<(k%8)
 		return c.putBytes(b)
 	})
 	r.row("get_byte(bytea,int4) int4", func(c *call, i int) error {
-		b, k := c.bytes(0, i), int(c.i32(1, i))
+		b, k := c.bytes(0, i), int(c.Int32(1, i))
 		if k < 0 || k >= len(b) {
 			return sqlerr.New("2202E", "index %d out of valid range, 0..%d", k, len(b)-1)
 		}
-		return c.putI32(int32(b[k]))
+		return c.PutInt32(int32(b[k]))
 	})
 	r.row("set_byte(bytea,int4,int4) bytea", func(c *call, i int) error {
-		b, k := bytes.Clone(c.bytes(0, i)), int(c.i32(1, i))
+		b, k := bytes.Clone(c.bytes(0, i)), int(c.Int32(1, i))
 		if k < 0 || k >= len(b) {
 			return sqlerr.New("2202E", "index %d out of valid range, 0..%d", k, len(b)-1)
 		}
-		b[k] = byte(c.i32(2, i))
+		b[k] = byte(c.Int32(2, i))
 		return c.putBytes(b)
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 // registerBytea registers the bytea overloads of string functions.
 func registerBytea(r *registry) {
-	r.row("bit_length(bytea) int4", func(c *call, i int) error { return c.putI32(int32(8 * len(c.bytes(0, i)))) })
+	r.row("bit_length(bytea) int4", func(c *call, i int) error { return c.PutInt32(int32(8 * len(c.bytes(0, i)))) })
 	r.row("btrim(bytea,bytea) bytea", func(c *call, i int) error {
 		return c.putBytes(trimBytes(c.bytes(0, i), c.bytes(1, i), true, true))
 	})
@@ -44,13 +44,13 @@ func trimBytes(b, set []byte, left, right bool) []byte {
 
 // subsequence implements substring(x, from, count) over bytes, or over bits.
 func subsequence(c *call, i int) error {
-	b, from := c.bytes(0, i), int64(c.i32(1, i))
+	b, from := c.bytes(0, i), int64(c.Int32(1, i))
 	to := int64(len(b)) + 1
 	if len(c.args) > 2 {
-		if c.i32(2, i) < 0 {
+		if c.Int32(2, i) < 0 {
 			return sqlerr.New("22011", "negative substring length not allowed")
 		}
-		to = min(to, from+int64(c.i32(2, i)))
+		to = min(to, from+int64(c.Int32(2, i)))
 	}
 	from = max(from, 1)
 	if from >= to {
@@ -61,10 +61,10 @@ func subsequence(c *call, i int) error {
 
 // overlayBytes implements overlay for bytea and bit strings.
 func overlayBytes(c *call, i int) error {
-	b, part, from := c.bytes(0, i), c.bytes(1, i), int64(c.i32(2, i))
+	b, part, from := c.bytes(0, i), c.bytes(1, i), int64(c.Int32(2, i))
 	count := int64(len(part))
 	if len(c.args) > 3 {
-		count = int64(c.i32(3, i))
+		count = int64(c.Int32(3, i))
 	}
 	if from <= 0 {
 		return sqlerr.New("22011", "negative substring length not allowed")

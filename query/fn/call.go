@@ -21,15 +21,15 @@ type call struct {
 	scratch []int
 	// stop caches the result of CancelCheck.
 	stop func() error
-	// taken is the number of bytes that the current row has reserved in Ctx.Memory.
-	taken int64
+	// reserved is the number of bytes that the current row has reserved in Ctx.Memory.
+	reserved int64
 	// steps is the work that CountSteps has counted since it last checked for cancellation.
 	steps int
 }
 
-// spend counts n steps of a loop that is not linear in the size of the arguments, and returns an
+// CountSteps counts n steps of a loop that is not linear in the size of the arguments, and returns an
 // error once the statement has been canceled. A nil call counts nothing.
-func (c *call) spend(n int) error {
+func (c *call) CountSteps(n int) error {
 	const stepsPerCheck = 1 << 16
 	if c == nil {
 		return nil
@@ -41,16 +41,16 @@ func (c *call) spend(n int) error {
 	return c.ctx.Canceled()
 }
 
-// ints returns n uninitialized ints, which are valid until the next call.
-func (c *call) ints(n int) []int {
+// ScratchInts returns n uninitialized ints, which are valid until the next call.
+func (c *call) ScratchInts(n int) []int {
 	if cap(c.scratch) < n {
 		c.scratch = make([]int, n)
 	}
 	return c.scratch[:n]
 }
 
-// canceled returns c.Ctx.Canceled as a function value, allocated once per batch.
-func (c *call) canceled() func() error {
+// CancelCheck returns c.Ctx.Canceled as a function value, allocated once per batch.
+func (c *call) CancelCheck() func() error {
 	if c.stop == nil {
 		c.stop = c.ctx.Canceled
 	}
@@ -69,16 +69,16 @@ func rowwise(fn *Func, f rowFunc) evalFunc {
 		if n > 1 && fn.Volatility != Volatile && allConst(args) {
 			return evalConst(fn, f, &c, n, sel)
 		}
-		defer c.rest()
-		every, quiet := heavy(args), 0
+		defer c.Release()
+		every, quiet := SizeCheckInterval(args), 0
 		for i := range n {
-			if dead(fn, args, sel, i) {
-				c.filler()
+			if isSkipped(fn, args, sel, i) {
+				c.SkipRow()
 				continue
 			}
 			if every > 0 {
 				if quiet == 0 {
-					if err := c.before(i); err != nil {
+					if err := c.reserveForRow(i); err != nil {
 						return err
 					}
 					quiet = every
@@ -88,7 +88,7 @@ func rowwise(fn *Func, f rowFunc) evalFunc {
 			if err := f(&c, i); err != nil {
 				return err
 			}
-			c.rest()
+			c.Release()
 		}
 		return nil
 	}
@@ -96,10 +96,10 @@ func rowwise(fn *Func, f rowFunc) evalFunc {
 
 // evalConst evaluates f once for constant arguments, and makes c.Out a constant vector of n rows.
 func evalConst(fn *Func, f rowFunc, c *call, n int, sel column.Bitmap) error {
-	defer c.rest()
+	defer c.Release()
 	if (sel != nil && !sel.Any()) || (!fn.NullCall && kernel.AnyNull(c.args, 0)) {
-		c.null()
-	} else if err := c.before(0); err != nil {
+		c.PutNull()
+	} else if err := c.reserveForRow(0); err != nil {
 		return err
 	} else if err := f(c, 0); err != nil {
 		return err
@@ -128,53 +128,53 @@ func allConst(args []*column.Vector) bool {
 	return true
 }
 
-func dead(fn *Func, args []*column.Vector, sel column.Bitmap, i int) bool {
+func isSkipped(fn *Func, args []*column.Vector, sel column.Bitmap, i int) bool {
 	return (sel != nil && !sel.Get(i)) || (!fn.NullCall && kernel.AnyNull(args, i))
 }
 
-// live reports whether row i is selected and has no NULL argument. A strict function may only raise
+// IsLive reports whether row i is selected and has no NULL argument. A strict function may only raise
 // errors for live rows.
-func live(args []*column.Vector, sel column.Bitmap, i int) bool {
+func IsLive(args []*column.Vector, sel column.Bitmap, i int) bool {
 	return (sel == nil || sel.Get(i)) && !kernel.AnyNull(args, i)
 }
 
-// filler appends a placeholder (NULL) for a row that is not evaluated.
-func (c *call) filler() { c.out.AppendNull() }
+// SkipRow appends a placeholder (NULL) for a row that is not evaluated.
+func (c *call) SkipRow() { c.out.AppendNull() }
 
-// null appends NULL.
-func (c *call) null() error {
+// PutNull appends NULL.
+func (c *call) PutNull() error {
 	c.out.AppendNull()
 	return nil
 }
 
-func at(v *column.Vector, i int) int {
+func RowIndex(v *column.Vector, i int) int {
 	if v.Const {
 		return 0
 	}
 	return i
 }
 
-func (c *call) isNull(k, i int) bool  { return c.args[k].IsNull(i) }
-func (c *call) bool(k, i int) bool    { v := c.args[k]; return v.Bools[at(v, i)] }
-func (c *call) f32(k, i int) float32  { v := c.args[k]; return v.Float32s[at(v, i)] }
-func (c *call) f64(k, i int) float64  { v := c.args[k]; return v.Float64s[at(v, i)] }
-func (c *call) i64(k, i int) int64    { v := c.args[k]; return v.Int64s[at(v, i)] }
-func (c *call) i32(k, i int) int32    { v := c.args[k]; return v.Int32s[at(v, i)] }
-func (c *call) bytes(k, i int) []byte { return c.args[k].Bytes(i) }
-func (c *call) str(k, i int) string   { return string(c.args[k].Bytes(i)) }
-func (c *call) dec(k, i int) column.Decimal {
+func (c *call) isNull(k, i int) bool     { return c.args[k].IsNull(i) }
+func (c *call) bool(k, i int) bool       { v := c.args[k]; return v.Bools[RowIndex(v, i)] }
+func (c *call) Float32(k, i int) float32 { v := c.args[k]; return v.Float32s[RowIndex(v, i)] }
+func (c *call) Float64(k, i int) float64 { v := c.args[k]; return v.Float64s[RowIndex(v, i)] }
+func (c *call) Int64(k, i int) int64     { v := c.args[k]; return v.Int64s[RowIndex(v, i)] }
+func (c *call) Int32(k, i int) int32     { v := c.args[k]; return v.Int32s[RowIndex(v, i)] }
+func (c *call) bytes(k, i int) []byte    { return c.args[k].Bytes(i) }
+func (c *call) str(k, i int) string      { return string(c.args[k].Bytes(i)) }
+func (c *call) Decimal(k, i int) column.Decimal {
 	v := c.args[k]
-	return v.Decimals[at(v, i)]
+	return v.Decimals[RowIndex(v, i)]
 }
-func (c *call) iv(k, i int) column.Interval {
+func (c *call) Interval(k, i int) column.Interval {
 	v := c.args[k]
-	return v.Intervals[at(v, i)]
+	return v.Intervals[RowIndex(v, i)]
 }
 
 // list returns the elements of an array argument, sharing its memory.
 func (c *call) list(k, i int) *column.Vector {
 	v := c.args[k]
-	i = at(v, i)
+	i = RowIndex(v, i)
 	return v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
 }
 
@@ -194,37 +194,37 @@ func (c *call) putBool(b bool) error {
 	return nil
 }
 
-func (c *call) putI32(x int32) error {
+func (c *call) PutInt32(x int32) error {
 	c.out.Int32s = append(c.out.Int32s, x)
 	c.out.N++
 	return nil
 }
 
-func (c *call) putI64(x int64) error {
+func (c *call) PutInt64(x int64) error {
 	c.out.Int64s = append(c.out.Int64s, x)
 	c.out.N++
 	return nil
 }
 
-func (c *call) putF32(x float32) error {
+func (c *call) PutFloat32(x float32) error {
 	c.out.Float32s = append(c.out.Float32s, x)
 	c.out.N++
 	return nil
 }
 
-func (c *call) putF64(x float64) error {
+func (c *call) PutFloat64(x float64) error {
 	c.out.Float64s = append(c.out.Float64s, x)
 	c.out.N++
 	return nil
 }
 
-func (c *call) putDec(x column.Decimal) error {
+func (c *call) PutDecimal(x column.Decimal) error {
 	c.out.Decimals = append(c.out.Decimals, x)
 	c.out.N++
 	return nil
 }
 
-func (c *call) putIv(x column.Interval) error {
+func (c *call) PutInterval(x column.Interval) error {
 	c.out.Intervals = append(c.out.Intervals, x)
 	c.out.N++
 	return nil

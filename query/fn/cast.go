@@ -29,7 +29,7 @@ func castRows(ctx *Context, v *column.Vector, to schema.Type, sel column.Bitmap,
 	if err != nil {
 		return err
 	}
-	if err := conv(&castArgs{ctx: ctx, v: v, to: to, sel: sel, out: out, whole: whole}); err != nil {
+	if err := conv(&castArgs{ctx: ctx, v: v, to: to, sel: sel, out: out, elements: whole}); err != nil {
 		return err
 	}
 	if out.N == v.N && v.HasNulls() {
@@ -99,8 +99,8 @@ type castArgs struct {
 	to  schema.Type
 	sel column.Bitmap
 	out *column.Vector
-	// whole is true if the rows are array elements, so that the cast must not return ErrWide.
-	whole bool
+	// elements is true if the rows are array elements, so that the cast must not return ErrWide.
+	elements bool
 }
 
 // live reports whether row i must be converted.
@@ -111,15 +111,15 @@ func (c *castArgs) live(i int) bool {
 // each calls f for each live row and appends NULL for the others. f must append one value.
 func (c *castArgs) each(f func(i int) error) error {
 	row := call{ctx: c.ctx, args: []*column.Vector{c.v}, out: c.out}
-	defer row.rest()
-	large := heavy(row.args) > 0 || c.padding() > smallBytes
+	defer row.Release()
+	large := SizeCheckInterval(row.args) > 0 || c.padding() > smallBytes
 	for i := range c.v.N {
 		if !c.live(i) {
 			c.out.AppendNull()
 			continue
 		}
 		if large {
-			if err := c.before(&row, i); err != nil {
+			if err := c.reserveForRow(&row, i); err != nil {
 				return err
 			}
 		}
@@ -138,20 +138,20 @@ func (c *castArgs) padding() int {
 	return 0
 }
 
-// before reserves the memory for converting the large value in row i.
-func (c *castArgs) before(row *call, i int) error {
-	n := times(row.size(0, i), workFactor) + 2*c.padding()
+// reserveForRow reserves the memory for converting the large value in row i.
+func (c *castArgs) reserveForRow(row *call, i int) error {
+	n := MulSize(row.ArgSize(0, i), workFactor) + 2*c.padding()
 	if c.v.Kind() == schema.KindBytes && (c.to.Kind() == schema.KindList || c.to.ID == schema.TypeJSONB) {
-		n += treeBytes(c.v.Bytes(i))
+		n += ParsedBytes(c.v.Bytes(i))
 	}
-	if c.whole {
-		return row.work(n)
+	if c.elements {
+		return row.Reserve(n)
 	}
 	if c.out.N > 0 && resultBytes(c.out)+n > wideBytes {
 		return ErrWide
 	}
-	row.rest()
-	return row.work(n)
+	row.Release()
+	return row.Reserve(n)
 }
 
 type converter func(*castArgs) error
@@ -161,8 +161,8 @@ func conversion(from, to schema.Type) (converter, error) {
 	if from.List && to.List && from.More != to.More {
 		return nil, ErrDimensions()
 	}
-	if contextOf(from, to) == castNone {
-		return nil, sqlerr.New("42846", "cannot cast type %s to %s", plain(from), plain(to))
+	if !CanCast(from, to, true) {
+		return nil, sqlerr.New("42846", "cannot cast type %s to %s", Unmodified(from), Unmodified(to))
 	}
 	switch {
 	case from.ID == schema.TypeNested || to.ID == schema.TypeNested:
@@ -175,7 +175,7 @@ func conversion(from, to schema.Type) (converter, error) {
 		return castToText, nil
 	case to.Kind() == schema.KindList:
 		return castFromText, nil
-	case numRank(from) > 0 && numRank(to) > 0:
+	case NumericRank(from) > 0 && NumericRank(to) > 0:
 		return numericConversion(from, to), nil
 	case from.ID == to.ID:
 		return castSame, nil
@@ -380,7 +380,7 @@ func castLists(c *castArgs) error {
 	}
 	if v.Elems.Wide() || v.Type.ID == schema.TypeRecord {
 		// Each element alone can be too small to be charged.
-		if err := c.ctx.Room(int64(listBytes(v, from, to))); err != nil {
+		if err := c.ctx.CheckMemory(int64(listBytes(v, from, to))); err != nil {
 			return err
 		}
 	}
@@ -469,7 +469,7 @@ func oidConversion(from, to schema.Type) converter {
 		}
 	case isOIDLike(from.ID) && (to.ID == schema.TypeInt64 || to.ID == schema.TypeInt32):
 		return castOIDToInt
-	case isOIDLike(to.ID) && numRank(from) > 0:
+	case isOIDLike(to.ID) && NumericRank(from) > 0:
 		return castIntToOID
 	case isOIDLike(to.ID):
 		return castFromText

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-func errIntRange(t schema.Type) error {
-	return sqlerr.New(sqlerr.NumericOutOfRange, "%s out of range", plain(t))
+func IntRangeError(t schema.Type) error {
+	return sqlerr.New(sqlerr.NumericOutOfRange, "%s out of range", Unmodified(t))
 }
 
 // numericConversion picks the loop between two number types by their kinds.
@@ -44,9 +44,9 @@ func toInt32Conversion(from, to schema.Type) converter {
 			return nil
 		}
 		return c.each(func(i int) error {
-			x, err := wholeAt(c.v, i, to)
+			x, err := integerAt(c.v, i, to)
 			if err == nil && (x < lo || x > hi) {
-				err = errIntRange(to)
+				err = IntRangeError(to)
 			}
 			c.out.Int32s = append(c.out.Int32s, int32(x))
 			c.out.N++
@@ -70,7 +70,7 @@ func toInt64Conversion(from schema.Type) converter {
 			return nil
 		}
 		return c.each(func(i int) error {
-			x, err := wholeAt(c.v, i, c.to)
+			x, err := integerAt(c.v, i, c.to)
 			c.out.Int64s = append(c.out.Int64s, x)
 			c.out.N++
 			return err
@@ -78,8 +78,8 @@ func toInt64Conversion(from schema.Type) converter {
 	}
 }
 
-// wholeAt rounds row i to an integer: floats half to even, numerics half away from zero.
-func wholeAt(v *column.Vector, i int, to schema.Type) (int64, error) {
+// integerAt rounds row i to an integer: floats half to even, numerics half away from zero.
+func integerAt(v *column.Vector, i int, to schema.Type) (int64, error) {
 	switch v.Kind() {
 	case schema.KindInt32:
 		return int64(v.Int32s[i]), nil
@@ -107,7 +107,7 @@ func numericToInt(n column.Numeric, to schema.Type) (int64, error) {
 	}
 	whole := n.Scaled(0)
 	if !whole.IsInt64() {
-		return 0, errIntRange(to)
+		return 0, IntRangeError(to)
 	}
 	return whole.Int64(), nil
 }
@@ -115,7 +115,7 @@ func numericToInt(n column.Numeric, to schema.Type) (int64, error) {
 func roundFloat(f float64, to schema.Type) (int64, error) {
 	f = math.RoundToEven(f)
 	if !(f >= -9223372036854775808 && f < 9223372036854775808) {
-		return 0, errIntRange(to)
+		return 0, IntRangeError(to)
 	}
 	return int64(f), nil
 }
@@ -126,11 +126,11 @@ func decimalToInt(d column.Decimal, to schema.Type) (int64, error) {
 		if d == column.NaN {
 			what = "NaN"
 		}
-		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "cannot convert %s to %s", what, plain(to))
+		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "cannot convert %s to %s", what, Unmodified(to))
 	}
 	d, err := d.Rescale(0)
 	if err != nil || !d.Coef.IsInt64() {
-		return 0, errIntRange(to)
+		return 0, IntRangeError(to)
 	}
 	return int64(d.Coef.Lo), nil
 }
@@ -176,7 +176,7 @@ func wideToFloats(c *castArgs) error {
 			return nil
 		}
 		if math.IsInf(f, 0) || c.to.ID == schema.TypeFloat32 && math.IsInf(float64(float32(f)), 0) {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "%q is out of range for type %s", c.v.Numeric(i).String(), plain(c.to))
+			return sqlerr.New(sqlerr.NumericOutOfRange, "%q is out of range for type %s", c.v.Numeric(i).String(), Unmodified(c.to))
 		}
 		c.out.Append(column.FloatValue(c.to, f))
 		return nil
@@ -310,7 +310,7 @@ func fitDecimal(d column.Decimal, t schema.Type) (column.Value, error) {
 	if err != nil || r.IsSpecial() || !r.Coef.IsInt64() {
 		return fitNumeric(column.NumericOf(d), t)
 	}
-	if x := int64(r.Coef.Lo); absU(x) < uint64(powersOfTen[t.Precision]) {
+	if x := int64(r.Coef.Lo); AbsUint64(x) < uint64(powersOfTen[t.Precision]) {
 		return column.Value{Type: t, I: x}, nil
 	}
 	return column.Value{}, errFieldOverflow(t)

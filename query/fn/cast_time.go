@@ -57,11 +57,11 @@ func castZoned(shift func(*time.Location, int64) int64) converter {
 		}
 		return c.int64s(c.v.Int64s, func(x int64) (int64, error) {
 			shifted := shift(loc, x)
-			if finite(shifted) && shifted < minTS {
+			if finite(shifted) && shifted < MinTimestamp {
 				// PostgreSQL compares such values across the two types without converting them.
 				return 0, sqlerr.Unsupported("converting the time zone of a timestamp on November 24, 4714 BC")
 			}
-			return checkTS(shifted)
+			return CheckTimestamp(shifted)
 		})
 	}
 }
@@ -73,7 +73,7 @@ func castDateToTS(zoned bool) converter {
 			return err
 		}
 		return c.each(func(i int) error {
-			ts, err := dateToTS(c.v.Int32s[i])
+			ts, err := DateToTimestamp(c.v.Int32s[i])
 			if zoned && err == nil {
 				ts = fromLocal(loc, ts)
 			}
@@ -84,28 +84,28 @@ func castDateToTS(zoned bool) converter {
 	}
 }
 
-// dateToTS returns midnight of a date, or an error if it is outside the timestamp range.
-func dateToTS(day int32) (int64, error) {
+// DateToTimestamp returns midnight of a date, or an error if it is outside the timestamp range.
+func DateToTimestamp(day int32) (int64, error) {
 	switch {
 	case day == dateInfinity:
-		return tsInfinity, nil
-	case day == dateNegInf:
-		return tsNegInfinity, nil
-	case int64(day) > maxTSus/usDay:
-		return 0, errTSRange
+		return TimestampInfinity, nil
+	case day == DateNegInfinity:
+		return TimestampNegInfinity, nil
+	case int64(day) > MaxTimestamp/MicrosPerDay:
+		return 0, ErrTimestampRange
 	}
-	return int64(day) * usDay, nil
+	return int64(day) * MicrosPerDay, nil
 }
 
-// tsToDate returns the date of a local timestamp.
-func tsToDate(ts int64) int32 {
+// TimestampToDate returns the date of a local timestamp.
+func TimestampToDate(ts int64) int32 {
 	switch ts {
-	case tsInfinity:
+	case TimestampInfinity:
 		return dateInfinity
-	case tsNegInfinity:
-		return dateNegInf
+	case TimestampNegInfinity:
+		return DateNegInfinity
 	}
-	return int32(floorDiv(ts, usDay))
+	return int32(floorDiv(ts, MicrosPerDay))
 }
 
 func castTSToDate(zoned bool) converter {
@@ -115,7 +115,7 @@ func castTSToDate(zoned bool) converter {
 			return err
 		}
 		return c.each(func(i int) error {
-			c.out.Int32s = append(c.out.Int32s, tsToDate(toLocal(loc, c.v.Int64s[i])))
+			c.out.Int32s = append(c.out.Int32s, TimestampToDate(toLocal(loc, c.v.Int64s[i])))
 			c.out.N++
 			return nil
 		})
@@ -160,9 +160,9 @@ func castTimeToInterval(c *castArgs) error {
 
 func castIntervalToTime(c *castArgs) error {
 	return c.each(func(i int) error {
-		us := c.v.Intervals[i].Micros % usDay
+		us := c.v.Intervals[i].Micros % MicrosPerDay
 		if us < 0 {
-			us += usDay
+			us += MicrosPerDay
 		}
 		c.out.Int64s = append(c.out.Int64s, us)
 		c.out.N++

@@ -28,7 +28,7 @@ var castFunctions = []struct{ name, from string }{
 // CalledType returns the type that a function-style cast name(x) converts to, if name is such a
 // type.
 func CalledType(name string) (schema.Type, bool) {
-	t, ok := typeNames[name]
+	t, ok := ByInternalName[name]
 	return t, ok && !isPseudo(t) && t.OID() != 0 && categoryOf(t) != catPseudo && t.ID != schema.TypeUnknown
 }
 

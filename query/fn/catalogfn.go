@@ -60,18 +60,18 @@ func registerCatalogInfo(r *registry) {
 	registerLookups(r)
 	r.row("format_type(oid,int4) text stable null", func(c *call, i int) error {
 		if c.isNull(0, i) {
-			return c.null()
+			return c.PutNull()
 		}
 		mod := int32(-1)
 		if !c.isNull(1, i) {
-			mod = c.i32(1, i)
+			mod = c.Int32(1, i)
 		}
-		if c.i64(0, i) == 0 {
+		if c.Int64(0, i) == 0 {
 			return c.putStr("-")
 		}
-		name, ok := FormatType(uint32(c.i64(0, i)), mod)
+		name, ok := FormatType(uint32(c.Int64(0, i)), mod)
 		if !ok {
-			name, ok = regtypeName(c.ctx, uint32(c.i64(0, i)))
+			name, ok = regtypeName(c.ctx, uint32(c.Int64(0, i)))
 		}
 		if !ok {
 			name = "???"
@@ -80,10 +80,10 @@ func registerCatalogInfo(r *registry) {
 	})
 	r.row("pg_get_userbyid(oid) name session", func(c *call, i int) error {
 		return withSession(c, func(s Session) error {
-			if name, ok := s.RoleName(uint32(c.i64(0, i))); ok {
+			if name, ok := s.RoleName(uint32(c.Int64(0, i))); ok {
 				return c.putStr(name)
 			}
-			return c.putStr("unknown (OID=" + strconv.FormatInt(c.i64(0, i), 10) + ")")
+			return c.putStr("unknown (OID=" + strconv.FormatInt(c.Int64(0, i), 10) + ")")
 		})
 	})
 	r.set("pg_get_keywords() setof (word text, catcode char, barelabel bool, catdesc text, baredesc text)", keywordSet)
@@ -92,7 +92,7 @@ func registerCatalogInfo(r *registry) {
 	r.set("pg_partition_tree(regclass) setof (relid regclass, parentrelid regclass, isleaf bool, level int4)", emptySet)
 	r.set("pg_options_to_table(text[]) setof (option_name text, option_value text)", optionsTable)
 	r.set("aclexplode(aclitem[]) setof (grantor oid, grantee oid, privilege_type text, is_grantable bool) session", explodeACL)
-	tree := r.base["pg_partition_tree"][0].fn
+	tree := r.base["pg_partition_tree"][0].Func
 	tree.EvalSet = emptyOf(tree.SetCols)
 }
 
@@ -111,7 +111,7 @@ func emptyOf(cols []SetCol) setFunc {
 
 func registerVisible(r *registry) {
 	r.row("pg_table_is_visible(oid) bool session", func(c *call, i int) error {
-		return withSession(c, func(s Session) error { return c.putBool(s.TableVisible(uint32(c.i64(0, i)))) })
+		return withSession(c, func(s Session) error { return c.putBool(s.TableVisible(uint32(c.Int64(0, i)))) })
 	})
 	for _, what := range []string{"type", "function", "operator", "opclass", "opfamily", "collation", "conversion",
 		"ts_config", "ts_dict", "ts_parser", "ts_template", "statistics_obj"} {
@@ -136,24 +136,24 @@ func registerDefinitions(r *registry) {
 	index := func(c *call, i int) error {
 		n := 0
 		if len(c.args) > 1 {
-			n = int(c.i32(1, i))
+			n = int(c.Int32(1, i))
 		}
 		if d, ok := describer(c); ok {
-			if s, ok := d.IndexDef(uint32(c.i64(0, i)), n); ok {
+			if s, ok := d.IndexDef(uint32(c.Int64(0, i)), n); ok {
 				return c.putStr(s)
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	}
 	r.row("pg_get_indexdef(oid) text session", index)
 	r.row("pg_get_indexdef(oid,int4,bool) text session", index)
 	constraint := func(c *call, i int) error {
 		if d, ok := describer(c); ok {
-			if s, ok := d.ConstraintDef(uint32(c.i64(0, i))); ok {
+			if s, ok := d.ConstraintDef(uint32(c.Int64(0, i))); ok {
 				return c.putStr(s)
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	}
 	r.row("pg_get_constraintdef(oid) text session", constraint)
 	r.row("pg_get_constraintdef(oid,bool) text session", constraint)
@@ -163,9 +163,9 @@ func registerDefinitions(r *registry) {
 				return c.putStr(s)
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	}
-	view := func(c *call, i int) error { return viewDef(c, uint32(c.i64(0, i))) }
+	view := func(c *call, i int) error { return viewDef(c, uint32(c.Int64(0, i))) }
 	r.row("pg_get_viewdef(oid) text session", view)
 	r.row("pg_get_viewdef(oid,bool) text session", view)
 	r.row("pg_get_viewdef(oid,int4) text session", view)
@@ -182,14 +182,14 @@ func registerDefinitions(r *registry) {
 		return func(c *call, i int) error {
 			n := int32(0)
 			if sub > 0 {
-				n = c.i32(sub, i)
+				n = c.Int32(sub, i)
 			}
 			if d, ok := describer(c); ok {
-				if s, ok := d.Description(uint32(c.i64(0, i)), n); ok {
+				if s, ok := d.Description(uint32(c.Int64(0, i)), n); ok {
 					return c.putStr(s)
 				}
 			}
-			return c.null()
+			return c.PutNull()
 		}
 	}
 	for sig, part := range map[string]FunctionPart{
@@ -198,24 +198,24 @@ func registerDefinitions(r *registry) {
 	} {
 		r.row(sig+" session", func(c *call, i int) error {
 			if d, ok := describer(c); ok {
-				if s, ok := d.FunctionText(uint32(c.i64(0, i)), part); ok {
+				if s, ok := d.FunctionText(uint32(c.Int64(0, i)), part); ok {
 					return c.putStr(s)
 				}
 			}
-			return c.null()
+			return c.PutNull()
 		})
 	}
 	r.row("obj_description(oid,name) text session", describe(0))
 	r.row("obj_description(oid) text session", describe(0))
 	r.row("col_description(oid,int4) text session", describe(1))
-	registerNothing(r)
+	registerStubs(r)
 	registerSequences(r)
 }
 
-// registerNothing registers stubs for objects that Alluvium does not have, such as triggers, rules
+// registerStubs registers stubs for objects that Alluvium does not have, such as triggers, rules
 // and partitions.
-func registerNothing(r *registry) {
-	null := func(c *call, i int) error { return c.null() }
+func registerStubs(r *registry) {
+	null := func(c *call, i int) error { return c.PutNull() }
 	for _, sig := range []string{
 		"shobj_description(oid,name) text",
 		"pg_get_partkeydef(oid) text", "pg_get_partition_constraintdef(oid) text",
@@ -228,28 +228,28 @@ func registerNothing(r *registry) {
 		r.row(sig+" stable", null)
 	}
 	for _, sig := range []string{"pg_stat_get_numscans(oid) int8", "pg_stat_get_live_tuples(oid) int8", "pg_stat_get_dead_tuples(oid) int8"} {
-		r.row(sig+" stable", func(c *call, i int) error { return c.putI64(0) })
+		r.row(sig+" stable", func(c *call, i int) error { return c.PutInt64(0) })
 	}
 }
 
 func registerSizes(r *registry) {
 	relation := func(c *call, i int) error {
 		if d, ok := describer(c); ok {
-			return c.putI64(d.RelationBytes(uint32(c.i64(0, i))))
+			return c.PutInt64(d.RelationBytes(uint32(c.Int64(0, i))))
 		}
-		return c.putI64(0)
+		return c.PutInt64(0)
 	}
 	r.row("pg_relation_size(regclass) int8 session", relation)
 	r.row("pg_relation_size(regclass,text) int8 session", relation)
 	r.row("pg_total_relation_size(regclass) int8 session", relation)
 	r.row("pg_table_size(regclass) int8 session", relation)
-	r.row("pg_indexes_size(regclass) int8 session", func(c *call, i int) error { return c.putI64(0) })
-	r.row("pg_tablespace_size(oid) int8 session", func(c *call, i int) error { return c.putI64(0) })
+	r.row("pg_indexes_size(regclass) int8 session", func(c *call, i int) error { return c.PutInt64(0) })
+	r.row("pg_tablespace_size(oid) int8 session", func(c *call, i int) error { return c.PutInt64(0) })
 	database := func(c *call, i int) error {
 		if d, ok := describer(c); ok {
-			return c.putI64(d.DatabaseBytes())
+			return c.PutInt64(d.DatabaseBytes())
 		}
-		return c.putI64(0)
+		return c.PutInt64(0)
 	}
 	r.row("pg_database_size(name) int8 session", database)
 	r.row("pg_database_size(oid) int8 session", database)
@@ -267,9 +267,9 @@ func registerLookups(r *registry) {
 				if sqlerr.Code(err) == sqlerr.FeatureNotSupported {
 					return err
 				}
-				return c.null()
+				return c.PutNull()
 			}
-			return c.putI64(int64(oid))
+			return c.PutInt64(int64(oid))
 		})
 	}
 }
@@ -287,7 +287,7 @@ func timezoneNames(ctx *Context, _ []column.Value) (*column.Batch, error) {
 		short, secs := now.Zone()
 		name.AppendString(zone)
 		abbrev.AppendString(short)
-		offset.Append(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: int64(secs) * usSecond}})
+		offset.Append(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: int64(secs) * MicrosPerSecond}})
 		dst.Append(column.BoolValue(now.IsDST()))
 	}
 	return &column.Batch{N: name.N, Cols: []*column.Vector{name, abbrev, offset, dst}}, nil

@@ -12,7 +12,7 @@ import (
 // registerAdministration registers the system administration functions that client tools call. Most
 // are stubs that return NULL, false or zero.
 func registerAdministration(r *registry) {
-	null := func(c *call, i int) error { return c.null() }
+	null := func(c *call, i int) error { return c.PutNull() }
 	for _, sig := range []string{
 		"pg_get_function_arg_default(oid,int4) text", "pg_sequence_last_value(regclass) int8", "pg_collation_actual_version(oid) text",
 		"pg_database_collation_actual_version(oid) text", "pg_relation_filepath(regclass) text", "pg_last_wal_receive_lsn() pg_lsn",
@@ -25,22 +25,22 @@ func registerAdministration(r *registry) {
 	for _, sig := range []string{"pg_jit_available() bool", "pg_is_in_backup() bool"} {
 		r.row(sig+" stable", func(c *call, i int) error { return c.putBool(false) })
 	}
-	zero32 := func(c *call, i int) error { return c.putI32(0) }
+	zero32 := func(c *call, i int) error { return c.PutInt32(0) }
 	r.row("pg_column_is_updatable(regclass,int2,bool) bool session", func(c *call, i int) error { return c.putBool(isUpdatable(c, i)) })
 	r.row("pg_relation_is_updatable(regclass,bool) int4 session", func(c *call, i int) error {
 		if !isUpdatable(c, i) {
-			return c.putI32(0)
+			return c.PutInt32(0)
 		}
-		return c.putI32(1<<2 | 1<<3 | 1<<4) // UPDATE, INSERT, DELETE
+		return c.PutInt32(1<<2 | 1<<3 | 1<<4) // UPDATE, INSERT, DELETE
 	})
 	for _, sig := range []string{"pg_trigger_depth() int4", "mxid_age(xid) int4", "age(xid) int4"} {
 		r.row(sig+" stable", zero32)
 	}
 	r.row("pg_encoding_max_length(int4) int4", func(c *call, i int) error {
-		if c.i32(0, i) == 6 {
-			return c.putI32(4)
+		if c.Int32(0, i) == 6 {
+			return c.PutInt32(4)
 		}
-		return c.putI32(1)
+		return c.PutInt32(1)
 	})
 	r.row("pg_blocking_pids(int4) int4[] stable", func(c *call, i int) error { return c.endList() })
 	r.row("pg_safe_snapshot_blocking_pids(int4) int4[] stable", func(c *call, i int) error { return c.endList() })
@@ -52,24 +52,28 @@ func registerAdministration(r *registry) {
 			return sqlerr.New(sqlerr.ObjectNotInState, "no snapshot is available because the session has not read a table yet")
 		})
 	})
-	r.row("pg_current_wal_lsn() pg_lsn stable", func(c *call, i int) error { return c.putI64(0) })
-	r.row("pg_current_wal_insert_lsn() pg_lsn stable", func(c *call, i int) error { return c.putI64(0) })
-	r.row("pg_wal_lsn_diff(pg_lsn,pg_lsn) numeric", func(c *call, i int) error { return c.putDec(column.DecimalFromInt64(c.i64(0, i)-c.i64(1, i), 0)) })
-	r.row("-(pg_lsn,pg_lsn) numeric", func(c *call, i int) error { return c.putDec(column.DecimalFromInt64(c.i64(0, i)-c.i64(1, i), 0)) })
+	r.row("pg_current_wal_lsn() pg_lsn stable", func(c *call, i int) error { return c.PutInt64(0) })
+	r.row("pg_current_wal_insert_lsn() pg_lsn stable", func(c *call, i int) error { return c.PutInt64(0) })
+	r.row("pg_wal_lsn_diff(pg_lsn,pg_lsn) numeric", func(c *call, i int) error {
+		return c.PutDecimal(column.DecimalFromInt64(c.Int64(0, i)-c.Int64(1, i), 0))
+	})
+	r.row("-(pg_lsn,pg_lsn) numeric", func(c *call, i int) error {
+		return c.PutDecimal(column.DecimalFromInt64(c.Int64(0, i)-c.Int64(1, i), 0))
+	})
 	for _, sign := range []struct {
 		op string
 		by int64
 	}{{"+", 1}, {"-", -1}} {
 		r.row(sign.op+"(pg_lsn,numeric) pg_lsn", func(c *call, i int) error {
-			n, err := numericToInt(c.num(1, i), schema.Int64)
+			n, err := numericToInt(c.Numeric(1, i), schema.Int64)
 			if err != nil {
 				return err
 			}
-			return c.putI64(c.i64(0, i) + sign.by*n)
+			return c.PutInt64(c.Int64(0, i) + sign.by*n)
 		})
 	}
-	r.row("pg_current_xact_id() xid8 stable", func(c *call, i int) error { return c.putI64(1) })
-	r.row("pg_notification_queue_usage() float8 stable", func(c *call, i int) error { return c.putF64(0) })
+	r.row("pg_current_xact_id() xid8 stable", func(c *call, i int) error { return c.PutInt64(1) })
+	r.row("pg_notification_queue_usage() float8 stable", func(c *call, i int) error { return c.PutFloat64(0) })
 	for _, sig := range []string{
 		"pg_stat_get_backend_idset() setof (pg_stat_get_backend_idset int4)",
 		"pg_get_publication_tables(text) setof (relid oid, attrs int2vector)",
@@ -98,7 +102,7 @@ func registerAdministration(r *registry) {
 // isUpdatable reports whether the relation in argument 0 is updatable.
 func isUpdatable(c *call, i int) bool {
 	d, ok := describer(c)
-	return ok && d.TakesWrites(uint32(c.i64(0, i)))
+	return ok && d.TakesWrites(uint32(c.Int64(0, i)))
 }
 
 // registerACL registers the functions on access privileges.
@@ -113,7 +117,7 @@ func registerACL(r *registry) {
 			return sqlerr.New(sqlerr.InvalidParameter, "unrecognized object type abbreviation: %s", c.str(0, i))
 		}
 		return withSession(c, func(s Session) error {
-			owner, _ := s.RoleName(uint32(c.i64(1, i)))
+			owner, _ := s.RoleName(uint32(c.Int64(1, i)))
 			var list []string
 			if p[0] != "" {
 				list = append(list, "="+p[0]+"/"+owner)
@@ -121,7 +125,7 @@ func registerACL(r *registry) {
 			if p[1] != "" {
 				list = append(list, owner+"="+p[1]+"/"+owner)
 			}
-			return c.putTexts(list)
+			return c.PutStrings(list)
 		})
 	})
 }
@@ -132,7 +136,7 @@ func registerIdentify(r *registry) {
 		kind, namespace, name, identity := column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1)
 		b := &column.Batch{N: 1, Cols: []*column.Vector{kind, namespace, name, identity}}
 		full, ok := "", false
-		if !anyNullValue(args) && ctx.Session != nil {
+		if !AnyNull(args) && ctx.Session != nil {
 			full, ok = ctx.Session.RegclassName(uint32(args[1].I))
 		}
 		if !ok {
@@ -151,7 +155,7 @@ func registerIdentify(r *registry) {
 		identity.AppendString(schemaName + "." + table)
 		return b, nil
 	})
-	r.row("current_query() text session", func(c *call, i int) error { return c.null() })
+	r.row("current_query() text session", func(c *call, i int) error { return c.PutNull() })
 }
 
 // putSizeBytes implements pg_size_bytes for a size such as "1.5 GB".
@@ -172,5 +176,5 @@ func putSizeBytes(c *call, s string) error {
 	if err != nil {
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid size: %q", s)
 	}
-	return c.putI64(int64(x * float64(int64(1)<<by)))
+	return c.PutInt64(int64(x * float64(int64(1)<<by)))
 }

@@ -8,31 +8,31 @@ import (
 
 // Units of time in microseconds.
 const (
-	usSecond = int64(1_000_000)
-	usMinute = 60 * usSecond
-	usHour   = 60 * usMinute
-	usDay    = 24 * usHour
+	MicrosPerSecond = int64(1_000_000)
+	MicrosPerMinute = 60 * MicrosPerSecond
+	MicrosPerHour   = 60 * MicrosPerMinute
+	MicrosPerDay    = 24 * MicrosPerHour
 )
 
 // The infinities of dates and timestamps.
 const (
-	tsInfinity    = int64(math.MaxInt64)
-	tsNegInfinity = int64(math.MinInt64)
-	dateInfinity  = int32(math.MaxInt32)
-	dateNegInf    = int32(math.MinInt32)
+	TimestampInfinity    = int64(math.MaxInt64)
+	TimestampNegInfinity = int64(math.MinInt64)
+	dateInfinity         = int32(math.MaxInt32)
+	DateNegInfinity      = int32(math.MinInt32)
 )
 
 // The bounds of dates (PostgreSQL's: 4713-11-24 BC to 5874897-12-31) and of
 // timestamps, which end with the last whole day that 64 bits of microseconds
 // since 1970 can hold (294247-01-09).
 const (
-	minDay  = -2440588
-	maxDay  = 2145042905
-	minTS   = minDay * usDay
-	maxTSus = math.MaxInt64/usDay*usDay - 1
+	minDay       = -2440588
+	maxDay       = 2145042905
+	MinTimestamp = minDay * MicrosPerDay
+	MaxTimestamp = math.MaxInt64/MicrosPerDay*MicrosPerDay - 1
 )
 
-func finite(ts int64) bool { return ts != tsInfinity && ts != tsNegInfinity }
+func finite(ts int64) bool { return ts != TimestampInfinity && ts != TimestampNegInfinity }
 
 // lastPostgresDay is 294276-12-31, the last day of PostgreSQL's timestamps, which count from 2000.
 const lastPostgresDay = 106762939
@@ -40,7 +40,7 @@ const lastPostgresDay = 106762939
 // lateTimestampError returns a new error each time, because the binder sets its position.
 func lateTimestampError() error { return sqlerr.Unsupported("a timestamp after January 9, 294247") }
 
-var errTSRange = sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range")
+var ErrTimestampRange = sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range")
 
 // floorDiv divides rounding towards minus infinity.
 func floorDiv(a, b int64) int64 {
@@ -56,13 +56,13 @@ func floorMod(a, b int64) int64 { return a - floorDiv(a, b)*b }
 
 // dayOf splits a timestamp into its day and the microseconds within it.
 func dayOf(ts int64) (day int64, us int64) {
-	day = floorDiv(ts, usDay)
-	return day, ts - day*usDay
+	day = floorDiv(ts, MicrosPerDay)
+	return day, ts - day*MicrosPerDay
 }
 
-// civil converts days since 1970 to a proleptic Gregorian date. Year 0 is 1 BC. The algorithm is
+// CivilDate converts days since 1970 to a proleptic Gregorian date. Year 0 is 1 BC. The algorithm is
 // civil_from_days from Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
-func civil(day int64) (y int64, m, d int) {
+func CivilDate(day int64) (y int64, m, d int) {
 	z := day + 719468
 	era := floorDiv(z, 146097)
 	doe := z - era*146097
@@ -97,12 +97,12 @@ func dayNumber(y int64, m, d int) int64 {
 	return era*146097 + doe - 719468
 }
 
-func leap(y int64) bool { return y%4 == 0 && (y%100 != 0 || y%400 == 0) }
+func isLeapYear(y int64) bool { return y%4 == 0 && (y%100 != 0 || y%400 == 0) }
 
 var monthDays = [...]int{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
 
 func daysIn(y int64, m int) int {
-	if m == 2 && leap(y) {
+	if m == 2 && isLeapYear(y) {
 		return 29
 	}
 	return monthDays[m-1]
@@ -110,7 +110,7 @@ func daysIn(y int64, m int) int {
 
 // addMonths adds months to a day number, clamping to the last day of the resulting month.
 func addMonths(day int64, months int64) int64 {
-	y, m, d := civil(day)
+	y, m, d := CivilDate(day)
 	y, m = monthAfter(y, m, months)
 	return dayNumber(y, m, min(d, daysIn(y, m)))
 }
@@ -131,10 +131,10 @@ func weekday(day int64) int {
 	return int(w)
 }
 
-// isoWeek returns the ISO 8601 week and the year that it belongs to.
-func isoWeek(day int64) (year int64, week int) {
+// ISOWeek returns the ISO 8601 week and the year that it belongs to.
+func ISOWeek(day int64) (year int64, week int) {
 	wd := int64(weekday(day)+6) % 7 // Monday is 0
 	thursday := day - wd + 3
-	y, _, _ := civil(thursday)
+	y, _, _ := CivilDate(thursday)
 	return y, int((thursday-dayNumber(y, 1, 1))/7) + 1
 }

@@ -29,7 +29,7 @@ func RowsFrom(fns []*Func, args [][]schema.Type) *Func {
 		out := &column.Batch{N: rows}
 		for _, b := range parts {
 			for _, v := range b.Cols {
-				out.Cols = append(out.Cols, filledUp(v, b.N, rows))
+				out.Cols = append(out.Cols, padWithNulls(v, b.N, rows))
 			}
 		}
 		return out, nil
@@ -76,7 +76,7 @@ func evalOne(ctx *Context, f *Func, vals []column.Value) (column.Value, error) {
 	return out.Value(0), nil
 }
 
-func filledUp(v *column.Vector, have, want int) *column.Vector {
+func padWithNulls(v *column.Vector, have, want int) *column.Vector {
 	if have == want {
 		return v
 	}
@@ -91,9 +91,9 @@ func filledUp(v *column.Vector, have, want int) *column.Vector {
 	return out
 }
 
-// Spread implements name(..., VARIADIC array). It returns a function that passes the elements of
+// ExpandVariadic implements name(..., VARIADIC array). It returns a function that passes the elements of
 // its last argument as separate arguments, or nil if no variadic overload matches.
-func Spread(name string, args []schema.Type, d Dialect) *Func {
+func ExpandVariadic(name string, args []schema.Type, d Dialect) *Func {
 	if len(args) == 0 || args[len(args)-1].Kind() != schema.KindList {
 		return nil
 	}

@@ -98,7 +98,7 @@ var comparableTypes = []string{
 	"money", "bit", "varbit", "inet", "macaddr", "macaddr8", "xid8", "pg_lsn", "tid", "timetz",
 }
 
-var crossPairs = [][3]schema.Type{
+var MixedNumericPairs = [][3]schema.Type{
 	{schema.Int16, schema.Int32, schema.Int32}, {schema.Int32, schema.Int16, schema.Int32},
 	{schema.Int16, schema.Int64, schema.Int64}, {schema.Int64, schema.Int16, schema.Int64},
 	{schema.Int32, schema.Int64, schema.Int64}, {schema.Int64, schema.Int32, schema.Int64},
@@ -121,8 +121,8 @@ func registerCompare(r *registry) {
 			same[typ] = r.vec(c.name+"("+t+","+t+") bool", eval)
 		}
 		same[schema.Numeric].Scaled = scaledCompare(c.op)
-		for _, p := range append(crossPairs, crossComparisons...) {
-			r.also(same[p[2]], p[0], p[1])
+		for _, p := range append(MixedNumericPairs, crossComparisons...) {
+			r.AddSignature(same[p[2]], p[0], p[1])
 		}
 		r.vec(c.name+"(anyarray,anyarray) bool", eval)
 	}
@@ -317,7 +317,7 @@ func registerXIDCompare(r *registry) {
 	for _, op := range comparisons[:2] {
 		for _, other := range []string{"xid", "int4"} {
 			r.row(op.name+"(xid,"+other+") bool", func(c *call, i int) error {
-				return c.putBool((uint32(c.i64(0, i)) == uint32(c.args[1].Value(i).I)) == (op.op == opEQ))
+				return c.putBool((uint32(c.Int64(0, i)) == uint32(c.args[1].Value(i).I)) == (op.op == opEQ))
 			})
 		}
 	}

@@ -15,21 +15,21 @@ func registerConditional(r *registry) {
 				return nil
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	})
-	r.poly("nullif(anyelement,anyelement) null", sameAsFirst, func(c *call, i int) error {
+	r.poly("nullif(anyelement,anyelement) null", FirstArgType, func(c *call, i int) error {
 		a, b := c.args[0], c.args[1]
 		if !a.IsNull(i) && !b.IsNull(i) && CompareValues(a.Value(i), b.Value(i)) == 0 {
-			return c.null()
+			return c.PutNull()
 		}
 		c.out.AppendFrom(a, i)
 		return nil
 	})
 	r.poly("greatest(anyelement...) null", commonOf, extreme(1))
 	r.poly("least(anyelement...) null", commonOf, extreme(-1))
-	r.row("num_nulls(any...) int4 null", func(c *call, i int) error { return c.putI32(countNulls(c, i)) })
+	r.row("num_nulls(any...) int4 null", func(c *call, i int) error { return c.PutInt32(countNulls(c, i)) })
 	r.row("num_nonnulls(any...) int4 null", func(c *call, i int) error {
-		return c.putI32(int32(len(c.args)) - countNulls(c, i))
+		return c.PutInt32(int32(len(c.args)) - countNulls(c, i))
 	})
 }
 
@@ -54,7 +54,7 @@ func extreme(sign int) rowFunc {
 			}
 		}
 		if best == nil {
-			return c.null()
+			return c.PutNull()
 		}
 		c.out.AppendFrom(best, i)
 		return nil

@@ -13,19 +13,19 @@ var errIntervalRange = sqlerr.New(sqlerr.DatetimeOverflow, "interval out of rang
 // registerDateArith registers + - * / among dates, times and intervals.
 func registerDateArith(r *registry) {
 	registerDatePlus(r)
-	registerStampPlus(r)
+	registerTimestampPlus(r)
 	registerIntervalArith(r)
 	r.row("-(timestamp,timestamp) interval", diffRow)
 	r.row("-(timestamptz,timestamptz) interval", diffRow)
 	r.row("age(timestamp,timestamp) interval", func(c *call, i int) error {
-		return c.putIv(age(c.i64(0, i), c.i64(1, i)))
+		return c.PutInterval(age(c.Int64(0, i), c.Int64(1, i)))
 	})
 	r.row("age(timestamptz,timestamptz) interval stable", func(c *call, i int) error {
 		loc, err := sessionZone(c.ctx)
 		if err != nil {
 			return err
 		}
-		return c.putIv(age(toLocal(loc, c.i64(0, i)), toLocal(loc, c.i64(1, i))))
+		return c.PutInterval(age(toLocal(loc, c.Int64(0, i)), toLocal(loc, c.Int64(1, i))))
 	})
 	r.row("age(timestamp) interval stable", ageToday)
 	r.row("age(timestamptz) interval stable", ageToday)
@@ -33,88 +33,88 @@ func registerDateArith(r *registry) {
 
 func registerDatePlus(r *registry) {
 	addDays := func(c *call, day int32, n int64) error {
-		if day == dateInfinity || day == dateNegInf {
-			return c.putI32(day)
+		if day == dateInfinity || day == DateNegInfinity {
+			return c.PutInt32(day)
 		}
 		sum := int64(day) + n
 		if sum < minDay || sum > maxDay {
 			return sqlerr.New(sqlerr.DatetimeOverflow, "date out of range")
 		}
-		return c.putI32(int32(sum))
+		return c.PutInt32(int32(sum))
 	}
-	r.row("+(date,int4) date", func(c *call, i int) error { return addDays(c, c.i32(0, i), int64(c.i32(1, i))) })
-	r.row("+(int4,date) date", func(c *call, i int) error { return addDays(c, c.i32(1, i), int64(c.i32(0, i))) })
-	r.row("-(date,int4) date", func(c *call, i int) error { return addDays(c, c.i32(0, i), -int64(c.i32(1, i))) })
+	r.row("+(date,int4) date", func(c *call, i int) error { return addDays(c, c.Int32(0, i), int64(c.Int32(1, i))) })
+	r.row("+(int4,date) date", func(c *call, i int) error { return addDays(c, c.Int32(1, i), int64(c.Int32(0, i))) })
+	r.row("-(date,int4) date", func(c *call, i int) error { return addDays(c, c.Int32(0, i), -int64(c.Int32(1, i))) })
 	r.row("-(date,date) int4", func(c *call, i int) error {
-		a, b := c.i32(0, i), c.i32(1, i)
-		if a == dateInfinity || a == dateNegInf || b == dateInfinity || b == dateNegInf {
+		a, b := c.Int32(0, i), c.Int32(1, i)
+		if a == dateInfinity || a == DateNegInfinity || b == dateInfinity || b == DateNegInfinity {
 			return sqlerr.New(sqlerr.DatetimeOverflow, "cannot subtract infinite dates")
 		}
-		return c.putI32(a - b)
+		return c.PutInt32(a - b)
 	})
 	dateTime := func(c *call, day int32, us int64) error {
-		ts, err := dateToTS(day)
+		ts, err := DateToTimestamp(day)
 		if err == nil && finite(ts) {
 			ts += us
 		}
-		c.putI64(ts)
+		c.PutInt64(ts)
 		return err
 	}
-	r.row("+(date,time) timestamp", func(c *call, i int) error { return dateTime(c, c.i32(0, i), c.i64(1, i)) })
-	r.row("+(time,date) timestamp", func(c *call, i int) error { return dateTime(c, c.i32(1, i), c.i64(0, i)) })
+	r.row("+(date,time) timestamp", func(c *call, i int) error { return dateTime(c, c.Int32(0, i), c.Int64(1, i)) })
+	r.row("+(time,date) timestamp", func(c *call, i int) error { return dateTime(c, c.Int32(1, i), c.Int64(0, i)) })
 	plus := func(c *call, day int32, iv column.Interval, sign int64) error {
-		ts, err := dateToTS(day)
+		ts, err := DateToTimestamp(day)
 		if err != nil {
 			return err
 		}
 		return putShifted(c, time.UTC, ts, iv, sign)
 	}
-	r.row("+(date,interval) timestamp", func(c *call, i int) error { return plus(c, c.i32(0, i), c.iv(1, i), 1) })
-	r.row("+(interval,date) timestamp", func(c *call, i int) error { return plus(c, c.i32(1, i), c.iv(0, i), 1) })
-	r.row("-(date,interval) timestamp", func(c *call, i int) error { return plus(c, c.i32(0, i), c.iv(1, i), -1) })
+	r.row("+(date,interval) timestamp", func(c *call, i int) error { return plus(c, c.Int32(0, i), c.Interval(1, i), 1) })
+	r.row("+(interval,date) timestamp", func(c *call, i int) error { return plus(c, c.Int32(1, i), c.Interval(0, i), 1) })
+	r.row("-(date,interval) timestamp", func(c *call, i int) error { return plus(c, c.Int32(0, i), c.Interval(1, i), -1) })
 }
 
-func registerStampPlus(r *registry) {
-	r.row("+(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(0, i), c.iv(1, i), 1) })
-	r.row("+(interval,timestamp) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(1, i), c.iv(0, i), 1) })
-	r.row("-(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.i64(0, i), c.iv(1, i), -1) })
+func registerTimestampPlus(r *registry) {
+	r.row("+(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), 1) })
+	r.row("+(interval,timestamp) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.Int64(1, i), c.Interval(0, i), 1) })
+	r.row("-(timestamp,interval) timestamp", func(c *call, i int) error { return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), -1) })
 	zoned := func(k, iv int, sign int64) rowFunc {
 		return func(c *call, i int) error {
 			loc, err := sessionZone(c.ctx)
 			if err != nil {
 				return err
 			}
-			return putShifted(c, loc, c.i64(k, i), c.iv(iv, i), sign)
+			return putShifted(c, loc, c.Int64(k, i), c.Interval(iv, i), sign)
 		}
 	}
 	r.row("+(timestamptz,interval) timestamptz stable", zoned(0, 1, 1))
 	r.row("+(interval,timestamptz) timestamptz stable", zoned(1, 0, 1))
 	r.row("-(timestamptz,interval) timestamptz stable", zoned(0, 1, -1))
 	clock := func(c *call, us int64, iv column.Interval, sign int64) error {
-		us = (us + sign*(iv.Micros%usDay)) % usDay
+		us = (us + sign*(iv.Micros%MicrosPerDay)) % MicrosPerDay
 		if us < 0 {
-			us += usDay
+			us += MicrosPerDay
 		}
-		return c.putI64(us)
+		return c.PutInt64(us)
 	}
-	r.row("+(time,interval) time", func(c *call, i int) error { return clock(c, c.i64(0, i), c.iv(1, i), 1) })
-	r.row("+(interval,time) time", func(c *call, i int) error { return clock(c, c.i64(1, i), c.iv(0, i), 1) })
-	r.row("-(time,interval) time", func(c *call, i int) error { return clock(c, c.i64(0, i), c.iv(1, i), -1) })
+	r.row("+(time,interval) time", func(c *call, i int) error { return clock(c, c.Int64(0, i), c.Interval(1, i), 1) })
+	r.row("+(interval,time) time", func(c *call, i int) error { return clock(c, c.Int64(1, i), c.Interval(0, i), 1) })
+	r.row("-(time,interval) time", func(c *call, i int) error { return clock(c, c.Int64(0, i), c.Interval(1, i), -1) })
 	r.row("-(time,time) interval", func(c *call, i int) error {
-		return c.putIv(column.Interval{Micros: c.i64(0, i) - c.i64(1, i)})
+		return c.PutInterval(column.Interval{Micros: c.Int64(0, i) - c.Int64(1, i)})
 	})
 }
 
 // putShifted appends ts + sign*iv.
 func putShifted(c *call, loc *time.Location, ts int64, iv column.Interval, sign int64) error {
-	ts, err := shift(loc, ts, iv, sign)
-	c.putI64(ts)
+	ts, err := AddInterval(loc, ts, iv, sign)
+	c.PutInt64(ts)
 	return err
 }
 
-// shift returns ts + sign*iv, or an error if that is out of range. Months and days are added in the
+// AddInterval returns ts + sign*iv, or an error if that is out of range. Months and days are added in the
 // local time of loc, and microseconds as elapsed time.
-func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64, error) {
+func AddInterval(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64, error) {
 	if !finite(ts) {
 		return ts, nil
 	}
@@ -124,24 +124,24 @@ func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64,
 			day = addMonths(day, sign*int64(iv.Months))
 		}
 		day += sign * int64(iv.Days)
-		if day > maxTSus/usDay && day <= lastPostgresDay {
+		if day > MaxTimestamp/MicrosPerDay && day <= lastPostgresDay {
 			return 0, lateTimestampError()
 		}
-		if day < minDay || day > maxTSus/usDay {
-			return 0, errTSRange
+		if day < minDay || day > MaxTimestamp/MicrosPerDay {
+			return 0, ErrTimestampRange
 		}
-		ts = fromLocal(loc, day*usDay+us)
+		ts = fromLocal(loc, day*MicrosPerDay+us)
 	}
 	sum := ts + sign*iv.Micros
 	if (sum > ts) != (sign*iv.Micros > 0) && iv.Micros != 0 {
-		return 0, errTSRange
+		return 0, ErrTimestampRange
 	}
-	return checkTS(sum)
+	return CheckTimestamp(sum)
 }
 
 // diffRow implements timestamp - timestamp. The result has days and time, but no months.
 func diffRow(c *call, i int) error {
-	a, b := c.i64(0, i), c.i64(1, i)
+	a, b := c.Int64(0, i), c.Int64(1, i)
 	if !finite(a) || !finite(b) {
 		return sqlerr.New(sqlerr.DatetimeOverflow, "cannot subtract infinite timestamps")
 	}
@@ -149,7 +149,7 @@ func diffRow(c *call, i int) error {
 		return errIntervalRange
 	}
 	d := a - b
-	return c.putIv(column.Interval{Days: int32(d / usDay), Micros: d % usDay})
+	return c.PutInterval(column.Interval{Days: int32(d / MicrosPerDay), Micros: d % MicrosPerDay})
 }
 
 // age returns a - b in calendar years, months, days and time.
@@ -163,12 +163,12 @@ func age(a, b int64) column.Interval {
 	}
 	da, ua := dayOf(a)
 	db, ub := dayOf(b)
-	ya, ma, dda := civil(da)
-	yb, mb, ddb := civil(db)
+	ya, ma, dda := CivilDate(da)
+	yb, mb, ddb := CivilDate(db)
 	us, days := ua-ub, int64(dda-ddb)
 	months := (ya*12 + int64(ma)) - (yb*12 + int64(mb))
 	if us < 0 {
-		us += usDay
+		us += MicrosPerDay
 		days--
 	}
 	if days < 0 {
@@ -184,7 +184,7 @@ func age(a, b int64) column.Interval {
 
 func ageToday(c *call, i int) error {
 	return nowLocal(c, func(now int64) error {
-		ts := c.i64(0, i)
+		ts := c.Int64(0, i)
 		if c.args[0].Type.OID() == 1184 {
 			loc, err := sessionZone(c.ctx)
 			if err != nil {
@@ -192,32 +192,32 @@ func ageToday(c *call, i int) error {
 			}
 			ts = toLocal(loc, ts)
 		}
-		return c.putIv(age(truncFixed(now, usDay, 0), ts))
+		return c.PutInterval(age(truncFixed(now, MicrosPerDay, 0), ts))
 	})
 }
 
 func registerIntervalArith(r *registry) {
 	r.row("+(interval,interval) interval", func(c *call, i int) error {
-		iv, err := addIntervals(c.iv(0, i), c.iv(1, i))
-		c.putIv(iv)
+		iv, err := addIntervals(c.Interval(0, i), c.Interval(1, i))
+		c.PutInterval(iv)
 		return err
 	})
 	r.row("-(interval,interval) interval", func(c *call, i int) error {
-		neg, err := negInterval(c.iv(1, i))
+		neg, err := negInterval(c.Interval(1, i))
 		if err != nil {
 			return err
 		}
-		iv, err := addIntervals(c.iv(0, i), neg)
-		c.putIv(iv)
+		iv, err := addIntervals(c.Interval(0, i), neg)
+		c.PutInterval(iv)
 		return err
 	})
-	r.row("*(interval,float8) interval", func(c *call, i int) error { return putScaledInterval(c, c.iv(0, i), c.f64(1, i), 1) })
-	r.row("*(float8,interval) interval", func(c *call, i int) error { return putScaledInterval(c, c.iv(1, i), c.f64(0, i), 1) })
+	r.row("*(interval,float8) interval", func(c *call, i int) error { return putScaledInterval(c, c.Interval(0, i), c.Float64(1, i), 1) })
+	r.row("*(float8,interval) interval", func(c *call, i int) error { return putScaledInterval(c, c.Interval(1, i), c.Float64(0, i), 1) })
 	r.row("/(interval,float8) interval", func(c *call, i int) error {
-		if c.f64(1, i) == 0 {
+		if c.Float64(1, i) == 0 {
 			return errDivZero
 		}
-		return putScaledInterval(c, c.iv(0, i), 1, c.f64(1, i))
+		return putScaledInterval(c, c.Interval(0, i), 1, c.Float64(1, i))
 	})
 	r.row("justify_hours(interval) interval", justifyRow((*wideInterval).justifyHours))
 	r.row("justify_days(interval) interval", justifyRow((*wideInterval).justifyDays))
@@ -261,8 +261,8 @@ func putScaledInterval(c *call, iv column.Interval, f, d float64) error {
 		return errIntervalRange
 	}
 	out.Days = int32(days)
-	out.Micros = int64(math.RoundToEven(us + seconds*float64(usSecond)))
-	return c.putIv(out)
+	out.Micros = int64(math.RoundToEven(us + seconds*float64(MicrosPerSecond)))
+	return c.PutInterval(out)
 }
 
 // wideInterval is an interval whose months and days may exceed 32 bits during a computation.
@@ -279,14 +279,14 @@ func (iv *wideInterval) narrow() (column.Interval, error) {
 
 func justifyRow(justify func(*wideInterval)) rowFunc {
 	return func(c *call, i int) error {
-		in := c.iv(0, i)
+		in := c.Interval(0, i)
 		iv := wideInterval{int64(in.Months), int64(in.Days), in.Micros}
 		justify(&iv)
 		out, err := iv.narrow()
 		if err != nil {
 			return err
 		}
-		return c.putIv(out)
+		return c.PutInterval(out)
 	}
 }
 
@@ -304,7 +304,7 @@ func carry(high, low *int64, size int64) {
 	}
 }
 
-func (iv *wideInterval) justifyHours() { carry(&iv.days, &iv.micros, usDay) }
+func (iv *wideInterval) justifyHours() { carry(&iv.days, &iv.micros, MicrosPerDay) }
 
 func (iv *wideInterval) justifyDays() { carry(&iv.months, &iv.days, 30) }
 
@@ -319,7 +319,7 @@ func (iv *wideInterval) justify() {
 // what is less significant than the field in argument 1, and rounds seconds to the number of
 // digits in argument 2.
 func intervalToField(c *call, i int) error {
-	iv := c.iv(0, i)
+	iv := c.Interval(0, i)
 	switch c.str(1, i) {
 	case "year":
 		iv = column.Interval{Months: iv.Months / 12 * 12}
@@ -328,11 +328,11 @@ func intervalToField(c *call, i int) error {
 	case "day":
 		iv.Micros = 0
 	case "hour":
-		iv.Micros -= iv.Micros % usHour
+		iv.Micros -= iv.Micros % MicrosPerHour
 	case "minute":
-		iv.Micros -= iv.Micros % usMinute
+		iv.Micros -= iv.Micros % MicrosPerMinute
 	default:
-		step := int64(powersOfTen[6-min(max(c.i32(2, i), 0), 6)])
+		step := int64(powersOfTen[6-min(max(c.Int32(2, i), 0), 6)])
 		rest := iv.Micros % step
 		away := 2 * rest / step * step
 		if iv.Micros -= rest; addOverflows(iv.Micros, away) {
@@ -340,7 +340,7 @@ func intervalToField(c *call, i int) error {
 		}
 		iv.Micros += away
 	}
-	return c.putIv(iv)
+	return c.PutInterval(iv)
 }
 
 // cleanFraction rounds away floating-point error beyond nine decimal places.

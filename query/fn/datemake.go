@@ -10,18 +10,18 @@ import (
 // registerDateMake registers the functions that build times from numbers.
 func registerDateMake(r *registry) {
 	r.row("make_date(int4,int4,int4) date", func(c *call, i int) error {
-		day, err := makeDay(c.i32(0, i), c.i32(1, i), c.i32(2, i))
-		c.putI32(int32(day))
+		day, err := makeDay(c.Int32(0, i), c.Int32(1, i), c.Int32(2, i))
+		c.PutInt32(int32(day))
 		return err
 	})
 	r.row("make_time(int4,int4,float8) time", func(c *call, i int) error {
-		us, err := makeTime(c.i32(0, i), c.i32(1, i), c.f64(2, i))
-		c.putI64(us)
+		us, err := makeTime(c.Int32(0, i), c.Int32(1, i), c.Float64(2, i))
+		c.PutInt64(us)
 		return err
 	})
 	r.row("make_timestamp(int4,int4,int4,int4,int4,float8) timestamp", func(c *call, i int) error {
 		ts, err := makeTimestamp(c, i)
-		c.putI64(ts)
+		c.PutInt64(ts)
 		return err
 	})
 	r.row("make_timestamptz(int4,int4,int4,int4,int4,float8) timestamptz stable", func(c *call, i int) error {
@@ -32,8 +32,8 @@ func registerDateMake(r *registry) {
 	})
 	registerMakeInterval(r)
 	r.row("to_timestamp(float8) timestamptz", func(c *call, i int) error {
-		ts, err := epochSeconds(c.f64(0, i))
-		c.putI64(ts)
+		ts, err := epochSeconds(c.Float64(0, i))
+		c.PutInt64(ts)
 		return err
 	})
 }
@@ -61,22 +61,22 @@ func makeTime(h, m int32, s float64) (int64, error) {
 	if h < 0 || m < 0 || m > 59 || !(s >= 0 && s <= 60) || h > 24 || h == 24 && (m > 0 || s > 0) {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "time field value out of range: %d:%02d:%02g", h, m, s)
 	}
-	return int64(h)*usHour + int64(m)*usMinute + int64(math.Round(s*float64(usSecond))), nil
+	return int64(h)*MicrosPerHour + int64(m)*MicrosPerMinute + int64(math.Round(s*float64(MicrosPerSecond))), nil
 }
 
 func makeTimestamp(c *call, i int) (int64, error) {
-	day, err := makeDay(c.i32(0, i), c.i32(1, i), c.i32(2, i))
+	day, err := makeDay(c.Int32(0, i), c.Int32(1, i), c.Int32(2, i))
 	if err != nil {
 		return 0, err
 	}
-	us, err := makeTime(c.i32(3, i), c.i32(4, i), c.f64(5, i))
+	us, err := makeTime(c.Int32(3, i), c.Int32(4, i), c.Float64(5, i))
 	if err != nil {
 		return 0, err
 	}
-	if day > maxTSus/usDay {
-		return 0, errTSRange
+	if day > MaxTimestamp/MicrosPerDay {
+		return 0, ErrTimestampRange
 	}
-	return day*usDay + us, nil
+	return day*MicrosPerDay + us, nil
 }
 
 func makeTimestampTZ(c *call, i int, zone string) error {
@@ -86,13 +86,13 @@ func makeTimestampTZ(c *call, i int, zone string) error {
 	}
 	// Unlike everywhere else, an offset in the argument counts east of Greenwich.
 	if east, ok := parseOffset(zone); ok && len(c.args) > 6 {
-		return c.putI64(ts - int64(east)*usSecond)
+		return c.PutInt64(ts - int64(east)*MicrosPerSecond)
 	}
 	loc, err := LoadZone(zone)
 	if err != nil {
 		return err
 	}
-	return c.putI64(fromLocal(loc, ts))
+	return c.PutInt64(fromLocal(loc, ts))
 }
 
 // registerMakeInterval registers make_interval with any number of its seven positions: years,
@@ -116,19 +116,19 @@ func makeInterval(c *call, i int) error {
 		if k >= len(c.args) {
 			return 0
 		}
-		return int64(c.i32(k, i))
+		return int64(c.Int32(k, i))
 	}
 	secs := 0.0
 	if len(c.args) > 6 {
-		secs = c.f64(6, i)
+		secs = c.Float64(6, i)
 	}
 	months, days := get(0)*12+get(1), get(2)*7+get(3)
-	us := get(4)*usHour + get(5)*usMinute
+	us := get(4)*MicrosPerHour + get(5)*MicrosPerMinute
 	if months != int64(int32(months)) || days != int64(int32(days)) || !(math.Abs(secs) < 9e12) {
 		return errIntervalRange
 	}
-	return c.putIv(column.Interval{
-		Months: int32(months), Days: int32(days), Micros: us + int64(math.Round(secs*float64(usSecond))),
+	return c.PutInterval(column.Interval{
+		Months: int32(months), Days: int32(days), Micros: us + int64(math.Round(secs*float64(MicrosPerSecond))),
 	})
 }
 
@@ -136,13 +136,13 @@ func makeInterval(c *call, i int) error {
 func epochSeconds(s float64) (int64, error) {
 	switch {
 	case math.IsInf(s, 1):
-		return tsInfinity, nil
+		return TimestampInfinity, nil
 	case math.IsInf(s, -1):
-		return tsNegInfinity, nil
+		return TimestampNegInfinity, nil
 	case math.IsNaN(s):
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "timestamp cannot be NaN")
 	case math.Abs(s) > 9.2e12:
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range: \"%g\"", s)
 	}
-	return checkTS(int64(math.RoundToEven(s * float64(usSecond))))
+	return CheckTimestamp(int64(math.RoundToEven(s * float64(MicrosPerSecond))))
 }

@@ -9,82 +9,82 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// timeField is a unit of date_trunc or a field of EXTRACT.
-type timeField uint8
+// Field is a unit of date_trunc or a field of EXTRACT.
+type Field uint8
 
 const (
-	fieldMicro timeField = iota + 1
-	fieldMilli
-	fieldSecond
-	fieldMinute
-	fieldHour
-	fieldDay
-	fieldWeek
-	fieldMonth
-	fieldQuarter
-	fieldYear
-	fieldDecade
-	fieldCentury
-	fieldMillennium
+	FieldMicro Field = iota + 1
+	FieldMilli
+	FieldSecond
+	FieldMinute
+	FieldHour
+	FieldDay
+	FieldWeek
+	FieldMonth
+	FieldQuarter
+	FieldYear
+	FieldDecade
+	FieldCentury
+	FieldMillennium
 	// The fields below can be extracted but not truncated to.
-	fieldDow
-	fieldIsoDow
-	fieldDoy
-	fieldIsoYear
-	fieldEpoch
-	fieldJulian
-	fieldZone
-	fieldZoneHour
-	fieldZoneMinute
+	FieldDow
+	FieldISODow
+	FieldDoy
+	FieldISOYear
+	FieldEpoch
+	FieldJulian
+	FieldZone
+	FieldZoneHour
+	FieldZoneMinute
 )
 
-var timeFields = map[string]timeField{
-	"microseconds": fieldMicro, "microsecond": fieldMicro, "us": fieldMicro, "usec": fieldMicro, "usecs": fieldMicro,
-	"milliseconds": fieldMilli, "millisecond": fieldMilli, "ms": fieldMilli, "msec": fieldMilli, "msecs": fieldMilli,
-	"second": fieldSecond, "seconds": fieldSecond, "s": fieldSecond, "sec": fieldSecond, "secs": fieldSecond,
-	"minute": fieldMinute, "minutes": fieldMinute, "m": fieldMinute, "min": fieldMinute, "mins": fieldMinute,
-	"hour": fieldHour, "hours": fieldHour, "h": fieldHour, "hr": fieldHour, "hrs": fieldHour,
-	"day": fieldDay, "days": fieldDay, "d": fieldDay, "week": fieldWeek, "weeks": fieldWeek, "w": fieldWeek,
-	"month": fieldMonth, "months": fieldMonth, "mon": fieldMonth, "mons": fieldMonth,
-	"quarter": fieldQuarter, "quarters": fieldQuarter, "qtr": fieldQuarter,
-	"year": fieldYear, "years": fieldYear, "y": fieldYear, "yr": fieldYear, "yrs": fieldYear,
-	"decade": fieldDecade, "decades": fieldDecade, "dec": fieldDecade, "decs": fieldDecade,
-	"century": fieldCentury, "centuries": fieldCentury, "c": fieldCentury, "cent": fieldCentury,
-	"millennium": fieldMillennium, "millennia": fieldMillennium, "mil": fieldMillennium, "mils": fieldMillennium,
-	"dow": fieldDow, "isodow": fieldIsoDow, "doy": fieldDoy, "isoyear": fieldIsoYear, "epoch": fieldEpoch,
-	"julian": fieldJulian, "jd": fieldJulian, "timezone": fieldZone, "timezone_h": fieldZoneHour,
-	"timezone_hour": fieldZoneHour, "timezone_m": fieldZoneMinute, "timezone_minute": fieldZoneMinute,
+var FieldsByName = map[string]Field{
+	"microseconds": FieldMicro, "microsecond": FieldMicro, "us": FieldMicro, "usec": FieldMicro, "usecs": FieldMicro,
+	"milliseconds": FieldMilli, "millisecond": FieldMilli, "ms": FieldMilli, "msec": FieldMilli, "msecs": FieldMilli,
+	"second": FieldSecond, "seconds": FieldSecond, "s": FieldSecond, "sec": FieldSecond, "secs": FieldSecond,
+	"minute": FieldMinute, "minutes": FieldMinute, "m": FieldMinute, "min": FieldMinute, "mins": FieldMinute,
+	"hour": FieldHour, "hours": FieldHour, "h": FieldHour, "hr": FieldHour, "hrs": FieldHour,
+	"day": FieldDay, "days": FieldDay, "d": FieldDay, "week": FieldWeek, "weeks": FieldWeek, "w": FieldWeek,
+	"month": FieldMonth, "months": FieldMonth, "mon": FieldMonth, "mons": FieldMonth,
+	"quarter": FieldQuarter, "quarters": FieldQuarter, "qtr": FieldQuarter,
+	"year": FieldYear, "years": FieldYear, "y": FieldYear, "yr": FieldYear, "yrs": FieldYear,
+	"decade": FieldDecade, "decades": FieldDecade, "dec": FieldDecade, "decs": FieldDecade,
+	"century": FieldCentury, "centuries": FieldCentury, "c": FieldCentury, "cent": FieldCentury,
+	"millennium": FieldMillennium, "millennia": FieldMillennium, "mil": FieldMillennium, "mils": FieldMillennium,
+	"dow": FieldDow, "isodow": FieldISODow, "doy": FieldDoy, "isoyear": FieldISOYear, "epoch": FieldEpoch,
+	"julian": FieldJulian, "jd": FieldJulian, "timezone": FieldZone, "timezone_h": FieldZoneHour,
+	"timezone_hour": FieldZoneHour, "timezone_m": FieldZoneMinute, "timezone_minute": FieldZoneMinute,
 }
 
 func badUnit(name string, t schema.Type) error {
-	if f := timeFields[strings.ToLower(name)]; f != 0 && (f <= fieldMillennium || f >= fieldZone) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "unit %q not supported for type %s", name, plain(t))
+	if f := FieldsByName[strings.ToLower(name)]; f != 0 && (f <= FieldMillennium || f >= FieldZone) {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "unit %q not supported for type %s", name, Unmodified(t))
 	}
-	return sqlerr.New(sqlerr.InvalidParameter, "unit %q not recognized for type %s", name, plain(t))
+	return sqlerr.New(sqlerr.InvalidParameter, "unit %q not recognized for type %s", name, Unmodified(t))
 }
 
 // truncSizes holds the length in microseconds of each fixed-length unit.
-var truncSizes = map[timeField]int64{
-	fieldMicro: 1, fieldMilli: 1000, fieldSecond: usSecond, fieldMinute: usMinute,
-	fieldHour: usHour, fieldDay: usDay, fieldWeek: 7 * usDay,
+var truncSizes = map[Field]int64{
+	FieldMicro: 1, FieldMilli: 1000, FieldSecond: MicrosPerSecond, FieldMinute: MicrosPerMinute,
+	FieldHour: MicrosPerHour, FieldDay: MicrosPerDay, FieldWeek: 7 * MicrosPerDay,
 }
 
 // weekOrigin is a Monday: 1970-01-05.
-const weekOrigin = 4 * usDay
+const weekOrigin = 4 * MicrosPerDay
 
 // truncLocal truncates a local timestamp to a unit.
-func truncLocal(f timeField, ts int64) int64 {
+func truncLocal(f Field, ts int64) int64 {
 	if !finite(ts) {
 		return ts
 	}
 	if size, ok := truncSizes[f]; ok {
-		return truncFixed(ts, size, originOf(f))
+		return truncFixed(ts, size, TruncOrigin(f))
 	}
 	return truncMonths(f, ts)
 }
 
-func originOf(f timeField) int64 {
-	if f == fieldWeek {
+func TruncOrigin(f Field) int64 {
+	if f == FieldWeek {
 		return weekOrigin
 	}
 	return 0
@@ -98,41 +98,41 @@ func truncFixed(ts, size, origin int64) int64 {
 	return ts - m
 }
 
-func truncMonths(f timeField, ts int64) int64 {
+func truncMonths(f Field, ts int64) int64 {
 	day, _ := dayOf(ts)
-	y, m, _ := civil(day)
+	y, m, _ := CivilDate(day)
 	switch f {
-	case fieldMonth:
-	case fieldQuarter:
+	case FieldMonth:
+	case FieldQuarter:
 		m = (m-1)/3*3 + 1
 	default:
 		m, y = 1, truncYear(f, y)
 	}
-	return dayNumber(y, m, 1) * usDay
+	return dayNumber(y, m, 1) * MicrosPerDay
 }
 
 // truncYear is the first year of a decade, century or millennium; the last two
 // begin with year 1.
-func truncYear(f timeField, y int64) int64 {
+func truncYear(f Field, y int64) int64 {
 	switch f {
-	case fieldDecade:
+	case FieldDecade:
 		return floorDiv(y, 10) * 10
-	case fieldCentury:
+	case FieldCentury:
 		return floorDiv(y-1, 100)*100 + 1
-	case fieldMillennium:
+	case FieldMillennium:
 		return floorDiv(y-1, 1000)*1000 + 1
 	}
 	return y
 }
 
 // truncZoned truncates an instant to a unit in the local time of loc.
-func truncZoned(f timeField, ts int64, loc *time.Location) int64 {
+func truncZoned(f Field, ts int64, loc *time.Location) int64 {
 	if loc == time.UTC || !finite(ts) {
 		return truncLocal(f, ts)
 	}
 	local := toLocal(loc, ts)
 	cut := truncLocal(f, local)
-	if f < fieldDay {
+	if f < FieldDay {
 		return ts - (local - cut)
 	}
 	return fromLocal(loc, cut)
@@ -157,19 +157,19 @@ func registerDateTime(r *registry) {
 }
 
 func registerNow(r *registry) {
-	now := func(c *call, i int) error { return c.putI64(c.ctx.NowMicros) }
+	now := func(c *call, i int) error { return c.PutInt64(c.ctx.NowMicros) }
 	for _, name := range []string{"now", "current_timestamp", "transaction_timestamp", "statement_timestamp"} {
 		r.row(name+"() timestamptz stable", now)
 	}
 	r.row("clock_timestamp() timestamptz stable", now)
-	r.row("localtimestamp() timestamp stable", func(c *call, i int) error { return nowLocal(c, c.putI64) })
+	r.row("localtimestamp() timestamp stable", func(c *call, i int) error { return nowLocal(c, c.PutInt64) })
 	r.row("current_date() date stable", func(c *call, i int) error {
-		return nowLocal(c, func(ts int64) error { return c.putI32(tsToDate(ts)) })
+		return nowLocal(c, func(ts int64) error { return c.PutInt32(TimestampToDate(ts)) })
 	})
 	timeOnly := func(c *call, i int) error {
 		return nowLocal(c, func(ts int64) error {
 			_, us := dayOf(ts)
-			return c.putI64(us)
+			return c.PutInt64(us)
 		})
 	}
 	r.row("localtime() time stable", timeOnly)
@@ -195,13 +195,13 @@ func dateTrunc(t schema.Type) evalFunc {
 			f, loc, err := truncSpec(ctx, args, t, 0)
 			if err != nil {
 				out.Resize(n) // The error is not raised if no row is live.
-				return firstLive(args, sel, n, err, func(int) bool { return true })
+				return ErrorIfLive(args, sel, n, err, func(int) bool { return true })
 			}
 			truncVector(f, loc, args[1], n, out)
 			return nil
 		}
 		for i := range n {
-			if !live(args, sel, i) {
+			if !IsLive(args, sel, i) {
 				out.AppendNull()
 				continue
 			}
@@ -209,7 +209,7 @@ func dateTrunc(t schema.Type) evalFunc {
 			if err != nil {
 				return err
 			}
-			out.Int64s = append(out.Int64s, truncZoned(f, args[1].Int64s[at(args[1], i)], loc))
+			out.Int64s = append(out.Int64s, truncZoned(f, args[1].Int64s[RowIndex(args[1], i)], loc))
 			out.N++
 		}
 		return nil
@@ -217,10 +217,10 @@ func dateTrunc(t schema.Type) evalFunc {
 }
 
 // truncSpec reads unit and zone of row i.
-func truncSpec(ctx *Context, args []*column.Vector, t schema.Type, i int) (timeField, *time.Location, error) {
+func truncSpec(ctx *Context, args []*column.Vector, t schema.Type, i int) (Field, *time.Location, error) {
 	name := string(args[0].Bytes(i))
-	f := timeFields[strings.ToLower(name)]
-	if f == 0 || f > fieldMillennium {
+	f := FieldsByName[strings.ToLower(name)]
+	if f == 0 || f > FieldMillennium {
 		return 0, nil, badUnit(name, t)
 	}
 	loc, err := zoneIf(ctx, t.ID == schema.TypeTimestampTZ)
@@ -234,12 +234,12 @@ func truncSpec(ctx *Context, args []*column.Vector, t schema.Type, i int) (timeF
 }
 
 // truncVector is the hot loop of date_trunc. Fixed-length units in UTC need only a modulo.
-func truncVector(f timeField, loc *time.Location, v *column.Vector, n int, out *column.Vector) {
+func truncVector(f Field, loc *time.Location, v *column.Vector, n int, out *column.Vector) {
 	out.Resize(n)
-	dst, s := out.Int64s, step(v)
+	dst, s := out.Int64s, Stride(v)
 	size, fixed := truncSizes[f]
 	if loc == time.UTC && fixed {
-		origin := originOf(f)
+		origin := TruncOrigin(f)
 		for i := range dst {
 			ts := v.Int64s[i*s]
 			if !finite(ts) {
@@ -250,35 +250,35 @@ func truncVector(f timeField, loc *time.Location, v *column.Vector, n int, out *
 		}
 		return
 	}
-	t := truncCursor{f: f, zone: zoneCursor{loc: loc}}
+	t := truncCursor{Unit: f, zone: zoneCursor{loc: loc}}
 	for i := range dst {
-		dst[i] = t.cut(v.Int64s[i*s])
+		dst[i] = t.Trunc(v.Int64s[i*s])
 	}
 }
 
 // truncCursor truncates mostly sequential timestamps. It caches the bounds of the last unit, so
 // that timestamps within it need no calendar arithmetic.
 type truncCursor struct {
-	f      timeField
+	Unit   Field
 	zone   zoneCursor
 	lo, hi int64 // local bounds of the cached unit (a day or longer); initially empty
 }
 
-func (t *truncCursor) cut(ts int64) int64 {
+func (t *truncCursor) Trunc(ts int64) int64 {
 	if !finite(ts) {
 		return ts
 	}
 	off := int64(0)
 	if t.zone.loc != time.UTC {
-		off = t.zone.at(ts) * usSecond
+		off = t.zone.at(ts) * MicrosPerSecond
 	}
 	local := ts + off
-	if t.f < fieldDay {
-		return ts - (local - truncLocal(t.f, local))
+	if t.Unit < FieldDay {
+		return ts - (local - truncLocal(t.Unit, local))
 	}
 	if local < t.lo || local >= t.hi {
-		t.lo = truncLocal(t.f, local)
-		t.hi = nextUnit(t.f, t.lo)
+		t.lo = truncLocal(t.Unit, local)
+		t.hi = nextUnit(t.Unit, t.lo)
 	}
 	start := t.lo - off
 	if t.zone.loc == time.UTC || start >= t.zone.lo && start < t.zone.hi {
@@ -288,42 +288,42 @@ func (t *truncCursor) cut(ts int64) int64 {
 }
 
 // nextUnit is the beginning of the unit after the one that begins at lo.
-func nextUnit(f timeField, lo int64) int64 {
+func nextUnit(f Field, lo int64) int64 {
 	if size, ok := truncSizes[f]; ok {
 		return lo + size
 	}
-	months := map[timeField]int64{fieldMonth: 1, fieldQuarter: 3, fieldYear: 12, fieldDecade: 120, fieldCentury: 1200}[f]
+	months := map[Field]int64{FieldMonth: 1, FieldQuarter: 3, FieldYear: 12, FieldDecade: 120, FieldCentury: 1200}[f]
 	if months == 0 {
 		months = 12000
 	}
 	day, _ := dayOf(lo)
 	next := addMonths(day, months)
-	if next > maxTSus/usDay {
-		return maxTSus
+	if next > MaxTimestamp/MicrosPerDay {
+		return MaxTimestamp
 	}
-	return next * usDay
+	return next * MicrosPerDay
 }
 
 func truncIntervalRow(c *call, i int) error {
 	name := c.str(0, i)
-	f := timeFields[strings.ToLower(name)]
-	if f == 0 || f > fieldMillennium || f == fieldWeek {
+	f := FieldsByName[strings.ToLower(name)]
+	if f == 0 || f > FieldMillennium || f == FieldWeek {
 		return badUnit(name, schema.Interval)
 	}
-	iv := c.iv(1, i)
-	months := map[timeField]int32{fieldQuarter: 3, fieldYear: 12, fieldDecade: 120, fieldCentury: 1200, fieldMillennium: 12000}
+	iv := c.Interval(1, i)
+	months := map[Field]int32{FieldQuarter: 3, FieldYear: 12, FieldDecade: 120, FieldCentury: 1200, FieldMillennium: 12000}
 	switch {
-	case f < fieldDay:
+	case f < FieldDay:
 		iv.Micros -= iv.Micros % truncSizes[f]
-	case f == fieldDay:
+	case f == FieldDay:
 		iv.Micros = 0
-	case f == fieldMonth:
+	case f == FieldMonth:
 		iv.Days, iv.Micros = 0, 0
 	default:
 		iv.Days, iv.Micros = 0, 0
 		iv.Months -= iv.Months % months[f]
 	}
-	return c.putIv(iv)
+	return c.PutInterval(iv)
 }
 
 var (
@@ -337,11 +337,11 @@ func dateBin(t schema.Type) evalFunc {
 		out.Reset(t)
 		out.Resize(n)
 		stride, ts, origin := args[0], args[1], args[2]
-		ss, st, so := step(stride), step(ts), step(origin)
+		ss, st, so := Stride(stride), Stride(ts), Stride(origin)
 		for i := range out.Int64s {
 			iv := stride.Intervals[i*ss]
-			size := int64(iv.Days)*usDay + iv.Micros
-			if (iv.Months != 0 || size <= 0) && live(args, sel, i) {
+			size := int64(iv.Days)*MicrosPerDay + iv.Micros
+			if (iv.Months != 0 || size <= 0) && IsLive(args, sel, i) {
 				return binError(iv)
 			}
 			x := ts.Int64s[i*st]
@@ -367,30 +367,30 @@ func atZone(c *call, i int, shift func(*time.Location, int64) int64) error {
 	if err != nil {
 		return err
 	}
-	ts, err := checkTS(shift(loc, c.i64(1, i)))
-	c.putI64(ts)
+	ts, err := CheckTimestamp(shift(loc, c.Int64(1, i)))
+	c.PutInt64(ts)
 	return err
 }
 
 // atOffset is AT TIME ZONE with an interval.
 func atOffset(c *call, i int, sign int64) error {
-	iv, ts := c.iv(0, i), c.i64(1, i)
+	iv, ts := c.Interval(0, i), c.Int64(1, i)
 	if iv.Months != 0 || iv.Days != 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "interval time zone %q must not include months or days", string(appendInterval(nil, IntervalPostgres, iv)))
 	}
 	if finite(ts) {
 		ts += sign * iv.Micros
 	}
-	return c.putI64(ts)
+	return c.PutInt64(ts)
 }
 
 func isFinite(c *call, i int) error {
 	switch v := c.args[0]; v.Kind() {
 	case schema.KindInt32:
-		d := c.i32(0, i)
-		return c.putBool(d != dateInfinity && d != dateNegInf)
+		d := c.Int32(0, i)
+		return c.putBool(d != dateInfinity && d != DateNegInfinity)
 	case schema.KindInt64:
-		return c.putBool(finite(c.i64(0, i)))
+		return c.putBool(finite(c.Int64(0, i)))
 	}
 	return c.putBool(true)
 }

@@ -61,8 +61,8 @@ func Lengths(l *column.Vector) []int {
 	return out
 }
 
-// length returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
-func length(l *column.Vector, dimension int32) int32 {
+// DimensionLength returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
+func DimensionLength(l *column.Vector, dimension int32) int32 {
 	d := Lengths(l)
 	if dimension < 1 || int(dimension) > len(d) {
 		return 0
@@ -92,8 +92,8 @@ func CheckShape(l *column.Vector) error {
 	return nil
 }
 
-// bounds formats the dimensions of an array, such as [1:2][1:3].
-func bounds(l *column.Vector, first int32) string {
+// formatBounds formats the dimensions of an array, such as [1:2][1:3].
+func formatBounds(l *column.Vector, first int32) string {
 	var b strings.Builder
 	for _, n := range Lengths(l) {
 		b.WriteString("[" + strconv.FormatInt(int64(first), 10) + ":" + strconv.FormatInt(int64(first)+int64(n)-1, 10) + "]")

@@ -163,36 +163,36 @@ func registerDegrees(r *registry) {
 		"sind": func(x, sin, _ float64) float64 { return sin * sinQuadrant(x) },
 		"cosd": func(x, _, cos float64) float64 { return cos * cosQuadrant(x) },
 		"tand": func(x, sin, cos float64) float64 {
-			return zeroOr(sin * cos * (sinQuadrant(x) / cosQuadrant(x) / tan45))
+			return positiveZero(sin * cos * (sinQuadrant(x) / cosQuadrant(x) / tan45))
 		},
 		"cotd": func(x, sin, cos float64) float64 {
-			return zeroOr(sin * cos * (cosQuadrant(x) / sinQuadrant(x) / cot45))
+			return positiveZero(sin * cos * (cosQuadrant(x) / sinQuadrant(x) / cot45))
 		},
 	}
 	for name, f := range angles {
 		r.row(name+"(float8) float8", func(c *call, i int) error {
-			if math.IsInf(c.f64(0, i), 0) {
+			if math.IsInf(c.Float64(0, i), 0) {
 				return errInputRange
 			}
-			return c.putF64(f(quadrant(c.f64(0, i))))
+			return c.PutFloat64(f(quadrant(c.Float64(0, i))))
 		})
 	}
 	for name, f := range map[string]func(float64) float64{"asind": asinDegrees, "acosd": acosDegrees} {
 		r.row(name+"(float8) float8", func(c *call, i int) error {
-			if x := c.f64(0, i); x < -1 || x > 1 {
+			if x := c.Float64(0, i); x < -1 || x > 1 {
 				return errInputRange
 			}
-			return c.putF64(f(c.f64(0, i)))
+			return c.PutFloat64(f(c.Float64(0, i)))
 		})
 	}
-	r.row("atand(float8) float8", func(c *call, i int) error { return c.putF64(math.Atan(c.f64(0, i)) / atanOne * 45) })
+	r.row("atand(float8) float8", func(c *call, i int) error { return c.PutFloat64(math.Atan(c.Float64(0, i)) / atanOne * 45) })
 	r.row("atan2d(float8,float8) float8", func(c *call, i int) error {
-		return c.putF64(math.Atan2(c.f64(0, i), c.f64(1, i)) / atanOne * 45)
+		return c.PutFloat64(math.Atan2(c.Float64(0, i), c.Float64(1, i)) / atanOne * 45)
 	})
 }
 
-// zeroOr turns -0 into 0.
-func zeroOr(x float64) float64 {
+// positiveZero turns -0 into 0.
+func positiveZero(x float64) float64 {
 	if x == 0 {
 		return 0
 	}

@@ -24,12 +24,12 @@ func registerExtract(r *registry) {
 			case err != nil:
 				return err
 			case state == stateNull:
-				return c.null()
+				return c.PutNull()
 			case state != 0:
 				c.out.AppendNumeric(column.Special(math.Inf(int(state))))
 				return nil
 			}
-			return c.putDec(column.DecimalFromInt64(x, scale))
+			return c.PutDecimal(column.DecimalFromInt64(x, scale))
 		})
 		if t == "timestamp" {
 			extract.Scaled = scaledField
@@ -40,11 +40,11 @@ func registerExtract(r *registry) {
 			case err != nil:
 				return err
 			case state == stateNull:
-				return c.null()
+				return c.PutNull()
 			case state != 0:
-				return c.putF64(math.Inf(int(state)))
+				return c.PutFloat64(math.Inf(int(state)))
 			}
-			return c.putF64(float64(x) / powersOfTen[scale])
+			return c.PutFloat64(float64(x) / powersOfTen[scale])
 		})
 	}
 }
@@ -57,27 +57,27 @@ func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok
 		return 0, 0, 0, false
 	}
 	switch f {
-	case fieldMicro:
-		return 0, usMinute - 1, 0, true
-	case fieldMilli:
-		return 0, usMinute - 1, 3, true
-	case fieldSecond:
-		return 0, usMinute - 1, 6, true
-	case fieldMinute:
+	case FieldMicro:
+		return 0, MicrosPerMinute - 1, 0, true
+	case FieldMilli:
+		return 0, MicrosPerMinute - 1, 3, true
+	case FieldSecond:
+		return 0, MicrosPerMinute - 1, 6, true
+	case FieldMinute:
 		return 0, 59, 0, true
-	case fieldHour:
+	case FieldHour:
 		return 0, 24, 0, true // a time can be 24:00
-	case fieldDow, fieldIsoDow:
+	case FieldDow, FieldISODow:
 		return 0, 7, 0, true
-	case fieldDay:
+	case FieldDay:
 		return 1, 31, 0, true
-	case fieldWeek:
+	case FieldWeek:
 		return 1, 53, 0, true
-	case fieldMonth:
+	case FieldMonth:
 		return 1, 12, 0, true
-	case fieldQuarter:
+	case FieldQuarter:
 		return 1, 4, 0, true
-	case fieldDoy:
+	case FieldDoy:
 		return 1, 366, 0, true
 	}
 	return 0, 0, 0, false
@@ -101,10 +101,10 @@ func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
 			return false
 		}
 		switch f {
-		case fieldMinute:
-			out.Int64s[i] = floorMod(ts, usHour) / usMinute
-		case fieldHour:
-			out.Int64s[i] = floorMod(ts, 24*usHour) / usHour
+		case FieldMinute:
+			out.Int64s[i] = floorMod(ts, MicrosPerHour) / MicrosPerMinute
+		case FieldHour:
+			out.Int64s[i] = floorMod(ts, 24*MicrosPerHour) / MicrosPerHour
 		default:
 			out.Int64s[i], _ = timestampField(f, ts, 0)
 		}
@@ -127,24 +127,24 @@ const maxEpochDays = 290_000 * 365.25
 // fieldReader returns the extraction for values of a type.
 func fieldReader(t schema.Type) fieldFunc {
 	return func(c *call, i int) (int64, uint8, fieldState, error) {
-		f, err := memoize(c, func() (timeField, error) { return fieldOf(c.str(0, i), t) }, 0)
+		f, err := memoize(c, func() (Field, error) { return fieldOf(c.str(0, i), t) }, 0)
 		if err != nil {
 			return 0, 0, 0, err
 		}
 		switch t.ID {
 		case schema.TypeTime:
-			x, scale := clockField(f, c.i64(1, i))
+			x, scale := clockField(f, c.Int64(1, i))
 			return x, scale, 0, nil
 		case schema.TypeTimeTZ:
 			local, east := TimeTZ(c.bytes(1, i))
 			x, scale := timestampField(f, local, east)
-			if f <= fieldHour {
+			if f <= FieldHour {
 				x, scale = clockField(f, local) // handles 24:00
 			}
 			return x, scale, 0, nil
 		case schema.TypeInterval:
-			iv := c.iv(1, i)
-			if days := 30.4375*float64(iv.Months) + float64(iv.Days) + float64(iv.Micros/usDay); f == fieldEpoch && math.Abs(days) > maxEpochDays {
+			iv := c.Interval(1, i)
+			if days := 30.4375*float64(iv.Months) + float64(iv.Days) + float64(iv.Micros/MicrosPerDay); f == FieldEpoch && math.Abs(days) > maxEpochDays {
 				return 0, 0, 0, sqlerr.Unsupported("extracting the epoch of an interval longer than 290,000 years")
 			}
 			x, scale := intervalField(f, iv)
@@ -158,8 +158,8 @@ func fieldReader(t schema.Type) fieldFunc {
 			return 0, 0, infiniteField(f, ts), nil
 		}
 		x, scale := timestampField(f, ts, offset)
-		if f == fieldEpoch && t.ID == schema.TypeDate {
-			x, scale = x/usSecond, 0
+		if f == FieldEpoch && t.ID == schema.TypeDate {
+			x, scale = x/MicrosPerSecond, 0
 		}
 		return x, scale, 0, nil
 	}
@@ -168,10 +168,10 @@ func fieldReader(t schema.Type) fieldFunc {
 // timeArg reads argument 1 as a local timestamp with its offset in seconds.
 func timeArg(c *call, i int, t schema.Type) (ts, offset int64, err error) {
 	if t.ID == schema.TypeDate {
-		ts, err = dateToTS(c.i32(1, i))
+		ts, err = DateToTimestamp(c.Int32(1, i))
 		return ts, 0, err
 	}
-	ts = c.i64(1, i)
+	ts = c.Int64(1, i)
 	if t.ID == schema.TypeTimestamp || !finite(ts) {
 		return ts, 0, nil
 	}
@@ -180,24 +180,24 @@ func timeArg(c *call, i int, t schema.Type) (ts, offset int64, err error) {
 		return ts, 0, err
 	}
 	offset = offsetAt(loc, ts)
-	return ts + offset*usSecond, offset, nil
+	return ts + offset*MicrosPerSecond, offset, nil
 }
 
 // fieldOf looks up a field by name, and rejects it if type t does not have it.
-func fieldOf(name string, t schema.Type) (timeField, error) {
-	f := timeFields[strings.ToLower(name)]
+func fieldOf(name string, t schema.Type) (Field, error) {
+	f := FieldsByName[strings.ToLower(name)]
 	ok := f != 0
 	switch t.ID {
 	case schema.TypeTime:
-		ok = f >= fieldMicro && f <= fieldHour || f == fieldEpoch
+		ok = f >= FieldMicro && f <= FieldHour || f == FieldEpoch
 	case schema.TypeTimeTZ:
-		ok = f >= fieldMicro && f <= fieldHour || f == fieldEpoch || f >= fieldZone
+		ok = f >= FieldMicro && f <= FieldHour || f == FieldEpoch || f >= FieldZone
 	case schema.TypeInterval:
-		ok = f >= fieldMicro && f <= fieldMillennium && f != fieldWeek || f == fieldEpoch
+		ok = f >= FieldMicro && f <= FieldMillennium && f != FieldWeek || f == FieldEpoch
 	case schema.TypeDate:
-		ok = ok && f >= fieldDay && f < fieldZone
+		ok = ok && f >= FieldDay && f < FieldZone
 	case schema.TypeTimestamp:
-		ok = ok && f < fieldZone
+		ok = ok && f < FieldZone
 	}
 	if !ok {
 		return 0, badUnit(name, t)
@@ -207,10 +207,10 @@ func fieldOf(name string, t schema.Type) (timeField, error) {
 
 // infiniteField returns NULL for cyclic fields of an infinite timestamp, and an infinity for
 // monotonic ones.
-func infiniteField(f timeField, ts int64) fieldState {
+func infiniteField(f Field, ts int64) fieldState {
 	switch f {
-	case fieldYear, fieldDecade, fieldCentury, fieldMillennium, fieldIsoYear, fieldEpoch, fieldJulian:
-		if ts == tsInfinity {
+	case FieldYear, FieldDecade, FieldCentury, FieldMillennium, FieldISOYear, FieldEpoch, FieldJulian:
+		if ts == TimestampInfinity {
 			return 1
 		}
 		return -1
@@ -219,53 +219,53 @@ func infiniteField(f timeField, ts int64) fieldState {
 }
 
 // clockField computes the fields of a time of day.
-func clockField(f timeField, us int64) (int64, uint8) {
+func clockField(f Field, us int64) (int64, uint8) {
 	switch f {
-	case fieldMicro:
-		return us % usMinute, 0
-	case fieldMilli:
-		return us % usMinute, 3
-	case fieldSecond:
-		return us % usMinute, 6
-	case fieldMinute:
-		return us / usMinute % 60, 0
-	case fieldHour:
-		return us / usHour, 0
+	case FieldMicro:
+		return us % MicrosPerMinute, 0
+	case FieldMilli:
+		return us % MicrosPerMinute, 3
+	case FieldSecond:
+		return us % MicrosPerMinute, 6
+	case FieldMinute:
+		return us / MicrosPerMinute % 60, 0
+	case FieldHour:
+		return us / MicrosPerHour, 0
 	}
 	return us, 6 // epoch
 }
 
 // timestampField returns a field of a local timestamp as a value and its decimal scale. offset is
 // in seconds east of UTC.
-func timestampField(f timeField, ts, offset int64) (int64, uint8) {
-	if f == fieldEpoch {
-		return ts - offset*usSecond, 6
+func timestampField(f Field, ts, offset int64) (int64, uint8) {
+	if f == FieldEpoch {
+		return ts - offset*MicrosPerSecond, 6
 	}
 	day, us := dayOf(ts)
-	if f <= fieldHour {
+	if f <= FieldHour {
 		return clockField(f, us)
 	}
 	switch f {
-	case fieldDow:
+	case FieldDow:
 		return int64(weekday(day)), 0
-	case fieldIsoDow:
+	case FieldISODow:
 		return int64((weekday(day)+6)%7 + 1), 0
-	case fieldWeek:
-		_, w := isoWeek(day)
+	case FieldWeek:
+		_, w := ISOWeek(day)
 		return int64(w), 0
-	case fieldIsoYear:
-		y, _ := isoWeek(day)
+	case FieldISOYear:
+		y, _ := ISOWeek(day)
 		return displayYear(y), 0
-	case fieldJulian:
+	case FieldJulian:
 		if us == 0 {
 			return day + 2440588, 0
 		}
 		return (day+2440588)*1e10 + (us*100+432)/864, 10 // 10^10 units per day of 864 × 10^8 µs
-	case fieldZone:
+	case FieldZone:
 		return offset, 0
-	case fieldZoneHour:
+	case FieldZoneHour:
 		return offset / 3600, 0
-	case fieldZoneMinute:
+	case FieldZoneMinute:
 		return offset / 60 % 60, 0
 	}
 	return dateField(f, day), 0
@@ -279,22 +279,22 @@ func displayYear(y int64) int64 {
 	return y
 }
 
-func dateField(f timeField, day int64) int64 {
-	y, m, d := civil(day)
+func dateField(f Field, day int64) int64 {
+	y, m, d := CivilDate(day)
 	switch f {
-	case fieldDay:
+	case FieldDay:
 		return int64(d)
-	case fieldMonth:
+	case FieldMonth:
 		return int64(m)
-	case fieldQuarter:
+	case FieldQuarter:
 		return int64((m-1)/3 + 1)
-	case fieldDoy:
+	case FieldDoy:
 		return day - dayNumber(y, 1, 1) + 1
-	case fieldDecade:
+	case FieldDecade:
 		return floorDiv(y, 10)
-	case fieldCentury:
+	case FieldCentury:
 		return displayCount(y, 100)
-	case fieldMillennium:
+	case FieldMillennium:
 		return displayCount(y, 1000)
 	}
 	return displayYear(y)
@@ -308,29 +308,29 @@ func displayCount(y, size int64) int64 {
 	return -((size - 1 - (y - 1)) / size)
 }
 
-func intervalField(f timeField, iv column.Interval) (int64, uint8) {
+func intervalField(f Field, iv column.Interval) (int64, uint8) {
 	years, months := int64(iv.Months/12), int64(iv.Months%12)
 	switch f {
-	case fieldHour:
-		return iv.Micros / usHour, 0
-	case fieldDay:
+	case FieldHour:
+		return iv.Micros / MicrosPerHour, 0
+	case FieldDay:
 		return int64(iv.Days), 0
-	case fieldMonth:
+	case FieldMonth:
 		return months, 0
-	case fieldQuarter:
+	case FieldQuarter:
 		return months/3 + 1, 0
-	case fieldYear:
+	case FieldYear:
 		return years, 0
-	case fieldDecade:
+	case FieldDecade:
 		return years / 10, 0
-	case fieldCentury:
+	case FieldCentury:
 		return years / 100, 0
-	case fieldMillennium:
+	case FieldMillennium:
 		return years / 1000, 0
-	case fieldEpoch:
+	case FieldEpoch:
 		// A year counts 365.25 days and a month 30.
 		secs := years*31557600 + months*30*86400 + int64(iv.Days)*86400
-		return secs*usSecond + iv.Micros, 6
+		return secs*MicrosPerSecond + iv.Micros, 6
 	}
 	return clockField(f, iv.Micros)
 }

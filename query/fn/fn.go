@@ -83,10 +83,10 @@ type Session interface {
 	SeesUsageOf(user string) bool
 	AdvisoryLocker
 	Describer
-	Historian
+	HistoryInfo
 	Notifier
 	ObjectNames
-	Privileged
+	PrivilegeChecker
 	Sequences
 	SessionObjects
 }

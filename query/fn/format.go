@@ -27,7 +27,7 @@ func FormatText(dst []byte, ctx *Context, v *column.Vector, i int) []byte {
 		return appendBool(dst, v.Bools[i])
 	case schema.KindInt32:
 		if v.Type.ID == schema.TypeDate {
-			return appendDate(dst, ctx.styles(), v.Int32s[i])
+			return appendDate(dst, ctx.TextStyles(), v.Int32s[i])
 		}
 		return strconv.AppendInt(dst, int64(v.Int32s[i]), 10)
 	case schema.KindInt64:
@@ -42,9 +42,9 @@ func FormatText(dst []byte, ctx *Context, v *column.Vector, i int) []byte {
 		}
 		return appendDecimal(dst, v.Decimals[i])
 	case schema.KindInterval:
-		return appendInterval(dst, ctx.styles().Interval, v.Intervals[i])
+		return appendInterval(dst, ctx.TextStyles().Interval, v.Intervals[i])
 	case schema.KindBytes:
-		if v.Type.ID == schema.TypeBytea && ctx.styles().EscapedBytea {
+		if v.Type.ID == schema.TypeBytea && ctx.TextStyles().EscapedBytea {
 			return appendEscapedBytea(dst, v.Bytes(i))
 		}
 		if v.Type.ID == schema.TypeRecord {
@@ -75,13 +75,13 @@ func appendBool(dst []byte, b bool) []byte {
 func formatInt64(dst []byte, ctx *Context, t schema.Type, x int64) []byte {
 	switch t.ID {
 	case schema.TypeTimestamp:
-		return appendTimestamp(dst, ctx.styles(), x)
+		return appendTimestamp(dst, ctx.TextStyles(), x)
 	case schema.TypeTimestampTZ:
 		loc, err := sessionZone(ctx)
 		if err != nil {
 			loc = time.UTC
 		}
-		return appendTimestampTZ(dst, ctx.styles(), x, loc)
+		return appendTimestampTZ(dst, ctx.TextStyles(), x, loc)
 	case schema.TypeTime:
 		return appendTime(dst, x)
 	case schema.TypeNumeric:
@@ -136,7 +136,7 @@ func appendDecimal(dst []byte, d column.Decimal) []byte {
 // appendStyledFloat honors extra_float_digits. A positive setting gives the shortest text that
 // round-trips; other settings round to fewer digits.
 func appendStyledFloat(dst []byte, ctx *Context, f float64, bits, digits int) []byte {
-	cut := int(ctx.styles().Rounded)
+	cut := int(ctx.TextStyles().Rounded)
 	if cut == 0 || math.IsNaN(f) || math.IsInf(f, 0) || f == 0 {
 		return appendFloat(dst, f, bits, digits)
 	}

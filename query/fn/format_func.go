@@ -15,7 +15,7 @@ func registerFormat(r *registry) {
 
 func formatRow(c *call, i int) error {
 	if c.isNull(0, i) {
-		return c.null()
+		return c.PutNull()
 	}
 	f := formatter{c: c, row: i, s: c.str(0, i)}
 	return f.run()
@@ -136,7 +136,7 @@ func (f *formatter) argument(s string, at int) (string, error) {
 
 func (f *formatter) pad(text string, width int, leftAlign bool) error {
 	missing := width - utf8.RuneCountInString(text)
-	if err := f.c.room(len(text) + max(missing, 0)); err != nil {
+	if err := f.c.GrowOutput(len(text) + max(missing, 0)); err != nil {
 		return err
 	}
 	if leftAlign {

@@ -63,16 +63,16 @@ func appendIntervalTime(dst []byte, us int64, before bool) []byte {
 	case before:
 		dst = append(dst, '+')
 	}
-	s := u / uint64(usSecond)
+	s := u / uint64(MicrosPerSecond)
 	dst = appendPadded(dst, int64(s/3600), 2)
 	dst = append2(append(dst, ':'), int(s/60%60))
 	dst = append2(append(dst, ':'), int(s%60))
-	return appendFraction(dst, int64(u%uint64(usSecond)))
+	return appendFraction(dst, int64(u%uint64(MicrosPerSecond)))
 }
 
 // clockParts splits us into hours, minutes, seconds and microseconds, each with the sign of us.
 func clockParts(us int64) (h, m, s, rest int64) {
-	return us / usHour, us / usMinute % 60, us / usSecond % 60, us % usSecond
+	return us / MicrosPerHour, us / MicrosPerMinute % 60, us / MicrosPerSecond % 60, us % MicrosPerSecond
 }
 
 // appendSeconds appends s[.ffffff] without a sign. s and us must have the same sign.

@@ -10,7 +10,7 @@ func appendDate(dst []byte, st Styles, day int32) []byte {
 	switch day {
 	case dateInfinity:
 		return append(dst, "infinity"...)
-	case dateNegInf:
+	case DateNegInfinity:
 		return append(dst, "-infinity"...)
 	}
 	dst, bc := appendDay(dst, st, int64(day))
@@ -25,7 +25,7 @@ func appendDay(dst []byte, st Styles, day int64) (_ []byte, bc bool) {
 	if st.Date == DateISO {
 		return appendYMD(dst, day)
 	}
-	y, m, d := civil(day)
+	y, m, d := CivilDate(day)
 	if y <= 0 {
 		y, bc = 1-y, true
 	}
@@ -39,7 +39,7 @@ func appendDay(dst []byte, st Styles, day int64) (_ []byte, bc bool) {
 }
 
 func appendYMD(dst []byte, day int64) (_ []byte, bc bool) {
-	y, m, d := civil(day)
+	y, m, d := CivilDate(day)
 	if 0 < y && y <= 9999 {
 		return append(dst, byte('0'+y/1000), byte('0'+y/100%10), byte('0'+y/10%10), byte('0'+y%10),
 			'-', byte('0'+m/10), byte('0'+m%10), '-', byte('0'+d/10), byte('0'+d%10)), false
@@ -78,27 +78,27 @@ func appendTimestampTZ(dst []byte, st Styles, ts int64, loc *time.Location) []by
 	off, utc := int64(0), ts
 	if finite(ts) {
 		off = offsetAt(loc, ts)
-		ts += off * usSecond
+		ts += off * MicrosPerSecond
 	}
 	return appendTS(dst, st, ts, func(dst []byte) []byte {
 		if st.Date == DateISO {
 			return appendOffset(dst, off)
 		}
-		name, _ := time.Unix(floorDiv(utc, usSecond), 0).In(loc).Zone()
+		name, _ := time.Unix(floorDiv(utc, MicrosPerSecond), 0).In(loc).Zone()
 		return append(append(dst, ' '), name...)
 	})
 }
 
 func appendTS(dst []byte, st Styles, ts int64, zone func([]byte) []byte) []byte {
 	switch ts {
-	case tsInfinity:
+	case TimestampInfinity:
 		return append(dst, "infinity"...)
-	case tsNegInfinity:
+	case TimestampNegInfinity:
 		return append(dst, "-infinity"...)
 	}
 	day, us := dayOf(ts)
 	if st.Date == DatePostgres {
-		return appendWordyTS(dst, st, day, us, zone)
+		return appendPostgresTimestamp(dst, st, day, us, zone)
 	}
 	dst, bc := appendDay(dst, st, day)
 	dst = append(dst, ' ')
@@ -109,9 +109,9 @@ func appendTS(dst []byte, st Styles, ts int64, zone func([]byte) []byte) []byte 
 	return dst
 }
 
-// appendWordyTS appends Tue Jan 02 03:04:05 2024, or Tue 02 Jan … for DMY.
-func appendWordyTS(dst []byte, st Styles, day, us int64, zone func([]byte) []byte) []byte {
-	y, m, d := civil(day)
+// appendPostgresTimestamp appends Tue Jan 02 03:04:05 2024, or Tue 02 Jan … for DMY.
+func appendPostgresTimestamp(dst []byte, st Styles, day, us int64, zone func([]byte) []byte) []byte {
+	y, m, d := CivilDate(day)
 	bc := y <= 0
 	if bc {
 		y = 1 - y
@@ -136,13 +136,13 @@ func appendWordyTS(dst []byte, st Styles, day, us int64, zone func([]byte) []byt
 
 // appendTime appends hh:mm:ss[.ffffff] of the microseconds since midnight.
 func appendTime(dst []byte, us int64) []byte {
-	s := us / usSecond
+	s := us / MicrosPerSecond
 	dst = append2(dst, int(s/3600))
 	dst = append(dst, ':')
 	dst = append2(dst, int(s/60%60))
 	dst = append(dst, ':')
 	dst = append2(dst, int(s%60))
-	return appendFraction(dst, us%usSecond)
+	return appendFraction(dst, us%MicrosPerSecond)
 }
 
 // appendFraction appends .ffffff without trailing zeros, nothing for 0.

@@ -147,7 +147,7 @@ func FuzzTemplate(f *testing.F) {
 		_, _, _ = readTemplate(text, template) // must not panic
 		out := column.New(schema.Text, 1)
 		c := call{ctx: &Context{}, out: out}
-		if ts > minTS && ts < maxTSus {
+		if ts > MinTimestamp && ts < MaxTimestamp {
 			if err := putFormattedTime(&c, ts, template, time.UTC, true); err != nil {
 				t.Fatal(err)
 			}

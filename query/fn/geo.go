@@ -14,8 +14,8 @@ import (
 // underscores. Geometries are stored as WKB and geographies as EWKB with SRID 4326, so ingested WKB
 // needs no conversion.
 func registerGeo(r *registry) {
-	registerGeoMakers(r)
-	registerGeoTexts(r)
+	registerGeoConstructors(r)
+	registerGeoOutput(r)
 	registerGeoMeasures(r)
 	for name := range r.base {
 		if strings.HasPrefix(name, "st_") {
@@ -24,16 +24,16 @@ func registerGeo(r *registry) {
 	}
 }
 
-func registerGeoMakers(r *registry) {
+func registerGeoConstructors(r *registry) {
 	point := func(geography func(c *call, i int) bool) rowFunc {
 		return func(c *call, i int) error {
-			c.out.Data = geo.AppendPoint(c.out.Data, c.f64(0, i), c.f64(1, i), geography(c, i))
+			c.out.Data = geo.AppendPoint(c.out.Data, c.Float64(0, i), c.Float64(1, i), geography(c, i))
 			return c.endRow()
 		}
 	}
 	r.row("st_point(float8,float8) bytea", point(func(*call, int) bool { return false }))
 	r.row("st_point(float8,float8,bool) bytea", point(func(c *call, i int) bool { return c.bool(2, i) }))
-	r.row("st_point(float8,float8,int4) bytea", point(func(c *call, i int) bool { return c.i32(2, i) != 0 }))
+	r.row("st_point(float8,float8,int4) bytea", point(func(c *call, i int) bool { return c.Int32(2, i) != 0 }))
 	for _, g := range []struct {
 		prefix    string
 		geography bool
@@ -70,7 +70,7 @@ func geoFromText(geography bool) rowFunc {
 	}
 }
 
-func registerGeoTexts(r *registry) {
+func registerGeoOutput(r *registry) {
 	text := func(sig string, f func(c *call, g *geo.Geometry) []byte) {
 		r.row(sig, func(c *call, i int) error {
 			g, err := geometryArg(c, 0, i)
@@ -96,10 +96,10 @@ func registerGeoMeasures(r *registry) {
 		r.row(sig, func(c *call, i int) error {
 			p, ok, err := pointArg(c, 0, i)
 			if err != nil || !ok {
-				c.filler()
+				c.SkipRow()
 				return err
 			}
-			return c.putF64(of(p))
+			return c.PutFloat64(of(p))
 		})
 	}
 	coordinate("st_x(bytea) float8", func(p geo.Point) float64 { return p.X })
@@ -111,9 +111,9 @@ func registerGeoMeasures(r *registry) {
 		}
 		a, err := g.Area()
 		if err != nil {
-			return geoError(err)
+			return SQLError(err)
 		}
-		return c.putF64(a)
+		return c.PutFloat64(a)
 	})
 	r.vec("st_distance(bytea,bytea) float8", evalDistance)
 	related := func(sig string, f func(a, b *geo.Geometry) (bool, error)) {
@@ -124,7 +124,7 @@ func registerGeoMeasures(r *registry) {
 			}
 			is, err := f(a, b)
 			if err != nil {
-				return geoError(err)
+				return SQLError(err)
 			}
 			return c.putBool(is)
 		})
@@ -134,8 +134,8 @@ func registerGeoMeasures(r *registry) {
 	related("st_equals(bytea,bytea) bool", geo.Equal)
 }
 
-// geoError attaches a SQLSTATE to an error from package geo.
-func geoError(err error) error {
+// SQLError attaches a SQLSTATE to an error from package geo.
+func SQLError(err error) error {
 	switch {
 	case errors.Is(err, geo.ErrText):
 		return sqlerr.New(sqlerr.InvalidText, "%w", err)
@@ -148,7 +148,7 @@ func geoError(err error) error {
 func parseWKT(text string) (*geo.Geometry, error) {
 	g, err := geo.ParseWKT(text)
 	if err != nil {
-		return nil, geoError(err)
+		return nil, SQLError(err)
 	}
 	return g, nil
 }
@@ -157,7 +157,7 @@ func parseWKT(text string) (*geo.Geometry, error) {
 func ParseGeo(b []byte) (*geo.Geometry, error) {
 	g, err := geo.ParseBytes(b)
 	if err != nil {
-		return nil, geoError(err)
+		return nil, SQLError(err)
 	}
 	return g, nil
 }
@@ -172,7 +172,7 @@ type constGeos [2]*geo.Geometry
 func geoPair(c *call, i int) (a, b *geo.Geometry, err error) {
 	// Two shapes are compared edge by edge, without checks for cancellation.
 	const pointBytes, maxEdgePairs = 16, 1 << 30
-	if times(c.size(0, i)/pointBytes, c.size(1, i)/pointBytes) > maxEdgePairs {
+	if MulSize(c.ArgSize(0, i)/pointBytes, c.ArgSize(1, i)/pointBytes) > maxEdgePairs {
 		return nil, nil, sqlerr.New("54000", "the geometries have too many points to be compared")
 	}
 	m, ok := c.memo.(*constGeos)
@@ -247,8 +247,8 @@ func evalDistance(ctx *Context, args []*column.Vector, n int, sel column.Bitmap,
 		}
 	}
 	for i := range n {
-		if !live(args, sel, i) {
-			c.filler()
+		if !IsLive(args, sel, i) {
+			c.SkipRow()
 		} else if err := distanceAt(&c, i); err != nil {
 			return err
 		}
@@ -261,7 +261,7 @@ var distanceFunc = &Func{}
 
 func anyLive(args []*column.Vector, sel column.Bitmap, n int) bool {
 	for i := range n {
-		if live(args, sel, i) {
+		if IsLive(args, sel, i) {
 			return true
 		}
 	}
@@ -276,11 +276,11 @@ func distanceAt(c *call, i int) error {
 	d, ok, err := geo.Distance(a, b)
 	switch {
 	case err != nil:
-		return geoError(err)
+		return SQLError(err)
 	case !ok:
-		return c.null()
+		return c.PutNull()
 	}
-	return c.putF64(d)
+	return c.PutFloat64(d)
 }
 
 // distances computes distances from one fixed point.
@@ -298,7 +298,7 @@ func newDistances(c *call, from geo.Point, geography bool) (*distances, error) {
 	}
 	var err error
 	if m.origin, err = geo.NewOrigin(from); err != nil {
-		return nil, geoError(err)
+		return nil, SQLError(err)
 	}
 	return m, nil
 }
@@ -308,8 +308,8 @@ func newDistances(c *call, from geo.Point, geography bool) (*distances, error) {
 func (m *distances) eval(points *column.Vector, n int, sel column.Bitmap) error {
 	c := m.c
 	for i := range n {
-		if !live(c.args, sel, i) {
-			c.filler()
+		if !IsLive(c.args, sel, i) {
+			c.SkipRow()
 			continue
 		}
 		p, geography, ok := geo.ReadPoint(points.Bytes(i))
@@ -321,7 +321,7 @@ func (m *distances) eval(points *column.Vector, n int, sel column.Bitmap) error 
 		}
 		d, err := m.measure(p)
 		if err != nil {
-			return geoError(err)
+			return SQLError(err)
 		}
 		c.out.Float64s = append(c.out.Float64s, d)
 		c.out.N++

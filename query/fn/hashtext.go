@@ -8,9 +8,9 @@ import (
 // registerHashText registers hashtext and hashtextextended. Applications derive the keys of
 // advisory locks from them, so the values equal those of PostgreSQL on a little-endian machine.
 func registerHashText(r *registry) {
-	r.row("hashtext(text) int4", func(c *call, i int) error { return c.putI32(int32(lookup3(c.bytes(0, i), 0))) })
+	r.row("hashtext(text) int4", func(c *call, i int) error { return c.PutInt32(int32(lookup3(c.bytes(0, i), 0))) })
 	r.row("hashtextextended(text,int8) int8", func(c *call, i int) error {
-		return c.putI64(int64(lookup3(c.bytes(0, i), uint64(c.i64(1, i)))))
+		return c.PutInt64(int64(lookup3(c.bytes(0, i), uint64(c.Int64(1, i)))))
 	})
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Historian is the part of Session that reports how much history temporal tables retain.
-type Historian interface {
+// HistoryInfo is the part of Session that reports how much history temporal tables retain.
+type HistoryInfo interface {
 	// KnownSince returns the earliest commit at which a table can be read, and its time in µs.
 	// Both are 0 if all history is retained.
 	KnownSince(table uint32) (commit uint64, micros int64)
@@ -17,21 +17,21 @@ type Historian interface {
 	ErasuresSinceTag(tag string) ([]uint64, error)
 }
 
-// MustKnow names the function that the planner adds to as-of joins. The function fails if a row
+// HistoryCheckName names the function that the planner adds to as-of joins. The function fails if a row
 // refers to a point in time whose history has expired.
-const MustKnow = "_must_know"
+const HistoryCheckName = "_must_know"
 
 func registerHistory(r *registry) {
-	r.row(MustKnow+"(int8,int8) bool null", func(c *call, i int) error {
-		if !c.isNull(0, i) && c.i64(0, i) < c.i64(1, i) {
-			return forgotten("the history at commit %d has expired: the earliest readable commit is %d", c.i64(0, i), c.i64(1, i))
+	r.row(HistoryCheckName+"(int8,int8) bool null", func(c *call, i int) error {
+		if !c.isNull(0, i) && c.Int64(0, i) < c.Int64(1, i) {
+			return historyExpiredError("the history at commit %d has expired: the earliest readable commit is %d", c.Int64(0, i), c.Int64(1, i))
 		}
 		return c.putBool(true)
 	})
-	r.row(MustKnow+"(timestamptz,timestamptz) bool null", func(c *call, i int) error {
-		if !c.isNull(0, i) && c.i64(0, i) < c.i64(1, i) {
-			text := func(arg int) string { return time.UnixMicro(c.i64(arg, i)).UTC().Format(time.RFC3339Nano) }
-			return forgotten("the history at %s has expired: the earliest readable time is %s", text(0), text(1))
+	r.row(HistoryCheckName+"(timestamptz,timestamptz) bool null", func(c *call, i int) error {
+		if !c.isNull(0, i) && c.Int64(0, i) < c.Int64(1, i) {
+			text := func(arg int) string { return time.UnixMicro(c.Int64(arg, i)).UTC().Format(time.RFC3339Nano) }
+			return historyExpiredError("the history at %s has expired: the earliest readable time is %s", text(0), text(1))
 		}
 		return c.putBool(true)
 	})
@@ -49,7 +49,7 @@ func registerHistory(r *registry) {
 	})
 }
 
-func forgotten(message string, args ...any) error {
+func historyExpiredError(message string, args ...any) error {
 	return sqlerr.New(sqlerr.PastForgotten, message, args...).
 		WithHint("The join reads the temporal table as of a time taken from each row of the other table. Use WHERE to exclude rows whose time is before the retained history.")
 }

@@ -90,15 +90,15 @@ func newValueGenerator() *hostile.Generator {
 // broker/session covers the functions that need a session.
 func hostileTargets() (targets []*hostileTarget) {
 	seen := map[*Func]bool{}
-	for dialect, byName := range []map[string][]overload{Postgres: std().base, Pinot: std().pinot} {
+	for dialect, byName := range []map[string][]overload{Postgres: builtinRegistry().base, Pinot: builtinRegistry().pinot} {
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			for _, o := range byName[name] {
-				if seen[o.fn] || o.fn.NeedsSession || o.fn.Name == "pg_sleep" {
+				if seen[o.Func] || o.Func.NeedsSession || o.Func.Name == "pg_sleep" {
 					continue
 				}
-				seen[o.fn] = true
-				for _, types := range concreteTypes(o.fn) {
-					targets = append(targets, &hostileTarget{name: signature(o.fn.Name, types), fn: o.fn, dialect: Dialect(dialect), types: types})
+				seen[o.Func] = true
+				for _, types := range concreteTypes(o.Func) {
+					targets = append(targets, &hostileTarget{name: signature(o.Func.Name, types), fn: o.Func, dialect: Dialect(dialect), types: types})
 				}
 			}
 		}
@@ -113,7 +113,7 @@ func concreteTypes(f *Func) (lists [][]schema.Type) {
 		counts = append(counts, len(f.Args)+1)
 	}
 	for _, n := range counts {
-		params, _ := stretch(overload{args: f.Args, fn: f}, n)
+		params, _ := expandParams(overload{args: f.Args, Func: f}, n)
 		for _, element := range polymorphicTypes {
 			types := slices.Clone(params)
 			for i, p := range params {

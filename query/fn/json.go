@@ -17,18 +17,18 @@ import (
 func registerJSON(r *registry) {
 	for _, t := range []string{"json", "jsonb"} {
 		r.row("->("+t+",text) "+t, func(c *call, i int) error { return putJSON(c, jsontext.Field(c.bytes(0, i), c.str(1, i))) })
-		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return putJSON(c, jsontext.Element(c.bytes(0, i), int(c.i32(1, i)))) })
+		r.row("->("+t+",int4) "+t, func(c *call, i int) error { return putJSON(c, jsontext.Element(c.bytes(0, i), int(c.Int32(1, i)))) })
 		r.row("->>("+t+",text) text", func(c *call, i int) error { return putJSONText(c, jsontext.Field(c.bytes(0, i), c.str(1, i))) })
 		r.row("->>("+t+",int4) text", func(c *call, i int) error {
-			return putJSONText(c, jsontext.Element(c.bytes(0, i), int(c.i32(1, i))))
+			return putJSONText(c, jsontext.Element(c.bytes(0, i), int(c.Int32(1, i))))
 		})
-		r.row("#>("+t+",text[]) "+t, func(c *call, i int) error { return putJSON(c, jsonPath(c.bytes(0, i), stringArrayArg(c, 1, i))) })
+		r.row("#>("+t+",text[]) "+t, func(c *call, i int) error { return putJSON(c, LookupPath(c.bytes(0, i), stringArrayArg(c, 1, i))) })
 		r.row("#>>("+t+",text[]) text", func(c *call, i int) error {
-			return putJSONText(c, jsonPath(c.bytes(0, i), stringArrayArg(c, 1, i)))
+			return putJSONText(c, LookupPath(c.bytes(0, i), stringArrayArg(c, 1, i)))
 		})
-		r.row(t+"_extract_path("+t+",text...) "+t, func(c *call, i int) error { return putJSON(c, jsonPath(c.bytes(0, i), stringArgs(c, 1, i))) })
+		r.row(t+"_extract_path("+t+",text...) "+t, func(c *call, i int) error { return putJSON(c, LookupPath(c.bytes(0, i), stringArgs(c, 1, i))) })
 		r.row(t+"_extract_path_text("+t+",text...) text", func(c *call, i int) error {
-			return putJSONText(c, jsonPath(c.bytes(0, i), stringArgs(c, 1, i)))
+			return putJSONText(c, LookupPath(c.bytes(0, i), stringArgs(c, 1, i)))
 		})
 		r.row(t+"_typeof("+t+") text", func(c *call, i int) error { return c.putStr(jsonKind(c.bytes(0, i))) })
 		r.row(t+"_array_length("+t+") int4", jsonArrayLength)
@@ -62,7 +62,7 @@ func registerJSON(r *registry) {
 // putJSON appends a JSON value, or NULL if b is nil.
 func putJSON(c *call, b []byte) error {
 	if b == nil {
-		return c.null()
+		return c.PutNull()
 	}
 	return c.putBytes(b)
 }
@@ -71,7 +71,7 @@ func putJSON(c *call, b []byte) error {
 func putJSONText(c *call, b []byte) error {
 	switch {
 	case b == nil || string(b) == "null":
-		return c.null()
+		return c.PutNull()
 	case b[0] == '"':
 		return c.putBytes(jsontext.Unquote(b))
 	}
@@ -81,7 +81,7 @@ func putJSONText(c *call, b []byte) error {
 // putBuilt appends generated JSON, canonicalized if the result type is jsonb.
 func putBuilt(c *call, b []byte) error {
 	if c.out.Type.ID == schema.TypeJSONB {
-		err := c.work(treeBytes(b))
+		err := c.Reserve(ParsedBytes(b))
 		if err != nil {
 			return err
 		}
@@ -110,9 +110,9 @@ func stringArgs(c *call, k, i int) []string {
 	return out
 }
 
-// jsonPath follows object keys and array indexes in the JSON text b. It returns a slice of b, or
+// LookupPath follows object keys and array indexes in the JSON text b. It returns a slice of b, or
 // nil if a step does not exist.
-func jsonPath(b []byte, path []string) []byte {
+func LookupPath(b []byte, path []string) []byte {
 	for _, step := range path {
 		b = bytes.TrimSpace(b)
 		if len(b) == 0 {
@@ -142,7 +142,7 @@ func jsonArrayLength(c *call, i int) error {
 		}
 		return sqlerr.New(sqlerr.InvalidParameter, "cannot get array length of a scalar")
 	}
-	return c.putI32(n)
+	return c.PutInt32(n)
 }
 
 func jsonBuildObject(c *call, i int) error {
@@ -210,7 +210,7 @@ func appendAsJSON(dst []byte, ctx *Context, v *column.Vector, i int) []byte {
 }
 
 func appendListAsJSON(dst []byte, ctx *Context, v *column.Vector, i int) []byte {
-	i = at(v, i)
+	i = RowIndex(v, i)
 	dst = append(dst, '[')
 	for k := int(v.Offsets[i]); k < int(v.Offsets[i+1]); k++ {
 		if k > int(v.Offsets[i]) {
@@ -234,16 +234,16 @@ func appendJSONTime(dst, text []byte) []byte {
 }
 
 func containsRow(c *call, whole, part []byte) error {
-	if err := c.work(treeBytes(whole) + treeBytes(part)); err != nil {
+	if err := c.Reserve(ParsedBytes(whole) + ParsedBytes(part)); err != nil {
 		return err
 	}
 	a, err := jsonb.Decode(whole)
 	if err != nil {
-		return badJSON("jsonb")
+		return InvalidJSONError("jsonb")
 	}
 	b, err := jsonb.Decode(part)
 	if err != nil {
-		return badJSON("jsonb")
+		return InvalidJSONError("jsonb")
 	}
 	_, isArray := a.([]any)
 	if _, partArray := b.([]any); isArray && !partArray {
@@ -268,7 +268,7 @@ func jsonContains(c *call, a, b any) (bool, error) {
 		}
 		for _, m := range b {
 			v, found := o.Get(m.Key)
-			if err := c.spend(len(o)); err != nil || !found {
+			if err := c.CountSteps(len(o)); err != nil || !found {
 				return false, err
 			}
 			if ok, err := jsonContains(c, v, m.Value); !ok {
@@ -289,14 +289,14 @@ func jsonContains(c *call, a, b any) (bool, error) {
 		return true, nil
 	}
 	keyA, keyB := jsonb.AppendOrderKey(nil, jsonb.Append(nil, a)), jsonb.AppendOrderKey(nil, jsonb.Append(nil, b))
-	if err := c.spend(len(keyA) + len(keyB)); err != nil {
+	if err := c.CountSteps(len(keyA) + len(keyB)); err != nil {
 		return false, err
 	}
 	return bytes.Equal(keyA, keyB), nil
 }
 
 func anyContains(c *call, l []any, x any) (bool, error) {
-	if err := c.spend(len(l)); err != nil {
+	if err := c.CountSteps(len(l)); err != nil {
 		return false, err
 	}
 	for _, e := range l {

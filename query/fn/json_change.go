@@ -15,16 +15,16 @@ import (
 // jsonEdit transforms a decoded jsonb value.
 type jsonEdit func(v any) (any, error)
 
-// registerJSONChange registers the functions that return a modified jsonb value.
-func registerJSONChange(r *registry) {
+// registerJSONModify registers the functions that return a modified jsonb value.
+func registerJSONModify(r *registry) {
 	edit := func(sig string, prepare func(c *call, i int) (jsonEdit, error)) *Func {
 		return r.row(sig, func(c *call, i int) error {
-			if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
+			if err := c.Reserve(ParsedBytes(c.bytes(0, i))); err != nil {
 				return err
 			}
 			v, err := jsonb.Decode(c.bytes(0, i))
 			if err != nil {
-				return badJSON("jsonb")
+				return InvalidJSONError("jsonb")
 			}
 			f, err := prepare(c, i)
 			if err == nil {
@@ -40,9 +40,9 @@ func registerJSONChange(r *registry) {
 		return func(c *call, i int) (jsonEdit, error) {
 			now, err := jsonb.Decode(c.bytes(2, i))
 			if err != nil {
-				return nil, badJSON("jsonb")
+				return nil, InvalidJSONError("jsonb")
 			}
-			p := pathEdit{path: stringArrayArg(c, 1, i), elements: c.list(1, i), now: now, mode: mode, create: true}
+			p := pathEdit{path: stringArrayArg(c, 1, i), elements: c.list(1, i), newValue: now, mode: mode, create: true}
 			switch {
 			case len(c.args) <= 3:
 			case mode == pathInsert:
@@ -65,7 +65,7 @@ func registerJSONChange(r *registry) {
 	for _, name := range []string{"-", "jsonb_delete"} {
 		edit(name+"(jsonb,text) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteKeys(c.str(1, i)), nil })
 		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteKeys(stringArrayArg(c, 1, i)...), nil })
-		edit(name+"(jsonb,int4) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteElement(int(c.i32(1, i))), nil })
+		edit(name+"(jsonb,int4) jsonb", func(c *call, i int) (jsonEdit, error) { return deleteElement(int(c.Int32(1, i))), nil })
 	}
 	for _, name := range []string{"||", "jsonb_concat"} {
 		f := edit(name+"(jsonb,jsonb) jsonb", func(c *call, i int) (jsonEdit, error) {
@@ -75,7 +75,7 @@ func registerJSONChange(r *registry) {
 		// A stream column that is declared as jsonb has type json. Without this overload, json ||
 		// literal would concatenate strings, as in PostgreSQL.
 		if name == "||" {
-			r.also(f, schema.JSON, schema.JSON)
+			r.AddSignature(f, schema.JSON, schema.JSON)
 		}
 	}
 	edit("jsonb_strip_nulls(jsonb) jsonb", func(*call, int) (jsonEdit, error) {
@@ -84,16 +84,16 @@ func registerJSONChange(r *registry) {
 	r.row("json_strip_nulls(json) json", func(c *call, i int) error {
 		v, err := jsonb.Decode(c.bytes(0, i))
 		if err != nil {
-			return badJSON("json")
+			return InvalidJSONError("json")
 		}
 		return c.putBytes(appendPlainJSON(nil, stripNulls(v)))
 	})
 	r.row("jsonb_pretty(jsonb) text", func(c *call, i int) error {
 		v, err := jsonb.Decode(c.bytes(0, i))
 		if err != nil {
-			return badJSON("jsonb")
+			return InvalidJSONError("jsonb")
 		}
-		if err := c.room(len(c.bytes(0, i)) + indentBytes(v, 0)); err != nil {
+		if err := c.GrowOutput(len(c.bytes(0, i)) + indentBytes(v, 0)); err != nil {
 			return err
 		}
 		c.out.Data = appendPrettyJSON(c.out.Data, v, 0)
@@ -124,7 +124,7 @@ const (
 type pathEdit struct {
 	path          []string
 	elements      *column.Vector // path with its NULLs
-	now           any
+	newValue      any
 	mode          pathMode
 	create, after bool
 }
@@ -171,7 +171,7 @@ func (p *pathEdit) member(o jsonb.Object, depth int) (any, error) {
 	i := slices.IndexFunc(o, func(m jsonb.Member) bool { return m.Key == key })
 	switch {
 	case i < 0 && last && p.mode != pathDelete && p.create:
-		return append(o, jsonb.Member{Key: key, Value: p.now}), nil
+		return append(o, jsonb.Member{Key: key, Value: p.newValue}), nil
 	case i < 0:
 		return o, nil
 	case !last:
@@ -184,7 +184,7 @@ func (p *pathEdit) member(o jsonb.Object, depth int) (any, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot replace existing key").
 			WithHint("Try using the function jsonb_set to replace key value.")
 	}
-	o[i].Value = p.now
+	o[i].Value = p.newValue
 	return o, nil
 }
 
@@ -202,9 +202,9 @@ func (p *pathEdit) element(l []any, depth int) (any, error) {
 			return l, nil
 		}
 		if i < 0 {
-			return append([]any{p.now}, l...), nil
+			return append([]any{p.newValue}, l...), nil
 		}
-		return append(l, p.now), nil
+		return append(l, p.newValue), nil
 	}
 	switch {
 	case !last:
@@ -212,11 +212,11 @@ func (p *pathEdit) element(l []any, depth int) (any, error) {
 	case p.mode == pathDelete:
 		l = slices.Delete(l, i, i+1)
 	case p.mode == pathInsert && p.after:
-		l = slices.Insert(l, i+1, p.now)
+		l = slices.Insert(l, i+1, p.newValue)
 	case p.mode == pathInsert:
-		l = slices.Insert(l, i, p.now)
+		l = slices.Insert(l, i, p.newValue)
 	default:
-		l[i] = p.now
+		l[i] = p.newValue
 	}
 	return l, err
 }

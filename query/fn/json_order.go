@@ -8,7 +8,7 @@ import "github.com/alluviumdb/alluvium/internal/jsonb"
 func registerJSONOrder(r *registry) {
 	r.row("jsonb_order_key(jsonb) bytea", func(c *call, i int) error {
 		doc := c.bytes(0, i)
-		if err := c.work(treeBytes(doc)); err != nil {
+		if err := c.Reserve(ParsedBytes(doc)); err != nil {
 			return err
 		}
 		return putBuilt(c, jsonb.AppendOrderKey(make([]byte, 0, len(doc)+8), doc))

@@ -35,7 +35,7 @@ type pathCall struct {
 }
 
 func newPathCall(c *call, i int, silent, zone bool) (*pathCall, error) {
-	if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
+	if err := c.Reserve(ParsedBytes(c.bytes(0, i))); err != nil {
 		return nil, err
 	}
 	p, err := memoize(c, func() (*path.Path, error) { return compileJSONPath(withFloatDivision(c.str(1, i))) }, 1)
@@ -67,11 +67,11 @@ func newPathCall(c *call, i int, silent, zone bool) (*pathCall, error) {
 		// byte in the document, and takes an interface value in a slice that grows by doubling.
 		const itemBytes = 32
 		fanOut = jsonPathFanOut(p.Root(), plainJSONDepth(inputs))
-		if err := c.work(times(fanOut, inputBytes*itemBytes)); err != nil {
+		if err := c.Reserve(MulSize(fanOut, inputBytes*itemBytes)); err != nil {
 			return nil, err
 		}
 	}
-	if pathBytes := len(c.bytes(1, i)); times(fanOut, inputBytes+pathBytes) > minCostlyInputBytes {
+	if pathBytes := len(c.bytes(1, i)); MulSize(fanOut, inputBytes+pathBytes) > minCostlyInputBytes {
 		if err := checkPredicateCost(c.ctx, p.Root(), pathBytes, out.value, variables); err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func newPathCall(c *call, i int, silent, zone bool) (*pathCall, error) {
 func plainJSONValue(b []byte) (any, error) {
 	v, err := jsonb.Decode(b)
 	if err != nil {
-		return nil, badJSON("jsonb")
+		return nil, InvalidJSONError("jsonb")
 	}
 	return plainJSON(v), nil
 }
@@ -206,7 +206,7 @@ func registerJSONPath(r *registry) {
 			ok, err := ask(c.ctx, p.value, p.opts...)
 			switch {
 			case errors.Is(err, exec.NULL):
-				return c.null()
+				return c.PutNull()
 			case err != nil:
 				return pathError(c, err)
 			}
@@ -254,14 +254,14 @@ func registerJSONPath(r *registry) {
 			})
 			r.set("jsonb_path_query"+zone+args+" setof (jsonb_path_query"+zone+" jsonb)", func(ctx *Context, args []column.Value) (*column.Batch, error) {
 				out := column.New(schema.JSONB, 0)
-				if anyNullValue(args) {
+				if AnyNull(args) {
 					return oneColumn(out), nil
 				}
 				c := call{ctx: ctx}
 				for _, a := range args {
 					c.args = append(c.args, column.NewConst(a, 1))
 				}
-				defer c.rest()
+				defer c.Release()
 				list, err := query(&c, 0)
 				for _, v := range list {
 					out.AppendBytes(jsonb.Append(nil, fromPlainJSON(v)))
@@ -276,5 +276,5 @@ func errorOrNull(c *call, err error) error {
 	if err != nil {
 		return err
 	}
-	return c.null()
+	return c.PutNull()
 }

@@ -113,7 +113,7 @@ func (c *predicateCostChecker) walk(node ast.Node, item, current any, emit func(
 		}
 	case *ast.RegexNode:
 		items, bytes := c.measure(n.Operand(), item, current)
-		c.check(times(c.pathBytes, items*patternByteCost+bytes))
+		c.check(MulSize(c.pathBytes, items*patternByteCost+bytes))
 		next(nil)
 	case *ast.BinaryNode:
 		if n.Operator() == ast.BinaryDecimal {
@@ -122,7 +122,7 @@ func (c *predicateCostChecker) walk(node ast.Node, item, current any, emit func(
 		}
 		left, leftBytes := c.measure(n.Left(), item, current)
 		right, rightBytes := c.measure(n.Right(), item, current)
-		c.check(times(left, right*comparisonCost+rightBytes) + times(right, leftBytes))
+		c.check(MulSize(left, right*comparisonCost+rightBytes) + MulSize(right, leftBytes))
 		next(nil)
 	default:
 		next(nil)

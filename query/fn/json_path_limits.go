@@ -53,14 +53,14 @@ func jsonPathFanOut(node ast.Node, depth int) int {
 	for ; node != nil; node = node.Next() {
 		switch n := node.(type) {
 		case *ast.ArrayIndexNode:
-			sequence = times(sequence, len(n.Subscripts()))
+			sequence = MulSize(sequence, len(n.Subscripts()))
 			for _, subscript := range n.Subscripts() {
 				operands = max(operands, jsonPathFanOut(subscript, depth))
 			}
 		case *ast.AnyNode:
 			// A second .** reaches an item once from each of the item's ancestors.
 			if descents++; descents > 1 {
-				sequence = times(sequence, depth+1)
+				sequence = MulSize(sequence, depth+1)
 			}
 		case *ast.BinaryNode:
 			operands = max(operands, jsonPathFanOut(n.Left(), depth), jsonPathFanOut(n.Right(), depth))
@@ -68,7 +68,7 @@ func jsonPathFanOut(node ast.Node, depth int) int {
 			operands = max(operands, jsonPathFanOut(n.Operand(), depth))
 		case *ast.UnaryNode:
 			if inner := jsonPathFanOut(n.Operand(), depth); n.Operator() == ast.UnaryPlus || n.Operator() == ast.UnaryMinus {
-				sequence = times(sequence, inner) // a sign applies to each item of its operand
+				sequence = MulSize(sequence, inner) // a sign applies to each item of its operand
 			} else {
 				operands = max(operands, inner)
 			}

@@ -37,10 +37,10 @@ func RecordSet(name string, args []schema.Type, cols []SetCol) *Func {
 		}}
 }
 
-// Populated returns json_populate_record or one of its variants, specialized for cols. The
+// PopulateRecord returns json_populate_record or one of its variants, specialized for cols. The
 // function's arguments are the document and the fields of the base row, which supply missing
 // members.
-func Populated(name string, doc schema.Type, cols []SetCol) *Func {
+func PopulateRecord(name string, doc schema.Type, cols []SetCol) *Func {
 	f := &Func{Name: name, Args: []schema.Type{doc}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: Stable, NullCall: true}
 	for _, c := range cols {
 		f.Args = append(f.Args, c.Type)

@@ -9,14 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-func badJSON(t string) *sqlerr.Error {
+func InvalidJSONError(t string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s", t)
 }
 
 // parseJSON validates JSON and returns an unchanged copy.
 func parseJSON(s []byte) ([]byte, error) {
 	if !json.Valid(s) {
-		return nil, badJSON("json").WithDetail("The text is not valid JSON: %.60q.", s)
+		return nil, InvalidJSONError("json").WithDetail("The text is not valid JSON: %.60q.", s)
 	}
 	return bytes.Clone(s), nil
 }
@@ -25,7 +25,7 @@ func parseJSON(s []byte) ([]byte, error) {
 func parseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
 	if err != nil {
-		return nil, badJSON("jsonb").WithDetail("The text is not valid JSON: %.60q.", s)
+		return nil, InvalidJSONError("jsonb").WithDetail("The text is not valid JSON: %.60q.", s)
 	}
 	return doc, nil
 }
@@ -37,7 +37,7 @@ func castJSONScalar(c *castArgs) error {
 		isBool := string(b) == "true" || string(b) == "false"
 		isNumber := len(b) > 0 && (b[0] == '-' || b[0] >= '0' && b[0] <= '9')
 		if isBool != (c.to.ID == schema.TypeBool) || !isBool && !isNumber {
-			return sqlerr.New(sqlerr.InvalidParameter, "cannot cast jsonb %s to type %s", jsonKind(b), plain(c.to))
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot cast jsonb %s to type %s", jsonKind(b), Unmodified(c.to))
 		}
 		v, err := ParseText(c.ctx, b, schema.Numeric)
 		if isBool {

@@ -12,7 +12,7 @@ import (
 //go:embed data/keywords.txt
 var keywordList string
 
-type keyword struct {
+type Keyword struct {
 	word  string
 	class byte
 	bare  bool
@@ -20,11 +20,11 @@ type keyword struct {
 
 var keywords = readKeywords()
 
-func readKeywords() []keyword {
-	var out []keyword
+func readKeywords() []Keyword {
+	var out []Keyword
 	for line := range strings.Lines(keywordList) {
 		f := strings.Fields(line)
-		out = append(out, keyword{word: f[0], class: f[1][0], bare: f[2] == "t"})
+		out = append(out, Keyword{word: f[0], class: f[1][0], bare: f[2] == "t"})
 	}
 	return out
 }

@@ -164,7 +164,7 @@ func (l *likePart) find(c *call, b []byte) ([]byte, bool, error) {
 			return nil, false, nil
 		}
 		if l.n > longLikePart {
-			if err := c.spend(l.n); err != nil {
+			if err := c.CountSteps(l.n); err != nil {
 				return nil, false, err
 			}
 		}

@@ -12,7 +12,7 @@ import (
 func registerDivisors(r *registry) {
 	// common returns the absolute coefficients of both arguments at a common scale.
 	common := func(c *call, i int) (x, y *big.Int, scale int, ok bool) {
-		a, b := c.num(0, i), c.num(1, i)
+		a, b := c.Numeric(0, i), c.Numeric(1, i)
 		if a.IsSpecial() || b.IsSpecial() {
 			return nil, nil, 0, false
 		}
@@ -22,21 +22,21 @@ func registerDivisors(r *registry) {
 	r.row("gcd(numeric,numeric) numeric", func(c *call, i int) error {
 		x, y, scale, ok := common(c, i)
 		if !ok {
-			return c.putNum(column.Numeric{}, nil)
+			return c.PutNumeric(column.Numeric{}, nil)
 		}
-		return c.putNum(column.Numeric{Coef: new(big.Int).GCD(nil, nil, x, y), Scale: scale}, nil)
+		return c.PutNumeric(column.Numeric{Coef: new(big.Int).GCD(nil, nil, x, y), Scale: scale}, nil)
 	})
 	r.row("lcm(numeric,numeric) numeric", func(c *call, i int) error {
 		x, y, scale, ok := common(c, i)
 		if !ok {
-			return c.putNum(column.Numeric{}, nil)
+			return c.PutNumeric(column.Numeric{}, nil)
 		}
 		if x.Sign() != 0 && y.Sign() != 0 {
 			x.Mul(x.Div(x, new(big.Int).GCD(nil, nil, x, y)), y)
 		} else {
 			x.SetInt64(0)
 		}
-		return c.putNum(column.Numeric{Coef: x, Scale: scale}, nil)
+		return c.PutNumeric(column.Numeric{Coef: x, Scale: scale}, nil)
 	})
 	r.row("width_bucket(anyelement,anyarray) int4", func(c *call, i int) error {
 		bounds := c.list(1, i)
@@ -47,6 +47,6 @@ func registerDivisors(r *registry) {
 		for n < bounds.N && kernel.CompareRows(bounds, n, c.args[0], i) <= 0 {
 			n++
 		}
-		return c.putI32(int32(n))
+		return c.PutInt32(int32(n))
 	})
 }

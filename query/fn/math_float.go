@@ -55,12 +55,12 @@ func registerMath(r *registry) {
 	}
 	for name, f := range checked {
 		r.row(name+"(float8) float8", func(c *call, i int) error {
-			y, err := f(c.f64(0, i))
-			c.putF64(y)
+			y, err := f(c.Float64(0, i))
+			c.PutFloat64(y)
 			return err
 		})
 	}
-	registerMath2(r)
+	registerMiscMath(r)
 	registerIntegerMath(r)
 }
 
@@ -92,7 +92,7 @@ func mapFloat(f func(float64) float64) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Float64)
 		out.Resize(n)
-		src, s := args[0].Float64s, step(args[0])
+		src, s := args[0].Float64s, Stride(args[0])
 		for i := range out.Float64s {
 			out.Float64s[i] = f(src[i*s])
 		}
@@ -100,20 +100,20 @@ func mapFloat(f func(float64) float64) evalFunc {
 	}
 }
 
-func registerMath2(r *registry) {
+func registerMiscMath(r *registry) {
 	pow := func(c *call, i int) error {
-		y, err := powFloat(c.f64(0, i), c.f64(1, i))
-		c.putF64(y)
+		y, err := powFloat(c.Float64(0, i), c.Float64(1, i))
+		c.PutFloat64(y)
 		return err
 	}
 	for _, name := range []string{"power", "pow", "^"} {
 		r.row(name+"(float8,float8) float8", pow)
 	}
-	r.row("atan2(float8,float8) float8", func(c *call, i int) error { return c.putF64(math.Atan2(c.f64(0, i), c.f64(1, i))) })
-	r.row("pi() float8", func(c *call, i int) error { return c.putF64(math.Pi) })
-	r.row("random() float8 volatile", func(c *call, i int) error { return c.putF64(rand.Float64()) })
+	r.row("atan2(float8,float8) float8", func(c *call, i int) error { return c.PutFloat64(math.Atan2(c.Float64(0, i), c.Float64(1, i))) })
+	r.row("pi() float8", func(c *call, i int) error { return c.PutFloat64(math.Pi) })
+	r.row("random() float8 volatile", func(c *call, i int) error { return c.PutFloat64(rand.Float64()) })
 	r.row("width_bucket(float8,float8,float8,int4) int4", widthBucket)
-	r.row("isnan(float8) bool", func(c *call, i int) error { return c.putBool(math.IsNaN(c.f64(0, i))) })
+	r.row("isnan(float8) bool", func(c *call, i int) error { return c.putBool(math.IsNaN(c.Float64(0, i))) })
 }
 
 func powFloat(x, y float64) (float64, error) {
@@ -129,7 +129,7 @@ func powFloat(x, y float64) (float64, error) {
 }
 
 func widthBucket(c *call, i int) error {
-	x, lo, hi, n := c.f64(0, i), c.f64(1, i), c.f64(2, i), c.i32(3, i)
+	x, lo, hi, n := c.Float64(0, i), c.Float64(1, i), c.Float64(2, i), c.Int32(3, i)
 	switch {
 	case n <= 0:
 		return sqlerr.New("2201G", "count must be greater than zero")
@@ -143,83 +143,83 @@ func widthBucket(c *call, i int) error {
 	pos := (x - lo) / (hi - lo)
 	switch {
 	case pos < 0:
-		return c.putI32(0)
+		return c.PutInt32(0)
 	case pos >= 1:
-		return c.putI32(n + 1)
+		return c.PutInt32(n + 1)
 	}
-	return c.putI32(int32(pos*float64(n)) + 1)
+	return c.PutInt32(int32(pos*float64(n)) + 1)
 }
 
 func registerAbs(r *registry) {
 	r.row("abs(int2) int2", func(c *call, i int) error {
-		if c.i32(0, i) == math.MinInt16 {
-			return errIntRange(schema.Int16)
+		if c.Int32(0, i) == math.MinInt16 {
+			return IntRangeError(schema.Int16)
 		}
-		return c.putI32(max(c.i32(0, i), -c.i32(0, i)))
+		return c.PutInt32(max(c.Int32(0, i), -c.Int32(0, i)))
 	})
 	r.row("abs(int4) int4", func(c *call, i int) error {
-		if c.i32(0, i) == math.MinInt32 {
-			return errIntRange(schema.Int32)
+		if c.Int32(0, i) == math.MinInt32 {
+			return IntRangeError(schema.Int32)
 		}
-		return c.putI32(max(c.i32(0, i), -c.i32(0, i)))
+		return c.PutInt32(max(c.Int32(0, i), -c.Int32(0, i)))
 	})
 	r.row("abs(int8) int8", func(c *call, i int) error {
-		if c.i64(0, i) == math.MinInt64 {
-			return errIntRange(schema.Int64)
+		if c.Int64(0, i) == math.MinInt64 {
+			return IntRangeError(schema.Int64)
 		}
-		return c.putI64(max(c.i64(0, i), -c.i64(0, i)))
+		return c.PutInt64(max(c.Int64(0, i), -c.Int64(0, i)))
 	})
-	r.row("abs(float4) float4", func(c *call, i int) error { return c.putF32(float32(math.Abs(float64(c.f32(0, i))))) })
+	r.row("abs(float4) float4", func(c *call, i int) error { return c.PutFloat32(float32(math.Abs(float64(c.Float32(0, i))))) })
 	r.vec("abs(float8) float8", mapFloat(math.Abs))
 	r.row("abs(numeric) numeric", func(c *call, i int) error {
-		d := c.dec(0, i)
+		d := c.Decimal(0, i)
 		if d.IsWide() {
-			n := c.num(0, i)
-			return c.putNum(column.Numeric{Coef: new(big.Int).Abs(n.Coef), Scale: n.Scale}, nil)
+			n := c.Numeric(0, i)
+			return c.PutNumeric(column.Numeric{Coef: new(big.Int).Abs(n.Coef), Scale: n.Scale}, nil)
 		}
 		if d.Coef.Hi < 0 {
 			d.Coef = d.Coef.Neg()
 		}
-		return c.putDec(d)
+		return c.PutDecimal(d)
 	})
 }
 
 func registerIntegerMath(r *registry) {
 	r.row("gcd(int4,int4) int4", func(c *call, i int) error {
-		g := gcd(absU(int64(c.i32(0, i))), absU(int64(c.i32(1, i))))
+		g := gcd(AbsUint64(int64(c.Int32(0, i))), AbsUint64(int64(c.Int32(1, i))))
 		if g > math.MaxInt32 {
-			return errIntRange(schema.Int32)
+			return IntRangeError(schema.Int32)
 		}
-		return c.putI32(int32(g))
+		return c.PutInt32(int32(g))
 	})
 	r.row("lcm(int4,int4) int4", func(c *call, i int) error {
-		x, y := absU(int64(c.i32(0, i))), absU(int64(c.i32(1, i)))
+		x, y := AbsUint64(int64(c.Int32(0, i))), AbsUint64(int64(c.Int32(1, i)))
 		if x == 0 || y == 0 {
-			return c.putI32(0)
+			return c.PutInt32(0)
 		}
 		m := x / gcd(x, y) * y
 		if m > math.MaxInt32 {
-			return errIntRange(schema.Int32)
+			return IntRangeError(schema.Int32)
 		}
-		return c.putI32(int32(m))
+		return c.PutInt32(int32(m))
 	})
 	r.row("gcd(int8,int8) int8", func(c *call, i int) error {
-		g := gcd(absU(c.i64(0, i)), absU(c.i64(1, i)))
+		g := gcd(AbsUint64(c.Int64(0, i)), AbsUint64(c.Int64(1, i)))
 		if g > math.MaxInt64 {
-			return errIntRange(schema.Int64)
+			return IntRangeError(schema.Int64)
 		}
-		return c.putI64(int64(g))
+		return c.PutInt64(int64(g))
 	})
 	r.row("lcm(int8,int8) int8", func(c *call, i int) error {
-		x, y := absU(c.i64(0, i)), absU(c.i64(1, i))
+		x, y := AbsUint64(c.Int64(0, i)), AbsUint64(c.Int64(1, i))
 		if x == 0 || y == 0 {
-			return c.putI64(0)
+			return c.PutInt64(0)
 		}
 		q := x / gcd(x, y)
 		if q > math.MaxInt64 || y > math.MaxInt64 || mulOverflows(int64(q), int64(y)) {
-			return errIntRange(schema.Int64)
+			return IntRangeError(schema.Int64)
 		}
-		return c.putI64(int64(q * y))
+		return c.PutInt64(int64(q * y))
 	})
 }
 

@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// num returns an integer or numeric argument in arbitrary precision.
-func (c *call) num(k, i int) column.Numeric { return c.args[k].Numeric(i) }
+// Numeric returns an integer or numeric argument in arbitrary precision.
+func (c *call) Numeric(k, i int) column.Numeric { return c.args[k].Numeric(i) }
 
-// putNum appends n. It returns err if that is not nil, and fails if n overflows the numeric format.
-func (c *call) putNum(n column.Numeric, err error) error {
+// PutNumeric appends n. It returns err if that is not nil, and fails if n overflows the numeric format.
+func (c *call) PutNumeric(n column.Numeric, err error) error {
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (c *call) putNum(n column.Numeric, err error) error {
 		return errNumericRange
 	}
 	x := column.NumericValue(schema.Numeric, n)
-	if err := c.room(len(x.B)); err != nil {
+	if err := c.GrowOutput(len(x.B)); err != nil {
 		return err
 	}
 	c.out.Append(x)
@@ -33,14 +33,14 @@ func (c *call) putNum(n column.Numeric, err error) error {
 func registerNumericMath(r *registry) {
 	plain := func(name string, f func(column.Numeric) column.Numeric) {
 		r.row(name+"(numeric) numeric", func(c *call, i int) error {
-			n := c.num(0, i)
+			n := c.Numeric(0, i)
 			if n.IsSpecial() {
 				if name == "sign" {
 					n = column.Special(max(min(n.Sign(), 1), -1))
 				}
-				return c.putNum(n, nil)
+				return c.PutNumeric(n, nil)
 			}
-			return c.putNum(f(n), nil)
+			return c.PutNumeric(f(n), nil)
 		})
 	}
 	plain("round", func(n column.Numeric) column.Numeric { return roundNumeric(n, 0) })
@@ -52,7 +52,7 @@ func registerNumericMath(r *registry) {
 		return column.Numeric{Coef: big.NewInt(int64(n.Coef.Sign()))}
 	})
 	plain("trim_scale", column.Numeric.Trimmed)
-	registerNumericMath2(r)
+	registerNumericScale(r)
 	registerNumericSeries(r)
 }
 
@@ -61,19 +61,19 @@ func registerNumericMath(r *registry) {
 func registerNumericSeries(r *registry) {
 	unary := func(name string, f func(column.Numeric) (column.Numeric, error)) {
 		r.row(name+"(numeric) numeric", func(c *call, i int) error {
-			n := c.num(0, i)
+			n := c.Numeric(0, i)
 			switch {
 			case n.Infinity < 0 && name == "exp":
-				return c.putNum(column.Numeric{Coef: new(big.Int)}, nil)
+				return c.PutNumeric(column.Numeric{Coef: new(big.Int)}, nil)
 			case n.Infinity < 0 && name == "sqrt":
 				return errSqrt
 			case n.Infinity < 0:
 				return checkLog(column.Numeric{Coef: big.NewInt(-1)})
 			case n.IsSpecial():
-				return c.putNum(n, nil)
+				return c.PutNumeric(n, nil)
 			}
 			n, err := f(n)
-			return c.putNum(n, cmp.Or(err, c.ctx.Canceled()))
+			return c.PutNumeric(n, cmp.Or(err, c.ctx.Canceled()))
 		})
 	}
 	unary("sqrt", sqrtNumeric)
@@ -83,36 +83,36 @@ func registerNumericSeries(r *registry) {
 	unary("log10", log10Numeric)
 	binary := func(name string, f func(x, y column.Numeric) (column.Numeric, error)) {
 		r.row(name+"(numeric,numeric) numeric", func(c *call, i int) error {
-			n, err := f(c.num(0, i), c.num(1, i))
-			return c.putNum(n, cmp.Or(err, c.ctx.Canceled()))
+			n, err := f(c.Numeric(0, i), c.Numeric(1, i))
+			return c.PutNumeric(n, cmp.Or(err, c.ctx.Canceled()))
 		})
 	}
 	for _, name := range []string{"power", "pow", "^"} {
 		binary(name, powNumeric)
 	}
 	binary("log", logNumeric)
-	binary("div", divWhole)
+	binary("div", divTruncated)
 }
 
-func registerNumericMath2(r *registry) {
+func registerNumericScale(r *registry) {
 	digits := func(name string, f func(column.Numeric, int) column.Numeric) {
 		r.row(name+"(numeric,int4) numeric", func(c *call, i int) error {
-			n := c.num(0, i)
+			n := c.Numeric(0, i)
 			if n.IsSpecial() {
-				return c.putNum(n, nil)
+				return c.PutNumeric(n, nil)
 			}
-			return c.putNum(f(n, int(c.i32(1, i))), nil)
+			return c.PutNumeric(f(n, int(c.Int32(1, i))), nil)
 		})
 	}
 	digits("round", roundNumeric)
 	digits("trunc", truncNumeric)
 	scale := func(name string, of func(column.Numeric) column.Numeric) {
 		r.row(name+"(numeric) int4", func(c *call, i int) error {
-			n := c.num(0, i)
+			n := c.Numeric(0, i)
 			if n.IsSpecial() {
-				return c.null()
+				return c.PutNull()
 			}
-			return c.putI32(int32(of(n).Scale))
+			return c.PutInt32(int32(of(n).Scale))
 		})
 	}
 	scale("scale", func(n column.Numeric) column.Numeric { return n })
@@ -124,14 +124,14 @@ func registerNumericMath2(r *registry) {
 const maxFactorial = 32177
 
 func factorial(c *call, i int) error {
-	n := c.i64(0, i)
+	n := c.Int64(0, i)
 	switch {
 	case n < 0:
 		return sqlerr.New(sqlerr.NumericOutOfRange, "factorial of a negative number is undefined")
 	case n > maxFactorial:
 		return errNumericRange
 	}
-	return c.putNum(column.Numeric{Coef: new(big.Int).MulRange(1, max(n, 1))}, c.ctx.Canceled())
+	return c.PutNumeric(column.Numeric{Coef: new(big.Int).MulRange(1, max(n, 1))}, c.ctx.Canceled())
 }
 
 // roundNumeric rounds half away from zero; negative digits round before the point.
@@ -170,8 +170,8 @@ func floorNumeric(n column.Numeric, dir int) column.Numeric {
 	return column.Numeric{Coef: q}
 }
 
-// divWhole implements div, the truncated quotient.
-func divWhole(x, y column.Numeric) (column.Numeric, error) {
+// divTruncated implements div, the truncated quotient.
+func divTruncated(x, y column.Numeric) (column.Numeric, error) {
 	if !y.IsSpecial() && y.Coef.Sign() == 0 && !x.IsNaN() {
 		return x, errDivZero
 	}

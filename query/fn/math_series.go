@@ -192,15 +192,15 @@ func powNumeric(x, y column.Numeric) (column.Numeric, error) {
 	case x.Coef.Sign() < 0 && exp.Scale > 0:
 		return x, errPowComplex
 	case exp.Scale == 0 && exp.Coef.IsInt64() && exp.Coef.Int64() == int64(int32(exp.Coef.Int64())):
-		return powWhole(x, int(exp.Coef.Int64()))
+		return PowInt(x, int(exp.Coef.Int64()))
 	case x.Coef.Sign() == 0:
 		return column.Numeric{Coef: new(big.Int), Scale: minDigits}, nil
 	}
 	return powReal(x, y, exp)
 }
 
-// powWhole computes x^n by repeated squaring. It fails if the result overflows.
-func powWhole(x column.Numeric, n int) (column.Numeric, error) {
+// PowInt computes x^n by repeated squaring. It fails if the result overflows.
+func PowInt(x column.Numeric, n int) (column.Numeric, error) {
 	scale := resultScale(minDigits, x)
 	weight := 0.0 // decimal exponent of the result
 	if x.Coef.Sign() != 0 {
@@ -214,7 +214,7 @@ func powWhole(x column.Numeric, n int) (column.Numeric, error) {
 	}
 	prec := precision(scale + max(int(weight), 0) + 20)
 	p, b := newFloat(1, prec), bigFloat(x, prec)
-	for e := absU(int64(n)); e > 0; e >>= 1 {
+	for e := AbsUint64(int64(n)); e > 0; e >>= 1 {
 		if e&1 == 1 {
 			p.Mul(p, b)
 		}

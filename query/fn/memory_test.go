@@ -144,29 +144,29 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 		}
 	}
 	seen := map[*Func]bool{}
-	r := std()
+	r := builtinRegistry()
 	for _, m := range []map[string][]overload{r.base, r.pinot} {
 		for _, list := range m {
 			for _, o := range list {
-				if seen[o.fn] || o.fn.NeedsSession || o.fn.Name == "pg_sleep" {
+				if seen[o.Func] || o.Func.NeedsSession || o.Func.Name == "pg_sleep" {
 					continue
 				}
-				if repeatsAnother(o.fn) {
+				if sharesImplementation(o.Func) {
 					continue
 				}
-				seen[o.fn] = true
+				seen[o.Func] = true
 				// The fast tier checks a fixed sample of the functions.
-				if crc32.ChecksumIEEE([]byte(o.fn.Name))%testutil.Scale[uint32](32, 1) != 0 {
+				if crc32.ChecksumIEEE([]byte(o.Func.Name))%testutil.Scale[uint32](32, 1) != 0 {
 					continue
 				}
-				eachArgs(o.fn.Args, func(args []column.Value) { run(o.fn, args) })
+				eachArgs(o.Func.Args, func(args []column.Value) { run(o.Func, args) })
 			}
 		}
 	}
 }
 
-// repeatsAnother reports whether f is a Pinot variant that shares its code with a tested function.
-func repeatsAnother(f *Func) bool {
+// sharesImplementation reports whether f is a Pinot variant that shares its code with a tested function.
+func sharesImplementation(f *Func) bool {
 	name := f.Name
 	switch {
 	case Exists(name, Postgres):
@@ -180,7 +180,7 @@ func repeatsAnother(f *Func) bool {
 	case strings.HasSuffix(name, "mv") || strings.HasSuffix(name, "mvreverse"):
 		return name != "todatetimemv" && name != "uniquengramsmv"
 	}
-	return slices.Contains(f.Args, schema.Timestamp) || IsPinotField(name) && name != "hour"
+	return slices.Contains(f.Args, schema.Timestamp) || IsExtractField(name) && name != "hour"
 }
 
 func argText(args []column.Value) string {

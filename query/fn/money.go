@@ -21,11 +21,11 @@ func parseMoney(s string) (int64, error) {
 	}
 	text = strings.NewReplacer("$", "", ",", "", " ", "").Replace(text)
 	if strings.ContainsAny(text, "eE") || text == "" {
-		return 0, invalid(moneyType, s)
+		return 0, invalidInputError(moneyType, s)
 	}
 	n, err := column.ParseNumeric(text)
 	if err != nil || n.IsSpecial() {
-		return 0, invalid(moneyType, s)
+		return 0, invalidInputError(moneyType, s)
 	}
 	cents, ok := moneyOf(n)
 	if !ok {
@@ -75,26 +75,26 @@ func castMoneyToNumeric(c *castArgs) error {
 
 // registerMoney registers the operators of money.
 func registerMoney(r *registry) {
-	r.row("+(money,money) money", func(c *call, i int) error { return putMoneySum(c, c.i64(0, i), c.i64(1, i)) })
+	r.row("+(money,money) money", func(c *call, i int) error { return putMoneySum(c, c.Int64(0, i), c.Int64(1, i)) })
 	r.row("-(money,money) money", func(c *call, i int) error {
-		if c.i64(1, i) == math.MinInt64 {
+		if c.Int64(1, i) == math.MinInt64 {
 			return errMoneyRange
 		}
-		return putMoneySum(c, c.i64(0, i), -c.i64(1, i))
+		return putMoneySum(c, c.Int64(0, i), -c.Int64(1, i))
 	})
 	round := func(c *call, f float64) error {
 		if f = math.RoundToEven(f); f != f || f < math.MinInt64 || f >= math.MaxInt64 {
 			return errMoneyRange
 		}
-		return c.putI64(int64(f))
+		return c.PutInt64(int64(f))
 	}
-	r.row("*(money,float8) money", func(c *call, i int) error { return round(c, float64(c.i64(0, i))*c.f64(1, i)) })
-	r.row("*(float8,money) money", func(c *call, i int) error { return round(c, float64(c.i64(1, i))*c.f64(0, i)) })
+	r.row("*(money,float8) money", func(c *call, i int) error { return round(c, float64(c.Int64(0, i))*c.Float64(1, i)) })
+	r.row("*(float8,money) money", func(c *call, i int) error { return round(c, float64(c.Int64(1, i))*c.Float64(0, i)) })
 	r.row("/(money,float8) money", func(c *call, i int) error {
-		if c.f64(1, i) == 0 {
+		if c.Float64(1, i) == 0 {
 			return errDivZero
 		}
-		return round(c, float64(c.i64(0, i))/c.f64(1, i))
+		return round(c, float64(c.Int64(0, i))/c.Float64(1, i))
 	})
 	for _, t := range []string{"int2", "int4", "int8"} {
 		r.row("/(money,"+t+") money", func(c *call, i int) error {
@@ -102,14 +102,14 @@ func registerMoney(r *registry) {
 			if by == 0 {
 				return errDivZero
 			}
-			return c.putI64(c.i64(0, i) / by)
+			return c.PutInt64(c.Int64(0, i) / by)
 		})
 	}
 	r.row("/(money,money) float8", func(c *call, i int) error {
-		if c.i64(1, i) == 0 {
+		if c.Int64(1, i) == 0 {
 			return errDivZero
 		}
-		return c.putF64(float64(c.i64(0, i)) / float64(c.i64(1, i)))
+		return c.PutFloat64(float64(c.Int64(0, i)) / float64(c.Int64(1, i)))
 	})
 }
 
@@ -119,5 +119,5 @@ func putMoneySum(c *call, a, b int64) error {
 	if addOverflows(a, b) {
 		return errMoneyRange
 	}
-	return c.putI64(a + b)
+	return c.PutInt64(a + b)
 }

@@ -39,16 +39,16 @@ func Inet(b []byte) netip.Prefix {
 func parseInet(s string, t schema.Type) ([]byte, error) {
 	text, bitsText, hasBits := strings.Cut(strings.TrimSpace(s), "/")
 	if t.ID == schema.TypeCIDR && !strings.Contains(text, ":") {
-		text = wholeIPv4(text, &bitsText, &hasBits)
+		text = expandIPv4(text, &bitsText, &hasBits)
 	}
 	addr, err := netip.ParseAddr(text)
 	if err != nil || addr.Zone() != "" {
-		return nil, invalid(t, s)
+		return nil, invalidInputError(t, s)
 	}
 	bits := addr.BitLen()
 	if hasBits {
 		if bits, err = strconv.Atoi(bitsText); err != nil || bits < 0 || bits > addr.BitLen() {
-			return nil, invalid(t, s)
+			return nil, invalidInputError(t, s)
 		}
 	}
 	p := netip.PrefixFrom(addr, bits)
@@ -58,9 +58,9 @@ func parseInet(s string, t schema.Type) ([]byte, error) {
 	return appendInet(nil, p), nil
 }
 
-// wholeIPv4 expands an abbreviated cidr, for example 10.1 to 10.1.0.0/16. The default prefix length
+// expandIPv4 expands an abbreviated cidr, for example 10.1 to 10.1.0.0/16. The default prefix length
 // covers the given octets, or the classful network if that is longer.
-func wholeIPv4(text string, bits *string, has *bool) string {
+func expandIPv4(text string, bits *string, has *bool) string {
 	parts := strings.Split(text, ".")
 	first, err := strconv.Atoi(parts[0])
 	if err != nil || len(parts) > 4 || len(parts) == 4 {
@@ -102,7 +102,7 @@ func parseMAC(s string, t schema.Type) ([]byte, error) {
 		b = []byte{b[0], b[1], b[2], 0xff, 0xfe, b[3], b[4], b[5]}
 	}
 	if err != nil || len(b) != want {
-		return nil, invalid(t, s)
+		return nil, invalidInputError(t, s)
 	}
 	return b, nil
 }
@@ -149,8 +149,8 @@ func registerNetwork(r *registry) {
 		}
 		return c.putStr(text + "/" + strconv.Itoa(p.Bits()))
 	})
-	r.row("masklen(inet) int4", func(c *call, i int) error { return c.putI32(int32(prefix(c, i).Bits())) })
-	r.row("family(inet) int4", func(c *call, i int) error { return c.putI32(int32(4 + 2*b2i(prefix(c, i).Addr().Is6()))) })
+	r.row("masklen(inet) int4", func(c *call, i int) error { return c.PutInt32(int32(prefix(c, i).Bits())) })
+	r.row("family(inet) int4", func(c *call, i int) error { return c.PutInt32(int32(4 + 2*b2i(prefix(c, i).Addr().Is6()))) })
 	r.row("network(inet) cidr", func(c *call, i int) error { return c.putBytes(appendInet(nil, prefix(c, i).Masked())) })
 	mask := func(c *call, i int, host bool) netip.Prefix {
 		p := prefix(c, i)
@@ -176,7 +176,7 @@ func registerNetwork(r *registry) {
 	})
 	for _, t := range []string{"inet", "cidr"} {
 		r.row("set_masklen("+t+",int4) "+t, func(c *call, i int) error {
-			p, bits := prefix(c, i), int(c.i32(1, i))
+			p, bits := prefix(c, i), int(c.Int32(1, i))
 			if bits == -1 {
 				bits = p.Addr().BitLen()
 			}
@@ -238,9 +238,9 @@ func registerInetArithmetic(r *registry) {
 		a, _ := netip.AddrFromSlice(b)
 		return c.putBytes(appendInet(nil, netip.PrefixFrom(a, p.Bits())))
 	}
-	r.row("+(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), c.i64(1, i)) })
-	r.row("+(int8,inet) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(1, i)), c.i64(0, i)) })
-	r.row("-(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), -c.i64(1, i)) })
+	r.row("+(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), c.Int64(1, i)) })
+	r.row("+(int8,inet) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(1, i)), c.Int64(0, i)) })
+	r.row("-(inet,int8) inet", func(c *call, i int) error { return move(c, Inet(c.bytes(0, i)), -c.Int64(1, i)) })
 	r.row("-(inet,inet) int8", func(c *call, i int) error {
 		a, b := Inet(c.bytes(0, i)).Addr().AsSlice(), Inet(c.bytes(1, i)).Addr().AsSlice()
 		if len(a) != len(b) {
@@ -253,7 +253,7 @@ func registerInetArithmetic(r *registry) {
 			}
 			d = d<<8 + int64(a[k]) - int64(b[k])
 		}
-		return c.putI64(d)
+		return c.PutInt64(d)
 	})
 }
 

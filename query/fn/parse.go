@@ -34,7 +34,7 @@ func ParseText(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	case schema.TypeDate, schema.TypeTime, schema.TypeTimestamp, schema.TypeTimestampTZ:
 		return parseDateTime(ctx, string(s), t)
 	case schema.TypeInterval:
-		iv, err := parseInterval(string(s), ctx.styles().Interval)
+		iv, err := parseInterval(string(s), ctx.TextStyles().Interval)
 		return column.Value{Type: t, Iv: iv}, err
 	case schema.TypeNested:
 		return parseNested(ctx, s, t)
@@ -78,9 +78,9 @@ func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 	return fitText(bytes.Clone(s), t)
 }
 
-// invalid returns the error 22P02 for invalid input of type t.
-func invalid(t schema.Type, s string) error {
-	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s: %q", plain(t), s)
+// invalidInputError returns the error 22P02 for invalid input of type t.
+func invalidInputError(t schema.Type, s string) error {
+	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s: %q", Unmodified(t), s)
 }
 
 // parseNumber parses money and the system types that are stored as integers.
@@ -95,7 +95,7 @@ func parseNumber(s string, t schema.Type) (int64, error) {
 		h, err := strconv.ParseUint(high, 16, 32)
 		l, err2 := strconv.ParseUint(low, 16, 32)
 		if !ok || err != nil || err2 != nil {
-			return 0, invalid(t, s)
+			return 0, invalidInputError(t, s)
 		}
 		return int64(h<<32 | l), nil
 	}
@@ -105,7 +105,7 @@ func parseNumber(s string, t schema.Type) (int64, error) {
 		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "value %q is out of range for type %s", s, t)
 	}
 	if err != nil {
-		return 0, invalid(t, s)
+		return 0, invalidInputError(t, s)
 	}
 	return int64(x), nil
 }
@@ -121,7 +121,7 @@ func parseBool(s []byte) (column.Value, error) {
 	case isPrefix("false", 1), isPrefix("no", 1), isPrefix("off", 2), low == "0":
 		return column.BoolValue(false), nil
 	}
-	return column.Value{}, invalid(schema.Bool, string(s))
+	return column.Value{}, invalidInputError(schema.Bool, string(s))
 }
 
 func intBits(t schema.Type) int {
@@ -138,16 +138,16 @@ func parseInt(s []byte, t schema.Type) (int64, error) {
 	text := string(bytes.TrimSpace(s))
 	digits := strings.TrimPrefix(text, "+")
 	if digits != text && strings.HasPrefix(digits, "-") {
-		return 0, invalid(t, string(s))
+		return 0, invalidInputError(t, string(s))
 	}
 	x, err := strconv.ParseInt(digits, 10, intBits(t))
 	switch {
 	case err == nil:
 		return x, nil
 	case errors.Is(err, strconv.ErrRange):
-		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "value %q is out of range for type %s", string(s), plain(t))
+		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "value %q is out of range for type %s", string(s), Unmodified(t))
 	}
-	return 0, invalid(t, string(s))
+	return 0, invalidInputError(t, string(s))
 }
 
 func parseFloat(s string, t schema.Type) (float64, error) {
@@ -166,14 +166,14 @@ func parseFloat(s string, t schema.Type) (float64, error) {
 		bits = 32
 	}
 	if text == "" || strings.ContainsAny(text, "_xXpP") {
-		return 0, invalid(t, s)
+		return 0, invalidInputError(t, s)
 	}
 	f, err := strconv.ParseFloat(text, bits)
 	switch {
 	case errors.Is(err, strconv.ErrRange), err == nil && f == 0 && hasNonZeroDigit(text):
-		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "%q is out of range for type %s", text, plain(t))
+		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "%q is out of range for type %s", text, Unmodified(t))
 	case err != nil:
-		return 0, invalid(t, s)
+		return 0, invalidInputError(t, s)
 	}
 	return f, nil
 }
@@ -194,7 +194,7 @@ func parseNumeric(s string, t schema.Type) (column.Value, error) {
 	case errors.Is(err, column.ErrNumericOverflow):
 		return column.Value{}, errNumericRange
 	case err != nil:
-		return column.Value{}, invalid(t, s)
+		return column.Value{}, invalidInputError(t, s)
 	}
 	return fitNumeric(n, t)
 }
@@ -225,11 +225,11 @@ func parseEscapedBytea(s []byte) ([]byte, error) {
 			continue
 		}
 		if i+3 >= len(s) {
-			return nil, invalid(schema.Bytea, string(s))
+			return nil, invalidInputError(schema.Bytea, string(s))
 		}
 		x, err := strconv.ParseUint(string(s[i+1:i+4]), 8, 8)
 		if err != nil {
-			return nil, invalid(schema.Bytea, string(s))
+			return nil, invalidInputError(schema.Bytea, string(s))
 		}
 		out = append(out, byte(x))
 		i += 3
@@ -249,17 +249,17 @@ func parseUUID(s string) ([]byte, error) {
 			continue
 		}
 		if i+2 > len(text) {
-			return nil, invalid(schema.UUID, s)
+			return nil, invalidInputError(schema.UUID, s)
 		}
 		b, err := strconv.ParseUint(text[i:i+2], 16, 8)
 		if err != nil || len(out) == 16 {
-			return nil, invalid(schema.UUID, s)
+			return nil, invalidInputError(schema.UUID, s)
 		}
 		out = append(out, byte(b))
 		i += 2
 	}
 	if len(out) != 16 {
-		return nil, invalid(schema.UUID, s)
+		return nil, invalidInputError(schema.UUID, s)
 	}
 	return out, nil
 }
@@ -286,7 +286,7 @@ func parseNegativeOID(text, s string) (uint32, error) {
 	case errors.Is(err, strconv.ErrRange), err == nil && (n < math.MinInt32 || n > math.MaxUint32):
 		return 0, sqlerr.New(sqlerr.NumericOutOfRange, "value %q is out of range for type oid", s)
 	case err != nil:
-		return 0, invalid(schema.OID, s)
+		return 0, invalidInputError(schema.OID, s)
 	}
 	return uint32(n), nil
 }

@@ -20,9 +20,9 @@ type unit struct {
 var intervalUnits = map[string]unit{
 	"microsecond": {micros: 1}, "us": {micros: 1}, "usec": {micros: 1},
 	"millisecond": {micros: 1000}, "ms": {micros: 1000}, "msec": {micros: 1000},
-	"second": {micros: usSecond}, "sec": {micros: usSecond}, "s": {micros: usSecond},
-	"minute": {micros: usMinute}, "min": {micros: usMinute}, "m": {micros: usMinute},
-	"hour": {micros: usHour}, "hr": {micros: usHour}, "h": {micros: usHour},
+	"second": {micros: MicrosPerSecond}, "sec": {micros: MicrosPerSecond}, "s": {micros: MicrosPerSecond},
+	"minute": {micros: MicrosPerMinute}, "min": {micros: MicrosPerMinute}, "m": {micros: MicrosPerMinute},
+	"hour": {micros: MicrosPerHour}, "hr": {micros: MicrosPerHour}, "h": {micros: MicrosPerHour},
 	"day": {days: 1}, "d": {days: 1}, "week": {days: 7}, "w": {days: 7},
 	"month": {months: 1}, "mon": {months: 1}, "quarter": {months: 3},
 	"year": {months: 12}, "yr": {months: 12}, "y": {months: 12},
@@ -140,19 +140,19 @@ func (p *intervalParser) add(number string, u unit) error {
 		p.accumulate(&p.micros, whole, u.micros)
 		p.addMicros(frac * float64(u.micros))
 	}
-	if u.micros == usSecond && frac != 0 {
+	if u.micros == MicrosPerSecond && frac != 0 {
 		return p.claim(secondUnits...)
 	}
 	return p.claim(u)
 }
 
 // secondUnits are the units that seconds with a fraction cover.
-var secondUnits = []unit{{micros: usSecond}, {micros: 1000}, {micros: 1}}
+var secondUnits = []unit{{micros: MicrosPerSecond}, {micros: 1000}, {micros: 1}}
 
 func (p *intervalParser) addDays(days float64) {
 	whole, frac := math.Modf(days)
 	p.accumulate(&p.days, int64(whole), 1)
-	p.addMicros(frac * float64(usDay))
+	p.addMicros(frac * float64(MicrosPerDay))
 }
 
 // addMicros rounds a half toward zero, as PostgreSQL does.
@@ -191,7 +191,7 @@ func (p *intervalParser) words(s string) error {
 	if n := len(fields); n > 0 && fields[n-1] == "ago" {
 		ago, fields = true, fields[:n-1]
 	}
-	if p.standard && len(fields) > 0 && fields[0][0] == '-' && !slices.ContainsFunc(fields[1:], isSigned) {
+	if p.standard && len(fields) > 0 && fields[0][0] == '-' && !slices.ContainsFunc(fields[1:], HasSign) {
 		for i, w := range fields[1:] {
 			if isDigit(w[0]) {
 				fields[i+1] = "-" + w
@@ -218,7 +218,7 @@ func (p *intervalParser) words(s string) error {
 	return nil
 }
 
-func isSigned(w string) bool { return w[0] == '-' || w[0] == '+' }
+func HasSign(w string) bool { return w[0] == '-' || w[0] == '+' }
 
 // field reads one word, or a number and the unit that follows it.
 func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
@@ -298,9 +298,9 @@ func (p *intervalParser) clock(w string) error {
 	if !ok {
 		return p.bad()
 	}
-	scale := usHour
+	scale := MicrosPerHour
 	if len(parts) == 2 && hasFrac {
-		scale = usMinute
+		scale = MicrosPerMinute
 	}
 	parts[len(parts)-1] = secs
 	sign := int64(1)
@@ -308,16 +308,16 @@ func (p *intervalParser) clock(w string) error {
 		sign = -1
 	}
 	for i, s := range parts {
-		if !digits(s) {
+		if !AllDigits(s) {
 			return p.bad()
 		}
 		n, err := strconv.ParseInt(s, 10, 64)
-		p.overflow = p.overflow || err != nil || scale == usMinute && n > 59 || i > 0 && n > 60
+		p.overflow = p.overflow || err != nil || scale == MicrosPerMinute && n > 59 || i > 0 && n > 60
 		p.accumulate(&p.micros, sign*n, scale)
 		scale /= 60
 	}
 	p.accumulate(&p.micros, sign*us, 1)
-	return p.claim(append([]unit{{micros: usHour}, {micros: usMinute}}, secondUnits...)...)
+	return p.claim(append([]unit{{micros: MicrosPerHour}, {micros: MicrosPerMinute}}, secondUnits...)...)
 }
 
 // iso reads what follows the P of ISO 8601: 1Y2M3W4DT5H6M7.8S.

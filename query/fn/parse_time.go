@@ -68,7 +68,7 @@ type timeParser struct {
 }
 
 func (p *timeParser) bad() error {
-	return sqlerr.New(sqlerr.InvalidDatetime, "invalid input syntax for type %s: %q", plain(p.typ), p.text)
+	return sqlerr.New(sqlerr.InvalidDatetime, "invalid input syntax for type %s: %q", Unmodified(p.typ), p.text)
 }
 
 func (p *timeParser) outOfRange() error {
@@ -84,11 +84,11 @@ func (p *timeParser) misordered() error {
 // iso reads YYYY-MM-DD[( |T)hh:mm:ss[.f]][Z|±hh[:mm]], the form of nearly all
 // input, which means the same in every DateStyle; false for anything else.
 func (p *timeParser) iso(s string) bool {
-	if len(s) < 10 || s[4] != '-' || s[7] != '-' || !digits(s[:4]) || !digits(s[5:7]) || !digits(s[8:10]) {
+	if len(s) < 10 || s[4] != '-' || s[7] != '-' || !AllDigits(s[:4]) || !AllDigits(s[5:7]) || !AllDigits(s[8:10]) {
 		return false
 	}
 	q := *p
-	q.year, q.month, q.day, q.have = int64(num(s[:4])), num(s[5:7]), num(s[8:10]), haveDate
+	q.year, q.month, q.day, q.have = int64(atoi(s[:4])), atoi(s[5:7]), atoi(s[8:10]), haveDate
 	if len(s) > 10 && (len(s) < 19 || s[10] != ' ' && s[10] != 'T' || !q.isoClock(s[11:])) {
 		return false
 	}
@@ -97,10 +97,10 @@ func (p *timeParser) iso(s string) bool {
 }
 
 func (p *timeParser) isoClock(s string) bool {
-	if s[2] != ':' || s[5] != ':' || !digits(s[:2]) || !digits(s[3:5]) || !digits(s[6:8]) {
+	if s[2] != ':' || s[5] != ':' || !AllDigits(s[:2]) || !AllDigits(s[3:5]) || !AllDigits(s[6:8]) {
 		return false
 	}
-	p.hour, p.min, p.sec = num(s[:2]), num(s[3:5]), num(s[6:8])
+	p.hour, p.min, p.sec = atoi(s[:2]), atoi(s[3:5]), atoi(s[6:8])
 	p.have |= haveTime
 	s = s[8:]
 	if s != "" && s[0] == '.' {
@@ -175,7 +175,7 @@ func (p *timeParser) checkDate() error {
 		}
 	}
 	if p.have&haveYearDay != 0 {
-		_, p.month, p.day = civil(dayNumber(p.year, 1, 1) + int64(p.yearDay) - 1)
+		_, p.month, p.day = CivilDate(dayNumber(p.year, 1, 1) + int64(p.yearDay) - 1)
 	}
 	if p.have&haveMonth != 0 && (p.month < 1 || p.month > 12) || p.have&haveDay != 0 && (p.day < 1 || p.day > 31) {
 		return p.misordered()
@@ -197,40 +197,40 @@ func (p *timeParser) timeOfDay() (int64, error) {
 	case p.am && h == 12:
 		h = 0
 	}
-	if p.min > 59 || p.sec > 60 || p.us > usSecond || h > 24 || h == 24 && (p.min > 0 || p.sec > 0 || p.us > 0) {
+	if p.min > 59 || p.sec > 60 || p.us > MicrosPerSecond || h > 24 || h == 24 && (p.min > 0 || p.sec > 0 || p.us > 0) {
 		return 0, p.outOfRange()
 	}
-	return int64(h)*usHour + int64(p.min)*usMinute + int64(p.sec)*usSecond + p.us, nil
+	return int64(h)*MicrosPerHour + int64(p.min)*MicrosPerMinute + int64(p.sec)*MicrosPerSecond + p.us, nil
 }
 
 // instant joins day and time of day; for timestamptz it applies the zone.
 func (p *timeParser) instant(day, us int64) (int64, error) {
-	if day > maxTSus/usDay && day <= lastPostgresDay {
+	if day > MaxTimestamp/MicrosPerDay && day <= lastPostgresDay {
 		return 0, lateTimestampError()
 	}
-	if day > maxTSus/usDay {
+	if day > MaxTimestamp/MicrosPerDay {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range: %q", p.text)
 	}
-	local := day*usDay + us
+	local := day*MicrosPerDay + us
 	switch {
 	case p.typ.ID == schema.TypeTimestamp:
-		return checkTS(local)
+		return CheckTimestamp(local)
 	case p.zone != nil:
-		return checkTS(fromLocal(p.zone, local))
+		return CheckTimestamp(fromLocal(p.zone, local))
 	case p.have&haveZone != 0:
-		return checkTS(local - p.offset*usSecond)
+		return CheckTimestamp(local - p.offset*MicrosPerSecond)
 	}
 	loc, err := sessionZone(p.ctx)
 	if err != nil {
 		return 0, err
 	}
-	return checkTS(fromLocal(loc, local))
+	return CheckTimestamp(fromLocal(loc, local))
 }
 
-// checkTS returns ts, or an error if it is finite and out of range.
-func checkTS(ts int64) (int64, error) {
-	if finite(ts) && (ts < minTS || ts > maxTSus) {
-		return 0, errTSRange
+// CheckTimestamp returns ts, or an error if it is finite and out of range.
+func CheckTimestamp(ts int64) (int64, error) {
+	if finite(ts) && (ts < MinTimestamp || ts > MaxTimestamp) {
+		return 0, ErrTimestampRange
 	}
 	return ts, nil
 }
@@ -241,9 +241,9 @@ func (p *timeParser) specialValue() (int64, error) {
 	}
 	switch p.special {
 	case "infinity":
-		return p.infinite(int64(dateInfinity), tsInfinity), nil
+		return p.infinite(int64(dateInfinity), TimestampInfinity), nil
 	case "-infinity":
-		return p.infinite(int64(dateNegInf), tsNegInfinity), nil
+		return p.infinite(int64(DateNegInfinity), TimestampNegInfinity), nil
 	case "epoch":
 		return 0, nil
 	}
@@ -261,7 +261,7 @@ func (p *timeParser) specialValue() (int64, error) {
 	case schema.TypeDate:
 		return day, nil
 	}
-	return day*usDay + us, nil
+	return day*MicrosPerDay + us, nil
 }
 
 func (p *timeParser) infinite(date, ts int64) int64 {
@@ -281,7 +281,7 @@ func (p *timeParser) relativeDay(days int64) error {
 		return err
 	}
 	day, _ := dayOf(toLocal(loc, p.ctx.NowMicros))
-	p.year, p.month, p.day = civil(day + days)
+	p.year, p.month, p.day = CivilDate(day + days)
 	p.julian = true // the year needs no century or era adjustment
 	return nil
 }

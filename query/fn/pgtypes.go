@@ -65,8 +65,8 @@ var PGTypes = sync.OnceValue(func() []PGType {
 	return out
 })
 
-// pgTypeNames returns the rows of pg_type by name, including unimplemented types.
-var pgTypeNames = sync.OnceValue(func() map[string]*PGType {
+// PGTypesByName returns the rows of pg_type by name, including unimplemented types.
+var PGTypesByName = sync.OnceValue(func() map[string]*PGType {
 	m := map[string]*PGType{}
 	for i := range PGTypes() {
 		m[PGTypes()[i].Name] = &PGTypes()[i]
@@ -93,7 +93,7 @@ func NamedType(name string) (oid uint32, ok bool) {
 	if !ok || len(parts) > 2 || len(parts) == 2 && parts[0] != "pg_catalog" {
 		return 0, false
 	}
-	t := pgTypeNames()[parts[len(parts)-1]]
+	t := PGTypesByName()[parts[len(parts)-1]]
 	switch {
 	case t == nil:
 		return 0, false

@@ -15,11 +15,11 @@ func PinotName(name string) string { return strings.ReplaceAll(strings.ToLower(n
 // registerPinot registers the functions that Pinot adds or defines differently. It reuses
 // PostgreSQL overloads, so it must run after all other families.
 func registerPinot(r *registry) {
-	r.spelled = map[string]string{}
+	r.BaseNames = map[string]string{}
 	for name := range r.base {
 		short := PinotName(name)
-		if other, taken := r.spelled[short]; short != name && (!taken || name < other) {
-			r.spelled[short] = name
+		if other, taken := r.BaseNames[short]; short != name && (!taken || name < other) {
+			r.BaseNames[short] = name
 		}
 	}
 	for _, family := range []func(*registry){
@@ -41,7 +41,7 @@ func (r *registry) pinotVec(sig string, eval evalFunc, others ...string) *Func {
 	def := parseSig(sig)
 	def.Eval = eval
 	for _, name := range append(others, def.Name) {
-		r.inPinot(name, def)
+		r.AddPinot(name, def)
 	}
 	return def
 }
@@ -53,8 +53,8 @@ func (r *registry) pinotRow(sig string, f rowFunc, others ...string) *Func {
 	return def
 }
 
-// optional returns the signatures of a function whose last arguments may be left out.
-func optional(name, required, ret string, more ...string) []string {
+// optionalSignatures returns the signatures of a function whose last arguments may be left out.
+func optionalSignatures(name, required, ret string, more ...string) []string {
 	var out []string
 	for n := range len(more) + 1 {
 		out = append(out, name+"("+strings.Join(append([]string{required}, more[:n]...), ",")+") "+ret)
@@ -69,7 +69,7 @@ func registerPinotBool(r *registry) {
 		list := r.base[op]
 		for _, o := range list {
 			if len(o.args) == 2 && o.args[0] == schema.Bool && o.args[1] == schema.Bool {
-				list = append(slices.Clone(list), overload{args: []schema.Type{schema.Bool, schema.Int32}, fn: o.fn}, overload{args: []schema.Type{schema.Int32, schema.Bool}, fn: o.fn})
+				list = append(slices.Clone(list), overload{args: []schema.Type{schema.Bool, schema.Int32}, Func: o.Func}, overload{args: []schema.Type{schema.Int32, schema.Bool}, Func: o.Func})
 				break
 			}
 		}
@@ -85,8 +85,8 @@ func registerPinotBool(r *registry) {
 // to BYTES.
 func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool) {
 	best := math.MaxInt
-	for _, o := range lookup(std(), canonicalName(name), Pinot) {
-		want, fits := stretch(o, len(args))
+	for _, o := range lookup(builtinRegistry(), canonicalName(name), Pinot) {
+		want, fits := expandParams(o, len(args))
 		cost := 0
 		for i := 0; fits && i < len(want); i++ {
 			var c int
@@ -99,7 +99,7 @@ func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool
 	}
 	params = slices.Clone(params)
 	for i, p := range params {
-		hex := p == schema.Bytea && args[i] == schema.Unknown && std().pinot[PinotName(name)] != nil
+		hex := p == schema.Bytea && args[i] == schema.Unknown && builtinRegistry().pinot[PinotName(name)] != nil
 		if isPseudo(p) || CanCast(args[i], p, false) && !hex {
 			params[i] = args[i]
 		}
@@ -111,7 +111,7 @@ func PinotParams(name string, args []schema.Type) (params []schema.Type, ok bool
 func conversionCost(from, to schema.Type) (cost int, ok bool) {
 	number := func(t schema.Type) bool { return t.IsNumeric() || t == schema.Bool || isTimestamp(t) }
 	switch {
-	case isPseudo(to), plain(from) == to, from == schema.Unknown && to == schema.Text:
+	case isPseudo(to), Unmodified(from) == to, from == schema.Unknown && to == schema.Text:
 		return 0, true
 	case CanCast(from, to, false):
 		return 1, true
@@ -133,13 +133,13 @@ func conversionCost(from, to schema.Type) (cost int, ok bool) {
 
 func isTimestamp(t schema.Type) bool { return t == schema.Timestamp || t == schema.TimestampTZ }
 
-// fixed is the set of Go types that a vector stores in a plain slice.
-type fixed interface {
+// FixedWidth is the set of Go types that a vector stores in a plain slice.
+type FixedWidth interface {
 	bool | int32 | int64 | float32 | float64
 }
 
-// slice returns the value slice of v. T must match the vector's kind.
-func slice[T fixed](v *column.Vector) []T {
+// Values returns the value slice of v. T must match the vector's kind.
+func Values[T FixedWidth](v *column.Vector) []T {
 	var s any
 	switch v.Kind() {
 	case schema.KindBool:
@@ -156,18 +156,18 @@ func slice[T fixed](v *column.Vector) []T {
 	return *s.(*[]T)
 }
 
-// sized resets out to n values of type t and returns its value slice.
-func sized[T fixed](out *column.Vector, t schema.Type, n int) []T {
+// ResetValues resets out to n values of type t and returns its value slice.
+func ResetValues[T FixedWidth](out *column.Vector, t schema.Type, n int) []T {
 	out.Reset(t)
 	out.Resize(n)
-	return slice[T](out)
+	return Values[T](out)
 }
 
-// unary registers a vectorized one-argument function that cannot fail.
-func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
+// registerUnaryVec registers a vectorized one-argument function that cannot fail.
+func registerUnaryVec[A, R FixedWidth](r *registry, sig string, f func(A) R, others ...string) {
 	def := r.pinotVec(sig, nil, others...)
 	def.Eval = func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-		a, sa, dst := slice[A](args[0]), step(args[0]), sized[R](out, def.Ret, n)
+		a, sa, dst := Values[A](args[0]), Stride(args[0]), ResetValues[R](out, def.Ret, n)
 		for i := range dst {
 			dst[i] = f(a[i*sa])
 		}
@@ -175,15 +175,15 @@ func unary[A, R fixed](r *registry, sig string, f func(A) R, others ...string) {
 	}
 }
 
-// dyadic registers a vectorized two-argument function that cannot fail.
-func dyadic[A, B, R fixed](r *registry, sig string, f func(A, B) R, others ...string) {
+// registerBinaryVec registers a vectorized two-argument function that cannot fail.
+func registerBinaryVec[A, B, R FixedWidth](r *registry, sig string, f func(A, B) R, others ...string) {
 	def := r.pinotVec(sig, nil, others...)
-	def.Eval = dyadicEval(def.Ret, f)
+	def.Eval = binaryEval(def.Ret, f)
 }
 
-func dyadicEval[A, B, R fixed](ret schema.Type, f func(A, B) R) evalFunc {
+func binaryEval[A, B, R FixedWidth](ret schema.Type, f func(A, B) R) evalFunc {
 	return func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-		a, b, sa, sb, dst := slice[A](args[0]), slice[B](args[1]), step(args[0]), step(args[1]), sized[R](out, ret, n)
+		a, b, sa, sb, dst := Values[A](args[0]), Values[B](args[1]), Stride(args[0]), Stride(args[1]), ResetValues[R](out, ret, n)
 		for i := range dst {
 			dst[i] = f(a[i*sa], b[i*sb])
 		}

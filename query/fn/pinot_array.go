@@ -21,7 +21,7 @@ func registerPinotArrays(r *registry) {
 			"arraydistinct(T[]) T[]": distinctElements, "arrayunion(T[],T[]) T[]": distinctElements,
 			"arrayreverse(T[]) T[]": reverseElements, "arraysort(T[]) T[]": sortElements, "arrayremove(T[],T) T[]": removeElement,
 			"arrayslice(T[],int4,int4) T[]": sliceElements, "arrayelementat(T[],int4) T": elementAt, "arrayindexesof(T[],T) int4[]": indexesOf,
-			"arrayindexof(T[],T) int4":  func(c *call, i int) error { return c.putI32(int32(elementIndex(c, i, 0))) },
+			"arrayindexof(T[],T) int4":  func(c *call, i int) error { return c.PutInt32(int32(elementIndex(c, i, 0))) },
 			"arraycontains(T[],T) bool": func(c *call, i int) error { return c.putBool(elementIndex(c, i, 0) >= 0) },
 		} {
 			r.pinotRow(signature.Replace(sig), f)
@@ -31,38 +31,38 @@ func registerPinotArrays(r *registry) {
 		}
 	}
 	r.pinotRow("intersectindices(int4[],int4[]) int4[]", intersectIndices)
-	for _, sig := range optional("arraytostring", "text[],text", "text", "text") {
+	for _, sig := range optionalSignatures("arraytostring", "text[],text", "text", "text") {
 		r.pinotRow(sig, joinElements)
 	}
-	r.pinotRow("valuein(anyarray,anyelement...) anyarray", valueIn).RetType = sameAsFirst
+	r.pinotRow("valuein(anyarray,anyelement...) anyarray", valueIn).RetType = FirstArgType
 	r.pinotRow("mapvalue(anyarray,anyelement,any) anyelement", mapValue).RetType = func(args []schema.Type) schema.Type { return args[2].Elem() }
 	r.pinotRow("arraymin(anyarray) anyelement", extremeElement(-1)).RetType = elementOfFirst
 	r.pinotRow("arraymax(anyarray) anyelement", extremeElement(1)).RetType = elementOfFirst
-	r.pinotRow("arraysum(float8[]) float8", func(c *call, i int) error { return c.putF64(sumOf(elementsOf[float64](c, 0, i))) })
-	r.pinotRow("arraysumint(int4[]) int4", func(c *call, i int) error { return c.putI32(sumOf(elementsOf[int32](c, 0, i))) })
-	r.pinotRow("arraysumlong(int8[]) int8", func(c *call, i int) error { return c.putI64(sumOf(elementsOf[int64](c, 0, i))) })
+	r.pinotRow("arraysum(float8[]) float8", func(c *call, i int) error { return c.PutFloat64(sumOf(elementsOf[float64](c, 0, i))) })
+	r.pinotRow("arraysumint(int4[]) int4", func(c *call, i int) error { return c.PutInt32(sumOf(elementsOf[int32](c, 0, i))) })
+	r.pinotRow("arraysumlong(int8[]) int8", func(c *call, i int) error { return c.PutInt64(sumOf(elementsOf[int64](c, 0, i))) })
 	r.pinotRow("arrayaverage(float8[]) float8", func(c *call, i int) error {
 		list := elementsOf[float64](c, 0, i)
-		return c.putF64(sumOf(list) / float64(len(list)))
+		return c.PutFloat64(sumOf(list) / float64(len(list)))
 	})
 }
 
 func elementOfFirst(args []schema.Type) schema.Type { return args[0].Elem() }
 
-// span returns the elements of an array argument as rows [from, to) of v, without allocating. A
+// ElementRange returns the elements of an array argument as rows [from, to) of v, without allocating. A
 // scalar argument counts as one element.
-func (c *call) span(k, i int) (v *column.Vector, from, to int) {
+func (c *call) ElementRange(k, i int) (v *column.Vector, from, to int) {
 	v = c.args[k]
-	if i = at(v, i); v.Kind() != schema.KindList {
+	if i = RowIndex(v, i); v.Kind() != schema.KindList {
 		return v, i, i + 1
 	}
 	return v.Elems, int(v.Offsets[i]), int(v.Offsets[i+1])
 }
 
 // elementsOf returns the non-NULL elements of an array argument. The result may alias the argument.
-func elementsOf[T fixed](c *call, k, i int) []T {
-	v, from, to := c.span(k, i)
-	all := slice[T](v)[from:to]
+func elementsOf[T FixedWidth](c *call, k, i int) []T {
+	v, from, to := c.ElementRange(k, i)
+	all := Values[T](v)[from:to]
 	if len(v.Nulls) == 0 || kernel.CountRange(v.Nulls, from, to) == 0 {
 		return all
 	}
@@ -91,7 +91,7 @@ func appendElements(c *call, v *column.Vector, from, to int) {
 func joinLists(first, second int) rowFunc {
 	return func(c *call, i int) error {
 		for _, k := range [...]int{first, second} {
-			v, from, to := c.span(k, i)
+			v, from, to := c.ElementRange(k, i)
 			appendElements(c, v, from, to)
 		}
 		return c.endList()
@@ -104,14 +104,14 @@ type valueSet struct {
 	key []byte
 }
 
-func (s *valueSet) holds(v *column.Vector, j int) bool {
+func (s *valueSet) contains(v *column.Vector, j int) bool {
 	s.key = column.AppendValueOf(s.key[:0], v.Value(j))
 	return s.has[string(s.key)]
 }
 
 // add inserts a value and reports whether it was new.
 func (s *valueSet) add(v *column.Vector, j int) bool {
-	if s.holds(v, j) {
+	if s.contains(v, j) {
 		return false
 	}
 	if s.has == nil {
@@ -126,7 +126,7 @@ func distinctElements(c *call, i int) error {
 	seen, _ := memoize(c, func() (*valueSet, error) { return &valueSet{}, nil })
 	clear(seen.has)
 	for k := range c.args {
-		for v, j, to := c.span(k, i); j < to; j++ {
+		for v, j, to := c.ElementRange(k, i); j < to; j++ {
 			if seen.add(v, j) {
 				c.out.Elems.AppendFrom(v, j)
 			}
@@ -136,15 +136,15 @@ func distinctElements(c *call, i int) error {
 }
 
 func reverseElements(c *call, i int) error {
-	for v, from, j := c.span(0, i); j > from; j-- {
+	for v, from, j := c.ElementRange(0, i); j > from; j-- {
 		c.out.Elems.AppendFrom(v, j-1)
 	}
 	return c.endList()
 }
 
 func sortElements(c *call, i int) error {
-	v, from, to := c.span(0, i)
-	order := c.ints(to - from)
+	v, from, to := c.ElementRange(0, i)
+	order := c.ScratchInts(to - from)
 	for j := range order {
 		order[j] = from + j
 	}
@@ -157,9 +157,9 @@ func sortElements(c *call, i int) error {
 
 // elementIndex returns the first index at or after start of argument 1 in argument 0, or -1.
 func elementIndex(c *call, i, start int) int {
-	v, from, to := c.span(0, i)
+	v, from, to := c.ElementRange(0, i)
 	for j := from + start; j < to; j++ {
-		if !v.IsNull(j) && sameElement(v, j, c.args[1], at(c.args[1], i)) {
+		if !v.IsNull(j) && sameElement(v, j, c.args[1], RowIndex(c.args[1], i)) {
 			return j - from
 		}
 	}
@@ -175,7 +175,7 @@ func indexesOf(c *call, i int) error {
 
 // removeElement removes the first occurrence of a value.
 func removeElement(c *call, i int) error {
-	v, from, to := c.span(0, i)
+	v, from, to := c.ElementRange(0, i)
 	if j := elementIndex(c, i, 0); j >= 0 {
 		appendElements(c, v, from, from+j)
 		from += j + 1
@@ -187,8 +187,8 @@ func removeElement(c *call, i int) error {
 // sliceElements returns elements [start, end). Positions past the end are filled with zeros, or
 // NULLs for strings.
 func sliceElements(c *call, i int) error {
-	v, from, to := c.span(0, i)
-	start, end := int(c.i32(1, i)), int(c.i32(2, i))
+	v, from, to := c.ElementRange(0, i)
+	start, end := int(c.Int32(1, i)), int(c.Int32(2, i))
 	if start < 0 || start > end || start > to-from {
 		return sqlerr.New("2202E", "array of %d elements cannot be sliced from %d to %d", to-from, start, end)
 	}
@@ -204,20 +204,20 @@ func sliceElements(c *call, i int) error {
 
 // reserveElements reserves memory for n fixed-width elements.
 func reserveElements(c *call, n int) error {
-	size := times(n, 8)
+	size := MulSize(n, 8)
 	switch {
 	case size > maxValueBytes:
 		return sqlerr.New("54000", "requested array is too large")
 	case c.out.N > 0 && resultBytes(c.out)+size > wideBytes:
 		return ErrWide
 	}
-	return c.work(3 * size) // a slice that grows is copied
+	return c.Reserve(3 * size) // a slice that grows is copied
 }
 
 // elementAt returns the element at a 1-based index, or the zero value if the index is out of range.
 func elementAt(c *call, i int) error {
-	v, from, to := c.span(0, i)
-	if j := from + int(c.i32(1, i)) - 1; j >= from && j < to {
+	v, from, to := c.ElementRange(0, i)
+	if j := from + int(c.Int32(1, i)) - 1; j >= from && j < to {
 		c.out.AppendFrom(v, j)
 	} else {
 		c.out.Append(column.Value{Type: c.out.Type})
@@ -258,13 +258,13 @@ func intersectIndices(c *call, i int) error {
 
 // joinElements implements ARRAYTOSTRING(array, separator [, placeholder for empty elements]).
 func joinElements(c *call, i int) error {
-	v, from, to := c.span(0, i)
+	v, from, to := c.ElementRange(0, i)
 	for j := from; j < to; j++ {
 		b := v.Bytes(j)
 		if len(b) == 0 && len(c.args) > 2 {
 			b = c.bytes(2, i)
 		}
-		if err := c.room(len(b) + len(c.bytes(1, i))); err != nil {
+		if err := c.GrowOutput(len(b) + len(c.bytes(1, i))); err != nil {
 			return err
 		}
 		if j > from {
@@ -277,11 +277,11 @@ func joinElements(c *call, i int) error {
 
 // valueIn keeps the elements that are among the other arguments.
 func valueIn(c *call, i int) error {
-	for v, j, to := c.span(0, i); j < to; j++ {
-		if err := c.spend(len(c.args)); err != nil {
+	for v, j, to := c.ElementRange(0, i); j < to; j++ {
+		if err := c.CountSteps(len(c.args)); err != nil {
 			return err
 		}
-		if !v.IsNull(j) && slices.ContainsFunc(c.args[1:], func(a *column.Vector) bool { return sameElement(v, j, a, at(a, i)) }) {
+		if !v.IsNull(j) && slices.ContainsFunc(c.args[1:], func(a *column.Vector) bool { return sameElement(v, j, a, RowIndex(a, i)) }) {
 			c.out.Elems.AppendFrom(v, j)
 		}
 	}
@@ -293,10 +293,10 @@ func mapValue(c *call, i int) error {
 	if c.args[2].Kind() != schema.KindList {
 		return sqlerr.New(sqlerr.DatatypeMismatch, "the third argument of mapValue must be a multi-value column")
 	}
-	v, from, to := c.span(2, i)
+	v, from, to := c.ElementRange(2, i)
 	j := elementIndex(c, i, 0)
 	if j < 0 || from+j >= to {
-		return c.null()
+		return c.PutNull()
 	}
 	c.out.AppendFrom(v, from+j)
 	return nil
@@ -304,7 +304,7 @@ func mapValue(c *call, i int) error {
 
 func extremeElement(sign int) rowFunc {
 	return func(c *call, i int) error {
-		v, from, to := c.span(0, i)
+		v, from, to := c.ElementRange(0, i)
 		best := -1
 		for j := from; j < to; j++ {
 			if !v.IsNull(j) && (best < 0 || kernel.CompareRows(v, j, v, best)*sign > 0) {
@@ -312,7 +312,7 @@ func extremeElement(sign int) rowFunc {
 			}
 		}
 		if best < 0 {
-			return c.null()
+			return c.PutNull()
 		}
 		c.out.AppendFrom(v, best)
 		return nil

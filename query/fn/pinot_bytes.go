@@ -43,7 +43,7 @@ func registerPinotBytes(r *registry) {
 		})
 	}
 	r.pinotRow("longtohexdecimal(int8) text", func(c *call, i int) error {
-		c.out.Data = strconv.AppendUint(c.out.Data, uint64(c.i64(0, i)), 16)
+		c.out.Data = strconv.AppendUint(c.out.Data, uint64(c.Int64(0, i)), 16)
 		return c.endRow()
 	})
 	r.pinotRow("hexdecimaltolong(text) int8", func(c *call, i int) error {
@@ -51,7 +51,7 @@ func registerPinotBytes(r *registry) {
 		if err != nil {
 			return badValue(c.bytes(0, i), "LONG in hexadecimal")
 		}
-		return c.putI64(x)
+		return c.PutInt64(x)
 	})
 	r.pinotRow("bigdecimaltobytes(numeric) bytea", decimalToBytes)
 	r.pinotRow("bytestobigdecimal(bytea) numeric", bytesToDecimal)
@@ -73,8 +73,8 @@ var charsets = map[string]encoding.Encoding{
 	"UTF-16BE": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), "UTF-16LE": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
 }
 
-// below replaces every code point at or above limit with other.
-func below(b []byte, limit, other rune) []byte {
+// replaceUnencodable replaces every code point at or above limit with other.
+func replaceUnencodable(b []byte, limit, other rune) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r >= limit {
 			return other
@@ -88,9 +88,9 @@ func putEncoded(c *call, b []byte, charset string) error {
 	case "UTF-8", "UTF8":
 		return c.putBytes(b)
 	case "US-ASCII", "ASCII":
-		return c.putBytes(below(b, utf8.RuneSelf, '?'))
+		return c.putBytes(replaceUnencodable(b, utf8.RuneSelf, '?'))
 	case "ISO-8859-1":
-		b = below(b, 0x100, '?')
+		b = replaceUnencodable(b, 0x100, '?')
 	}
 	if charsets[charset] == nil {
 		return sqlerr.Unsupported(fmt.Sprintf("charset %.50q", charset))
@@ -104,7 +104,7 @@ func putDecoded(c *call, b []byte, charset string) error {
 	case charset == "UTF-8" || charset == "UTF8":
 	case charset == "US-ASCII" || charset == "ASCII":
 		b, _ = charmap.ISO8859_1.NewDecoder().Bytes(b) // a character for each byte
-		b = below(b, utf8.RuneSelf, utf8.RuneError)
+		b = replaceUnencodable(b, utf8.RuneSelf, utf8.RuneError)
 	case charsets[charset] != nil:
 		b, _ = charsets[charset].NewDecoder().Bytes(b) // malformed input becomes U+FFFD
 	default:
@@ -116,7 +116,7 @@ func putDecoded(c *call, b []byte, charset string) error {
 // decimalToBytes serializes a BIG_DECIMAL: a two-byte scale, then the two's complement coefficient,
 // both big-endian.
 func decimalToBytes(c *call, i int) error {
-	n := c.num(0, i)
+	n := c.Numeric(0, i)
 	if n.IsSpecial() {
 		return sqlerr.New(sqlerr.NumericOutOfRange, "%s is not a valid BIG_DECIMAL", n)
 	}
@@ -178,21 +178,21 @@ func registerPinotUUIDs(r *registry) {
 		r.pinotRow("touuid("+t+") uuid", raw, "bytestouuid")
 		r.pinotRow("uuidtobytes("+t+") bytea", raw)
 		r.pinotRow("uuidtostring("+t+") text", of(func(c *call, u uuid.UUID) error { return c.putStr(u.String()) }))
-		r.pinotRow("uuidversion("+t+") int4", of(func(c *call, u uuid.UUID) error { return c.putI32(int32(u.Version())) }))
+		r.pinotRow("uuidversion("+t+") int4", of(func(c *call, u uuid.UUID) error { return c.PutInt32(int32(u.Version())) }))
 		r.pinotRow("uuidtimestamp("+t+") int8", of(uuidTimestamp))
 		r.pinotRow("isuuid("+t+") bool", func(c *call, i int) error {
 			_, ok := uuidArg(c, i)
 			return c.putBool(ok)
 		})
 	}
-	r.inPinot("fromuuidbytes", r.pinot["uuidtostring"][1].fn)
+	r.AddPinot("fromuuidbytes", r.pinot["uuidtostring"][1].Func)
 	r.pinotRow("touuidbytes(text) bytea", func(c *call, i int) error {
 		if u, ok := uuidArg(c, i); ok {
 			return c.putBytes(u[:])
 		}
-		return c.null()
+		return c.PutNull()
 	})
-	r.inPinot("uuidv4", r.exactly("gen_random_uuid"))
+	r.AddPinot("uuidv4", r.MustFind("gen_random_uuid"))
 	r.pinotRow("uuidv7() uuid volatile", func(c *call, _ int) error {
 		u, err := uuid.NewV7()
 		c.putBytes(u[:])
@@ -206,11 +206,11 @@ func uuidTimestamp(c *call, u uuid.UUID) error {
 	front := binary.BigEndian.Uint64(u[:])
 	switch u.Version() {
 	case 1:
-		return c.putI64((int64(front&0xfff<<48|front>>16&0xffff<<32|front>>32) - before1970) / 10_000)
+		return c.PutInt64((int64(front&0xfff<<48|front>>16&0xffff<<32|front>>32) - before1970) / 10_000)
 	case 6:
-		return c.putI64((int64(front>>16<<12|front&0xfff) - before1970) / 10_000)
+		return c.PutInt64((int64(front>>16<<12|front&0xfff) - before1970) / 10_000)
 	case 7:
-		return c.putI64(int64(front >> 16))
+		return c.PutInt64(int64(front >> 16))
 	}
 	return sqlerr.New(sqlerr.InvalidParameter, "a version %d UUID does not contain a timestamp", u.Version())
 }

@@ -15,29 +15,29 @@ import (
 // registerPinotCasts registers the conversions of Pinot's CAST that differ from PostgreSQL's:
 // fractions are cut off, and numbers are printed as Java does.
 func registerPinotCasts(r *registry) {
-	unary(r, "tolong(float8) int8", sketch.JavaLong)
-	unary(r, "toint(float8) int4", javaInt)
-	unary(r, "toint(int8) int4", func(x int64) int32 { return int32(x) })
+	registerUnaryVec(r, "tolong(float8) int8", sketch.JavaLong)
+	registerUnaryVec(r, "toint(float8) int4", javaInt)
+	registerUnaryVec(r, "toint(int8) int4", func(x int64) int32 { return int32(x) })
 	r.pinotRow("tolong(text) int8", func(c *call, i int) error {
 		x, err := parseLong(c.bytes(0, i))
-		c.putI64(x)
+		c.PutInt64(x)
 		return err
 	})
 	r.pinotRow("toint(text) int4", func(c *call, i int) error {
 		x, err := parseDouble(c.bytes(0, i), "INT")
-		c.putI32(javaInt(x))
+		c.PutInt32(javaInt(x))
 		return err
 	})
 	r.pinotRow("tostring(float8) text", func(c *call, i int) error {
-		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.f64(0, i), 64)
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.Float64(0, i), 64)
 		return c.endRow()
 	})
 	r.pinotRow("tostring(float4) text", func(c *call, i int) error {
-		c.out.Data = sketch.AppendJavaFloat(c.out.Data, float64(c.f32(0, i)), 32)
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, float64(c.Float32(0, i)), 32)
 		return c.endRow()
 	})
 	r.pinotRow("tostring(timestamp) text", func(c *call, i int) error {
-		c.out.Data = AppendPinotTimestamp(c.out.Data, c.i64(0, i))
+		c.out.Data = AppendPinotTimestamp(c.out.Data, c.Int64(0, i))
 		return c.endRow()
 	})
 	r.pinotRow("bytestohex(bytea) text", func(c *call, i int) error { return putHex(c, c.bytes(0, i)) })
@@ -94,4 +94,4 @@ func AppendPinotTimestamp(dst []byte, micros int64) []byte {
 }
 
 // millisToMicros converts to a TIMESTAMP, clamping to its range.
-func millisToMicros(ms int64) int64 { return min(max(ms, minTS/1000), maxTSus/1000) * 1000 }
+func millisToMicros(ms int64) int64 { return min(max(ms, MinTimestamp/1000), MaxTimestamp/1000) * 1000 }

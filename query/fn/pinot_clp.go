@@ -11,7 +11,7 @@ const clpInteger, clpWord, clpFloat, clpEscape = 0x11, 0x12, 0x13, '\\'
 // registerPinotLogs registers CLPDECODE(logtype, dictionaryVars, encodedVars [, default]), which
 // reassembles a log message from the columns that Pinot's CLP decoder writes.
 func registerPinotLogs(r *registry) {
-	for _, sig := range optional("clpdecode", "text,text[],int8[]", "text", "text") {
+	for _, sig := range optionalSignatures("clpdecode", "text,text[],int8[]", "text", "text") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			start := len(c.out.Data)
 			if appendLogMessage(c, i) {
@@ -27,8 +27,8 @@ func registerPinotLogs(r *registry) {
 
 // appendLogMessage reports false if variables are missing or broken.
 func appendLogMessage(c *call, i int) bool {
-	words, word, wordsEnd := c.span(1, i)
-	numbers, number, numbersEnd := c.span(2, i)
+	words, word, wordsEnd := c.ElementRange(1, i)
+	numbers, number, numbersEnd := c.ElementRange(2, i)
 	for rest, ok := c.bytes(0, i), true; len(rest) > 0; rest = rest[1:] {
 		switch char := rest[0]; {
 		case char == clpWord && word < wordsEnd:

@@ -13,25 +13,25 @@ import (
 )
 
 // registerPinotConvert registers TODATETIME, FROMDATETIME, TIMECONVERT and DATETIMECONVERT.
-// DATETIMECONVERT has a variant that returns LONG; see PinotTyped.
+// DATETIMECONVERT has a variant that returns LONG; see TypedVariant.
 func registerPinotConvert(r *registry) {
 	for _, t := range timeArgs {
-		for _, sig := range optional("todatetime", t+",text", "text", "text") {
+		for _, sig := range optionalSignatures("todatetime", t+",text", "text", "text") {
 			r.pinotRow(sig, toDateTime)
 		}
 		registerTimeFunc(r, "timeconvert("+t+",text,text) int8", 0, timeConvert)
-		for _, sig := range optional("datetimeconvertlong", t+",text,text,text", "int8", "text") {
-			inOneLoop(r.pinotRow(sig, dateTimeConvert), 0, convertLoop)
+		for _, sig := range optionalSignatures("datetimeconvertlong", t+",text,text,text", "int8", "text") {
+			addTimeFastPath(r.pinotRow(sig, dateTimeConvert), 0, convertLoop)
 		}
 	}
-	for _, sig := range optional("fromdatetime", "text,text", "int8", "text", "int8") {
+	for _, sig := range optionalSignatures("fromdatetime", "text,text", "int8", "text", "int8") {
 		r.pinotRow(sig, fromDateTime)
 	}
-	for _, sig := range optional("datetimeconvertlong", "text,text,text,text", "int8", "text") {
+	for _, sig := range optionalSignatures("datetimeconvertlong", "text,text,text,text", "int8", "text") {
 		r.pinotRow(sig, dateTimeConvert)
 	}
 	for _, t := range []string{"int8", "timestamp", "text"} {
-		for _, sig := range optional("datetimeconvert", t+",text,text,text", "text", "text") {
+		for _, sig := range optionalSignatures("datetimeconvert", t+",text,text,text", "text", "text") {
 			r.pinotRow(sig, dateTimeConvert)
 		}
 		r.pinotRow("datetimeconvertwindowhop("+t+",text,text,text,text) text[]", windowHop)
@@ -52,10 +52,10 @@ func convertLoop(c *call, times []int64) bool {
 		}
 	}
 	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) { // negative times truncate toward 0
-		cutAll(times, t.grain, 0)
+		truncAll(times, t.grain, 0)
 	} else {
 		for i, ms := range times {
-			times[i] = t.cut(ms)
+			times[i] = t.bucketStart(ms)
 		}
 	}
 	if !t.out.inMillis() {
@@ -122,12 +122,12 @@ func fromDateTime(c *call, i int) error {
 	}
 	us, ok := p.Parse(c.bytes(0, i))
 	if !ok && len(c.args) > 3 {
-		return c.putI64(c.i64(3, i))
+		return c.PutInt64(c.Int64(3, i))
 	}
 	if !ok {
 		return sqlerr.New(sqlerr.InvalidDatetime, "%q does not match the date pattern %q", c.str(0, i), c.str(1, i))
 	}
-	return c.putI64(floorDiv(us, 1000))
+	return c.PutInt64(floorDiv(us, 1000))
 }
 
 // convertFormat is a format of DATETIMECONVERT: a pattern, or a count of units since 1970.
@@ -256,9 +256,9 @@ func GranularityMillis(text string) (int64, error) {
 // clockCycles maps the length of a unit to the length of the next larger unit, both in ms.
 var clockCycles = map[int64]int64{1: 1000, 1000: 60_000, 60_000: 3_600_000, 3_600_000: msDay}
 
-// cut returns the start of the bucket of ms. In local time, buckets restart with each larger unit:
+// bucketStart returns the start of the bucket of ms. In local time, buckets restart with each larger unit:
 // 7-day buckets start on the 1st, 8th, … 29th of each month.
-func (t *timeConverter) cut(ms int64) int64 {
+func (t *timeConverter) bucketStart(ms int64) int64 {
 	if t.clock == nil {
 		return ms / t.grain * t.grain
 	}
@@ -267,8 +267,8 @@ func (t *timeConverter) cut(ms int64) int64 {
 		return ms - floorMod(local, clockCycles[t.unit.num])%t.grain
 	}
 	day := floorDiv(local, msDay)
-	_, _, ofMonth := civil(day)
-	return fromLocal(t.clock, (day-int64(ofMonth-1)%t.size)*usDay) / 1000
+	_, _, ofMonth := CivilDate(day)
+	return fromLocal(t.clock, (day-int64(ofMonth-1)%t.size)*MicrosPerDay) / 1000
 }
 
 // read returns argument 0 as ms since 1970.
@@ -280,7 +280,7 @@ func (t *timeConverter) read(c *call, i int) (int64, error) {
 	case t.in.pattern == nil:
 		return t.in.millis(millisAt(c, 0, i)), nil
 	default:
-		text = strconv.AppendInt(nil, c.i64(0, i), 10)
+		text = strconv.AppendInt(nil, c.Int64(0, i), 10)
 	}
 	if t.in.pattern == nil {
 		n, err := parseLong(text)
@@ -318,7 +318,7 @@ func dateTimeConvert(c *call, i int) error {
 	}
 	ms, err := t.read(c, i)
 	if err == nil {
-		t.write(c.out, t.cut(ms))
+		t.write(c.out, t.bucketStart(ms))
 	}
 	return err
 }
@@ -351,5 +351,5 @@ func trackListGrowth(c *call) error {
 	if c.out.N > 0 && resultBytes(c.out) > wideBytes {
 		return ErrWide
 	}
-	return c.grown(c.out)
+	return c.TrackGrowth(c.out)
 }

@@ -19,13 +19,13 @@ func TestPinotPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(std().pinot)), func(name string) bool {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(builtinRegistry().pinot)), func(name string) bool {
 		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) } // internal helpers
 		return isOperator(name) || part("jsonextractas") || part("funnel") || part("datetimeconvert") && strings.HasSuffix(name, "long") ||
 			slices.Contains([]string{"extractfield", "toprecision", "idsetof", "stunionof", "fasthllbytes"}, name)
 	})
 	refused := "| Functions | Why, and what to do |\n|---|---|\n"
-	for _, r := range PinotRefusals {
+	for _, r := range Unsupported {
 		refused += fmt.Sprintf("| `%s` | %s |\n", strings.Join(strings.Fields(r.Names), "`, `"), r.Why)
 	}
 	page := string(data)

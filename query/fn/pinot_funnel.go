@@ -28,8 +28,8 @@ func registerPinotFunnels(r *registry) {
 			return cmp.Or(put(c, f), f.err)
 		})
 	}
-	finish("funnelmaxstepof() int4", func(c *call, f *funnel) error { return c.putI32(f.maxStep()) })
-	finish("funnelcompletecountof() int4", func(c *call, f *funnel) error { return c.putI32(f.completed()) })
+	finish("funnelmaxstepof() int4", func(c *call, f *funnel) error { return c.PutInt32(f.maxStep()) })
+	finish("funnelcompletecountof() int4", func(c *call, f *funnel) error { return c.PutInt32(f.completed()) })
 	finish("funnelmatchstepof() int4[]", func(c *call, f *funnel) error {
 		for step, reached := int32(0), f.maxStep(); step < f.steps; step++ {
 			c.out.Elems.Append(column.IntValue(schema.Int32, int64(boolByte(step < reached))))
@@ -54,10 +54,10 @@ type funnelEvent struct {
 // funnelEventOf encodes an event in nine bytes.
 func funnelEventOf(c *call, i int) error {
 	if c.isNull(0, i) {
-		return c.null()
+		return c.PutNull()
 	}
-	step := slices.IndexFunc(c.args[1:], func(v *column.Vector) bool { return !v.IsNull(i) && v.Bools[at(v, i)] })
-	c.out.Data = append(binary.LittleEndian.AppendUint64(c.out.Data, uint64(c.i64(0, i))), byte(step))
+	step := slices.IndexFunc(c.args[1:], func(v *column.Vector) bool { return !v.IsNull(i) && v.Bools[RowIndex(v, i)] })
+	c.out.Data = append(binary.LittleEndian.AppendUint64(c.out.Data, uint64(c.Int64(0, i))), byte(step))
 	return c.endRow()
 }
 
@@ -75,16 +75,16 @@ type funnel struct {
 }
 
 func newFunnel(c *call, i int) (*funnel, error) {
-	f := &funnel{ctx: c.ctx, length: c.i64(1, i), steps: c.i32(2, i)}
+	f := &funnel{ctx: c.ctx, length: c.Int64(1, i), steps: c.Int32(2, i)}
 	if c.isNull(1, i) || f.length <= 0 || c.isNull(2, i) || f.steps < 1 || f.steps > MaxFunnelSteps {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "the funnel window must be greater than 0, and the number of steps must be between 1 and %d", MaxFunnelSteps)
 	}
 	for k := 3; k < len(c.args); k++ {
-		if err := f.set(c.str(k, i)); err != nil {
+		if err := f.setOption(c.str(k, i)); err != nil {
 			return nil, err
 		}
 	}
-	for v, j, to := c.span(0, i); j < to && !c.isNull(0, i); j++ {
+	for v, j, to := c.ElementRange(0, i); j < to && !c.isNull(0, i); j++ {
 		if b := v.Bytes(j); len(b) >= 9 {
 			f.events = append(f.events, funnelEvent{int64(binary.LittleEndian.Uint64(b)), int32(int8(b[8])), b[9:]})
 		}
@@ -101,8 +101,8 @@ func compareEvents(a, b funnelEvent) int {
 	return bytes.Compare(a.fields, b.fields)
 }
 
-// set parses an option: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
-func (f *funnel) set(option string) error {
+// setOption parses an option: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
+func (f *funnel) setOption(option string) error {
 	option = strings.ToUpper(option)
 	if list, ok := strings.CutPrefix(strings.ReplaceAll(option, " ", ""), "DURATIONFUNCTIONS="); ok {
 		f.stats = strings.Split(list, ",")
@@ -206,7 +206,7 @@ func stepDurationStats(c *call, f *funnel) error {
 	if len(f.stats) == 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "funnelStepDurationStats requires 'durationFunctions=…'")
 	}
-	if err := c.work(times(len(f.stats), 32*int(f.steps))); err != nil {
+	if err := c.Reserve(MulSize(len(f.stats), 32*int(f.steps))); err != nil {
 		return err
 	}
 	byStep, most := f.durations()
@@ -289,8 +289,8 @@ func funnelCount(c *call, i int) error {
 	var before valueSet
 	for k := range c.args {
 		var now valueSet
-		for v, j, to := c.span(k, i); j < to && !c.isNull(k, i); j++ {
-			if !v.IsNull(j) && (k == 0 || before.holds(v, j)) {
+		for v, j, to := c.ElementRange(k, i); j < to && !c.isNull(k, i); j++ {
+			if !v.IsNull(j) && (k == 0 || before.contains(v, j)) {
 				now.add(v, j)
 			}
 		}

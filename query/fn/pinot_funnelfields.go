@@ -11,7 +11,7 @@ import (
 // funnelFields appends extra fields to an encoded event, as length-prefixed strings.
 func funnelFields(c *call, i int) error {
 	if c.isNull(0, i) {
-		return c.null()
+		return c.PutNull()
 	}
 	c.out.Data = append(c.out.Data, c.bytes(0, i)...)
 	for k := 1; k < len(c.args); k++ {
@@ -30,11 +30,11 @@ func printStored(c *call, k, i int) {
 	case v.IsNull(i) || v.Type.List:
 		appendArgText(c, k, i)
 	case v.Type.ID == schema.TypeFloat64:
-		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.f64(k, i), 64)
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.Float64(k, i), 64)
 	case v.Type.ID == schema.TypeFloat32:
-		c.out.Data = sketch.AppendJavaFloat(c.out.Data, float64(c.f32(k, i)), 32)
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, float64(c.Float32(k, i)), 32)
 	case v.Type.ID == schema.TypeTimestamp || v.Type.ID == schema.TypeTimestampTZ:
-		c.out.Data = strconv.AppendInt(c.out.Data, floorDiv(c.i64(k, i), 1000), 10)
+		c.out.Data = strconv.AppendInt(c.out.Data, floorDiv(c.Int64(k, i), 1000), 10)
 	case v.Type.ID == schema.TypeBool:
 		c.out.Data = append(c.out.Data, '0'+boolByte(c.bool(k, i)))
 	default:
@@ -75,7 +75,7 @@ func roundFields(c *call, f *funnel) error {
 			}
 		}
 		if size > charged { // windows overlap, so the result can be far larger than the input
-			if err := c.work(2*size - charged); err != nil {
+			if err := c.Reserve(2*size - charged); err != nil {
 				return err
 			}
 			charged = 2 * size

@@ -11,7 +11,7 @@ import (
 func registerPinotGeo(r *registry) {
 	for name, geography := range map[string]bool{"stgeomfromgeojson": false, "stgeogfromgeojson": true} {
 		r.pinotRow(name+"(text) bytea", func(c *call, i int) error {
-			if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
+			if err := c.Reserve(ParsedBytes(c.bytes(0, i))); err != nil {
 				return err
 			}
 			g, err := parseGeoJSON(c.bytes(0, i))
@@ -33,8 +33,8 @@ func registerPinotGeo(r *registry) {
 			return put(c, box.middle(1), box.middle(0))
 		}, others...)
 	}
-	decoded("decodegeohashlatitude(text) float8", func(c *call, lat, _ float64) error { return c.putF64(lat) }, "decodegeohashlat")
-	decoded("decodegeohashlongitude(text) float8", func(c *call, _, lon float64) error { return c.putF64(lon) }, "decodegeohashlon")
+	decoded("decodegeohashlatitude(text) float8", func(c *call, lat, _ float64) error { return c.PutFloat64(lat) }, "decodegeohashlat")
+	decoded("decodegeohashlongitude(text) float8", func(c *call, _, lon float64) error { return c.PutFloat64(lon) }, "decodegeohashlon")
 	decoded("decodegeohash(text) float8[]", func(c *call, lat, lon float64) error {
 		c.out.Elems.Append(column.FloatValue(schema.Float64, lat))
 		c.out.Elems.Append(column.FloatValue(schema.Float64, lon))
@@ -55,7 +55,7 @@ func (b *geoBox) middle(axis int) float64 { return (b[axis][0] + b[axis][1]) / 2
 func (b *geoBox) halve(axis, bit int) { b[axis][1-bit] = b.middle(axis) }
 
 func encodeGeoHash(c *call, i int) error {
-	place, length := [2]float64{c.f64(1, i), c.f64(0, i)}, int(c.i32(2, i))
+	place, length := [2]float64{c.Float64(1, i), c.Float64(0, i)}, int(c.Int32(2, i))
 	if length < 1 || length > 12 {
 		return sqlerr.New(sqlerr.InvalidParameter, "geohash length must be between 1 and 12, not %d", length)
 	}

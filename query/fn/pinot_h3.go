@@ -13,7 +13,7 @@ const maxDiskRadius = 500
 
 func registerPinotH3(r *registry) {
 	r.pinotRow("geotoh3(float8,float8,int4) int8", func(c *call, i int) error {
-		return putCell(c, geo.Point{X: c.f64(0, i), Y: c.f64(1, i)}, c.i32(2, i))
+		return putCell(c, geo.Point{X: c.Float64(0, i), Y: c.Float64(1, i)}, c.Int32(2, i))
 	})
 	r.pinotRow("geotoh3(bytea,int4) int8", func(c *call, i int) error {
 		p, _, ok := geo.ReadPoint(c.bytes(0, i))
@@ -26,17 +26,17 @@ func registerPinotH3(r *registry) {
 				return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the H3 cell of an empty geometry")
 			}
 		}
-		return putCell(c, p, c.i32(1, i))
+		return putCell(c, p, c.Int32(1, i))
 	})
 	r.pinotRow("griddistance(int8,int8) int8", func(c *call, i int) error {
-		if c.i64(0, i) == c.i64(1, i) {
-			return c.putI64(0)
+		if c.Int64(0, i) == c.Int64(1, i) {
+			return c.PutInt64(0)
 		}
-		steps, err := h3.Distance(h3.Cell(c.i64(0, i)), h3.Cell(c.i64(1, i)))
+		steps, err := h3.Distance(h3.Cell(c.Int64(0, i)), h3.Cell(c.Int64(1, i)))
 		if err != nil {
-			return geoError(err)
+			return SQLError(err)
 		}
-		return c.putI64(steps)
+		return c.PutInt64(steps)
 	})
 	r.pinotRow("griddisk(int8,int4) int8[]", gridDisk)
 }
@@ -53,23 +53,23 @@ func firstPoint(g *geo.Geometry) (p geo.Point, ok bool) {
 func putCell(c *call, p geo.Point, resolution int32) error {
 	cell, err := h3.CellAt(p.Y, p.X, int(resolution))
 	if err != nil {
-		return geoError(err)
+		return SQLError(err)
 	}
-	return c.putI64(int64(cell))
+	return c.PutInt64(int64(cell))
 }
 
 func gridDisk(c *call, i int) error {
-	k := int(c.i32(1, i))
+	k := int(c.Int32(1, i))
 	if k < 0 || k > maxDiskRadius {
 		return sqlerr.New(sqlerr.InvalidParameter, "the radius of gridDisk must be between 0 and %d", maxDiskRadius)
 	}
-	if err := c.work(96 * 3 * k * (k + 1)); err != nil {
+	if err := c.Reserve(96 * 3 * k * (k + 1)); err != nil {
 		return err
 	}
 	cells, _ := c.memo.([]h3.Cell)
-	cells, err := h3.AppendDisk(cells[:0], h3.Cell(c.i64(0, i)), k)
+	cells, err := h3.AppendDisk(cells[:0], h3.Cell(c.Int64(0, i)), k)
 	if err != nil {
-		return geoError(err)
+		return SQLError(err)
 	}
 	c.memo = cells
 	for _, cell := range cells {

@@ -43,7 +43,7 @@ func registerPinotHashes(r *registry) {
 		registerHash32(r, name+"hash32", func(b []byte) uint32 { return fnvOf[uint32](b, 0x811c9dc5, 0x01000193, xorFirst) }, true)
 		for _, sig := range []string{"hash64(bytea) int8", "hash64utf8(text) int8"} {
 			r.pinotRow(name+sig, func(c *call, i int) error {
-				return c.putI64(int64(fnvOf[uint64](c.bytes(0, i), 0xcbf29ce484222325, 0x100000001b3, xorFirst)))
+				return c.PutInt64(int64(fnvOf[uint64](c.bytes(0, i), 0xcbf29ce484222325, 0x100000001b3, xorFirst)))
 			})
 		}
 	}
@@ -53,7 +53,7 @@ func registerPinotHashes(r *registry) {
 
 // registerHash32 registers name(bytea) and, if utf8 is true, nameUTF8(text).
 func registerHash32(r *registry, name string, hash func([]byte) uint32, utf8 bool) {
-	f := func(c *call, i int) error { return c.putI32(int32(hash(c.bytes(0, i)))) }
+	f := func(c *call, i int) error { return c.PutInt32(int32(hash(c.bytes(0, i)))) }
 	r.pinotRow(name+"(bytea) int4", f)
 	if utf8 {
 		r.pinotRow(name+"utf8(text) int4", f)
@@ -77,32 +77,32 @@ func putWords(c *call, order binary.AppendByteOrder, first, second uint64) error
 }
 
 func registerMurmur(r *registry) {
-	for _, sig := range optional("murmurhash2bit64", "bytea", "int8", "int4") {
+	for _, sig := range optionalSignatures("murmurhash2bit64", "bytea", "int8", "int4") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			seed := uint32(0xe17a1465)
 			if len(c.args) > 1 {
-				seed = uint32(c.i32(1, i))
+				seed = uint32(c.Int32(1, i))
 			}
-			return c.putI64(int64(sketch.Murmur2Wide(c.bytes(0, i), seed)))
+			return c.PutInt64(int64(sketch.Murmur2Wide(c.bytes(0, i), seed)))
 		})
 	}
 	r.pinotRow("murmurhash3bit32(bytea,int4) int4", func(c *call, i int) error {
-		return c.putI32(int32(murmur3.SeedSum32(uint32(c.i32(1, i)), c.bytes(0, i))))
+		return c.PutInt32(int32(murmur3.SeedSum32(uint32(c.Int32(1, i)), c.bytes(0, i))))
 	})
 	final := func(c *call, i int) (uint64, uint64) {
-		return murmur3.SeedSum128(uint64(c.i32(1, i)), uint64(c.i32(1, i)), c.bytes(0, i))
+		return murmur3.SeedSum128(uint64(c.Int32(1, i)), uint64(c.Int32(1, i)), c.bytes(0, i))
 	}
-	r.pinotRow("murmurhash3bit64(bytea,int4) int8", func(c *call, i int) error { h, _ := final(c, i); return c.putI64(int64(h)) })
+	r.pinotRow("murmurhash3bit64(bytea,int4) int8", func(c *call, i int) error { h, _ := final(c, i); return c.PutInt64(int64(h)) })
 	r.pinotRow("murmurhash3bit128(bytea,int4) bytea", func(c *call, i int) error {
 		first, second := final(c, i)
 		return putWords(c, binary.LittleEndian, first, second)
 	})
-	upper := func(c *call, i int) int32 { h, _ := earlyMurmur3(c.bytes(0, i), c.i32(1, i)); return int32(h >> 32) }
-	r.pinotRow("murmurhash3x64bit32(bytea,int4) int4", func(c *call, i int) error { return c.putI32(upper(c, i)) })
+	upper := func(c *call, i int) int32 { h, _ := earlyMurmur3(c.bytes(0, i), c.Int32(1, i)); return int32(h >> 32) }
+	r.pinotRow("murmurhash3x64bit32(bytea,int4) int4", func(c *call, i int) error { return c.PutInt32(upper(c, i)) })
 	// Pinot returns the same 32 bits as a LONG.
-	r.pinotRow("murmurhash3x64bit64(bytea,int4) int8", func(c *call, i int) error { return c.putI64(int64(upper(c, i))) })
+	r.pinotRow("murmurhash3x64bit64(bytea,int4) int8", func(c *call, i int) error { return c.PutInt64(int64(upper(c, i))) })
 	r.pinotRow("murmurhash3x64bit128(bytea,int4) bytea", func(c *call, i int) error {
-		first, second := earlyMurmur3(c.bytes(0, i), c.i32(1, i))
+		first, second := earlyMurmur3(c.bytes(0, i), c.Int32(1, i))
 		return putWords(c, binary.BigEndian, first, second)
 	})
 }
@@ -130,16 +130,16 @@ func earlyMurmur3(b []byte, seed int32) (uint64, uint64) {
 }
 
 func registerCity(r *registry) {
-	r.pinotRow("cityhash32(bytea) int8", func(c *call, i int) error { return c.putI64(int64(int32(city.Hash32(c.bytes(0, i))))) })
-	for _, sig := range optional("cityhash64", "bytea", "int8", "int8", "int8") {
+	r.pinotRow("cityhash32(bytea) int8", func(c *call, i int) error { return c.PutInt64(int64(int32(city.Hash32(c.bytes(0, i))))) })
+	for _, sig := range optionalSignatures("cityhash64", "bytea", "int8", "int8", "int8") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			switch len(c.args) {
 			case 2:
-				return c.putI64(int64(city.Hash64WithSeed(c.bytes(0, i), uint64(c.i64(1, i)))))
+				return c.PutInt64(int64(city.Hash64WithSeed(c.bytes(0, i), uint64(c.Int64(1, i)))))
 			case 3:
-				return c.putI64(int64(city.Hash64WithSeeds(c.bytes(0, i), uint64(c.i64(1, i)), uint64(c.i64(2, i)))))
+				return c.PutInt64(int64(city.Hash64WithSeeds(c.bytes(0, i), uint64(c.Int64(1, i)), uint64(c.Int64(2, i)))))
 			}
-			return c.putI64(int64(city.Hash64(c.bytes(0, i))))
+			return c.PutInt64(int64(city.Hash64(c.bytes(0, i))))
 		})
 	}
 	r.pinotRow("cityhash128(bytea) bytea", func(c *call, i int) error {

@@ -27,19 +27,19 @@ func idSetOf(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	if t := c.args[0].Type.Elem(); !SketchCounts(t) {
+	if t := c.args[0].Type.Elem(); !SketchSupportsType(t) {
 		return sqlerr.Unsupported("an ID set of type " + t.String())
 	}
 	values := c.args[0].Elems.Slice(0, 0)
 	if !c.isNull(0, i) {
 		values = c.list(0, i)
 	}
-	if err := c.work(128 * values.N); err != nil { // each value may need its own bitmap
+	if err := c.Reserve(128 * values.N); err != nil { // each value may need its own bitmap
 		return err
 	}
-	set, err := sketch.AppendIDSet(nil, values, options, c.work)
+	set, err := sketch.AppendIDSet(nil, values, options, c.Reserve)
 	if err == nil {
-		err = c.room(base64.StdEncoding.EncodedLen(len(set)))
+		err = c.GrowOutput(base64.StdEncoding.EncodedLen(len(set)))
 	}
 	if err != nil {
 		return err
@@ -77,14 +77,14 @@ type decodedIDs struct {
 	set  *sketch.IDSet
 }
 
-// recentIDs caches decoded sets across batches. A set can have megabytes, and comparing its text is
+// idSetCache caches decoded sets across batches. A set can have megabytes, and comparing its text is
 // much cheaper than decoding it.
-var recentIDs = sync.Pool{New: func() any { return new(decodedIDs) }}
+var idSetCache = sync.Pool{New: func() any { return new(decodedIDs) }}
 
-// become decodes text into d unless it is already cached, and checks that the set matches type of.
-func (d *decodedIDs) become(ctx *Context, text []byte, of schema.Type) (err error) {
+// load decodes text into d unless it is already cached, and checks that the set matches type of.
+func (d *decodedIDs) load(ctx *Context, text []byte, of schema.Type) (err error) {
 	if d.set == nil || !bytes.Equal(d.text, text) {
-		if err := ctx.Room(int64(times(len(text), 12))); err != nil { // an isolated LONG takes 22 bytes serialized, but a whole bitmap decoded
+		if err := ctx.CheckMemory(int64(MulSize(len(text), 12))); err != nil { // an isolated LONG takes 22 bytes serialized, but a whole bitmap decoded
 			return err
 		}
 		var b []byte
@@ -104,15 +104,15 @@ func (d *decodedIDs) become(ctx *Context, text []byte, of schema.Type) (err erro
 }
 
 func inIDSet(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
-	d, known := recentIDs.Get().(*decodedIDs), false
-	defer recentIDs.Put(d)
-	dst := sized[bool](out, schema.Bool, n)
+	d, known := idSetCache.Get().(*decodedIDs), false
+	defer idSetCache.Put(d)
+	dst := ResetValues[bool](out, schema.Bool, n)
 	for i := range dst {
-		if dst[i] = false; !live(args, sel, i) {
+		if dst[i] = false; !IsLive(args, sel, i) {
 			continue
 		}
 		if !known {
-			if err := d.become(ctx, args[1].Bytes(i), args[0].Type); err != nil {
+			if err := d.load(ctx, args[1].Bytes(i), args[0].Type); err != nil {
 				return err
 			}
 			known = args[1].Const

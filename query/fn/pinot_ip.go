@@ -64,12 +64,12 @@ func registerPinotIP(r *registry) {
 	} {
 		r.pinotRow(name+"(text) text", subnetFunc(func(c *call, _ int, p netip.Prefix) error { return c.putStr(masked(p, f)) }))
 	}
-	r.pinotRow("ipmasklen(text) int4", subnetFunc(func(c *call, _ int, p netip.Prefix) error { return c.putI32(int32(p.Bits())) }))
+	r.pinotRow("ipmasklen(text) int4", subnetFunc(func(c *call, _ int, p netip.Prefix) error { return c.PutInt32(int32(p.Bits())) }))
 	r.pinotRow("ipv4cidrtorange(text) text[]", subnetFunc(func(c *call, i int, p netip.Prefix) error {
 		if !p.Addr().Is4() {
 			return badAddress(c.bytes(0, i), "IPv4 subnet")
 		}
-		return c.putTexts([]string{p.Addr().String(), masked(p, lastAddress)})
+		return c.PutStrings([]string{p.Addr().String(), masked(p, lastAddress)})
 	}))
 	r.pinotRow("issubnetof(text,text) bool", subnetFunc(func(c *call, i int, p netip.Prefix) error {
 		a, err := netip.ParseAddr(c.str(1, i))
@@ -90,15 +90,15 @@ func registerPinotIP(r *registry) {
 		if err != nil {
 			return badAddress(c.bytes(0, i), "IP address")
 		}
-		return c.putI32(4 + 2*int32(boolByte(a.Is6())))
+		return c.PutInt32(4 + 2*int32(boolByte(a.Is6())))
 	})
 	r.pinotRow("isprivateip(text) bool", addrFunc(0, func(c *call, _ int, a netip.Addr) error {
 		return c.putBool(a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast())
 	}))
 	r.pinotRow("ipprefix(text,int4) text", addrFunc(0, func(c *call, i int, a netip.Addr) error {
-		p, err := a.Prefix(int(c.i32(1, i)))
+		p, err := a.Prefix(int(c.Int32(1, i)))
 		if err != nil {
-			return sqlerr.New(sqlerr.InvalidParameter, "invalid prefix length for %s: %d", a, c.i32(1, i))
+			return sqlerr.New(sqlerr.InvalidParameter, "invalid prefix length for %s: %d", a, c.Int32(1, i))
 		}
 		return c.putStr(p.String())
 	}))
@@ -108,12 +108,12 @@ func registerPinotIP(r *registry) {
 func registerIPConversions(r *registry) {
 	r.pinotRow("ipv4tolong(text) int8", addrFunc(32, func(c *call, _ int, a netip.Addr) error {
 		b := a.As4()
-		return c.putI64(int64(binary.BigEndian.Uint32(b[:])))
+		return c.PutInt64(int64(binary.BigEndian.Uint32(b[:])))
 	}))
 	r.pinotRow("ipv4toipv6(text) text", addrFunc(32, func(c *call, _ int, a netip.Addr) error { return c.putStr(addrText(netip.AddrFrom16(a.As16()))) }))
 	r.pinotRow("ipv6tobytes(text) bytea", addrFunc(128, func(c *call, _ int, a netip.Addr) error { return c.putBytes(a.AsSlice()) }))
 	r.pinotRow("longtoipv4(int8) text", func(c *call, i int) error {
-		x := c.i64(0, i)
+		x := c.Int64(0, i)
 		if x < 0 || x > math.MaxUint32 {
 			return sqlerr.New(sqlerr.NumericOutOfRange, "%d is not a valid IPv4 address", x)
 		}

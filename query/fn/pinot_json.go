@@ -24,22 +24,22 @@ var pinotResults = map[string]string{
 	"BOOLEAN": "bool", "TIMESTAMP": "timestamp", "STRING": "text", "JSON": "json", "BYTES": "bytea",
 }
 
-// PinotType returns the type of one of Pinot's names, such as LONG or INT_ARRAY.
-func PinotType(name string) (schema.Type, bool) {
+// TypeByName returns the type of one of Pinot's names, such as LONG or INT_ARRAY.
+func TypeByName(name string) (schema.Type, bool) {
 	elem, list := strings.CutSuffix(strings.ToUpper(name), "_ARRAY")
-	t, ok := typeNames[pinotResults[elem]]
+	t, ok := ByInternalName[pinotResults[elem]]
 	if ok && list {
 		t = t.AsList()
 	}
 	return t, ok
 }
 
-// PinotTypedArg is the index of the argument that selects the result type, for functions that
-// satisfy PinotIsTyped.
-const PinotTypedArg = 2
+// TypeArgIndex is the index of the argument that selects the result type, for functions that
+// satisfy HasTypeArg.
+const TypeArgIndex = 2
 
-// PinotIsTyped reports whether the type of a function's result depends on the value of an argument.
-func PinotIsTyped(name string) bool {
+// HasTypeArg reports whether the type of a function's result depends on the value of an argument.
+func HasTypeArg(name string) bool {
 	return strings.HasPrefix(name, "jsonextractscalar") && pinotVariant(strings.TrimPrefix(name, "jsonextractscalar")) ||
 		name == "jsonextractindex" || name == "datetimeconvert" || name == "datetimeconvertwindowhop"
 }
@@ -50,9 +50,9 @@ var pinotVariants = []string{"fast", "firstmatch", "fory"}
 
 func pinotVariant(suffix string) bool { return suffix == "" || slices.Contains(pinotVariants, suffix) }
 
-// PinotTyped returns the name of the function variant whose result type the argument value arg
+// TypedVariant returns the name of the function variant whose result type the argument value arg
 // selects.
-func PinotTyped(name, arg string) (string, error) {
+func TypedVariant(name, arg string) (string, error) {
 	if strings.HasPrefix(name, "datetimeconvert") {
 		f, err := parseConvertFormat(arg)
 		if f.pattern == nil {
@@ -60,7 +60,7 @@ func PinotTyped(name, arg string) (string, error) {
 		}
 		return name, err
 	}
-	if _, ok := PinotType(arg); !ok {
+	if _, ok := TypeByName(arg); !ok {
 		return "", sqlerr.New(sqlerr.InvalidParameter, "%s does not support result type %q", name, arg).
 			WithHint("Valid types are INT, LONG, FLOAT, DOUBLE, BIG_DECIMAL, BOOLEAN, TIMESTAMP, STRING, JSON and BYTES, each with an optional _ARRAY suffix.")
 	}
@@ -77,10 +77,10 @@ func extractName(result string) string {
 func registerPinotJSON(r *registry) {
 	for _, doc := range jsonArgs {
 		for result, t := range pinotResults {
-			for _, sig := range optional(extractName(result), doc+",text,text", t, t) {
+			for _, sig := range optionalSignatures(extractName(result), doc+",text,text", t, t) {
 				r.pinotRow(sig+" null", extractScalar)
 			}
-			for _, sig := range optional(extractName(result+"_ARRAY"), doc+",text,text", t+"[]", t) {
+			for _, sig := range optionalSignatures(extractName(result+"_ARRAY"), doc+",text,text", t+"[]", t) {
 				r.pinotRow(sig+" null", extractArray)
 			}
 		}
@@ -120,14 +120,14 @@ func registerJSONPaths(r *registry, doc string) {
 			return err
 		}
 		t := InternalName(missing.Type)
-		for _, sig := range optional(name, doc+",text", t+" null", t) {
+		for _, sig := range optionalSignatures(name, doc+",text", t+" null", t) {
 			def := r.pinotRow(sig, f)
 			if name == "jsonpathstring" && len(def.Args) == 2 {
 				def.Eval = stringsAtPath(def.Eval)
-				r.inPinot("jsonpath", def)
+				r.AddPinot("jsonpath", def)
 			}
 			for _, variant := range pinotVariants {
-				r.inPinot(name+variant, def)
+				r.AddPinot(name+variant, def)
 			}
 		}
 	}
@@ -136,9 +136,9 @@ func registerJSONPaths(r *registry, doc string) {
 		c.putBool(v != nil)
 		return err
 	})
-	r.pinotRow("jsonpatharray("+doc+",text) text[] null", extractArrayOr((*call).null))
+	r.pinotRow("jsonpatharray("+doc+",text) text[] null", extractArrayOr((*call).PutNull))
 	r.pinotRow("jsonpatharraydefaultempty("+doc+",text) text[] null", extractArray)
-	for _, sig := range optional("jsonextractkey", doc+",text", "text[]", "text") {
+	for _, sig := range optionalSignatures("jsonextractkey", doc+",text", "text[]", "text") {
 		r.pinotRow(sig, extractKeys)
 	}
 }
@@ -147,7 +147,7 @@ func registerJSONPaths(r *registry, doc string) {
 // documents too small to need memory accounting.
 func stringsAtPath(byRow evalFunc) evalFunc {
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
-		if !onlyVaries(args, 0) || heavy(args) == 1 || len(args[0].Data) > wideBytes/4 {
+		if !onlyVaries(args, 0) || SizeCheckInterval(args) == 1 || len(args[0].Data) > wideBytes/4 {
 			return byRow(ctx, args, n, sel, out)
 		}
 		c := call{ctx: ctx, args: args, out: out}
@@ -159,7 +159,7 @@ func stringsAtPath(byRow evalFunc) evalFunc {
 		for i := range n {
 			var v []byte
 			if (sel == nil || sel.Get(i)) && !c.isNull(0, i) {
-				v = bytes.TrimSpace(jsonPath(c.bytes(0, i), p.keys))
+				v = bytes.TrimSpace(LookupPath(c.bytes(0, i), p.keys))
 			}
 			switch {
 			case len(v) == 0 || string(v) == "null":
@@ -179,7 +179,7 @@ func registerJSONDocuments(r *registry, doc string) {
 		r.pinotRow(name+"("+doc+") json", func(c *call, i int) error {
 			b := bytes.TrimSpace(c.bytes(0, i))
 			if !json.Valid(b) || strings.IndexByte(begins, b[0]) < 0 {
-				return c.null()
+				return c.PutNull()
 			}
 			return putCompact(c, b)
 		})
@@ -326,9 +326,9 @@ func extractKeys(c *call, i int) error {
 		}
 	}
 	var places []string
-	w, doc := pathWalk{c: c, places: &places}, bytes.TrimSpace(c.bytes(0, i))
+	w, doc := pathWalk{c: c, paths: &places}, bytes.TrimSpace(c.bytes(0, i))
 	if path := c.str(1, i); path == "" || path == "$.." || path == "$..**" {
-		w.everything(doc, "", min(depth, maxPathDepth))
+		w.addDescendants(doc, "", min(depth, maxPathDepth))
 	} else if p, err := parseDollarPath(path); err != nil {
 		return err
 	} else {
@@ -351,13 +351,13 @@ func extractKeys(c *call, i int) error {
 
 var dotNotation = strings.NewReplacer("['", ".", "']", "", "[", ".", "]", "")
 
-// everything adds all descendants of v down to a depth, in preorder.
-func (w *pathWalk) everything(v []byte, place string, depth int) {
+// addDescendants adds all descendants of v down to a depth, in preorder.
+func (w *pathWalk) addDescendants(v []byte, place string, depth int) {
 	eachChild(v, func(key []byte, at int, child []byte) {
 		if depth > 0 && w.err == nil {
-			below := w.below(place, key, at)
+			below := w.childPath(place, key, at)
 			w.add(child, below)
-			w.everything(child, below, depth-1)
+			w.addDescendants(child, below, depth-1)
 		}
 	})
 }
@@ -393,7 +393,7 @@ func keyValuesToMap(c *call, i int) error {
 	if !json.Valid(doc) || doc[0] != '[' {
 		return badValue(doc, "JSON array")
 	}
-	if err := c.work(treeBytes(doc)); err != nil {
+	if err := c.Reserve(ParsedBytes(doc)); err != nil {
 		return err
 	}
 	text := func(v []byte) string {
@@ -404,8 +404,8 @@ func keyValuesToMap(c *call, i int) error {
 	}
 	m := map[string]string{}
 	jsontext.EachItem(doc, func(item []byte) bool {
-		if k := jsonPath(item, []string{key}); k != nil {
-			m[text(k)] = text(jsonPath(item, []string{value}))
+		if k := LookupPath(item, []string{key}); k != nil {
+			m[text(k)] = text(LookupPath(item, []string{value}))
 		}
 		return true
 	})

@@ -206,9 +206,9 @@ type pathWalk struct {
 	c     *call
 	found []byte // the matches, each preceded by a comma
 	// places, if not nil, collects the paths of the matches instead of their values.
-	places *[]string
-	steps  int
-	err    error
+	paths *[]string
+	steps int
+	err   error
 }
 
 // maxPathDepth limits recursive descent.
@@ -221,7 +221,7 @@ func (p *dollarPath) find(c *call, doc []byte) (v []byte, err error) {
 		w.walk(p.steps, bytes.TrimSpace(doc), "", 0)
 		v, err = slices.Concat([]byte("["), bytes.TrimPrefix(w.found, []byte(",")), []byte("]")), w.err
 	} else {
-		v = bytes.TrimSpace(jsonPath(doc, p.keys))
+		v = bytes.TrimSpace(LookupPath(doc, p.keys))
 	}
 	if len(v) == 0 || p.length && v[0] != '[' && v[0] != '{' {
 		return nil, err
@@ -276,37 +276,37 @@ func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 			want += n
 		}
 		if v[0] == '[' && want >= 0 && want < n {
-			w.walk(steps[1:], jsontext.Element(v, want), w.below(place, nil, want), depth+1)
+			w.walk(steps[1:], jsontext.Element(v, want), w.childPath(place, nil, want), depth+1)
 		}
 	}
 	eachChild(v, func(key []byte, at int, child []byte) {
-		if s.takes(w.c, key, at, n, child) {
-			w.walk(steps[1:], child, w.below(place, key, at), depth+1)
+		if s.selects(w.c, key, at, n, child) {
+			w.walk(steps[1:], child, w.childPath(place, key, at), depth+1)
 		}
 	})
 	if s.deep {
-		eachChild(v, func(key []byte, at int, child []byte) { w.walk(steps, child, w.below(place, key, at), depth+1) })
+		eachChild(v, func(key []byte, at int, child []byte) { w.walk(steps, child, w.childPath(place, key, at), depth+1) })
 	}
 }
 
 func (w *pathWalk) add(v []byte, place string) {
 	size := len(w.found) + len(v)
-	if w.places != nil {
-		*w.places = append(*w.places, "$"+place)
-		size = len(*w.places) * (len(place) + 16)
+	if w.paths != nil {
+		*w.paths = append(*w.paths, "$"+place)
+		size = len(*w.paths) * (len(place) + 16)
 	}
 	if int64(size) > max(smallBytes, w.c.Reserved()) {
-		w.err = w.c.work(2 * size)
+		w.err = w.c.Reserve(2 * size)
 	}
-	if w.places == nil && w.err == nil {
+	if w.paths == nil && w.err == nil {
 		w.found = append(append(w.found, ','), v...)
 	}
 }
 
-// below returns the path of a child, or "" if paths are not collected.
-func (w *pathWalk) below(place string, key []byte, at int) string {
+// childPath returns the path of a child, or "" if paths are not collected.
+func (w *pathWalk) childPath(place string, key []byte, at int) string {
 	switch {
-	case w.places == nil:
+	case w.paths == nil:
 		return ""
 	case at < 0:
 		return place + "['" + string(jsontext.Unquote(key)) + "']"
@@ -314,8 +314,8 @@ func (w *pathWalk) below(place string, key []byte, at int) string {
 	return place + "[" + strconv.Itoa(at) + "]"
 }
 
-// takes reports whether the step selects one of n children. The caller handles index lists.
-func (s *pathStep) takes(c *call, key []byte, at, n int, child []byte) bool {
+// selects reports whether the step selects one of n children. The caller handles index lists.
+func (s *pathStep) selects(c *call, key []byte, at, n int, child []byte) bool {
 	bound := func(x int) int {
 		if x < 0 {
 			return max(x+n, 0)

@@ -26,77 +26,77 @@ func registerPinotMath(r *registry) {
 		"sigmoid":      func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
 		"rounddecimal": roundHalfUp, "truncate": math.Trunc,
 	} {
-		unary(r, name+"(float8) float8", f)
+		registerUnaryVec(r, name+"(float8) float8", f)
 	}
-	unary(r, "ln(float8) float8", math.Log, "log")
-	dyadic(r, "power(float8,float8) float8", math.Pow, "pow")
-	dyadic(r, "hypot(float8,float8) float8", math.Hypot)
-	dyadic(r, "rounddecimal(float8,int4) float8", func(x float64, scale int32) float64 { return toScale(x, int(scale), true) })
-	dyadic(r, "truncate(float8,int4) float8", func(x float64, scale int32) float64 { return toScale(x, int(scale), false) })
-	dyadic(r, "intdiv(float8,float8) int8", func(a, b float64) int64 { return sketch.JavaLong(math.Floor(a / b)) })
-	dyadic(r, "intdivorzero(float8,float8) int8", func(a, b float64) int64 {
+	registerUnaryVec(r, "ln(float8) float8", math.Log, "log")
+	registerBinaryVec(r, "power(float8,float8) float8", math.Pow, "pow")
+	registerBinaryVec(r, "hypot(float8,float8) float8", math.Hypot)
+	registerBinaryVec(r, "rounddecimal(float8,int4) float8", func(x float64, scale int32) float64 { return toScale(x, int(scale), true) })
+	registerBinaryVec(r, "truncate(float8,int4) float8", func(x float64, scale int32) float64 { return toScale(x, int(scale), false) })
+	registerBinaryVec(r, "intdiv(float8,float8) int8", func(a, b float64) int64 { return sketch.JavaLong(math.Floor(a / b)) })
+	registerBinaryVec(r, "intdivorzero(float8,float8) int8", func(a, b float64) int64 {
 		if b == 0 || a == math.MinInt64 && b == -1 {
 			return 0
 		}
 		return sketch.JavaLong(math.Floor(a / b))
 	})
-	dyadic(r, "ifnotfinite(float8,float8) float8", func(x, other float64) float64 {
+	registerBinaryVec(r, "ifnotfinite(float8,float8) float8", func(x, other float64) float64 {
 		if x-x != 0 {
 			return other
 		}
 		return x
 	})
-	unary(r, "isfinite(float8) int4", func(x float64) int32 { return int32(boolByte(x-x == 0)) })
-	unary(r, "isinfinite(float8) int4", func(x float64) int32 { return int32(boolByte(math.IsInf(x, 0))) })
-	unary(r, "isnan(float8) int4", func(x float64) int32 { return int32(boolByte(math.IsNaN(x))) })
-	unary(r, "rand(int8) float8", func(seed int64) float64 { return float64(mix64(uint64(seed)^0x5DEECE66D)>>11) / (1 << 53) })
-	for _, sig := range optional("toprecision", "numeric,int4", "numeric", "int4") {
+	registerUnaryVec(r, "isfinite(float8) int4", func(x float64) int32 { return int32(boolByte(x-x == 0)) })
+	registerUnaryVec(r, "isinfinite(float8) int4", func(x float64) int32 { return int32(boolByte(math.IsInf(x, 0))) })
+	registerUnaryVec(r, "isnan(float8) int4", func(x float64) int32 { return int32(boolByte(math.IsNaN(x))) })
+	registerUnaryVec(r, "rand(int8) float8", func(seed int64) float64 { return float64(mix64(uint64(seed)^0x5DEECE66D)>>11) / (1 << 53) })
+	for _, sig := range optionalSignatures("toprecision", "numeric,int4", "numeric", "int4") {
 		r.pinotRow(sig, toPrecision)
 	}
-	r.inPinot("rand", r.exactly("random"))
-	r.pinotRow("e() float8", func(c *call, _ int) error { return c.putF64(math.E) }, "euler")
+	r.AddPinot("rand", r.MustFind("random"))
+	r.pinotRow("e() float8", func(c *call, _ int) error { return c.PutFloat64(math.E) }, "euler")
 }
 
-// exactly returns the PostgreSQL overload with exactly these argument types. It panics if there is
+// MustFind returns the PostgreSQL overload with exactly these argument types. It panics if there is
 // none.
-func (r *registry) exactly(name string, args ...schema.Type) *Func {
+func (r *registry) MustFind(name string, args ...schema.Type) *Func {
 	at := slices.IndexFunc(r.base[name], func(o overload) bool { return slices.Equal(o.args, args) })
-	return r.base[name][at].fn
+	return r.base[name][at].Func
 }
 
 func registerPinotOperators(r *registry) {
 	for name, op := range map[string]arithOp{"+": opAdd, "-": opSub, "*": opMul} {
-		checked := r.exactly(name, schema.Float64, schema.Float64)
+		checked := r.MustFind(name, schema.Float64, schema.Float64)
 		unchecked := *checked
 		unchecked.Eval = func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-			floatLoop(op, args[0].Float64s, args[1].Float64s, step(args[0]), step(args[1]), sized[float64](out, schema.Float64, n))
+			floatLoop(op, args[0].Float64s, args[1].Float64s, Stride(args[0]), Stride(args[1]), ResetValues[float64](out, schema.Float64, n))
 			return nil
 		}
 		r.pinot[name] = slices.Clone(r.base[name])
 		for i, o := range r.pinot[name] {
-			if o.fn == checked {
-				r.pinot[name][i].fn = &unchecked
+			if o.Func == checked {
+				r.pinot[name][i].Func = &unchecked
 			}
 		}
 	}
 	r.pinotVec("/(float8,float8) float8", func(_ *Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
-		a, b, sa, sb, dst := args[0].Float64s, args[1].Float64s, step(args[0]), step(args[1]), sized[float64](out, schema.Float64, n)
+		a, b, sa, sb, dst := args[0].Float64s, args[1].Float64s, Stride(args[0]), Stride(args[1]), ResetValues[float64](out, schema.Float64, n)
 		for i := range dst {
 			dst[i] = a[i*sa] / b[i*sb]
 		}
 		return nil
 	})
 	for _, t := range []schema.Type{schema.Numeric, schema.Int32, schema.Int64} {
-		r.inPinot("/", r.exactly("/", t, t))
+		r.AddPinot("/", r.MustFind("/", t, t))
 	}
 	r.pinotRow("divide(float8,float8,float8) float8", func(c *call, i int) error {
-		if c.f64(1, i) == 0 {
-			return c.putF64(c.f64(2, i))
+		if c.Float64(1, i) == 0 {
+			return c.PutFloat64(c.Float64(2, i))
 		}
-		return c.putF64(c.f64(0, i) / c.f64(1, i))
+		return c.PutFloat64(c.Float64(0, i) / c.Float64(1, i))
 	}, "div")
 	r.pinot["%"] = slices.Clone(r.base["%"])
-	dyadic(r, "%(float8,float8) float8", remainderOf)
+	registerBinaryVec(r, "%(float8,float8) float8", remainderOf)
 	registerPinotModulo(r)
 }
 
@@ -109,19 +109,19 @@ func remainderOf(a, b float64) float64 {
 }
 
 func registerPinotModulo(r *registry) {
-	dyadic(r, "moduloorzero(int8,int8) int8", func(a, b int64) int64 {
+	registerBinaryVec(r, "moduloorzero(int8,int8) int8", func(a, b int64) int64 {
 		if b == 0 {
 			return 0
 		}
 		return a % b
 	})
-	dyadic(r, "moduloorzero(float8,float8) float8", func(a, b float64) float64 {
+	registerBinaryVec(r, "moduloorzero(float8,float8) float8", func(a, b float64) float64 {
 		if b == 0 {
 			return 0
 		}
 		return remainderOf(a, b)
 	})
-	dyadic(r, "positivemodulo(float8,float8) float8", func(a, b float64) float64 {
+	registerBinaryVec(r, "positivemodulo(float8,float8) float8", func(a, b float64) float64 {
 		m := remainderOf(a, b)
 		if m < 0 {
 			m += math.Abs(b)
@@ -129,45 +129,45 @@ func registerPinotModulo(r *registry) {
 		return m
 	})
 	f := r.pinotRow("positivemodulo(int8,int8) int8", func(c *call, i int) error {
-		b := c.i64(1, i)
-		m, err := modInt(c.i64(0, i), b)
+		b := c.Int64(1, i)
+		m, err := modInt(c.Int64(0, i), b)
 		if m < 0 {
 			m += max(b, -b)
 		}
-		c.putI64(m)
+		c.PutInt64(m)
 		return err
 	})
 	acceptInts(r, f)
-	acceptInts(r, r.pinot["moduloorzero"][0].fn)
+	acceptInts(r, r.pinot["moduloorzero"][0].Func)
 }
 
 // acceptInts routes (INT, INT) calls to the LONG overload f. Resolution would otherwise prefer
 // DOUBLE.
 func acceptInts(r *registry, f *Func) {
-	r.pinot[f.Name] = append(r.pinot[f.Name], overload{args: []schema.Type{schema.Int32, schema.Int32}, fn: f})
+	r.pinot[f.Name] = append(r.pinot[f.Name], overload{args: []schema.Type{schema.Int32, schema.Int32}, Func: f})
 }
 
 func registerPinotBits(r *registry) {
 	registerBitsOf[int32, uint32](r, "int4", 32)
 	registerBitsOf[int64, uint64](r, "int8", 64)
-	unary(r, "bitmask(int4) int8", func(n int32) int64 { return 1 << (n & 63) })
-	unary(r, "bitcount(int8) int4", func(x int64) int32 { return int32(bits.OnesCount64(uint64(x))) })
-	unary(r, "byteswapint(int4) int4", func(x int32) int32 { return int32(bits.ReverseBytes32(uint32(x))) })
-	unary(r, "byteswaplong(int8) int8", func(x int64) int64 { return int64(bits.ReverseBytes64(uint64(x))) })
+	registerUnaryVec(r, "bitmask(int4) int8", func(n int32) int64 { return 1 << (n & 63) })
+	registerUnaryVec(r, "bitcount(int8) int4", func(x int64) int32 { return int32(bits.OnesCount64(uint64(x))) })
+	registerUnaryVec(r, "byteswapint(int4) int4", func(x int32) int32 { return int32(bits.ReverseBytes32(uint32(x))) })
+	registerUnaryVec(r, "byteswaplong(int8) int8", func(x int64) int64 { return int64(bits.ReverseBytes64(uint64(x))) })
 }
 
 // registerBitsOf registers the functions on the bits of one type. As in Java, shifts count modulo
 // its width.
 func registerBitsOf[T int32 | int64, U uint32 | uint64](r *registry, t string, width int32) {
 	both, shifted := "("+t+","+t+") "+t, "("+t+",int4) "+t
-	dyadic(r, "bitand"+both, func(a, b T) T { return a & b })
-	dyadic(r, "bitor"+both, func(a, b T) T { return a | b })
-	dyadic(r, "bitxor"+both, func(a, b T) T { return a ^ b })
-	unary(r, "bitnot("+t+") "+t, func(a T) T { return ^a })
-	dyadic(r, "bitshiftleft"+shifted, func(a T, n int32) T { return a << (n & (width - 1)) })
-	dyadic(r, "bitshiftright"+shifted, func(a T, n int32) T { return a >> (n & (width - 1)) })
-	dyadic(r, "bitshiftrightunsigned"+shifted, func(a T, n int32) T { return T(U(a) >> (n & (width - 1))) }, "bitshiftrightlogical")
-	dyadic(r, "bitextract("+t+",int4) int4", func(a T, n int32) int32 { return int32(a>>(n&(width-1))) & 1 }, "extractbit")
+	registerBinaryVec(r, "bitand"+both, func(a, b T) T { return a & b })
+	registerBinaryVec(r, "bitor"+both, func(a, b T) T { return a | b })
+	registerBinaryVec(r, "bitxor"+both, func(a, b T) T { return a ^ b })
+	registerUnaryVec(r, "bitnot("+t+") "+t, func(a T) T { return ^a })
+	registerBinaryVec(r, "bitshiftleft"+shifted, func(a T, n int32) T { return a << (n & (width - 1)) })
+	registerBinaryVec(r, "bitshiftright"+shifted, func(a T, n int32) T { return a >> (n & (width - 1)) })
+	registerBinaryVec(r, "bitshiftrightunsigned"+shifted, func(a T, n int32) T { return T(U(a) >> (n & (width - 1))) }, "bitshiftrightlogical")
+	registerBinaryVec(r, "bitextract("+t+",int4) int4", func(a T, n int32) int32 { return int32(a>>(n&(width-1))) & 1 }, "extractbit")
 }
 
 // mix64 is the last step of MurmurHash3.
@@ -222,15 +222,15 @@ func toScale(x float64, scale int, round bool) float64 {
 // toPrecision is the final step of SUMPRECISION. It rounds half to even, first to a precision and
 // then to a scale.
 func toPrecision(c *call, i int) error {
-	n, digits := c.num(0, i), int(c.i32(1, i))
-	if digits < 0 || len(c.args) > 2 && (c.i32(2, i) < 0 || c.i32(2, i) > schema.MostScale) {
+	n, digits := c.Numeric(0, i), int(c.Int32(1, i))
+	if digits < 0 || len(c.args) > 2 && (c.Int32(2, i) < 0 || c.Int32(2, i) > schema.MostScale) {
 		return sqlerr.New(sqlerr.InvalidParameter, "precision or scale of sumPrecision is out of range")
 	}
 	if !n.IsSpecial() && digits > 0 && column.DigitCount(n.Coef) > digits {
 		n = roundHalfEven(n, column.DigitCount(n.Coef)-digits)
 	}
 	if !n.IsSpecial() && len(c.args) > 2 {
-		scale := int(c.i32(2, i))
+		scale := int(c.Int32(2, i))
 		n = roundHalfEven(n, max(n.Scale-scale, 0)).Rescale(scale)
 	}
 	c.out.AppendNumeric(n)

@@ -7,23 +7,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// PinotRefusal is a group of Pinot functions and aggregations that Alluvium does not support.
-type PinotRefusal struct {
+// UnsupportedGroup is a group of Pinot functions and aggregations that Alluvium does not support.
+type UnsupportedGroup struct {
 	Names string // separated by spaces
 	Why   string // the error hint
 }
 
-// PinotRefusals lists the unsupported functions. The compatibility page is generated from it.
-var PinotRefusals = []PinotRefusal{
+// Unsupported lists the unsupported functions. The compatibility page is generated from it.
+var Unsupported = []UnsupportedGroup{
 	{"inSubquery inPartitionedSubquery", "Use x IN (SELECT …) instead."},
 	{"groovy", "Groovy scripts cannot be run. Write the expression in SQL instead."},
 	{"brokerId cid endTime queryEngine reqId stageId startTime workerId avgReduce scalar sleep fourthMoment timeSeriesAggregate timeSeriesBucket clpEncodedVarsMatch",
 		"This function is internal to Pinot's query engine."},
 }
 
-var pinotRefused = sync.OnceValue(func() map[string]string {
+var unsupportedHints = sync.OnceValue(func() map[string]string {
 	m := map[string]string{}
-	for _, r := range PinotRefusals {
+	for _, r := range Unsupported {
 		for name := range strings.FieldsSeq(r.Names) {
 			m[PinotName(name)] = r.Why
 		}
@@ -31,9 +31,9 @@ var pinotRefused = sync.OnceValue(func() map[string]string {
 	return m
 })
 
-// PinotRefuses returns an error with SQLSTATE 0A000 if name is listed in PinotRefusals.
-func PinotRefuses(name string) error {
-	if why, refused := pinotRefused()[PinotName(name)]; refused {
+// CheckSupported returns an error with SQLSTATE 0A000 if name is listed in Unsupported.
+func CheckSupported(name string) error {
+	if why, refused := unsupportedHints()[PinotName(name)]; refused {
 		return sqlerr.Unsupported("function "+name).WithHint("%s", why)
 	}
 	return nil

@@ -7,10 +7,10 @@ import (
 )
 
 func registerPinotRegexp(r *registry) {
-	for _, sig := range optional("regexpextract", "text,text", "text", "int4", "text") {
+	for _, sig := range optionalSignatures("regexpextract", "text,text", "text", "int4", "text") {
 		r.pinotRow(sig, regexpExtract, "regexpextractvar")
 	}
-	for _, sig := range optional("regexpreplace", "text,text,text", "text", "int4", "int4", "text") {
+	for _, sig := range optionalSignatures("regexpreplace", "text,text,text", "text", "int4", "int4", "text") {
 		r.pinotRow(sig, pinotRegexpReplace, "regexpreplacevar")
 	}
 }
@@ -32,13 +32,13 @@ func regexpExtract(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	m, err := re.FindLeftmostFirst(c.bytes(0, i), c.canceled())
+	m, err := re.FindLeftmostFirst(c.bytes(0, i), c.CancelCheck())
 	if err != nil {
 		return err
 	}
 	group := 0
 	if len(c.args) > 2 {
-		group = int(c.i32(2, i))
+		group = int(c.Int32(2, i))
 	}
 	switch {
 	case group >= 0 && 2*group < len(m) && m[2*group] >= 0:
@@ -58,15 +58,15 @@ func pinotRegexpReplace(c *call, i int) error {
 	}
 	src, template, only := c.bytes(0, i), c.bytes(2, i), -1
 	if len(c.args) > 3 {
-		before := between(src, 0, int64(max(c.i32(3, i), 0)))
+		before := between(src, 0, int64(max(c.Int32(3, i), 0)))
 		c.out.Data, src = append(c.out.Data, before...), src[len(before):]
 	}
 	if len(c.args) > 4 {
-		only = int(c.i32(4, i))
+		only = int(c.Int32(4, i))
 	}
 	n, groups := -1, bytes.Count(template, []byte("$"))
 	return substitute(c, re, src, func(m []int) error {
-		if err := c.room(len(template) + times(groups+1, m[1]-m[0])); err != nil {
+		if err := c.GrowOutput(len(template) + MulSize(groups+1, m[1]-m[0])); err != nil {
 			return err
 		}
 		switch n++; {
@@ -84,8 +84,8 @@ func pinotRegexpReplace(c *call, i int) error {
 // substitute appends src with each match replaced by what put appends.
 func substitute(c *call, re *regex.Regexp, src []byte, put func(m []int) error) error {
 	last := 0
-	err := re.AllLeftmostFirst(src, c.canceled(), func(m []int) error {
-		if err := c.room(m[0] - last); err != nil {
+	err := re.AllLeftmostFirst(src, c.CancelCheck(), func(m []int) error {
+		if err := c.GrowOutput(m[0] - last); err != nil {
 			return err
 		}
 		c.out.Data = append(c.out.Data, src[last:m[0]]...)
@@ -93,7 +93,7 @@ func substitute(c *call, re *regex.Regexp, src []byte, put func(m []int) error) 
 		return put(m)
 	})
 	if err == nil {
-		err = c.room(len(src) - last)
+		err = c.GrowOutput(len(src) - last)
 	}
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 func registerPinotSketches(r *registry) {
 	registerSketchBuilder(r, "tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
 	registerSketchBuilder(r, "toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
-	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return freshCPC{sketch.NewCPC(n)} })
+	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return unmergedCPC{sketch.NewCPC(n)} })
 	// The size does not affect the sketch of a single value.
 	registerSketchBuilder(r, "tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
 	r.pinotRow("fromull(bytea) bytea", func(c *call, i int) error {
@@ -35,14 +35,14 @@ func registerPinotSketches(r *registry) {
 	registerThetaFunctions(r)
 	registerTupleFunctions(r)
 	r.pinotRow("cpcsketchunion(any,any...) bytea null", combineSketches(func() *sketch.CPC { return sketch.NewCPC(sketch.DefaultLgK) }, (*sketch.CPC).Merge, putSketch))
-	r.pinotRow("getcpcsketchestimate(any) int8 null", ofEncoded(sketch.EstimateCPC, (*call).putI64))
+	r.pinotRow("getcpcsketchestimate(any) int8 null", ofEncoded(sketch.EstimateCPC, (*call).PutInt64))
 	r.pinotRow("cpcsketchtostring(any) text null", ofEncoded(sketch.DescribeCPC, (*call).putBytes))
 }
 
-// freshCPC is a CPC sketch that is serialized in its unmerged form.
-type freshCPC struct{ *sketch.CPC }
+// unmergedCPC is a CPC sketch that is serialized in its unmerged form.
+type unmergedCPC struct{ *sketch.CPC }
 
-func (s freshCPC) Append(dst []byte) []byte { return s.AppendAdded(dst) }
+func (s unmergedCPC) Append(dst []byte) []byte { return s.AppendAdded(dst) }
 
 func registerThetaFunctions(r *registry) {
 	of := func(entries int) func() *sketch.Theta {
@@ -56,14 +56,14 @@ func registerThetaFunctions(r *registry) {
 }
 
 func registerTupleFunctions(r *registry) {
-	for _, sig := range optional("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") { // the size does not affect the result
+	for _, sig := range optionalSignatures("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") { // the size does not affect the result
 		r.pinotRow(sig, func(c *call, i int) error {
 			s := sketch.NewTuple(1, sketch.Sum)
-			if t := c.args[0].Type; !SketchCounts(t) {
+			if t := c.args[0].Type; !SketchSupportsType(t) {
 				return sqlerr.Unsupported("a sketch of type " + t.String())
 			}
 			if !c.isNull(0, i) && !c.isNull(1, i) {
-				s.AddValue(c.args[0], i, c.i32(1, i))
+				s.AddValue(c.args[0], i, c.Int32(1, i))
 			}
 			return putSerialized(c, s)
 		})
@@ -77,10 +77,10 @@ func registerTupleFunctions(r *registry) {
 		name := "int" + mode + "tuplesketch"
 		r.pinotRow(name+"union(any,any) bytea null", combineSketches(of(sketch.DefaultTupleEntries), (*sketch.Tuple).Merge, putSketch))
 		r.pinotRow(name+"union(int4,any,any) bytea null", func(c *call, i int) error {
-			if c.isNull(0, i) || c.i32(0, i) < 1 {
+			if c.isNull(0, i) || c.Int32(0, i) < 1 {
 				return sqlerr.New(sqlerr.InvalidParameter, "the first argument of a sketch union (nominal entries) must be greater than 0")
 			}
-			s := of(1 << bits.Len32(uint32(c.i32(0, i)-1)))()
+			s := of(1 << bits.Len32(uint32(c.Int32(0, i)-1)))()
 			if err := cmp.Or(withSketch(c, 1, i, s.Merge), withSketch(c, 2, i, s.Merge)); err != nil {
 				return err
 			}
@@ -96,17 +96,17 @@ func registerTupleFunctions(r *registry) {
 
 // registerSketchBuilder registers a function that gives the sketch of one value, with an optional size.
 func registerSketchBuilder(r *registry, name, sizeName string, least, usual, most int, open func(size int) sketch.Sketch) {
-	for _, sig := range optional(name, "anynonarray", "bytea null", "int4") {
+	for _, sig := range optionalSignatures(name, "anynonarray", "bytea null", "int4") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			size := usual
 			if len(c.args) > 1 && !c.isNull(1, i) {
-				size = int(c.i32(1, i))
+				size = int(c.Int32(1, i))
 			}
 			if size < least || size > most {
 				return sqlerr.New(sqlerr.InvalidParameter, "%s must be between %d and %d", sizeName, least, most)
 			}
 			s := open(size)
-			if v := c.args[0]; !SketchCounts(v.Type) {
+			if v := c.args[0]; !SketchSupportsType(v.Type) {
 				return sqlerr.Unsupported("a sketch of type " + v.Type.String())
 			} else if !v.IsNull(i) {
 				s.Add(v, i)
@@ -117,7 +117,7 @@ func registerSketchBuilder(r *registry, name, sizeName string, least, usual, mos
 }
 
 func putSerialized(c *call, s sketch.Sketch) error {
-	if err := c.room(int(s.Bytes())); err != nil {
+	if err := c.GrowOutput(int(s.Bytes())); err != nil {
 		return err
 	}
 	c.out.Data = s.Append(c.out.Data)
@@ -125,10 +125,10 @@ func putSerialized(c *call, s sketch.Sketch) error {
 }
 
 func putSketch[S sketch.Sketch](c *call, s S) error    { return putSerialized(c, s) }
-func putEstimate[S sketch.Counter](c *call, s S) error { return c.putI64(s.Estimate()) }
+func putEstimate[S sketch.Counter](c *call, s S) error { return c.PutInt64(s.Estimate()) }
 
-// SketchCounts reports whether raw sketches hash the values of a type as Pinot does.
-func SketchCounts(t schema.Type) bool {
+// SketchSupportsType reports whether raw sketches hash the values of a type as Pinot does.
+func SketchSupportsType(t schema.Type) bool {
 	return !t.List && (t.IsText() || t == schema.Bytea || t.IsNumeric() && t.ID != schema.TypeNumeric)
 }
 

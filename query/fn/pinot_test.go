@@ -15,22 +15,22 @@ import (
 // eachPinotFunc calls f with each function of the Pinot dialect once, and the types that it takes.
 func eachPinotFunc(f func(def *Func, args []schema.Type)) {
 	seen := map[*Func]bool{}
-	for _, list := range std().pinot {
+	for _, list := range builtinRegistry().pinot {
 		for _, o := range list {
-			if seen[o.fn] || o.fn.Set || slices.ContainsFunc(std().base[o.fn.Name], func(b overload) bool { return b.fn == o.fn }) {
+			if seen[o.Func] || o.Func.Set || slices.ContainsFunc(builtinRegistry().base[o.Func.Name], func(b overload) bool { return b.Func == o.Func }) {
 				continue
 			}
-			seen[o.fn] = true
-			args := slices.Clone(o.fn.Args)
+			seen[o.Func] = true
+			args := slices.Clone(o.Func.Args)
 			for i, t := range args {
 				if isPseudo(t) {
 					args[i] = map[bool]schema.Type{false: schema.Text, true: schema.Text.AsList()}[t.List]
 				}
 			}
-			if o.fn.Name == "mapvalue" {
+			if o.Func.Name == "mapvalue" {
 				args[2] = args[0]
 			}
-			f(o.fn, args)
+			f(o.Func, args)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func TestPinotLoops(t *testing.T) {
 	}
 	times := column.New(schema.Int64, 0)
 	for i := range int64(1200) {
-		times.Append(column.IntValue(schema.Int64, (i-300)*(usDay/1000-1)*(1-i%50/49*9)))
+		times.Append(column.IntValue(schema.Int64, (i-300)*(MicrosPerDay/1000-1)*(1-i%50/49*9)))
 	}
 	for _, unit := range []string{"hour", "month", "quarter", "year"} {
 		for _, n := range []int64{1, -13} {
@@ -229,13 +229,13 @@ func BenchmarkPinotTwins(b *testing.B) {
 	run("trunc", Pinot, "datetrunc", text("hour"), millis)
 	run("trunc", Postgres, "date_trunc", text("hour"), times)
 	run("bucket", Pinot, "datetimeconvertlong", millis, text("1:MILLISECONDS:EPOCH"), text("1:MILLISECONDS:EPOCH"), text("15:MINUTES"))
-	run("bucket", Postgres, "date_bin", constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * usMinute}}, n), times, number(schema.Timestamp, 0))
+	run("bucket", Postgres, "date_bin", constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * MicrosPerMinute}}, n), times, number(schema.Timestamp, 0))
 	run("year", Pinot, "year", millis)
 	run("year", Postgres, "date_part", text("year"), times)
 	run("add", Pinot, "dateadd", text("month"), number(schema.Int64, 1), millis)
 	run("add", Postgres, "+", times, constant(column.Value{Type: schema.Interval, Iv: column.Interval{Months: 1}}, n))
 	run("addhours", Pinot, "dateadd", text("hour"), number(schema.Int64, 5), millis)
-	run("addhours", Postgres, "+", times, constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 5 * usHour}}, n))
+	run("addhours", Postgres, "+", times, constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 5 * MicrosPerHour}}, n))
 	run("print", Pinot, "todatetime", millis, text("yyyy-MM-dd"))
 	run("print", Postgres, "to_char", times, text("YYYY-MM-DD"))
 	run("json", Pinot, "jsonpathstring", docs, text("$.user"))

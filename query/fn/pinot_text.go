@@ -15,10 +15,10 @@ import (
 // registerPinotText registers Pinot's string functions. Positions are 0-based except in standard
 // SQL functions. They count code points, whereas Java counts UTF-16 code units.
 func registerPinotText(r *registry) {
-	registerPinotParts(r)
+	registerPinotSubstrings(r)
 	registerPinotSearch(r)
 	registerPinotSplit(r)
-	registerPinotLikeness(r)
+	registerPinotSimilarity(r)
 	registerPinotRegexp(r)
 	r.pinotRow("concat(text,text) text", func(c *call, i int) error { return putConcat(c, c.bytes(0, i), c.bytes(1, i)) })
 	r.pinotRow("concat(text,text,text) text", func(c *call, i int) error {
@@ -26,10 +26,10 @@ func registerPinotText(r *registry) {
 		return putConcat(c, c.bytes(2, i), c.bytes(1, i))
 	})
 	r.pinotRow("remove(text,text) text", func(c *call, i int) error { return putReplaced(c, c.bytes(0, i), c.bytes(1, i), nil) })
-	r.pinotRow("space(int4) text", func(c *call, i int) error { return putRepeated(c, []byte(" "), nil, int(c.i32(0, i))) })
-	r.inPinot("repeat", r.exactly("repeat", schema.Text, schema.Int32))
+	r.pinotRow("space(int4) text", func(c *call, i int) error { return putRepeated(c, []byte(" "), nil, int(c.Int32(0, i))) })
+	r.AddPinot("repeat", r.MustFind("repeat", schema.Text, schema.Int32))
 	r.pinotRow("repeat(text,text,int4) text", func(c *call, i int) error {
-		return putRepeated(c, c.bytes(0, i), c.bytes(1, i), int(c.i32(2, i)))
+		return putRepeated(c, c.bytes(0, i), c.bytes(1, i), int(c.Int32(2, i)))
 	})
 	r.pinotRow("initcap(text) text", func(c *call, i int) error {
 		begins := true
@@ -48,7 +48,7 @@ func registerPinotText(r *registry) {
 }
 
 func putRepeated(c *call, b, between []byte, n int) error {
-	if err := c.room(times(len(b)+len(between), max(n, 0))); err != nil {
+	if err := c.GrowOutput(MulSize(len(b)+len(between), max(n, 0))); err != nil {
 		return err
 	}
 	for k := 0; k < n && len(b)+len(between) > 0; k++ {
@@ -66,7 +66,7 @@ func registerSubstring(r *registry, sig string, part func(c *call, i int, b []by
 	byRow := def.Eval
 	// A substring cannot fail or outgrow its input, so the fast path needs no per-row checks.
 	def.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
-		if !onlyVaries(args, 0) || sel != nil || heavy(args) == 1 {
+		if !onlyVaries(args, 0) || sel != nil || SizeCheckInterval(args) == 1 {
 			return byRow(ctx, args, n, sel, out)
 		}
 		out.Reset(def.Ret)
@@ -96,8 +96,8 @@ func between(b []byte, from, to int64) []byte {
 
 const toTheEnd = 1 << 40
 
-func registerPinotParts(r *registry) {
-	arg := func(c *call, k, i int) int64 { return int64(c.i32(k, i)) }
+func registerPinotSubstrings(r *registry) {
+	arg := func(c *call, k, i int) int64 { return int64(c.Int32(k, i)) }
 	registerSubstring(r, "substr(text,int4) text", func(c *call, i int, b []byte) []byte { return between(b, arg(c, 1, i), toTheEnd) })
 	registerSubstring(r, "substr(text,int4,int4) text", func(c *call, i int, b []byte) []byte {
 		if arg(c, 2, i) == -1 {
@@ -123,7 +123,7 @@ func registerPinotParts(r *registry) {
 		return b
 	})
 	registerSubstring(r, "substringindex(text,text,int4) text", func(c *call, i int, b []byte) []byte {
-		sep, n := c.bytes(1, i), int(c.i32(2, i))
+		sep, n := c.bytes(1, i), int(c.Int32(2, i))
 		switch at := nthIndex(b, sep, n); {
 		case n == 0 || len(sep) == 0:
 			return nil
@@ -147,7 +147,7 @@ func registerPinotParts(r *registry) {
 			if len(fill) == 0 {
 				fill = []byte(" ")
 			}
-			return putPadded(c, b, max(int(c.i32(1, i)), runeCount(b)), fill, name == "lpad")
+			return putPadded(c, b, max(int(c.Int32(1, i)), runeCount(b)), fill, name == "lpad")
 		})
 	}
 }
@@ -184,17 +184,17 @@ func registerPinotSearch(r *registry) {
 			if at > 0 {
 				at = runeCount(c.bytes(0, i)[:at])
 			}
-			return c.putI32(int32(at))
+			return c.PutInt32(int32(at))
 		})
 	}
 	position("strpos(text,text) int4", func(_ *call, _ int, b, part []byte) int { return bytes.Index(b, part) })
-	position("strpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { return nthIndex(b, part, max(int(c.i32(2, i)), 0)) })
+	position("strpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { return nthIndex(b, part, max(int(c.Int32(2, i)), 0)) })
 	position("strrpos(text,text) int4", func(_ *call, _ int, b, part []byte) int { return bytes.LastIndex(b, part) })
 	position("strrpos(text,text,int4) int4", func(c *call, i int, b, part []byte) int { // the last match that starts at or before a position
-		if c.i32(2, i) < 0 {
+		if c.Int32(2, i) < 0 {
 			return -1
 		}
-		return bytes.LastIndex(b[:min(len(between(b, 0, int64(c.i32(2, i))))+len(part), len(b))], part)
+		return bytes.LastIndex(b[:min(len(between(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
 	})
 	for name, test := range map[string]func(b, part []byte) bool{
 		"endswith": bytes.HasSuffix, "contains": bytes.Contains,
@@ -239,11 +239,11 @@ func eachSplit(b, sep []byte, limit int, f func(field []byte) bool) {
 }
 
 func registerPinotSplit(r *registry) {
-	for _, sig := range optional("split", "text,text", "text[]", "int4") {
+	for _, sig := range optionalSignatures("split", "text,text", "text[]", "int4") {
 		r.pinotRow(sig, func(c *call, i int) error {
 			limit := 0
 			if len(c.args) > 2 {
-				limit = int(c.i32(2, i))
+				limit = int(c.Int32(2, i))
 			}
 			eachSplit(c.bytes(0, i), c.bytes(1, i), limit, func(field []byte) bool {
 				c.out.Elems.AppendBytes(field)
@@ -252,17 +252,17 @@ func registerPinotSplit(r *registry) {
 			return c.endList()
 		}, "stringtoarray")
 	}
-	for _, sig := range optional("splitpart", "text,text,int4", "text", "int4") {
+	for _, sig := range optionalSignatures("splitpart", "text,text,int4", "text", "int4") {
 		registerSubstring(r, sig, pinotSplitPart)
 	}
 	for name, atEnd := range map[string]bool{"prefixes": false, "suffixes": true} {
 		r.pinotRow(name+"(text,int4) text[]", affixes(atEnd))
 		r.pinotRow(name+"with"+strings.TrimSuffix(name, "es")+"(text,int4,text) text[]", affixes(atEnd))
 	}
-	for _, sig := range optional("uniquengrams", "text,int4", "text[]", "int4") {
+	for _, sig := range optionalSignatures("uniquengrams", "text,int4", "text[]", "int4") {
 		r.pinotRow(sig, ngrams, "generateuniquengrams")
 	}
-	for _, sig := range optional("uniquengramsmv", "text[],int4", "text[]", "int4") {
+	for _, sig := range optionalSignatures("uniquengramsmv", "text[],int4", "text[]", "int4") {
 		r.pinotRow(sig, ngrams, "generateuniquengramsmv")
 	}
 }
@@ -271,9 +271,9 @@ var nullWord = []byte("null")
 
 // pinotSplitPart implements SPLITPART(text, separator [, limit], position).
 func pinotSplitPart(c *call, i int, b []byte) []byte {
-	sep, n, limit := c.bytes(1, i), int(c.i32(len(c.args)-1, i)), 0
+	sep, n, limit := c.bytes(1, i), int(c.Int32(len(c.args)-1, i)), 0
 	if len(c.args) > 3 {
-		limit = int(c.i32(2, i))
+		limit = int(c.Int32(2, i))
 	}
 	if len(sep) == 1 && n >= 0 && limit == 0 {
 		if field := nthField(b, sep[0], n); field != nil {
@@ -322,7 +322,7 @@ func affixes(atEnd bool) rowFunc {
 		if len(c.args) > 2 {
 			mark = c.bytes(2, i)
 		}
-		for n := c.i32(1, i); n > 0 && size < len(b); n-- {
+		for n := c.Int32(1, i); n > 0 && size < len(b); n-- {
 			if atEnd {
 				_, width := utf8.DecodeLastRune(b[:len(b)-size])
 				size += width
@@ -350,7 +350,7 @@ func ngrams(c *call, i int) error {
 	seen := map[string]bool{}
 	for k := range texts.N {
 		b := texts.Bytes(k)
-		for n := max(int(c.i32(1, i)), 1); n <= min(int(c.i32(len(c.args)-1, i)), runeCount(b)); n++ {
+		for n := max(int(c.Int32(1, i)), 1); n <= min(int(c.Int32(len(c.args)-1, i)), runeCount(b)); n++ {
 			for from, to := 0, runePrefix(b, n); ; from, to = from+runePrefix(b[from:], 1), to+runePrefix(b[to:], 1) {
 				if !seen[string(b[from:to])] {
 					seen[string(b[from:to])] = true
@@ -371,31 +371,31 @@ func ngrams(c *call, i int) error {
 	return c.endList()
 }
 
-func registerPinotLikeness(r *registry) {
+func registerPinotSimilarity(r *registry) {
 	r.pinotRow("strcmp(text,text) int4", func(c *call, i int) error {
 		a, b := c.bytes(0, i), c.bytes(1, i)
 		for len(a) > 0 && len(b) > 0 {
 			x, width := utf8.DecodeRune(a)
 			y, other := utf8.DecodeRune(b)
 			if x != y {
-				return c.putI32(x - y)
+				return c.PutInt32(x - y)
 			}
 			a, b = a[width:], b[other:]
 		}
-		return c.putI32(int32(runeCount(a) - runeCount(b)))
+		return c.PutInt32(int32(runeCount(a) - runeCount(b)))
 	})
 	r.pinotRow("hammingdistance(text,text) int4", func(c *call, i int) error {
-		return c.putI32(differences(bytes.Runes(c.bytes(0, i)), bytes.Runes(c.bytes(1, i))))
+		return c.PutInt32(hammingDistance(bytes.Runes(c.bytes(0, i)), bytes.Runes(c.bytes(1, i))))
 	})
 	r.pinotRow("levenshteindistance(text,text) int4", levenshtein)
 	r.pinotRow("soundex(text) text", func(c *call, i int) error { return c.putBytes(soundex(c.bytes(0, i))) })
 	r.pinotRow("difference(text,text) int4", func(c *call, i int) error {
-		return c.putI32(4 - differences(soundex(c.bytes(0, i)), soundex(c.bytes(1, i))))
+		return c.PutInt32(4 - hammingDistance(soundex(c.bytes(0, i)), soundex(c.bytes(1, i))))
 	})
 }
 
-// differences returns the Hamming distance, or -1 if the lengths differ.
-func differences[T comparable](a, b []T) (n int32) {
+// hammingDistance returns the Hamming distance, or -1 if the lengths differ.
+func hammingDistance[T comparable](a, b []T) (n int32) {
 	if len(a) != len(b) {
 		return -1
 	}
@@ -412,13 +412,13 @@ const maxEditCells = 1 << 26
 
 func levenshtein(c *call, i int) error {
 	a, b := c.bytes(0, i), bytes.Runes(c.bytes(1, i))
-	if times(len(a), len(b)) > maxEditCells {
+	if MulSize(len(a), len(b)) > maxEditCells {
 		return sqlerr.New("54000", "the strings are too long for levenshteinDistance")
 	}
 	if len(b) > len(a) && len(b) > smallBytes { // memory use is proportional to len(b)
 		a, b = c.bytes(1, i), bytes.Runes(a)
 	}
-	row := c.ints(len(b) + 1)
+	row := c.ScratchInts(len(b) + 1)
 	for k := range row {
 		row[k] = k
 	}
@@ -429,7 +429,7 @@ func levenshtein(c *call, i int) error {
 			diagonal, row[k+1] = row[k+1], min(row[k]+1, row[k+1]+1, diagonal+int(boolByte(x != y)))
 		}
 	}
-	return c.putI32(int32(row[len(b)]))
+	return c.PutInt32(int32(row[len(b)]))
 }
 
 // soundex returns the American Soundex code: the first letter and three digits.

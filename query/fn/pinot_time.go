@@ -18,30 +18,30 @@ import (
 // converted to them.
 var timeArgs = []string{"int8", "timestamp"}
 
-const msDay = usDay / 1000
+const msDay = MicrosPerDay / 1000
 
 func registerPinotTime(r *registry) {
-	r.pinotRow("now() int8 stable", func(c *call, i int) error { return c.putI64(c.ctx.NowMicros / 1000) })
+	r.pinotRow("now() int8 stable", func(c *call, i int) error { return c.PutInt64(c.ctx.NowMicros / 1000) })
 	r.pinotRow("ago(text) int8 stable", func(c *call, i int) error {
 		d, err := parseJavaDuration(c.str(0, i))
-		c.putI64(c.ctx.NowMicros/1000 - d)
+		c.PutInt64(c.ctx.NowMicros/1000 - d)
 		return err
 	})
-	unary(r, "totimestamp(int8) timestamp", millisToMicros)
-	unary(r, "fromtimestamp(timestamp) int8", func(us int64) int64 { return floorDiv(us, 1000) })
+	registerUnaryVec(r, "totimestamp(int8) timestamp", millisToMicros)
+	registerUnaryVec(r, "fromtimestamp(timestamp) int8", func(us int64) int64 { return floorDiv(us, 1000) })
 	r.pinotRow("fromiso8601(text) int8", func(c *call, i int) error {
 		us, ok := timetext.ParseTimestamp(c.bytes(0, i), time.UTC)
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidDatetime, "%.200q is not a valid ISO 8601 timestamp", c.bytes(0, i))
 		}
-		return c.putI64(floorDiv(us, 1000))
+		return c.PutInt64(floorDiv(us, 1000))
 	})
 	r.pinotRow("toiso8601(int8) text", func(c *call, i int) error {
 		layout := "2006-01-02T15:04:05.000Z"
-		if c.i64(0, i)%1000 == 0 {
+		if c.Int64(0, i)%1000 == 0 {
 			layout = "2006-01-02T15:04:05Z"
 		}
-		c.out.Data = time.UnixMilli(c.i64(0, i)).UTC().AppendFormat(c.out.Data, layout)
+		c.out.Data = time.UnixMilli(c.Int64(0, i)).UTC().AppendFormat(c.out.Data, layout)
 		return c.endRow()
 	})
 	registerTimeFunc(r, "round(int8,int8) int8", 0, bucketed(1, true))
@@ -67,9 +67,9 @@ func registerTimeFunc(r *registry, sig string, k int, prepare timeStep, others .
 		case err != nil:
 			return err
 		case def.Ret == schema.Int32:
-			return c.putI32(int32(f(millisAt(c, k, i))))
+			return c.PutInt32(int32(f(millisAt(c, k, i))))
 		}
-		return c.putI64(f(millisAt(c, k, i)))
+		return c.PutInt64(f(millisAt(c, k, i)))
 	})
 	def.Eval = timeLoop(def, k, prepare)
 	return def
@@ -87,9 +87,9 @@ func timeLoop(def *Func, k int, prepare timeStep) evalFunc {
 		case err != nil:
 			return byRow(ctx, args, n, sel, out) // raises the error only if a row is live
 		case def.Ret == schema.Int32:
-			mapMillis(sized[int32](out, def.Ret, n), args[k], f)
+			mapMillis(ResetValues[int32](out, def.Ret, n), args[k], f)
 		default:
-			mapMillis(sized[int64](out, def.Ret, n), args[k], f)
+			mapMillis(ResetValues[int64](out, def.Ret, n), args[k], f)
 		}
 		return nil
 	}
@@ -110,9 +110,9 @@ func mapMillis[T int32 | int64](dst []T, times *column.Vector, f func(int64) int
 // millisAt reads a time argument: a LONG of milliseconds or a timestamp.
 func millisAt(c *call, k, i int) int64 {
 	if isTimestamp(c.args[k].Type) {
-		return floorDiv(c.i64(k, i), 1000)
+		return floorDiv(c.Int64(k, i), 1000)
 	}
-	return c.i64(k, i)
+	return c.Int64(k, i)
 }
 
 // zoneArg reads an optional argument that names a zone; UTC without it.
@@ -143,8 +143,8 @@ func registerPinotEpochs(r *registry) {
 			registerTimeFunc(r, "toepoch"+name+"rounded("+t+",int8) int8", 0, bucketed(size, true))
 			registerTimeFunc(r, "toepoch"+name+"bucket("+t+",int8) int8", 0, bucketed(size, false))
 		}
-		unary(r, "fromepoch"+name+"(int8) int8", func(x int64) int64 { return x * size })
-		dyadic(r, "fromepoch"+name+"bucket(int8,int8) int8", func(x, bucket int64) int64 { return x * bucket * size })
+		registerUnaryVec(r, "fromepoch"+name+"(int8) int8", func(x int64) int64 { return x * size })
+		registerBinaryVec(r, "fromepoch"+name+"bucket(int8,int8) int8", func(x, bucket int64) int64 { return x * bucket * size })
 	}
 }
 
@@ -155,7 +155,7 @@ func bucketed(size int64, back bool) timeStep {
 		if len(c.args) == 1 {
 			return func(ms int64) int64 { return ms / size }, nil
 		}
-		bucket, factor := c.i64(1, i), int64(1)
+		bucket, factor := c.Int64(1, i), int64(1)
 		if bucket == 0 {
 			return nil, errDivZero
 		}
@@ -201,9 +201,9 @@ func badPinotUnit(s string) error {
 }
 
 // calendarUnit parses a truncation unit.
-func calendarUnit(s string) (timeField, error) {
-	f := timeFields[strings.ToLower(s)]
-	if f < fieldMilli || f > fieldMillennium {
+func calendarUnit(s string) (Field, error) {
+	f := FieldsByName[strings.ToLower(s)]
+	if f < FieldMilli || f > FieldMillennium {
 		return 0, badPinotUnit(s)
 	}
 	return f, nil
@@ -236,19 +236,19 @@ func registerPinotTrunc(r *registry) {
 		return func(x int64) int64 { return out.fromMillis(cut(in.toMillis(x))) }, err
 	}
 	for _, t := range timeArgs {
-		for _, sig := range optional("datetrunc", "text,"+t, "int8", "text", "text", "text") {
-			inOneLoop(registerTimeFunc(r, sig, 1, prepare), 1, truncLoop)
+		for _, sig := range optionalSignatures("datetrunc", "text,"+t, "int8", "text", "text", "text") {
+			addTimeFastPath(registerTimeFunc(r, sig, 1, prepare), 1, truncLoop)
 		}
 	}
 }
 
-// inOneLoop adds a fast path for batches in which only the time in argument k varies. loop converts
+// addTimeFastPath adds a fast path for batches in which only the time in argument k varies. loop converts
 // the milliseconds in place, or returns false to fall back.
-func inOneLoop(def *Func, k int, loop func(c *call, times []int64) bool) {
+func addTimeFastPath(def *Func, k int, loop func(c *call, times []int64) bool) {
 	otherwise := def.Eval
 	def.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if onlyVaries(args, k) {
-			times := sized[int64](out, def.Ret, n)
+			times := ResetValues[int64](out, def.Ret, n)
 			if copy(times, args[k].Int64s); isTimestamp(args[k].Type) {
 				for i, us := range times {
 					times[i] = floorDiv(us, 1000)
@@ -281,19 +281,19 @@ func truncLoop(c *call, times []int64) bool {
 		return false
 	}
 	if size, ok := truncSizes[unit]; ok && loc == time.UTC {
-		cutAll(times, size/1000, originOf(unit)/1000)
+		truncAll(times, size/1000, TruncOrigin(unit)/1000)
 		return true
 	}
-	cursor := truncCursor{f: unit, zone: zoneCursor{loc: loc}}
+	cursor := truncCursor{Unit: unit, zone: zoneCursor{loc: loc}}
 	for i, ms := range times {
-		times[i] = cursor.cut(millisToMicros(ms)) / 1000
+		times[i] = cursor.Trunc(millisToMicros(ms)) / 1000
 	}
 	return true
 }
 
-// cutAll applies TruncFixed in place. For times at or after origin, it multiplies by the reciprocal
+// truncAll applies TruncFixed in place. For times at or after origin, it multiplies by the reciprocal
 // instead of dividing.
-func cutAll(times []int64, size, origin int64) {
+func truncAll(times []int64, size, origin int64) {
 	inverse := math.MaxUint64 / uint64(size)
 	for i, t := range times {
 		x := uint64(t - origin)
@@ -307,27 +307,27 @@ func cutAll(times []int64, size, origin int64) {
 	}
 }
 
-func truncMillis(unit timeField, loc *time.Location) func(int64) int64 {
+func truncMillis(unit Field, loc *time.Location) func(int64) int64 {
 	if size, ok := truncSizes[unit]; ok && loc == time.UTC {
-		size, origin := size/1000, originOf(unit)/1000
+		size, origin := size/1000, TruncOrigin(unit)/1000
 		return func(ms int64) int64 { return truncFixed(ms, size, origin) }
 	}
 	return func(ms int64) int64 { return truncZoned(unit, millisToMicros(ms), loc) / 1000 }
 }
 
 // pinotFields are the functions that extract a field of a time as INT.
-var pinotFields = map[string]timeField{
-	"year": fieldYear, "quarter": fieldQuarter, "month": fieldMonth, "monthofyear": fieldMonth,
-	"week": fieldWeek, "weekofyear": fieldWeek, "day": fieldDay, "dayofmonth": fieldDay,
-	"dayofweek": fieldIsoDow, "dow": fieldIsoDow, "dayofyear": fieldDoy, "doy": fieldDoy,
-	"hour": fieldHour, "minute": fieldMinute, "yearofweek": fieldIsoYear, "yow": fieldIsoYear,
-	"second": fieldSecond, "millisecond": fieldMilli,
+var pinotFields = map[string]Field{
+	"year": FieldYear, "quarter": FieldQuarter, "month": FieldMonth, "monthofyear": FieldMonth,
+	"week": FieldWeek, "weekofyear": FieldWeek, "day": FieldDay, "dayofmonth": FieldDay,
+	"dayofweek": FieldISODow, "dow": FieldISODow, "dayofyear": FieldDoy, "doy": FieldDoy,
+	"hour": FieldHour, "minute": FieldMinute, "yearofweek": FieldISOYear, "yow": FieldISOYear,
+	"second": FieldSecond, "millisecond": FieldMilli,
 }
 
 func registerPinotFields(r *registry) {
 	for name, f := range pinotFields {
 		for _, t := range timeArgs {
-			for _, sig := range optional(name, t, "int4", "text") {
+			for _, sig := range optionalSignatures(name, t, "int4", "text") {
 				registerTimeFunc(r, sig, 0, func(c *call, i int) (func(int64) int64, error) {
 					loc, err := zoneArg(c, 1, i)
 					return fieldOfMillis(f, loc), err
@@ -345,7 +345,7 @@ func registerPinotFields(r *registry) {
 	for name, part := range map[string]func(seconds int64) int64{
 		"timezonehour": func(s int64) int64 { return s / 3600 }, "timezoneminute": func(s int64) int64 { return s / 60 % 60 },
 	} {
-		for _, sig := range optional(name, "text", "int4", "int8") {
+		for _, sig := range optionalSignatures(name, "text", "int4", "int8") {
 			r.pinotRow(sig, func(c *call, i int) error {
 				loc, err := zoneArg(c, 0, i)
 				if err != nil {
@@ -353,29 +353,29 @@ func registerPinotFields(r *registry) {
 				}
 				var us int64
 				if len(c.args) > 1 {
-					us = c.i64(1, i) * 1000
+					us = c.Int64(1, i) * 1000
 				}
-				return c.putI32(int32(part((toLocal(loc, us) - us) / usSecond)))
+				return c.PutInt32(int32(part((toLocal(loc, us) - us) / MicrosPerSecond)))
 			})
 		}
 	}
 }
 
-// IsPinotField reports whether Pinot's EXTRACT knows a field.
-func IsPinotField(name string) bool { return pinotFields[strings.ToLower(name)] != 0 }
+// IsExtractField reports whether Pinot's EXTRACT knows a field.
+func IsExtractField(name string) bool { return pinotFields[strings.ToLower(name)] != 0 }
 
-func fieldOfMillis(f timeField, loc *time.Location) func(int64) int64 {
+func fieldOfMillis(f Field, loc *time.Location) func(int64) int64 {
 	var get func(ms int64) int64
 	switch f {
-	case fieldMilli:
+	case FieldMilli:
 		get = func(ms int64) int64 { return floorMod(ms, 1000) }
-	case fieldSecond:
+	case FieldSecond:
 		get = func(ms int64) int64 { return floorMod(ms, 60_000) / 1000 }
-	case fieldMinute:
+	case FieldMinute:
 		get = func(ms int64) int64 { return floorMod(ms, 3_600_000) / 60_000 }
-	case fieldHour:
+	case FieldHour:
 		get = func(ms int64) int64 { return floorMod(ms, msDay) / 3_600_000 }
-	case fieldDay, fieldDoy, fieldMonth, fieldQuarter, fieldYear:
+	case FieldDay, FieldDoy, FieldMonth, FieldQuarter, FieldYear:
 		get = func(ms int64) int64 { return dateField(f, floorDiv(ms, msDay)) }
 	default:
 		get = func(ms int64) int64 {
@@ -391,7 +391,7 @@ func fieldOfMillis(f timeField, loc *time.Location) func(int64) int64 {
 }
 
 // monthsOfUnit are the units whose lengths vary.
-var monthsOfUnit = map[timeField]int64{fieldMonth: 1, fieldQuarter: 3, fieldYear: 12, fieldDecade: 120, fieldCentury: 1200, fieldMillennium: 12000}
+var monthsOfUnit = map[Field]int64{FieldMonth: 1, FieldQuarter: 3, FieldYear: 12, FieldDecade: 120, FieldCentury: 1200, FieldMillennium: 12000}
 
 // calendarStep is the length of a unit: in months or in milliseconds.
 type calendarStep struct{ months, millis int64 }
@@ -421,7 +421,7 @@ func (s calendarStep) adding(n int64) func(ms int64) int64 {
 	return func(ms int64) int64 {
 		day := floorDiv(ms, msDay)
 		if day < first || day >= first+days {
-			y, m, d := civil(day)
+			y, m, d := CivilDate(day)
 			first, days = day-int64(d-1), int64(daysIn(y, m))
 			y, m = monthAfter(y, m, int64(int32(n*s.months)))
 			moved, movedDays = dayNumber(y, m, 1), int64(daysIn(y, m))
@@ -438,8 +438,8 @@ func (s calendarStep) between(from, to int64) int64 {
 	case to < from:
 		return -s.between(to, from)
 	}
-	y0, m0, _ := civil(floorDiv(from, msDay))
-	y1, m1, _ := civil(floorDiv(to, msDay))
+	y0, m0, _ := CivilDate(floorDiv(from, msDay))
+	y1, m1, _ := CivilDate(floorDiv(to, msDay))
 	months := (y1-y0)*12 + int64(m1-m0)
 	if (calendarStep{months: 1}).add(from, months) > to {
 		months--
@@ -453,18 +453,18 @@ func registerPinotCalendar(r *registry) {
 		if err != nil {
 			return err
 		}
-		return c.putI64(s.add(c.i64(2, i), c.i64(1, i)))
+		return c.PutInt64(s.add(c.Int64(2, i), c.Int64(1, i)))
 	}, "dateadd")
 	add.Eval = timeLoop(add, 2, func(c *call, i int) (func(int64) int64, error) {
 		s, err := stepArg(c, i)
-		return s.adding(c.i64(1, i)), err
+		return s.adding(c.Int64(1, i)), err
 	})
 	r.pinotRow("timestampdiff(text,int8,int8) int8", func(c *call, i int) error {
 		s, err := stepArg(c, i)
 		if err != nil {
 			return err
 		}
-		return c.putI64(s.between(c.i64(1, i), c.i64(2, i)))
+		return c.PutInt64(s.between(c.Int64(1, i), c.Int64(2, i)))
 	}, "datediff")
 	r.pinotRow("datebin(text,timestamp,timestamp) timestamp", func(c *call, i int) error {
 		width, err := memoize(c, func() (int64, error) { return periodMillis(c.str(0, i)) }, 0)
@@ -472,7 +472,7 @@ func registerPinotCalendar(r *registry) {
 			return err
 		}
 		origin := millisAt(c, 2, i)
-		return c.putI64((origin + (millisAt(c, 1, i)-origin)/width*width) * 1000)
+		return c.PutInt64((origin + (millisAt(c, 1, i)-origin)/width*width) * 1000)
 	})
 }
 
@@ -527,7 +527,7 @@ func registerPinotTimeLists(r *registry) {
 func registerElementwise(r *registry, name, single string, k int) {
 	for _, o := range r.pinot[single] {
 		at := (k + len(o.args)) % len(o.args)
-		def := &Func{Name: name, Args: slices.Clone(o.args), Ret: o.fn.Ret.AsList(), Volatility: o.fn.Volatility}
+		def := &Func{Name: name, Args: slices.Clone(o.args), Ret: o.Func.Ret.AsList(), Volatility: o.Func.Volatility}
 		def.Args[at] = def.Args[at].AsList()
 		def.Eval = rowwise(def, func(c *call, i int) error {
 			e, ok := c.memo.(*elementCall)
@@ -535,9 +535,9 @@ func registerElementwise(r *registry, name, single string, k int) {
 				e = &elementCall{views: make([]column.Vector, len(c.args)), args: make([]*column.Vector, len(c.args))}
 				c.memo = e
 			}
-			return e.row(c, i, o.fn, at)
+			return e.row(c, i, o.Func, at)
 		})
-		r.inPinot(name, def)
+		r.AddPinot(name, def)
 	}
 }
 

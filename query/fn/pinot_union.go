@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// unitedAtOnce is the fan-in of the cascaded union. Each union removes interior edges, which
+	// unionFanIn is the fan-in of the cascaded union. Each union removes interior edges, which
 	// reduces the intersections at the next level.
-	unitedAtOnce = 8
+	unionFanIn = 8
 	// crossingBytes is the estimated memory of an overlay per vertex and per intersection.
 	crossingBytes = 2 << 10
 )
@@ -23,7 +23,7 @@ const (
 // unionOf is the final step of ST_UNION: the planar union of an array of geometries.
 func unionOf(c *call, i int) error {
 	var encoded [][]byte
-	for v, j, to := c.span(0, i); j < to; j++ {
+	for v, j, to := c.ElementRange(0, i); j < to; j++ {
 		if !v.IsNull(j) && len(v.Bytes(j)) > 0 {
 			encoded = append(encoded, v.Bytes(j))
 		}
@@ -40,11 +40,11 @@ func unionOf(c *call, i int) error {
 		}
 	}
 	if len(parts) == 0 {
-		return c.null()
+		return c.PutNull()
 	}
 	for len(parts) > 1 {
 		var united []geo.Geometry
-		for some := range slices.Chunk(parts, unitedAtOnce) {
+		for some := range slices.Chunk(parts, unionFanIn) {
 			g, err := unite(c.ctx, some)
 			if err != nil {
 				return err
@@ -57,7 +57,7 @@ func unionOf(c *call, i int) error {
 }
 
 func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
-	if err := roomForOverlay(ctx, &geo.Geometry{Parts: parts}); err != nil {
+	if err := checkOverlayMemory(ctx, &geo.Geometry{Parts: parts}); err != nil {
 		return nil, err
 	}
 	shapes := make([]geom.Geometry, len(parts))
@@ -67,7 +67,7 @@ func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid geometry in union: %w", err)
 		}
 	}
-	union, err := layOver(shapes)
+	union, err := overlayUnion(shapes)
 	if err != nil {
 		return nil, err
 	}
@@ -78,9 +78,9 @@ func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
 	return g, err
 }
 
-// layOver computes the union. The library panics if rounding makes the topology inconsistent, which
+// overlayUnion computes the union. The library panics if rounding makes the topology inconsistent, which
 // becomes an error here.
-func layOver(shapes []geom.Geometry) (union geom.Geometry, err error) {
+func overlayUnion(shapes []geom.Geometry) (union geom.Geometry, err error) {
 	defer func() {
 		if why := recover(); why != nil || err != nil {
 			err = sqlerr.New(sqlerr.InvalidParameter, "could not compute the union of the geometries: %v", cmp.Or[any](why, err))
@@ -107,9 +107,9 @@ func linesOf(g *geo.Geometry) iter.Seq[[]geo.Point] {
 	}
 }
 
-// roomForOverlay checks that memory for an overlay is available. The number of intersections can be
+// checkOverlayMemory checks that memory for an overlay is available. The number of intersections can be
 // quadratic, and is estimated as the pairs of segments with overlapping bounding boxes.
-func roomForOverlay(ctx *Context, g *geo.Geometry) error {
+func checkOverlayMemory(ctx *Context, g *geo.Geometry) error {
 	type box struct{ left, right, bottom, top float64 }
 	var boxes []box
 	for line := range linesOf(g) {
@@ -130,7 +130,7 @@ func roomForOverlay(ctx *Context, g *geo.Geometry) error {
 			}
 		}
 		if k%64 == 0 || k == len(boxes)-1 {
-			if err := cmp.Or(ctx.Canceled(), ctx.Room(n*crossingBytes)); err != nil {
+			if err := cmp.Or(ctx.Canceled(), ctx.CheckMemory(n*crossingBytes)); err != nil {
 				return err
 			}
 		}

@@ -115,7 +115,7 @@ func registerPinotURLs(r *registry) {
 					return c.putBytes(b)
 				}
 			}
-			return c.null()
+			return c.PutNull()
 		})
 	}
 	r.pinotRow("urlport(text) int4", func(c *call, i int) error {
@@ -124,7 +124,7 @@ func registerPinotURLs(r *registry) {
 		if !ok || err != nil {
 			port = -1
 		}
-		return c.putI32(int32(port))
+		return c.PutInt32(int32(port))
 	})
 	registerURLLists(r)
 	registerURLCuts(r)
@@ -134,7 +134,7 @@ func registerPinotURLs(r *registry) {
 	r.pinotRow("urldecode(text) text", func(c *call, i int) error {
 		s, err := url.QueryUnescape(c.str(0, i))
 		if err != nil {
-			return c.null()
+			return c.PutNull()
 		}
 		return c.putBytes(wellFormed([]byte(s)))
 	}, "urldecodeformcomponent", "decodeurl")
@@ -275,7 +275,7 @@ func registerURLCuts(r *registry) {
 
 func cutParameters(c *call, i int, u *urlParts, front []byte) []byte {
 	unwanted := map[string]bool{}
-	for v, j, to := c.span(1, i); j < to; j++ {
+	for v, j, to := c.ElementRange(1, i); j < to; j++ {
 		unwanted[string(v.Bytes(j))] = true
 	}
 	var kept []byte

@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Privileged is the part of Session that reports privileges. The user "" is the session's own.
-type Privileged interface {
+// PrivilegeChecker is the part of Session that reports privileges. The user "" is the session's own.
+type PrivilegeChecker interface {
 	// Allowed implements the has_…_privilege functions. known is false if the column does not
 	// exist.
-	Allowed(q PrivilegeQuestion) (allowed, known bool)
+	Allowed(q PrivilegeCheck) (allowed, known bool)
 	// HasRole implements pg_has_role. how is member, usage, set or admin.
 	HasRole(user, role, how string) bool
 	// RowSecurity reports whether row-level security applies to a table for this session.
@@ -24,8 +24,8 @@ type Privileged interface {
 	SessionUser() string
 }
 
-// PrivilegeQuestion describes a test for a privilege, or for its grant option if Option is set.
-type PrivilegeQuestion struct {
+// PrivilegeCheck describes a test for a privilege, or for its grant option if Option is set.
+type PrivilegeCheck struct {
 	User string
 	// Kind is the object kind in the function's name: table, any_column, schema, …
 	Kind   string
@@ -99,7 +99,7 @@ func registerPrivileges(r *registry) {
 			if value, ok := p.Attribute(c.str(0, i)); ok {
 				return c.putStr(value)
 			}
-			return c.null()
+			return c.PutNull()
 		})
 	})
 }
@@ -108,7 +108,7 @@ func registerPrivileges(r *registry) {
 // index of the object argument, which an optional user precedes. An unknown OID yields NULL.
 func (p *privileges) has(c *call, i, object int) error {
 	return withSession(c, func(s Session) (err error) {
-		q := PrivilegeQuestion{Kind: p.kind}
+		q := PrivilegeCheck{Kind: p.kind}
 		if object > 0 {
 			if q.User, err = roleArg(c, i, 0); err != nil {
 				return err
@@ -121,7 +121,7 @@ func (p *privileges) has(c *call, i, object int) error {
 		if p.kind == "column" && c.args[object+1].Kind() == schema.KindBytes {
 			q.Column = c.str(object+1, i)
 		} else if p.kind == "column" {
-			q.Number = int(c.i32(object+1, i))
+			q.Number = int(c.Int32(object+1, i))
 		}
 		has := false
 		for word := range strings.SplitSeq(c.str(len(c.args)-1, i), ",") {
@@ -136,7 +136,7 @@ func (p *privileges) has(c *call, i, object int) error {
 			has, there = has || allowed, there && known
 		}
 		if !there {
-			return c.null()
+			return c.PutNull()
 		}
 		return c.putBool(has)
 	})
@@ -177,7 +177,7 @@ func hasRole(c *call, i int) error {
 // roleArg returns the name of the role that an argument names.
 func roleArg(c *call, i, arg int) (string, error) {
 	if c.args[arg].Kind() == schema.KindInt64 {
-		name, _ := c.ctx.Session.RoleName(uint32(c.i64(arg, i)))
+		name, _ := c.ctx.Session.RoleName(uint32(c.Int64(arg, i)))
 		return cmp.Or(name, "public"), nil // as in PostgreSQL, an unknown OID has the privileges of PUBLIC
 	}
 	name := c.str(arg, i)
@@ -193,7 +193,7 @@ func (p *privileges) object(c *call, i, arg int) (oid uint32, there bool, err er
 	case p.id == schema.TypeInvalid:
 		return 0, true, nil
 	case c.args[arg].Kind() == schema.KindInt64:
-		oid = uint32(c.i64(arg, i))
+		oid = uint32(c.Int64(arg, i))
 		_, there = regName(c.ctx, p.id, oid)
 		return oid, there, nil
 	}

@@ -22,7 +22,7 @@ func registerRecord(r *registry) {
 				return putRecord(c, i)
 			}
 		}
-		return c.null()
+		return c.PutNull()
 	})
 }
 
@@ -42,7 +42,7 @@ func putRecord(c *call, i int) error {
 		if size > maxValueBytes {
 			return sqlerr.New("54000", "row is nested too deeply").WithDetail("Its text representation would exceed %d bytes.", maxValueBytes)
 		}
-		if err := c.ctx.Room(int64(size) * workFactor); err != nil {
+		if err := c.ctx.CheckMemory(int64(size) * workFactor); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ func compareRecords(ctx *Context, a, b []byte) (int, error) {
 		return 0, err
 	}
 	for i := range min(len(x), len(y)) {
-		v, w, err := alikeValues(ctx, x[i].Value, y[i].Value)
+		v, w, err := castToCommonType(ctx, x[i].Value, y[i].Value)
 		if err != nil {
 			return 0, err
 		}
@@ -34,8 +34,8 @@ func compareRecords(ctx *Context, a, b []byte) (int, error) {
 	return 0, nil
 }
 
-// alikeValues casts two values to their common type.
-func alikeValues(ctx *Context, v, w column.Value) (column.Value, column.Value, error) {
+// castToCommonType casts two values to their common type.
+func castToCommonType(ctx *Context, v, w column.Value) (column.Value, column.Value, error) {
 	if sameStorage(v.Type, w.Type) || sameStorage(w.Type, v.Type) {
 		return v, w, nil
 	}

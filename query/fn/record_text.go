@@ -72,13 +72,13 @@ func recordField(s []byte) (field []byte, length int, ok bool) {
 // fields. Casts to a table's row type use it.
 func registerRecordText(r *registry) {
 	r.row("record_field(text,int4,int4) text", func(c *call, i int) error {
-		fields, err := recordText(c.bytes(0, i), int(c.i32(2, i)))
-		at := int(c.i32(1, i))
+		fields, err := recordText(c.bytes(0, i), int(c.Int32(2, i)))
+		at := int(c.Int32(1, i))
 		switch {
 		case err != nil:
 			return err
 		case at < 0 || at >= len(fields) || fields[at] == nil:
-			return c.null()
+			return c.PutNull()
 		}
 		return c.putBytes(fields[at])
 	})

@@ -52,7 +52,7 @@ func registerRegexp(r *registry) {
 			if err != nil {
 				return err
 			}
-			found, err := re.MatchUntil(c.bytes(0, i), c.canceled())
+			found, err := re.MatchUntil(c.bytes(0, i), c.CancelCheck())
 			c.putBool(found != op.not)
 			return err
 		}
@@ -117,7 +117,7 @@ func regexpLike(c *call, i int) error {
 	if err != nil {
 		return err
 	}
-	found, err := re.MatchUntil(c.bytes(0, i), c.canceled())
+	found, err := re.MatchUntil(c.bytes(0, i), c.CancelCheck())
 	c.putBool(found)
 	return err
 }
@@ -146,8 +146,8 @@ func appendReplacement(dst, repl, src []byte, m []int) []byte {
 	return dst
 }
 
-// putTexts appends a text array.
-func (c *call) putTexts(list []string) error {
+// PutStrings appends a text array.
+func (c *call) PutStrings(list []string) error {
 	for _, s := range list {
 		c.out.Elems.AppendString(s)
 	}
@@ -187,8 +187,8 @@ func regexpMatch(c *call, i int) error {
 		return err
 	}
 	m := make([]int, 2*(re.Groups()+1))
-	if ok, err := re.Find(c.bytes(0, i), 0, m, c.canceled()); !ok {
-		c.null()
+	if ok, err := re.Find(c.bytes(0, i), 0, m, c.CancelCheck()); !ok {
+		c.PutNull()
 		return err
 	}
 	appendGroups(c.out.Elems, c.bytes(0, i), m)
@@ -207,15 +207,15 @@ func regexpSubstring(c *call, i int) error {
 
 func firstGroup(c *call, re *regex.Regexp, i int) error {
 	m := make([]int, 2*(re.Groups()+1))
-	if ok, err := re.Find(c.bytes(0, i), 0, m, c.canceled()); !ok {
-		c.null()
+	if ok, err := re.Find(c.bytes(0, i), 0, m, c.CancelCheck()); !ok {
+		c.PutNull()
 		return err
 	}
 	if len(m) > 2 {
 		m = m[2:]
 	}
 	if m[0] < 0 {
-		return c.null()
+		return c.PutNull()
 	}
 	return c.putBytes(c.bytes(0, i)[m[0]:m[1]])
 }
@@ -224,13 +224,13 @@ func firstGroup(c *call, re *regex.Regexp, i int) error {
 // start, at the end or directly after another match.
 func splitRegexp(c *call, re *regex.Regexp, s []byte, out *column.Vector) error {
 	last := 0
-	err := re.All(s, 0, c.canceled(), func(m []int) (bool, error) {
+	err := re.All(s, 0, c.CancelCheck(), func(m []int) (bool, error) {
 		if m[0] >= len(s) || m[1] <= last {
 			return true, nil
 		}
 		out.AppendBytes(s[last:m[0]])
 		last = m[1]
-		return true, c.grown(out)
+		return true, c.TrackGrowth(out)
 	})
 	out.AppendBytes(s[last:])
 	return err
@@ -327,7 +327,7 @@ func setRegexp(args []column.Value) (re *regex.Regexp, global bool, err error) {
 
 func regexpMatches(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(schema.Text.AsList(), 1)
-	if anyNullValue(args) {
+	if AnyNull(args) {
 		return &column.Batch{Cols: []*column.Vector{out}}, nil
 	}
 	re, global, err := setRegexp(args)
@@ -335,25 +335,25 @@ func regexpMatches(ctx *Context, args []column.Value) (*column.Batch, error) {
 		return nil, err
 	}
 	c := call{ctx: ctx}
-	defer c.rest()
+	defer c.Release()
 	err = re.All(args[0].B, 0, ctx.Canceled, func(m []int) (bool, error) {
 		appendGroups(out.Elems, args[0].B, m)
 		out.Offsets = append(out.Offsets, uint32(out.Elems.N))
 		out.N++
-		return global, c.grown(out.Elems)
+		return global, c.TrackGrowth(out.Elems)
 	})
 	return &column.Batch{N: out.N, Cols: []*column.Vector{out}}, err
 }
 
 func regexpSplitToTable(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(schema.Text, 1)
-	if !anyNullValue(args) {
+	if !AnyNull(args) {
 		re, _, err := setRegexp(args)
 		if err != nil {
 			return nil, err
 		}
 		c := call{ctx: ctx}
-		defer c.rest()
+		defer c.Release()
 		if err := splitRegexp(&c, re, args[0].B, out); err != nil {
 			return nil, err
 		}
@@ -361,7 +361,7 @@ func regexpSplitToTable(ctx *Context, args []column.Value) (*column.Batch, error
 	return &column.Batch{N: out.N, Cols: []*column.Vector{out}}, nil
 }
 
-func anyNullValue(args []column.Value) bool {
+func AnyNull(args []column.Value) bool {
 	for _, a := range args {
 		if a.Null {
 			return true

@@ -67,11 +67,11 @@ func replaceNth(c *call, re *regex.Regexp, i, start int, n int32) error {
 		return replaceFirst(c, re, src, repl, start)
 	}
 	last, count := 0, int32(0)
-	err := re.All(src, start, c.canceled(), func(m []int) (bool, error) {
+	err := re.All(src, start, c.CancelCheck(), func(m []int) (bool, error) {
 		if count++; n > 0 && count < n {
 			return true, nil
 		}
-		if err := c.room(m[0] - last + replacementRoom(repl, m)); err != nil {
+		if err := c.GrowOutput(m[0] - last + maxReplacementBytes(repl, m)); err != nil {
 			return false, err
 		}
 		c.out.Data = append(c.out.Data, src[last:m[0]]...)
@@ -80,7 +80,7 @@ func replaceNth(c *call, re *regex.Regexp, i, start int, n int32) error {
 		return n == 0, nil
 	})
 	if err == nil {
-		err = c.room(len(src) - last)
+		err = c.GrowOutput(len(src) - last)
 	}
 	if err != nil {
 		return err
@@ -89,24 +89,24 @@ func replaceNth(c *call, re *regex.Regexp, i, start int, n int32) error {
 	return c.endRow()
 }
 
-// replacementRoom returns an upper bound on the length of the expanded replacement.
-func replacementRoom(repl []byte, m []int) int {
-	return len(repl) + times(bytes.Count(repl, []byte{'\\'}), m[1]-m[0])
+// maxReplacementBytes returns an upper bound on the length of the expanded replacement.
+func maxReplacementBytes(repl []byte, m []int) int {
+	return len(repl) + MulSize(bytes.Count(repl, []byte{'\\'}), m[1]-m[0])
 }
 
 func replaceFirst(c *call, re *regex.Regexp, src, repl []byte, start int) error {
-	m := c.ints(2 * (re.Groups() + 1))
+	m := c.ScratchInts(2 * (re.Groups() + 1))
 	found := false
 	if start <= len(src) {
 		var err error
-		if found, err = re.Find(src, start, m, c.canceled()); err != nil {
+		if found, err = re.Find(src, start, m, c.CancelCheck()); err != nil {
 			return err
 		}
 	}
 	if !found {
 		return c.putBytes(src)
 	}
-	if err := c.room(len(src) + replacementRoom(repl, m)); err != nil {
+	if err := c.GrowOutput(len(src) + maxReplacementBytes(repl, m)); err != nil {
 		return err
 	}
 	c.out.Data = append(c.out.Data, src[:m[0]]...)
@@ -129,7 +129,7 @@ func numberArg(c *call, i, k int, name string, least int32) (int32, error) {
 	if k >= len(c.args) {
 		return 1, nil
 	}
-	n := c.i32(k, i)
+	n := c.Int32(k, i)
 	if n < least {
 		return 0, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %d", name, n)
 	}
@@ -146,11 +146,11 @@ func regexpCount(c *call, i int) error {
 		return err
 	}
 	n := int32(0)
-	err = re.All(c.bytes(0, i), start, c.canceled(), func([]int) (bool, error) {
+	err = re.All(c.bytes(0, i), start, c.CancelCheck(), func([]int) (bool, error) {
 		n++
 		return true, nil
 	})
-	c.putI32(n)
+	c.PutInt32(n)
 	return err
 }
 
@@ -178,7 +178,7 @@ func nthMatch(c *call, i, flags, sub int, name string) (from, to int, ok bool, e
 		group = int(g)
 	}
 	var found []int
-	err = re.All(c.bytes(0, i), start, c.canceled(), func(m []int) (bool, error) {
+	err = re.All(c.bytes(0, i), start, c.CancelCheck(), func(m []int) (bool, error) {
 		if n--; n == 0 {
 			found = slices.Clone(m)
 		}
@@ -199,7 +199,7 @@ func regexpSubstr(c *call, i int) error {
 		return err
 	}
 	if !ok {
-		return c.null()
+		return c.PutNull()
 	}
 	return c.putBytes(c.bytes(0, i)[from:to])
 }
@@ -210,7 +210,7 @@ func regexpInstr(c *call, i int) error {
 		return err
 	}
 	if len(c.args) > 4 {
-		switch end := c.i32(4, i); end {
+		switch end := c.Int32(4, i); end {
 		case 0:
 		case 1:
 			from = to
@@ -219,7 +219,7 @@ func regexpInstr(c *call, i int) error {
 		}
 	}
 	if !ok {
-		return c.putI32(0)
+		return c.PutInt32(0)
 	}
-	return c.putI32(int32(runeCount(c.bytes(0, i)[:from])) + 1)
+	return c.PutInt32(int32(runeCount(c.bytes(0, i)[:from])) + 1)
 }

@@ -24,9 +24,9 @@ var (
 
 func isPseudo(t schema.Type) bool { return t.ID == schema.TypeInvalid }
 
-// typeNames maps PostgreSQL's internal type names, which function signatures use, to types. It is
+// ByInternalName maps PostgreSQL's internal type names, which function signatures use, to types. It is
 // read-only.
-var typeNames = map[string]schema.Type{
+var ByInternalName = map[string]schema.Type{
 	"bool": schema.Bool, "int2": schema.Int16, "int4": schema.Int32, "int8": schema.Int64,
 	"float4": schema.Float32, "float8": schema.Float64, "numeric": schema.Numeric,
 	"date": schema.Date, "time": schema.Time, "timestamp": schema.Timestamp,
@@ -60,7 +60,7 @@ type setFunc = func(ctx *Context, args []column.Value) (*column.Batch, error)
 // runs int8 + int8.
 type overload struct {
 	args []schema.Type
-	fn   *Func
+	Func *Func
 }
 
 // registry collects overloads while function families register them. It is not safe for concurrent
@@ -71,8 +71,8 @@ type overload struct {
 // precedence in the Pinot dialect. Overloads are kept in registration order, which breaks ties.
 type registry struct {
 	base, pinot map[string][]overload
-	// spelled maps a PinotName to the name in Base, where the two differ.
-	spelled map[string]string
+	// BaseNames maps a PinotName to the name in Base, where the two differ.
+	BaseNames map[string]string
 }
 
 // NewRegistry returns an empty registry.
@@ -100,8 +100,8 @@ var families = []func(*registry){
 	registerPinot, // last, because it reuses overloads of the other families
 }
 
-// std returns the complete registry, which is built on first use and never modified.
-var std = sync.OnceValue(func() *registry {
+// builtinRegistry returns the complete registry, which is built on first use and never modified.
+var builtinRegistry = sync.OnceValue(func() *registry {
 	r := NewRegistry()
 	for _, family := range families {
 		family(r)
@@ -125,20 +125,22 @@ func postgresFallback(r *registry, name string) []overload {
 	if o := r.base[name]; o != nil {
 		return o
 	}
-	return r.base[r.spelled[PinotName(name)]]
+	return r.base[r.BaseNames[PinotName(name)]]
 }
 
 // Exists reports whether a dialect has a function or operator of that name.
-func Exists(name string, d Dialect) bool { return lookup(std(), strings.ToLower(name), d) != nil }
+func Exists(name string, d Dialect) bool {
+	return lookup(builtinRegistry(), strings.ToLower(name), d) != nil
+}
 
 // ReturnsSet reports whether the function of that name, in lower case, returns a set.
 func ReturnsSet(name string) bool {
-	return slices.ContainsFunc(std().base[name], func(o overload) bool { return o.fn.Set })
+	return slices.ContainsFunc(builtinRegistry().base[name], func(o overload) bool { return o.Func.Set })
 }
 
 // Names returns the names of all functions and operators, sorted.
 func Names() []string {
-	r := std()
+	r := builtinRegistry()
 	var out []string
 	for n := range r.base {
 		out = append(out, n)
@@ -156,9 +158,9 @@ func Names() []string {
 // for the catalog.
 func Overloads(name string) []*Func {
 	var out []*Func
-	for _, o := range std().base[name] {
-		if !slices.Contains(out, o.fn) {
-			out = append(out, o.fn)
+	for _, o := range builtinRegistry().base[name] {
+		if !slices.Contains(out, o.Func) {
+			out = append(out, o.Func)
 		}
 	}
 	return out
@@ -215,7 +217,7 @@ func (f *Func) applyFlags(words []string) {
 // constants.
 func mustType(name string) schema.Type {
 	base, list := strings.CutSuffix(name, "[]")
-	t, ok := typeNames[base]
+	t, ok := ByInternalName[base]
 	if !ok {
 		panic(fmt.Sprintf("fn: unknown type %q in a signature", name))
 	}
@@ -256,13 +258,13 @@ func (r *registry) set(sig string, f setFunc) *Func {
 }
 
 func (r *registry) put(f *Func) *Func {
-	r.base[f.Name] = append(r.base[f.Name], overload{args: f.Args, fn: f})
+	r.base[f.Name] = append(r.base[f.Name], overload{args: f.Args, Func: f})
 	return f
 }
 
-// also registers another signature for f. Its arguments are cast to those of f.
-func (r *registry) also(f *Func, args ...schema.Type) {
-	r.base[f.Name] = append(r.base[f.Name], overload{args: args, fn: f})
+// AddSignature registers another signature for f. Its arguments are cast to those of f.
+func (r *registry) AddSignature(f *Func, args ...schema.Type) {
+	r.base[f.Name] = append(r.base[f.Name], overload{args: args, Func: f})
 }
 
 // alias copies the overloads that name has so far to other names.
@@ -272,11 +274,11 @@ func (r *registry) alias(name string, others ...string) {
 	}
 }
 
-// inPinot registers functions under a name in the Pinot dialect. PostgreSQL overloads of that name
+// AddPinot registers functions under a name in the Pinot dialect. PostgreSQL overloads of that name
 // are only used if none of them matches.
-func (r *registry) inPinot(name string, fns ...*Func) {
+func (r *registry) AddPinot(name string, fns ...*Func) {
 	for _, f := range fns {
-		r.pinot[name] = append(r.pinot[name], overload{args: f.Args, fn: f})
+		r.pinot[name] = append(r.pinot[name], overload{args: f.Args, Func: f})
 	}
 }
 
@@ -302,7 +304,7 @@ func familyMath(r *registry) {
 // familyText adds the functions of this package to r.
 func familyText(r *registry) {
 	registerText(r)
-	registerTextMore(r)
+	registerTextTransforms(r)
 	registerHashText(r)
 	registerLike(r)
 	registerRegexp(r)
@@ -332,7 +334,7 @@ func familyArray(r *registry) {
 // familyJSON adds the functions of this package to r.
 func familyJSON(r *registry) {
 	registerJSON(r)
-	registerJSONChange(r)
+	registerJSONModify(r)
 	registerJSONPath(r)
 	registerJSONMatch(r)
 	registerJSONOrder(r)

@@ -58,9 +58,9 @@ type resolution struct {
 
 func resolve(name string, args []schema.Type, d Dialect) (f *Func, castTo []schema.Type, err error) {
 	name = canonicalName(name)
-	f, castTo, err = resolveAmong(lookup(std(), name, d), name, args, d)
+	f, castTo, err = resolveAmong(lookup(builtinRegistry(), name, d), name, args, d)
 	if err != nil && d == Pinot {
-		if f, castTo, other := resolveAmong(postgresFallback(std(), name), name, args, d); other == nil {
+		if f, castTo, other := resolveAmong(postgresFallback(builtinRegistry(), name), name, args, d); other == nil {
 			return f, castTo, nil
 		}
 	}
@@ -86,7 +86,7 @@ func resolveAmong(all []overload, name string, args []schema.Type, d Dialect) (f
 	if !ok {
 		return nil, nil, undefined(name, args, d)
 	}
-	return c.fn, castTo, nil
+	return c.Func, castTo, nil
 }
 
 func canonicalName(name string) string {
@@ -115,7 +115,7 @@ type candidate struct {
 func candidates(all []overload, args []schema.Type) []candidate {
 	var out []candidate
 	for _, o := range all {
-		params, ok := stretch(o, len(args))
+		params, ok := expandParams(o, len(args))
 		if !ok {
 			continue
 		}
@@ -127,8 +127,8 @@ func candidates(all []overload, args []schema.Type) []candidate {
 	return out
 }
 
-func stretch(o overload, n int) ([]schema.Type, bool) {
-	if !o.fn.Variadic {
+func expandParams(o overload, n int) ([]schema.Type, bool) {
+	if !o.Func.Variadic {
 		return o.args, len(o.args) == n
 	}
 	fixed := len(o.args) - 1
@@ -182,7 +182,7 @@ func (c *candidate) bind(args []schema.Type) ([]schema.Type, bool) {
 	if !ok {
 		return nil, false
 	}
-	target, ok := stretch(overload{args: c.fn.Args, fn: c.fn}, len(args))
+	target, ok := expandParams(overload{args: c.Func.Args, Func: c.Func}, len(args))
 	if !ok {
 		return nil, false
 	}
@@ -220,7 +220,7 @@ func bindOne(p, arg, elem schema.Type) schema.Type {
 func choose(name string, cands []candidate, args []schema.Type) (*candidate, error) {
 	types := make([]schema.Type, len(args))
 	for i, a := range args {
-		types[i] = plain(a)
+		types[i] = Unmodified(a)
 	}
 	if c := exactMatch(name, cands, types); c != nil {
 		return c, nil
@@ -344,8 +344,8 @@ func agreedCategory(cands []candidate, i int) (category, bool) {
 	same := true
 	for k := range cands {
 		switch categoryOf(cands[k].params[i]) {
-		case catText:
-			return catText, true
+		case CategoryString:
+			return CategoryString, true
 		case cat:
 		default:
 			same = false
@@ -399,7 +399,7 @@ func noun(name string) string {
 func signature(name string, args []schema.Type) string {
 	names := make([]string, len(args))
 	for i, a := range args {
-		names[i] = plain(a).String()
+		names[i] = Unmodified(a).String()
 	}
 	switch {
 	case !isOperator(name):
@@ -418,16 +418,16 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 	}
 	sig := signature(name, args)
 	if isOperator(name) && len(args) == 2 {
-		sig = "operator does not exist: " + plain(args[0]).String() + " " + name + " " + plain(args[1]).String()
+		sig = "operator does not exist: " + Unmodified(args[0]).String() + " " + name + " " + Unmodified(args[1]).String()
 		return sqlerr.New(sqlerr.UndefinedFunction, "%s", sig).
 			WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 	}
 	e := sqlerr.New(sqlerr.UndefinedFunction, "%s does not exist", sig)
-	if lookup(std(), name, d) == nil {
+	if lookup(builtinRegistry(), name, d) == nil {
 		if err := UnsupportedName(name); err != nil {
 			return err
 		}
-		if lookup(std(), name, Pinot) != nil {
+		if lookup(builtinRegistry(), name, Pinot) != nil {
 			return e.WithHint("This is a Pinot function. Use SET dialect = pinot to make it available.")
 		}
 		if near, ok := sqlerr.Nearest(name, functionNames(d)); ok {
@@ -439,5 +439,5 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 
 // functionNames returns the names of functions that a dialect knows.
 func functionNames(d Dialect) []string {
-	return slices.DeleteFunc(Names(), func(n string) bool { return isOperator(n) || lookup(std(), n, d) == nil })
+	return slices.DeleteFunc(Names(), func(n string) bool { return isOperator(n) || lookup(builtinRegistry(), n, d) == nil })
 }

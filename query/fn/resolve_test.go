@@ -120,8 +120,8 @@ func TestRegistry(t *testing.T) {
 	}
 	for _, name := range names {
 		for _, d := range []Dialect{Postgres, Pinot} {
-			for _, o := range lookup(std(), name, d) {
-				if (o.fn.Eval == nil) == (o.fn.EvalSet == nil) || o.fn.Set != (o.fn.EvalSet != nil) {
+			for _, o := range lookup(builtinRegistry(), name, d) {
+				if (o.Func.Eval == nil) == (o.Func.EvalSet == nil) || o.Func.Set != (o.Func.EvalSet != nil) {
 					t.Errorf("%s: a function has one of Eval and EvalSet", name)
 				}
 				if name != strings.ToLower(name) {

@@ -50,9 +50,9 @@ func (ctx *Context) Canceled() error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
 }
 
-// Room fails if n more bytes exceed the memory limit or the statement was canceled. It holds no
+// CheckMemory fails if n more bytes exceed the memory limit or the statement was canceled. It holds no
 // reservation, and does not check sizes up to smallBytes.
-func (ctx *Context) Room(n int64) error {
+func (ctx *Context) CheckMemory(n int64) error {
 	if ctx == nil || n <= smallBytes {
 		return nil
 	}
@@ -66,17 +66,17 @@ func (ctx *Context) Room(n int64) error {
 	return nil
 }
 
-// times multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.
-func times(a, b int) int {
+// MulSize multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.
+func MulSize(a, b int) int {
 	if a > 0 && b > math.MaxInt64/4/a {
 		return math.MaxInt64 / 4
 	}
 	return a * b
 }
 
-// room prepares for appending n bytes to c.Out.Data, reserving memory if the buffer is large. It
+// GrowOutput prepares for appending n bytes to c.Out.Data, reserving memory if the buffer is large. It
 // can fail with ErrWide or a limit error.
-func (c *call) room(n int) error {
+func (c *call) GrowOutput(n int) error {
 	have := len(c.out.Data)
 	if have+n <= smallBytes || have+n <= cap(c.out.Data) {
 		return nil
@@ -86,7 +86,7 @@ func (c *call) room(n int) error {
 	}
 	// Doubling amortizes the reservations.
 	size := max(have+n, min(2*cap(c.out.Data), maxValueBytes))
-	if err := c.work(size - cap(c.out.Data)); err != nil {
+	if err := c.Reserve(size - cap(c.out.Data)); err != nil {
 		return err
 	}
 	if size > maxValueBytes {
@@ -96,9 +96,9 @@ func (c *call) room(n int) error {
 	return nil
 }
 
-// work reserves n bytes until the end of the current row. It fails if the memory limit is exceeded
+// Reserve reserves n bytes until the end of the current row. It fails if the memory limit is exceeded
 // or the statement was canceled.
-func (c *call) work(n int) error {
+func (c *call) Reserve(n int) error {
 	if n <= smallBytes || c.ctx == nil {
 		return nil
 	}
@@ -108,26 +108,26 @@ func (c *call) work(n int) error {
 	if err := c.ctx.Memory.Take(int64(n)); err != nil {
 		return err
 	}
-	c.taken += int64(n)
+	c.reserved += int64(n)
 	return nil
 }
 
-// rest releases the row's reservations. From then on, the owner of the result accounts for it. Code
+// Release releases the row's reservations. From then on, the owner of the result accounts for it. Code
 // that creates its own Call must call Release.
-func (c *call) rest() {
-	if c.taken > 0 {
-		c.ctx.Memory.Give(c.taken)
-		c.taken = 0
+func (c *call) Release() {
+	if c.reserved > 0 {
+		c.ctx.Memory.Give(c.reserved)
+		c.reserved = 0
 	}
 }
 
-// heavy returns the number of rows between checks of argument sizes: 1 if single values may be
+// SizeCheckInterval returns the number of rows between checks of argument sizes: 1 if single values may be
 // large, 16 if only the batch is large, and 0 for no checks.
-func heavy(args []*column.Vector) int {
+func SizeCheckInterval(args []*column.Vector) int {
 	every := 0
 	for _, a := range args {
 		switch {
-		case a.Type.ID == schema.TypeRecord, heavyElements(a):
+		case a.Type.ID == schema.TypeRecord, hasLargeElements(a):
 			return 1
 		case len(a.Data) <= smallBytes:
 		case a.Kind() != schema.KindBytes || widest(a)*workFactor*len(args) > smallBytes:
@@ -139,10 +139,10 @@ func heavy(args []*column.Vector) int {
 	return every
 }
 
-// heavyElements reports whether any dimension of an array has many elements or wide numerics.
-func heavyElements(v *column.Vector) bool {
+// hasLargeElements reports whether any dimension of an array has many elements or wide numerics.
+func hasLargeElements(v *column.Vector) bool {
 	e := v.Elems
-	return e != nil && (8*e.N > smallBytes || e.Wide() || heavyElements(e))
+	return e != nil && (8*e.N > smallBytes || e.Wide() || hasLargeElements(e))
 }
 
 // widest returns the length of the longest value.
@@ -157,28 +157,28 @@ func widest(v *column.Vector) int {
 	return int(most)
 }
 
-// before reserves working memory for the arguments of row i. It returns ErrWide if the batch has
+// reserveForRow reserves working memory for the arguments of row i. It returns ErrWide if the batch has
 // become too large.
-func (c *call) before(i int) error {
-	n := c.argBytes(i)
+func (c *call) reserveForRow(i int) error {
+	n := c.TotalArgSize(i)
 	if c.out.N > 0 && resultBytes(c.out)+n > wideBytes {
 		return ErrWide
 	}
-	return c.work(times(n, workFactor))
+	return c.Reserve(MulSize(n, workFactor))
 }
 
-// argBytes returns the total size of the variable-length arguments of row i.
-func (c *call) argBytes(i int) int {
+// TotalArgSize returns the total size of the variable-length arguments of row i.
+func (c *call) TotalArgSize(i int) int {
 	n := 0
 	for k := range c.args {
-		n += c.size(k, i)
+		n += c.ArgSize(k, i)
 	}
 	return n
 }
 
-// size returns the size of an argument in bytes, or 0 for a fixed-width type. A wide numeric counts
+// ArgSize returns the size of an argument in bytes, or 0 for a fixed-width type. A wide numeric counts
 // with its digits, which printing or comparing it produces.
-func (c *call) size(k, i int) int {
+func (c *call) ArgSize(k, i int) int {
 	v := c.args[k]
 	switch v.Kind() {
 	case schema.KindBytes:
@@ -189,7 +189,7 @@ func (c *call) size(k, i int) int {
 	case schema.KindDecimal:
 		return v.WideDigits(i)
 	case schema.KindList:
-		i = at(v, i)
+		i = RowIndex(v, i)
 		return listBytes(v, int(v.Offsets[i]), int(v.Offsets[i+1]))
 	}
 	return 0
@@ -225,18 +225,18 @@ func TextBytes(v *column.Vector, from, to int) int {
 	case v.Kind() == schema.KindBytes:
 		n += int(v.Offsets[to] - v.Offsets[from])
 	}
-	return times(n, repeat)
+	return MulSize(n, repeat)
 }
 
-// treeBytes estimates the memory that a JSON text or an array literal needs once parsed.
-func treeBytes(b []byte) int {
+// ParsedBytes estimates the memory that a JSON text or an array literal needs once parsed.
+func ParsedBytes(b []byte) int {
 	n := 0
 	for _, c := range b {
 		if c == ',' || c == '[' || c == '{' || c == ':' {
 			n++
 		}
 	}
-	return times(n, 96)
+	return MulSize(n, 96)
 }
 
 func resultBytes(v *column.Vector) int {
@@ -247,15 +247,15 @@ func resultBytes(v *column.Vector) int {
 	return n
 }
 
-// grown accounts for a vector that is being built, doubling the reservation whenever the vector
+// TrackGrowth accounts for a vector that is being built, doubling the reservation whenever the vector
 // outgrows it.
-func (c *call) grown(list *column.Vector) error {
+func (c *call) TrackGrowth(list *column.Vector) error {
 	n := int64(resultBytes(list) + 4*list.N)
-	if n <= max(smallBytes, c.taken) {
+	if n <= max(smallBytes, c.reserved) {
 		return nil
 	}
-	return c.work(int(2*n - c.taken))
+	return c.Reserve(int(2*n - c.reserved))
 }
 
 // Reserved returns the number of bytes that the current row has reserved.
-func (c *call) Reserved() int64 { return c.taken }
+func (c *call) Reserved() int64 { return c.reserved }

@@ -69,13 +69,13 @@ func RowOf(tid int64) (partition, seq int64, ok bool) {
 func registerRowID(r *registry) {
 	r.row(RowIDName+"(int4,int8) tid null", func(c *call, i int) error {
 		if c.isNull(0, i) || c.isNull(1, i) {
-			return c.null()
+			return c.PutNull()
 		}
-		id, ok := rowID(int64(c.i32(0, i)), c.i64(1, i))
+		id, ok := rowID(int64(c.Int32(0, i)), c.Int64(1, i))
 		if !ok {
-			return c.null()
+			return c.PutNull()
 		}
-		return c.putI64(id)
+		return c.PutInt64(id)
 	})
 }
 
@@ -88,7 +88,7 @@ func parseTID(s string, t schema.Type) (int64, error) {
 	b, err := strconv.ParseUint(strings.TrimSpace(block), 10, 32)
 	o, err2 := strconv.ParseUint(strings.TrimSpace(offset), 10, 16)
 	if !open || !closed || !two || err != nil || err2 != nil {
-		return 0, invalid(t, s)
+		return 0, invalidInputError(t, s)
 	}
 	return int64(b<<16 | o), nil
 }

@@ -46,19 +46,19 @@ func registerSequences(r *registry) {
 		if err != nil {
 			return err
 		}
-		return c.putI64(v)
+		return c.PutInt64(v)
 	}
 	set := func(s Sequences, c *call, i int) error {
-		v := c.i64(1, i)
-		return number(c, v, s.SetValue(c.ctx, uint32(c.i64(0, i)), v, len(c.args) < 3 || c.bool(2, i)))
+		v := c.Int64(1, i)
+		return number(c, v, s.SetValue(c.ctx, uint32(c.Int64(0, i)), v, len(c.args) < 3 || c.bool(2, i)))
 	}
 	for _, f := range []*Func{
 		r.row("nextval(regclass) int8 session", with(func(s Sequences, c *call, i int) error {
-			v, err := s.NextValue(c.ctx, uint32(c.i64(0, i)))
+			v, err := s.NextValue(c.ctx, uint32(c.Int64(0, i)))
 			return number(c, v, err)
 		})),
 		r.row("currval(regclass) int8 session", with(func(s Sequences, c *call, i int) error {
-			v, err := s.CurrentValue(uint32(c.i64(0, i)))
+			v, err := s.CurrentValue(uint32(c.Int64(0, i)))
 			return number(c, v, err)
 		})),
 		r.row("lastval() int8 session", with(func(s Sequences, c *call, _ int) error {
@@ -76,7 +76,7 @@ func registerSequences(r *registry) {
 		case err != nil:
 			return err
 		case name == "":
-			return c.null()
+			return c.PutNull()
 		}
 		return c.putStr(name)
 	}))

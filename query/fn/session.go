@@ -47,7 +47,7 @@ func registerSession(r *registry) {
 					return c.putStr(name)
 				}
 			}
-			return c.null()
+			return c.PutNull()
 		})
 	})
 	r.row("current_schemas(bool) name[] session", currentSchemas)
@@ -80,7 +80,7 @@ func currentSchemas(c *call, i int) error {
 				list = append(list, name)
 			}
 		}
-		return c.putTexts(list)
+		return c.PutStrings(list)
 	})
 }
 
@@ -92,7 +92,7 @@ func registerSettings(r *registry) {
 			case ok:
 				return c.putStr(v)
 			case len(c.args) > 1 && c.bool(1, i):
-				return c.null()
+				return c.PutNull()
 			}
 			return sqlerr.New(sqlerr.UndefinedObject, "unrecognized configuration parameter %q", c.str(0, i))
 		})
@@ -121,16 +121,16 @@ func registerSettings(r *registry) {
 
 func registerBackend(r *registry) {
 	r.row("pg_backend_pid() int4 session", func(c *call, i int) error {
-		return withSession(c, func(s Session) error { return c.putI32(s.BackendPID()) })
+		return withSession(c, func(s Session) error { return c.PutInt32(s.BackendPID()) })
 	})
 	for name, session := range map[string]bool{"pg_cancel_backend": false, "pg_terminate_backend": true} {
 		f := r.row(name+"(int4) bool session", func(c *call, i int) error {
-			return withSession(c, func(s Session) error { return c.putBool(s.EndBackend(c.i32(0, i), session)) })
+			return withSession(c, func(s Session) error { return c.putBool(s.EndBackend(c.Int32(0, i), session)) })
 		})
 		f.Volatility = Volatile
 	}
 	r.row("pg_sleep(float8) void volatile", func(c *call, i int) error {
-		t := time.NewTimer(time.Duration(min(c.f64(0, i), 86400) * float64(time.Second)))
+		t := time.NewTimer(time.Duration(min(c.Float64(0, i), 86400) * float64(time.Second)))
 		defer t.Stop()
 		select {
 		case <-t.C:
@@ -170,12 +170,12 @@ func registerBackend(r *registry) {
 func registerConstants(r *registry) {
 	r.row("pg_is_in_recovery() bool stable", func(c *call, i int) error { return c.putBool(false) })
 	r.row("pg_is_wal_replay_paused() bool stable", func(c *call, i int) error { return c.putBool(false) })
-	r.row("pg_my_temp_schema() oid stable", func(c *call, i int) error { return c.putI64(0) })
+	r.row("pg_my_temp_schema() oid stable", func(c *call, i int) error { return c.PutInt64(0) })
 	r.row("pg_is_other_temp_schema(oid) bool stable", func(c *call, i int) error { return c.putBool(false) })
 	r.row("getdatabaseencoding() name stable", func(c *call, i int) error { return c.putStr("UTF8") })
 	r.row("pg_client_encoding() name stable", func(c *call, i int) error { return c.putStr("UTF8") })
 	r.row("pg_encoding_to_char(int4) name stable", func(c *call, i int) error {
-		switch c.i32(0, i) {
+		switch c.Int32(0, i) {
 		case 6:
 			return c.putStr("UTF8")
 		case 0:
@@ -186,28 +186,28 @@ func registerConstants(r *registry) {
 	r.row("pg_char_to_encoding(name) int4 stable", func(c *call, i int) error {
 		switch strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(c.str(0, i))) {
 		case "utf8", "unicode":
-			return c.putI32(6)
+			return c.PutInt32(6)
 		case "sqlascii":
-			return c.putI32(0)
+			return c.PutInt32(0)
 		}
-		return c.putI32(-1)
+		return c.PutInt32(-1)
 	})
-	null := func(c *call, i int) error { return c.null() }
+	null := func(c *call, i int) error { return c.PutNull() }
 	for _, sig := range []string{"inet_server_addr() text", "inet_client_addr() text", "inet_server_port() int4", "inet_client_port() int4"} {
 		r.row(sig+" stable", null)
 	}
-	r.row("txid_current() int8 stable", func(c *call, i int) error { return c.putI64(1) })
-	r.row("pg_conf_load_time() timestamptz stable", func(c *call, i int) error { return c.putI64(c.ctx.NowMicros) })
-	r.row("pg_postmaster_start_time() timestamptz stable", func(c *call, i int) error { return c.putI64(c.ctx.NowMicros) })
+	r.row("txid_current() int8 stable", func(c *call, i int) error { return c.PutInt64(1) })
+	r.row("pg_conf_load_time() timestamptz stable", func(c *call, i int) error { return c.PutInt64(c.ctx.NowMicros) })
+	r.row("pg_postmaster_start_time() timestamptz stable", func(c *call, i int) error { return c.PutInt64(c.ctx.NowMicros) })
 	r.row("pg_column_size(any) int4 stable", func(c *call, i int) error {
 		if n := c.args[0].Type.Size(); n > 0 {
-			return c.putI32(int32(n))
+			return c.PutInt32(int32(n))
 		}
-		return c.putI32(int32(len(FormatText(nil, c.ctx, c.args[0], i)) + 4))
+		return c.PutInt32(int32(len(FormatText(nil, c.ctx, c.args[0], i)) + 4))
 	})
-	r.row("pg_size_pretty(int8) text", func(c *call, i int) error { return c.putStr(sizePretty(c.i64(0, i))) })
+	r.row("pg_size_pretty(int8) text", func(c *call, i int) error { return c.putStr(sizePretty(c.Int64(0, i))) })
 	r.row("pg_size_pretty(numeric) text", func(c *call, i int) error {
-		n, err := numericToInt(c.num(0, i), schema.Int64)
+		n, err := numericToInt(c.Numeric(0, i), schema.Int64)
 		if err != nil {
 			return err
 		}

@@ -47,20 +47,20 @@ var errSeriesEndless = sqlerr.Unsupported("a series of timestamps without a fini
 
 var errStepZero = sqlerr.New(sqlerr.InvalidParameter, "step size cannot equal zero")
 
-// seriesEnd checks the row limit, the memory limit and cancellation once every 65,536 rows.
-func seriesEnd(ctx *Context, out *column.Vector) error {
+// checkSeriesLimits checks the row limit, the memory limit and cancellation once every 65,536 rows.
+func checkSeriesLimits(ctx *Context, out *column.Vector) error {
 	if out.N&0xffff != 0 {
 		return nil
 	}
 	if out.N > maxSetRows {
 		return errSetRows
 	}
-	return ctx.Room(2 * out.MemoryBytes())
+	return ctx.CheckMemory(2 * out.MemoryBytes())
 }
 
 func seriesInt(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(args[0].Type, 0)
-	if anyNullValue(args) {
+	if AnyNull(args) {
 		return oneColumn(out), nil
 	}
 	from, to, by := args[0].I, args[1].I, int64(1)
@@ -72,7 +72,7 @@ func seriesInt(ctx *Context, args []column.Value) (*column.Batch, error) {
 	}
 	for x := from; by > 0 && x <= to || by < 0 && x >= to; {
 		out.Append(column.IntValue(out.Type, x))
-		if err := seriesEnd(ctx, out); err != nil {
+		if err := checkSeriesLimits(ctx, out); err != nil {
 			return nil, err
 		}
 		next := x + by
@@ -86,7 +86,7 @@ func seriesInt(ctx *Context, args []column.Value) (*column.Batch, error) {
 
 func seriesNumeric(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(schema.Numeric, 0)
-	if anyNullValue(args) {
+	if AnyNull(args) {
 		return oneColumn(out), nil
 	}
 	by := column.DecimalFromInt64(1, 0)
@@ -101,10 +101,10 @@ func seriesNumeric(ctx *Context, args []column.Value) (*column.Batch, error) {
 		return nil, errStepZero
 	}
 	x, to := args[0].D, args[1].D
-	alike(&x, &to, &by)
+	alignScales(&x, &to, &by)
 	for x.Cmp(to)*sign <= 0 {
 		out.Append(column.DecimalValue(x))
-		if err := seriesEnd(ctx, out); err != nil {
+		if err := checkSeriesLimits(ctx, out); err != nil {
 			return nil, err
 		}
 		next, err := kernel.AddDecimal(x, by)
@@ -136,12 +136,12 @@ func seriesWide(ctx *Context, out *column.Vector, args []column.Value) (*column.
 	steps.Quo(steps, by.Scaled(scale))
 	for i := int64(0); !steps.IsInt64() || i <= steps.Int64(); i++ {
 		out.AppendNumeric(x)
-		if err := seriesEnd(ctx, out); err != nil {
+		if err := checkSeriesLimits(ctx, out); err != nil {
 			return nil, err
 		}
 		if len(out.Data) > next {
 			next = 2 * len(out.Data)
-			if err := ctx.Room(2 * out.MemoryBytes()); err != nil {
+			if err := ctx.CheckMemory(2 * out.MemoryBytes()); err != nil {
 				return nil, err
 			}
 		}
@@ -150,9 +150,9 @@ func seriesWide(ctx *Context, out *column.Vector, args []column.Value) (*column.
 	return oneColumn(out), nil
 }
 
-// alike rescales the numbers to a common scale if they all fit, which makes addition and comparison
+// alignScales rescales the numbers to a common scale if they all fit, which makes addition and comparison
 // cheap.
-func alike(list ...*column.Decimal) {
+func alignScales(list ...*column.Decimal) {
 	scale := uint8(0)
 	for _, d := range list {
 		scale = max(scale, d.Scale)
@@ -171,7 +171,7 @@ func alike(list ...*column.Decimal) {
 
 func seriesTime(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(args[0].Type, 0)
-	if anyNullValue(args) {
+	if AnyNull(args) {
 		return oneColumn(out), nil
 	}
 	loc, err := zoneIf(ctx, args[0].Type.ID == schema.TypeTimestampTZ)
@@ -189,12 +189,12 @@ func seriesTime(ctx *Context, args []column.Value) (*column.Batch, error) {
 	}
 	for x := args[0].I; sign > 0 && x <= to || sign < 0 && x >= to; {
 		out.Append(column.IntValue(out.Type, x))
-		if err := seriesEnd(ctx, out); err != nil {
+		if err := checkSeriesLimits(ctx, out); err != nil {
 			return nil, err
 		}
-		next, err := shift(loc, x, iv, 1)
+		next, err := AddInterval(loc, x, iv, 1)
 		if err != nil || next == x {
-			return nil, cmp.Or[error](err, errTSRange)
+			return nil, cmp.Or[error](err, ErrTimestampRange)
 		}
 		x = next
 	}
@@ -204,7 +204,7 @@ func seriesTime(ctx *Context, args []column.Value) (*column.Batch, error) {
 func unnestSet(ctx *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(args[0].Type.Base(), 0)
 	if !args[0].Null {
-		if err := ctx.Room(2 * args[0].List.MemoryBytes()); err != nil {
+		if err := ctx.CheckMemory(2 * args[0].List.MemoryBytes()); err != nil {
 			return nil, err
 		}
 		kernel.Concat(out, Flat(args[0].List))
@@ -214,10 +214,10 @@ func unnestSet(ctx *Context, args []column.Value) (*column.Batch, error) {
 
 func subscripts(_ *Context, args []column.Value) (*column.Batch, error) {
 	out := column.New(schema.Int32, 0)
-	if anyNullValue(args) {
+	if AnyNull(args) {
 		return oneColumn(out), nil
 	}
-	first, n := firstIndex(args[0].Type), length(args[0].List, int32(args[1].I))
+	first, n := firstIndex(args[0].Type), DimensionLength(args[0].List, int32(args[1].I))
 	for k := range n {
 		x := first + k
 		if len(args) > 2 && args[2].I != 0 {
@@ -266,7 +266,7 @@ func stringToTable(ctx *Context, args []column.Value) (*column.Batch, error) {
 	for _, a := range args {
 		c.args = append(c.args, column.NewConst(a, 1))
 	}
-	defer c.rest()
+	defer c.Release()
 	in.Reset(schema.Text.AsList())
 	if err := stringToArray(&c, 0); err != nil {
 		return nil, err

@@ -151,8 +151,8 @@ func (s *Styles) Set(name, value string) bool {
 	return false
 }
 
-// styles returns ctx.Styles, or the defaults if ctx is nil.
-func (ctx *Context) styles() Styles {
+// TextStyles returns ctx.Styles, or the defaults if ctx is nil.
+func (ctx *Context) TextStyles() Styles {
 	if ctx == nil {
 		return Styles{}
 	}

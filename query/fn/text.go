@@ -17,26 +17,26 @@ import (
 
 // registerText registers the length, case, substring, padding and concatenation functions.
 func registerText(r *registry) {
-	chars := func(c *call, i int) error { return c.putI32(int32(runeCount(c.bytes(0, i)))) }
+	chars := func(c *call, i int) error { return c.PutInt32(int32(runeCount(c.bytes(0, i)))) }
 	for _, name := range []string{"length", "char_length", "character_length"} {
 		r.row(name+"(text) int4", chars)
 		r.row(name+"(bpchar) int4", func(c *call, i int) error {
-			return c.putI32(int32(runeCount(trimBlanks(c.bytes(0, i)))))
+			return c.PutInt32(int32(runeCount(trimBlanks(c.bytes(0, i)))))
 		})
 	}
-	size := func(c *call, i int) error { return c.putI32(int32(len(c.bytes(0, i)))) }
+	size := func(c *call, i int) error { return c.PutInt32(int32(len(c.bytes(0, i)))) }
 	r.row("length(bytea) int4", size)
 	r.row("octet_length(text) int4", size)
 	r.row("octet_length(bpchar) int4", size)
 	r.row("octet_length(bytea) int4", size)
-	r.row("bit_length(text) int4", func(c *call, i int) error { return c.putI32(int32(8 * len(c.bytes(0, i)))) })
+	r.row("bit_length(text) int4", func(c *call, i int) error { return c.PutInt32(int32(8 * len(c.bytes(0, i)))) })
 	r.row("lower(text) text", func(c *call, i int) error { return putMapped(c, c.bytes(0, i), unicode.ToLower) })
 	r.row("upper(text) text", func(c *call, i int) error { return putMapped(c, c.bytes(0, i), unicode.ToUpper) })
 	r.row("initcap(text) text", initcap)
 	r.row("reverse(text) text", reverse)
 	for _, name := range []string{"substring", "substr"} {
 		r.row(name+"(text,int4) text", func(c *call, i int) error {
-			return c.putBytes(substring(c.bytes(0, i), int64(c.i32(1, i)), 1<<40))
+			return c.putBytes(substring(c.bytes(0, i), int64(c.Int32(1, i)), 1<<40))
 		})
 		r.row(name+"(text,int4,int4) text", substring3)
 		r.row(name+"(bytea,int4,int4) bytea", substringBytea)
@@ -107,15 +107,15 @@ func substring(b []byte, start, count int64) []byte {
 }
 
 func substring3(c *call, i int) error {
-	n := c.i32(2, i)
+	n := c.Int32(2, i)
 	if n < 0 {
 		return sqlerr.New("22011", "negative substring length not allowed")
 	}
-	return c.putBytes(substring(c.bytes(0, i), int64(c.i32(1, i)), int64(n)))
+	return c.putBytes(substring(c.bytes(0, i), int64(c.Int32(1, i)), int64(n)))
 }
 
 func substringBytea(c *call, i int) error {
-	b, start, n := c.bytes(0, i), int64(c.i32(1, i)), int64(c.i32(2, i))
+	b, start, n := c.bytes(0, i), int64(c.Int32(1, i)), int64(c.Int32(2, i))
 	if n < 0 {
 		return sqlerr.New("22011", "negative substring length not allowed")
 	}
@@ -128,13 +128,13 @@ func strpos(c *call, i int) error {
 	b := c.bytes(0, i)
 	k := bytes.Index(b, c.bytes(1, i))
 	if k < 0 {
-		return c.putI32(0)
+		return c.PutInt32(0)
 	}
-	return c.putI32(int32(runeCount(b[:k])) + 1)
+	return c.PutInt32(int32(runeCount(b[:k])) + 1)
 }
 
 func left(c *call, i int) error {
-	b, n := c.bytes(0, i), int(c.i32(1, i))
+	b, n := c.bytes(0, i), int(c.Int32(1, i))
 	if n < 0 {
 		n = max(runeCount(b)+n, 0)
 	}
@@ -142,7 +142,7 @@ func left(c *call, i int) error {
 }
 
 func right(c *call, i int) error {
-	b, n := c.bytes(0, i), int(c.i32(1, i))
+	b, n := c.bytes(0, i), int(c.Int32(1, i))
 	total := runeCount(b)
 	skip := total - n
 	if n < 0 {
@@ -158,7 +158,7 @@ func registerTrim(r *registry) {
 	} {
 		r.row(name+"(text) text", func(c *call, i int) error { return c.putBytes(f(c.bytes(0, i), " ")) })
 		r.row(name+"(text,text) text", func(c *call, i int) error {
-			if c.size(1, i) <= maxScannedCutset {
+			if c.ArgSize(1, i) <= maxScannedCutset {
 				return c.putBytes(f(c.bytes(0, i), c.str(1, i)))
 			}
 			return c.putBytes(trimRunes(c.bytes(0, i), c.str(1, i), name != "rtrim", name != "ltrim"))
@@ -188,9 +188,11 @@ func trimRunes(b []byte, cutset string, left, right bool) []byte {
 func registerPad(r *registry) {
 	for _, name := range []string{"lpad", "rpad"} {
 		onLeft := name == "lpad"
-		r.row(name+"(text,int4) text", func(c *call, i int) error { return putPadded(c, c.bytes(0, i), int(c.i32(1, i)), []byte(" "), onLeft) })
+		r.row(name+"(text,int4) text", func(c *call, i int) error {
+			return putPadded(c, c.bytes(0, i), int(c.Int32(1, i)), []byte(" "), onLeft)
+		})
 		r.row(name+"(text,int4,text) text", func(c *call, i int) error {
-			return putPadded(c, c.bytes(0, i), int(c.i32(1, i)), c.bytes(2, i), onLeft)
+			return putPadded(c, c.bytes(0, i), int(c.Int32(1, i)), c.bytes(2, i), onLeft)
 		})
 	}
 	r.row("repeat(text,int4) text", repeat)
@@ -203,7 +205,7 @@ func putPadded(c *call, b []byte, n int, fill []byte, onLeft bool) error {
 	if missing <= 0 || unit == 0 {
 		return c.putBytes(b[:runePrefix(b, n)])
 	}
-	if err := c.room(len(b) + times(missing/unit+1, len(fill))); err != nil {
+	if err := c.GrowOutput(len(b) + MulSize(missing/unit+1, len(fill))); err != nil {
 		return err
 	}
 	if !onLeft {
@@ -220,12 +222,12 @@ func putPadded(c *call, b []byte, n int, fill []byte, onLeft bool) error {
 }
 
 func repeat(c *call, i int) error {
-	b, n := c.bytes(0, i), int(c.i32(1, i))
+	b, n := c.bytes(0, i), int(c.Int32(1, i))
 	if n <= 0 || len(b) == 0 {
 		return c.putBytes(nil)
 	}
-	size := times(len(b), n)
-	if err := c.room(size); err != nil {
+	size := MulSize(len(b), n)
+	if err := c.GrowOutput(size); err != nil {
 		return err
 	}
 	// Doubling the output takes O(log n) copies.
@@ -264,7 +266,7 @@ func registerConcat(r *registry) {
 
 // putConcat appends the concatenation of a and b as one value.
 func putConcat(c *call, a, b []byte) error {
-	if err := c.room(len(a) + len(b)); err != nil {
+	if err := c.GrowOutput(len(a) + len(b)); err != nil {
 		return err
 	}
 	c.out.Data = append(append(c.out.Data, a...), b...)
@@ -289,9 +291,9 @@ func castArg(c *call, k, i int) {
 
 func concatWS(c *call, i int) error {
 	if c.isNull(0, i) {
-		return c.null()
+		return c.PutNull()
 	}
-	if err := c.room(times(c.size(0, i), len(c.args)) + c.argBytes(i)); err != nil {
+	if err := c.GrowOutput(MulSize(c.ArgSize(0, i), len(c.args)) + c.TotalArgSize(i)); err != nil {
 		return err
 	}
 	first := true
@@ -308,8 +310,8 @@ func concatWS(c *call, i int) error {
 	return c.endRow()
 }
 
-// registerTextMore registers the replacement, splitting, encoding and quoting functions.
-func registerTextMore(r *registry) {
+// registerTextTransforms registers the replacement, splitting, encoding and quoting functions.
+func registerTextTransforms(r *registry) {
 	r.row("replace(text,text,text) text", func(c *call, i int) error {
 		from := c.bytes(1, i)
 		if len(from) == 0 {
@@ -332,9 +334,9 @@ func registerTextMore(r *registry) {
 		return c.putBytes(s[:])
 	})
 	r.row("to_hex(int4) text", func(c *call, i int) error {
-		return c.putStr(strconv.FormatUint(uint64(uint32(c.i32(0, i))), 16))
+		return c.putStr(strconv.FormatUint(uint64(uint32(c.Int32(0, i))), 16))
 	})
-	r.row("to_hex(int8) text", func(c *call, i int) error { return c.putStr(strconv.FormatUint(uint64(c.i64(0, i)), 16)) })
+	r.row("to_hex(int8) text", func(c *call, i int) error { return c.putStr(strconv.FormatUint(uint64(c.Int64(0, i)), 16)) })
 	r.row("encode(bytea,text) text", encode)
 	r.row("decode(text,text) bytea", decode)
 	r.row("quote_ident(text) text", func(c *call, i int) error { return c.putStr(QuoteIdent(c.str(0, i))) })
@@ -351,13 +353,13 @@ func registerTextMore(r *registry) {
 	r.row("overlay(text,text,int4) text", func(c *call, i int) error {
 		return overlay(c, i, int64(runeCount(c.bytes(1, i))))
 	})
-	r.row("overlay(text,text,int4,int4) text", func(c *call, i int) error { return overlay(c, i, int64(c.i32(3, i))) })
+	r.row("overlay(text,text,int4,int4) text", func(c *call, i int) error { return overlay(c, i, int64(c.Int32(3, i))) })
 }
 
 // putReplaced appends b with each from replaced by to.
 func putReplaced(c *call, b, from, to []byte) error {
 	n := bytes.Count(b, from)
-	if err := c.room(len(b) - n*len(from) + times(n, len(to))); err != nil {
+	if err := c.GrowOutput(len(b) - n*len(from) + MulSize(n, len(to))); err != nil {
 		return err
 	}
 	for ; n > 0; n-- {
@@ -374,13 +376,13 @@ const dropped = rune(-1)
 
 func translate(c *call, i int) error {
 	table, err := memoize(c, func() (map[rune]rune, error) {
-		return translation(c.str(1, i), []rune(c.str(2, i))), c.work(16 * (c.size(1, i) + c.size(2, i)))
+		return translation(c.str(1, i), []rune(c.str(2, i))), c.Reserve(16 * (c.ArgSize(1, i) + c.ArgSize(2, i)))
 	}, 1, 2)
 	if err != nil {
 		return err
 	}
 	text := c.bytes(0, i)
-	if err := c.room(times(len(text), utf8.UTFMax)); err != nil {
+	if err := c.GrowOutput(MulSize(len(text), utf8.UTFMax)); err != nil {
 		return err
 	}
 	for len(text) > 0 {
@@ -415,7 +417,7 @@ func translation(from string, to []rune) map[rune]rune {
 }
 
 func splitPart(c *call, i int) error {
-	s, sep, n := c.bytes(0, i), c.bytes(1, i), int(c.i32(2, i))
+	s, sep, n := c.bytes(0, i), c.bytes(1, i), int(c.Int32(2, i))
 	if n == 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "field position must not be zero")
 	}
@@ -447,14 +449,14 @@ func splitPart(c *call, i int) error {
 func ascii(c *call, i int) error {
 	b := c.bytes(0, i)
 	if len(b) == 0 {
-		return c.putI32(0)
+		return c.PutInt32(0)
 	}
 	r, _ := utf8.DecodeRune(b)
-	return c.putI32(r)
+	return c.PutInt32(r)
 }
 
 func chr(c *call, i int) error {
-	x := c.i32(0, i)
+	x := c.Int32(0, i)
 	switch {
 	case x == 0:
 		return sqlerr.New("54000", "null character not permitted")
@@ -524,7 +526,7 @@ func decode(c *call, i int) error {
 }
 
 func overlay(c *call, i int, n int64) error {
-	b, start := c.bytes(0, i), int64(c.i32(2, i))
+	b, start := c.bytes(0, i), int64(c.Int32(2, i))
 	if start <= 0 {
 		return sqlerr.New("22011", "negative substring length not allowed")
 	}

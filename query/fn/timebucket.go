@@ -38,17 +38,17 @@ func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
 	const monday = 10959 // 2000-01-03
 	b := Buckets{size: width.I}
 	if !t.IsInteger() {
-		b.unit = usDay
+		b.unit = MicrosPerDay
 		if t.ID == schema.TypeDate {
 			b.unit = 1
 		}
 		b.origin = monday * b.unit
-		us := int64(width.Iv.Days)*usDay + width.Iv.Micros
-		b.months, b.size = int64(width.Iv.Months), us/(usDay/b.unit)
+		us := int64(width.Iv.Days)*MicrosPerDay + width.Iv.Micros
+		b.months, b.size = int64(width.Iv.Months), us/(MicrosPerDay/b.unit)
 		if b.months != 0 && us != 0 {
 			return b, sqlerr.New(sqlerr.InvalidParameter, "month intervals cannot have day or time component")
 		}
-		if us%(usDay/b.unit) != 0 {
+		if us%(MicrosPerDay/b.unit) != 0 {
 			return b, sqlerr.New(sqlerr.InvalidParameter, "the bucket width for dates must be a whole number of days")
 		}
 	}
@@ -66,7 +66,7 @@ func (b *Buckets) Start(x int64) int64 {
 	if b.months == 0 {
 		return truncFixed(x, b.size, b.origin)
 	}
-	y, m, _ := civil(floorDiv(x, b.unit))
+	y, m, _ := CivilDate(floorDiv(x, b.unit))
 	return b.month(floorDiv((y-2000)*12+int64(m-1), b.months) * b.months)
 }
 
@@ -92,7 +92,7 @@ func timeBucket(t schema.Type) evalFunc {
 		var b Buckets
 		have := -1 // the row whose width b was built from
 		for i := range n {
-			if !live(args, sel, i) {
+			if !IsLive(args, sel, i) {
 				continue
 			}
 			if have < 0 || !width.Const {
@@ -103,9 +103,9 @@ func timeBucket(t schema.Type) evalFunc {
 				have = i
 			}
 			if v.Kind() == schema.KindInt32 {
-				out.Int32s[i] = int32(b.Start(int64(v.Int32s[at(v, i)])))
+				out.Int32s[i] = int32(b.Start(int64(v.Int32s[RowIndex(v, i)])))
 			} else {
-				out.Int64s[i] = b.Start(v.Int64s[at(v, i)])
+				out.Int64s[i] = b.Start(v.Int64s[RowIndex(v, i)])
 			}
 		}
 		return nil

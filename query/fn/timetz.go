@@ -14,7 +14,7 @@ import (
 // equals PostgreSQL's sort order.
 
 func AppendTimeTZ(dst []byte, local, east int64) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, uint64(local-east*usSecond+usDay))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(local-east*MicrosPerSecond+MicrosPerDay))
 	return binary.BigEndian.AppendUint32(dst, uint32(-east)^1<<31)
 }
 
@@ -25,7 +25,7 @@ func TimeTZ(b []byte) (local, east int64) {
 		return 0, 0
 	}
 	east = -int64(int32(binary.BigEndian.Uint32(b[8:]) ^ 1<<31))
-	return int64(binary.BigEndian.Uint64(b)) - usDay + east*usSecond, east
+	return int64(binary.BigEndian.Uint64(b)) - MicrosPerDay + east*MicrosPerSecond, east
 }
 
 func parseTimeTZ(ctx *Context, s string) ([]byte, error) {
@@ -49,8 +49,8 @@ func parseTimeTZ(ctx *Context, s string) ([]byte, error) {
 		}
 		east = zoneNow(ctx, zone)
 		if p.have&haveDate == haveDate { // the date decides whether daylight saving time applies
-			wall := dayNumber(p.year, p.month, p.day)*usDay + local
-			east = (wall - fromLocal(zone, wall)) / usSecond
+			wall := dayNumber(p.year, p.month, p.day)*MicrosPerDay + local
+			east = (wall - fromLocal(zone, wall)) / MicrosPerSecond
 		}
 	}
 	return AppendTimeTZ(nil, local, east), nil
@@ -99,7 +99,7 @@ func castTimeTZ(c *castArgs) error {
 		if c.v.Type.ID == schema.TypeTimestampTZ {
 			_, seconds := time.UnixMicro(local).In(zone).Zone()
 			east = int64(seconds)
-			local = ((local+east*usSecond)%usDay + usDay) % usDay
+			local = ((local+east*MicrosPerSecond)%MicrosPerDay + MicrosPerDay) % MicrosPerDay
 		} else {
 			east = zoneNow(c.ctx, zone)
 		}
@@ -113,12 +113,12 @@ func castTimeTZ(c *castArgs) error {
 func registerTimePrecision(r *registry) {
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
 		r.row(t+"("+t+",int4) "+t, func(c *call, i int) error {
-			return c.putI64(roundMicros(c.i64(0, i), c.i32(1, i), roundingOriginOf(c.args[0].Type)))
+			return c.PutInt64(roundMicros(c.Int64(0, i), c.Int32(1, i), roundingOriginOf(c.args[0].Type)))
 		})
 	}
 	r.row("timetz(timetz,int4) timetz", func(c *call, i int) error {
 		local, east := TimeTZ(c.bytes(0, i))
-		return c.putBytes(AppendTimeTZ(nil, roundMicros(local, c.i32(1, i), 0), east))
+		return c.putBytes(AppendTimeTZ(nil, roundMicros(local, c.Int32(1, i), 0), east))
 	})
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
 		r.row("overlaps("+t+","+t+","+t+","+t+") bool null", overlapsRow)
@@ -142,7 +142,7 @@ func overlapsRow(c *call, i int) error {
 	s1, e1, ok1 := period(at(0), at(1))
 	s2, e2, ok2 := period(at(2), at(3))
 	if !ok1 || !ok2 {
-		return c.null()
+		return c.PutNull()
 	}
 	if s2.at > s1.at {
 		s1, e1, s2, e2 = s2, e2, s1, e1
@@ -150,16 +150,16 @@ func overlapsRow(c *call, i int) error {
 	switch {
 	case s1.at == s2.at:
 		if !e1.known || !e2.known {
-			return c.null()
+			return c.PutNull()
 		}
 		return c.putBool(true)
 	case !e2.known: // period 1 starts later, and the end of period 2 is unknown
-		return c.null()
+		return c.PutNull()
 	case s1.at < e2.at:
 		return c.putBool(true)
 	}
 	if !e1.known {
-		return c.null()
+		return c.PutNull()
 	}
 	return c.putBool(false)
 }

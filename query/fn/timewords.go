@@ -29,8 +29,8 @@ func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 func isAlpha(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80 }
 func isBlank(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
-// span returns the index of the first byte at or after i that does not satisfy f, or len(s).
-func span(s string, i int, f func(byte) bool) int {
+// SkipWhile returns the index of the first byte at or after i that does not satisfy f, or len(s).
+func SkipWhile(s string, i int, f func(byte) bool) int {
 	n := i
 	for n < len(s) && f(s[n]) {
 		n++
@@ -49,21 +49,21 @@ func scanTimeWords(s string) ([]timeWord, bool) {
 		case isDigit(c):
 			end, kind = scanDigits(s, i)
 		case c == '.' && i+1 < len(s) && isDigit(s[i+1]):
-			end = span(s, i+1, isDigit)
+			end = SkipWhile(s, i+1, isDigit)
 		case isAlpha(c):
 			end, kind = scanName(s, i)
 		case c == '+' || c == '-':
-			i = span(s, i+1, isBlank)
+			i = SkipWhile(s, i+1, isBlank)
 			if i == len(s) || !isDigit(s[i]) && !isAlpha(s[i]) {
 				return nil, false
 			}
 			if isAlpha(s[i]) {
-				end = span(s, i, isAlpha)
+				end = SkipWhile(s, i, isAlpha)
 				out = append(out, timeWord{wordName, string(c) + strings.ToLower(s[i:end])})
 				i = end
 				continue
 			}
-			end = span(s, i, func(b byte) bool { return isDigit(b) || b == ':' || b == '.' || b == '-' })
+			end = SkipWhile(s, i, func(b byte) bool { return isDigit(b) || b == ':' || b == '.' || b == '-' })
 			out = append(out, timeWord{wordZone, string(c) + s[i:end]})
 			i = end
 			continue
@@ -82,14 +82,14 @@ func scanTimeWords(s string) ([]timeWord, bool) {
 // scanDigits reads a word that begins with a digit: a clock, a date with one kind
 // of separator, or a number.
 func scanDigits(s string, i int) (int, wordKind) {
-	end := span(s, i, isDigit)
+	end := SkipWhile(s, i, isDigit)
 	if end == len(s) {
 		return end, wordNumber
 	}
 	sep := s[end]
 	switch sep {
 	case ':':
-		return span(s, end, func(b byte) bool { return isDigit(b) || b == ':' || b == '.' }), wordClock
+		return SkipWhile(s, end, func(b byte) bool { return isDigit(b) || b == ':' || b == '.' }), wordClock
 	case '-', '/', '.':
 	default:
 		return end, wordNumber
@@ -100,19 +100,19 @@ func scanDigits(s string, i int) (int, wordKind) {
 		if sep == '.' {
 			kind = wordNumber
 		}
-		end = span(s, end, isDigit)
+		end = SkipWhile(s, end, isDigit)
 		if end < len(s) && s[end] == sep {
-			return span(s, end, func(b byte) bool { return isDigit(b) || b == sep }), wordDate
+			return SkipWhile(s, end, func(b byte) bool { return isDigit(b) || b == sep }), wordDate
 		}
 		return end, kind
 	}
-	return span(s, end, func(b byte) bool { return isDigit(b) || isAlpha(b) || b == sep }), wordDate
+	return SkipWhile(s, end, func(b byte) bool { return isDigit(b) || isAlpha(b) || b == sep }), wordDate
 }
 
 // scanName reads a word that begins with a letter. With punctuation or digits in
 // it, it is a date such as Jan-2-2024 or a time zone.
 func scanName(s string, i int) (int, wordKind) {
-	end := span(s, i, isAlpha)
+	end := SkipWhile(s, i, isAlpha)
 	if end == len(s) {
 		return end, wordName
 	}
@@ -122,7 +122,7 @@ func scanName(s string, i int) (int, wordKind) {
 	default:
 		return end, wordName
 	}
-	return span(s, end, func(b byte) bool {
+	return SkipWhile(s, end, func(b byte) bool {
 		return isDigit(b) || isAlpha(b) || strings.IndexByte("+-/_.:", b) >= 0
 	}), wordDate
 }
@@ -225,12 +225,12 @@ func (p *timeParser) date(w string) (fieldSet, error) {
 	var rest []string
 	for _, s := range parts {
 		for s != "" {
-			end := span(s, 0, isDigit)
+			end := SkipWhile(s, 0, isDigit)
 			if end > 0 {
 				rest, s = append(rest, s[:end]), s[end:]
 				continue
 			}
-			end = span(s, 0, isAlpha)
+			end = SkipWhile(s, 0, isAlpha)
 			m := monthNumber(s[:end])
 			if m == 0 || (p.have|set)&haveMonth != 0 {
 				return 0, p.bad()
@@ -272,7 +272,7 @@ func (p *timeParser) numberWord(w string) (fieldSet, error) {
 		if err != nil || day > maxDay {
 			return 0, p.bad()
 		}
-		p.year, p.month, p.day = civil(day + minDay)
+		p.year, p.month, p.day = CivilDate(day + minDay)
 		p.julian = true
 		return haveDate, nil
 	case "time":
@@ -309,7 +309,7 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	if len(whole) > 9 {
 		return 0, p.outOfRange()
 	}
-	n := num(whole)
+	n := atoi(whole)
 	long := len(whole) >= 3
 	if len(whole) == 3 && have&haveDate == haveYear && n >= 1 && n <= 366 {
 		p.yearDay = n
@@ -357,11 +357,11 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 func (p *timeParser) run(w string, have fieldSet) (fieldSet, error) {
 	whole, frac, point := strings.Cut(w, ".")
 	n := len(whole)
-	if !digits(whole) {
+	if !AllDigits(whole) {
 		return 0, p.bad()
 	}
 	if !point && have&haveDate != haveDate && n >= 6 {
-		p.year, p.month, p.day = int64(num(whole[:n-4])), num(whole[n-4:n-2]), num(whole[n-2:])
+		p.year, p.month, p.day = int64(atoi(whole[:n-4])), atoi(whole[n-4:n-2]), atoi(whole[n-2:])
 		p.shortYear = n == 6
 		return haveDate, nil
 	}
@@ -369,9 +369,9 @@ func (p *timeParser) run(w string, have fieldSet) (fieldSet, error) {
 	if !ok || have&haveTime != 0 || n != 6 && n != 4 {
 		return 0, p.bad()
 	}
-	p.hour, p.min, p.us = num(whole[:2]), num(whole[2:4]), us
+	p.hour, p.min, p.us = atoi(whole[:2]), atoi(whole[2:4]), us
 	if n == 6 {
-		p.sec = num(whole[4:])
+		p.sec = atoi(whole[4:])
 	}
 	return haveTime, nil
 }
@@ -386,16 +386,16 @@ func (p *timeParser) clock(w string) error {
 		return p.bad()
 	}
 	for _, s := range parts {
-		if !digits(s) || len(s) > 9 {
+		if !AllDigits(s) || len(s) > 9 {
 			return p.bad()
 		}
 	}
 	if point && len(parts) == 2 {
 		parts = append([]string{"0"}, parts...)
 	}
-	p.hour, p.min, p.us = num(parts[0]), num(parts[1]), us
+	p.hour, p.min, p.us = atoi(parts[0]), atoi(parts[1]), us
 	if len(parts) == 3 {
-		p.sec = num(parts[2])
+		p.sec = atoi(parts[2])
 	}
 	return nil
 }
@@ -467,7 +467,7 @@ func fraction(s string) (int64, bool) {
 	if s == "" {
 		return 0, true
 	}
-	if !digits(s) {
+	if !AllDigits(s) {
 		return 0, false
 	}
 	us := int64(0)
@@ -514,8 +514,8 @@ func isWeekday(low string) bool {
 	return false
 }
 
-// digits reports whether s is one or more ASCII digits.
-func digits(s string) bool {
+// AllDigits reports whether s is one or more ASCII digits.
+func AllDigits(s string) bool {
 	for i := range len(s) {
 		if !isDigit(s[i]) {
 			return false
@@ -524,8 +524,8 @@ func digits(s string) bool {
 	return s != ""
 }
 
-// num reads digits; the caller has checked them and bounded their length.
-func num(s string) int {
+// atoi reads digits; the caller has checked them and bounded their length.
+func atoi(s string) int {
 	n, err := strconv.Atoi(s)
 	if err != nil {
 		return 1 << 30

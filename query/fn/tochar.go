@@ -10,16 +10,16 @@ import (
 
 // registerToChar registers to_char, to_timestamp, to_date and to_number.
 func registerToChar(r *registry) {
-	r.row("to_char(timestamp,text) text", func(c *call, i int) error { return putFormattedTime(c, c.i64(0, i), c.str(1, i), time.UTC, false) })
+	r.row("to_char(timestamp,text) text", func(c *call, i int) error { return putFormattedTime(c, c.Int64(0, i), c.str(1, i), time.UTC, false) })
 	r.row("to_char(timestamptz,text) text stable", func(c *call, i int) error {
 		loc, err := sessionZone(c.ctx)
 		if err != nil {
 			return err
 		}
-		return putFormattedTime(c, c.i64(0, i), c.str(1, i), loc, true)
+		return putFormattedTime(c, c.Int64(0, i), c.str(1, i), loc, true)
 	})
 	r.row("to_char(interval,text) text", func(c *call, i int) error {
-		p := fieldsOfInterval(c.iv(0, i))
+		p := fieldsOfInterval(c.Interval(0, i))
 		return putTemplate(c, p, c.str(1, i))
 	})
 	r.row("to_timestamp(text,text) timestamptz stable", func(c *call, i int) error {
@@ -32,13 +32,13 @@ func registerToChar(r *registry) {
 		case err != nil:
 			return err
 		case off.set:
-			return c.putI64(ts - off.secs*usSecond)
+			return c.PutInt64(ts - off.secs*MicrosPerSecond)
 		}
-		return c.putI64(fromLocal(loc, ts))
+		return c.PutInt64(fromLocal(loc, ts))
 	})
 	r.row("to_date(text,text) date", func(c *call, i int) error {
 		ts, _, err := readTemplate(c.str(0, i), c.str(1, i))
-		c.putI32(tsToDate(ts))
+		c.PutInt32(TimestampToDate(ts))
 		return err
 	})
 	registerNumberChar(r)
@@ -57,16 +57,16 @@ type timeParts struct {
 
 func putFormattedTime(c *call, ts int64, template string, loc *time.Location, zoned bool) error {
 	if !finite(ts) || template == "" {
-		return c.null()
+		return c.PutNull()
 	}
 	p := timeParts{}
 	if zoned {
 		p.offset = offsetAt(loc, ts)
-		p.zone, _ = time.Unix(floorDiv(ts, usSecond), 0).In(loc).Zone()
-		ts += p.offset * usSecond
+		p.zone, _ = time.Unix(floorDiv(ts, MicrosPerSecond), 0).In(loc).Zone()
+		ts += p.offset * MicrosPerSecond
 	}
 	p.day, p.us = dayOf(ts)
-	p.y, p.m, p.d = civil(p.day)
+	p.y, p.m, p.d = CivilDate(p.day)
 	return putTemplate(c, &p, template)
 }
 
@@ -137,7 +137,7 @@ func padNumber(x int64, width int, t tplToken) string {
 }
 
 func (p *timeParts) field(t tplToken) string {
-	hour := p.us / usHour
+	hour := p.us / MicrosPerHour
 	half := hour % 12
 	if half == 0 {
 		half = 12
@@ -148,18 +148,18 @@ func (p *timeParts) field(t tplToken) string {
 	case "HH", "HH12":
 		return padNumber(half, 2, t)
 	case "MI":
-		return padNumber(p.us/usMinute%60, 2, t)
+		return padNumber(p.us/MicrosPerMinute%60, 2, t)
 	case "SS":
-		return padNumber(p.us/usSecond%60, 2, t)
+		return padNumber(p.us/MicrosPerSecond%60, 2, t)
 	case "MS":
-		return padNumber(p.us%usSecond/1000, 3, t)
+		return padNumber(p.us%MicrosPerSecond/1000, 3, t)
 	case "US":
-		return padNumber(p.us%usSecond, 6, t)
+		return padNumber(p.us%MicrosPerSecond, 6, t)
 	case "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
 		n := int(t.field[2] - '0')
-		return padNumber(p.us%usSecond, 6, tplToken{})[:n]
+		return padNumber(p.us%MicrosPerSecond, 6, tplToken{})[:n]
 	case "SSSS", "SSSSS":
-		return strconv.FormatInt(p.us/usSecond, 10)
+		return strconv.FormatInt(p.us/MicrosPerSecond, 10)
 	case "AM", "PM", "A.M.", "P.M.":
 		return meridiem(t.written, hour%24 >= 12)
 	case "BC", "AD", "B.C.", "A.D.":
@@ -228,7 +228,7 @@ func (p *timeParts) dateField(t tplToken) string {
 	y := p.shownYear()
 	isoYear, week := int64(0), 0
 	if !p.interval {
-		if isoYear, week = isoWeek(p.day); isoYear <= 0 {
+		if isoYear, week = ISOWeek(p.day); isoYear <= 0 {
 			isoYear = 1 - isoYear // BC
 		}
 	}

@@ -25,7 +25,7 @@ func registerNumberChar(r *registry) {
 			}
 			if whole, _, _ := strings.Cut(text, "."); f.roman {
 				if _, err := strconv.ParseInt(whole, 10, 32); err != nil {
-					return errIntRange(schema.Int32)
+					return IntRangeError(schema.Int32)
 				}
 			}
 			return c.putStr(f.print(text, neg))
@@ -163,7 +163,7 @@ func (f *numFormat) digit(tok string, afterV bool) {
 func roundedText(c *call, i int, f *numFormat) (text string, neg bool, err error) {
 	v := c.args[0]
 	if v.Kind() == schema.KindFloat32 || v.Kind() == schema.KindFloat64 {
-		x := floatAt(v, at(v, i))
+		x := floatAt(v, RowIndex(v, i))
 		if math.IsNaN(x) || math.IsInf(x, 0) {
 			return specialText(x, f)
 		}
@@ -179,7 +179,7 @@ func roundedText(c *call, i int, f *numFormat) (text string, neg bool, err error
 		fracs := min(f.fracs, max(significant-len(strconv.FormatFloat(math.Abs(x), 'f', 0, 64)), 0))
 		return strconv.FormatFloat(math.Abs(x), 'f', fracs, 64), x < 0, nil
 	}
-	n := c.num(0, i)
+	n := c.Numeric(0, i)
 	if n.IsSpecial() {
 		return specialText(n.Float64(), f)
 	}

@@ -18,7 +18,7 @@ func toNumber(c *call, i int) error {
 		return err
 	}
 	if c.str(1, i) == "" {
-		return c.null()
+		return c.PutNull()
 	}
 	if f.sci || f.roman {
 		name := map[bool]string{true: "EEEE", false: "RN"}[f.sci]
@@ -38,7 +38,7 @@ func toNumber(c *call, i int) error {
 		return sqlerr.New(sqlerr.NumericOutOfRange, "numeric field overflow")
 	}
 	if f.shift > 0 {
-		unit, err := powWhole(column.Numeric{Coef: big.NewInt(10)}, -f.shift)
+		unit, err := PowInt(column.Numeric{Coef: big.NewInt(10)}, -f.shift)
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func toNumber(c *call, i int) error {
 	if r.sign == '-' {
 		d = negNumeric(d)
 	}
-	return c.putNum(d, nil)
+	return c.PutNumeric(d, nil)
 }
 
 // numReader walks a template and a text side by side.

@@ -276,10 +276,10 @@ func (r *templateReader) number(t tplToken, glued bool) error {
 		}
 	}
 	end := 0
-	if width > 0 && isSigned(r.s) {
+	if width > 0 && HasSign(r.s) {
 		end++
 	}
-	end = span(r.s[:width], end, isDigit)
+	end = SkipWhile(r.s[:width], end, isDigit)
 	n, err := strconv.ParseInt(r.s[:end], 10, 64)
 	switch {
 	case n > math.MaxInt32 || n < math.MinInt32:
@@ -349,7 +349,7 @@ func (r *templateReader) store(field string, n int64, used int) {
 			r.step = int64(powersOfTen['6'-field[2]])
 		}
 		if used > 6 {
-			n = usSecond // out of range
+			n = MicrosPerSecond // out of range
 		}
 		if field == "MS" {
 			r.ms = n
@@ -398,21 +398,21 @@ func (r *templateReader) value() (int64, error) {
 	if r.pm == 2 {
 		r.h += 12
 	}
-	if r.h > 23 || r.mi > 59 || r.ss > 59 || r.ms+r.us >= usSecond {
+	if r.h > 23 || r.mi > 59 || r.ss > 59 || r.ms+r.us >= MicrosPerSecond {
 		return 0, r.outOfRange()
 	}
 	day, err := r.dayValue()
 	if err != nil {
 		return 0, err
 	}
-	us := int64(r.h)*usHour + int64(r.mi)*usMinute + int64(r.ss)*usSecond + r.ms + r.us
+	us := int64(r.h)*MicrosPerHour + int64(r.mi)*MicrosPerMinute + int64(r.ss)*MicrosPerSecond + r.ms + r.us
 	if r.step > 0 {
 		us = (us + r.step/2) / r.step * r.step
 	}
-	if day < minDay || day > maxTSus/usDay {
-		return 0, errTSRange
+	if day < minDay || day > MaxTimestamp/MicrosPerDay {
+		return 0, ErrTimestampRange
 	}
-	return checkTS(day*usDay + us)
+	return CheckTimestamp(day*MicrosPerDay + us)
 }
 
 func (r *templateReader) dayValue() (int64, error) {

@@ -6,19 +6,19 @@ import "github.com/alluviumdb/alluvium/internal/schema"
 type category byte
 
 const (
-	catNone     category = 0
-	catBool     category = 'B'
-	catNumeric  category = 'N'
-	catText     category = 'S'
-	catDateTime category = 'D'
-	catInterval category = 'T'
-	catUser     category = 'U'
-	catArray    category = 'A'
-	catPseudo   category = 'P'
-	catUnknown  category = 'X'
-	catInternal category = 'Z'
-	catNetwork  category = 'I'
-	catBits     category = 'V'
+	catNone        category = 0
+	catBool        category = 'B'
+	catNumeric     category = 'N'
+	CategoryString category = 'S'
+	catDateTime    category = 'D'
+	catInterval    category = 'T'
+	catUser        category = 'U'
+	catArray       category = 'A'
+	catPseudo      category = 'P'
+	catUnknown     category = 'X'
+	catInternal    category = 'Z'
+	catNetwork     category = 'I'
+	catBits        category = 'V'
 )
 
 func categoryOf(t schema.Type) category {
@@ -34,7 +34,7 @@ func categoryOf(t schema.Type) category {
 		schema.TypeNumeric, schema.TypeMoney:
 		return catNumeric
 	case schema.TypeText, schema.TypeVarchar, schema.TypeChar, schema.TypeSymbol, schema.TypeName:
-		return catText
+		return CategoryString
 	case schema.TypeInternalChar, schema.TypePGNodeTree:
 		return catInternal
 	case schema.TypeInet, schema.TypeCIDR:
@@ -69,9 +69,9 @@ func Preferred(t schema.Type) bool {
 	return false
 }
 
-// plain removes type modifiers and maps SYMBOL to text. Overload resolution compares types in this
+// Unmodified removes type modifiers and maps SYMBOL to text. Overload resolution compares types in this
 // form.
-func plain(t schema.Type) schema.Type {
+func Unmodified(t schema.Type) schema.Type {
 	if t.ID == schema.TypeInvalid {
 		return t
 	}
@@ -92,8 +92,8 @@ const (
 	castImplicit             // also implicitly in expressions
 )
 
-// numRank orders the numeric types by PostgreSQL's implicit casts. It returns 0 for other types.
-func numRank(t schema.Type) int {
+// NumericRank orders the numeric types by PostgreSQL's implicit casts. It returns 0 for other types.
+func NumericRank(t schema.Type) int {
 	switch t.ID {
 	case schema.TypeInt16:
 		return 1
@@ -129,7 +129,7 @@ func contextOf(from, to schema.Type) castContext {
 		}
 	}
 	from, _ = from.Array()
-	from, to = plain(from), plain(to)
+	from, to = Unmodified(from), Unmodified(to)
 	switch {
 	case from == to || from.ID == schema.TypeUnknown:
 		return castImplicit
@@ -137,8 +137,8 @@ func contextOf(from, to schema.Type) castContext {
 		return contextOfLists(from, to)
 	case from.List || to.List:
 		return listTextContext(from, to)
-	case numRank(from) > 0 && numRank(to) > 0:
-		if numRank(from) < numRank(to) {
+	case NumericRank(from) > 0 && NumericRank(to) > 0:
+		if NumericRank(from) < NumericRank(to) {
 			return castImplicit
 		}
 		return castAssign
@@ -148,7 +148,7 @@ func contextOf(from, to schema.Type) castContext {
 
 func contextOfLists(from, to schema.Type) castContext {
 	if from.ID == schema.TypeInt2Vector || from.ID == schema.TypeOIDVector {
-		if plain(from.Elem()) == plain(to.Elem()) && to.List {
+		if Unmodified(from.Elem()) == Unmodified(to.Elem()) && to.List {
 			return castImplicit
 		}
 	}
@@ -172,7 +172,7 @@ func scalarContext(from, to schema.Type) castContext {
 		if t == schema.TypeOID || f == schema.TypeOID {
 			return castImplicit
 		}
-		return furtherCasts[[2]schema.TypeID{f, t}]
+		return rareCasts[[2]schema.TypeID{f, t}]
 	case isOIDLike(t) && (f == schema.TypeInt16 || f == schema.TypeInt32 || f == schema.TypeInt64):
 		return castImplicit
 	case isOIDLike(f) && (t == schema.TypeInt32 || t == schema.TypeInt64):
@@ -193,14 +193,14 @@ func scalarContext(from, to schema.Type) castContext {
 	if c := dateContext(f, t); c != castNone {
 		return c
 	}
-	if c := furtherCasts[[2]schema.TypeID{f, t}]; c != castNone {
+	if c := rareCasts[[2]schema.TypeID{f, t}]; c != castNone {
 		return c
 	}
 	return otherContext(f, t)
 }
 
-// furtherCasts lists the casts between less common types.
-var furtherCasts = map[[2]schema.TypeID]castContext{
+// rareCasts lists the casts between less common types.
+var rareCasts = map[[2]schema.TypeID]castContext{
 	{schema.TypeRegproc, schema.TypeRegprocedure}: castImplicit, {schema.TypeRegprocedure, schema.TypeRegproc}: castImplicit,
 	{schema.TypeRegoper, schema.TypeRegoperator}: castImplicit, {schema.TypeRegoperator, schema.TypeRegoper}: castImplicit,
 	{schema.TypeMoney, schema.TypeNumeric}: castAssign, {schema.TypeNumeric, schema.TypeMoney}: castAssign,
@@ -290,7 +290,7 @@ func sameStorage(from, to schema.Type) bool {
 	if from.Kind() != to.Kind() {
 		return false
 	}
-	f, t := plain(from), plain(to)
+	f, t := Unmodified(from), Unmodified(to)
 	switch {
 	case f.List || t.List:
 		return f.List && t.List && sameStorage(from.Elem(), to.Elem())
@@ -322,7 +322,7 @@ func CommonType(types []schema.Type) (schema.Type, bool) {
 		if t.ID == schema.TypeUnknown {
 			continue
 		}
-		t = plain(t)
+		t = Unmodified(t)
 		switch {
 		case best.ID == schema.TypeInvalid:
 			best = t

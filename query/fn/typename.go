@@ -47,11 +47,11 @@ func AllTypes() []schema.Type {
 // int4, bpchar, _text.
 func InternalName(t schema.Type) string {
 	t, _ = t.Array()
-	t = plain(t)
+	t = Unmodified(t)
 	if t.List {
 		return "_" + InternalName(t.Base())
 	}
-	for name, typ := range typeNames {
+	for name, typ := range ByInternalName {
 		if typ == t {
 			return name
 		}
@@ -95,11 +95,11 @@ func lookupTypeName(name string) (schema.Type, bool) {
 	if t, ok := sqlTypeNames[name]; ok {
 		return t, true
 	}
-	if t, ok := typeNames[name]; ok && !isPseudo(t) {
+	if t, ok := ByInternalName[name]; ok && !isPseudo(t) {
 		return t, true
 	}
 	if rest, ok := strings.CutPrefix(name, "_"); ok {
-		if t, ok := typeNames[rest]; ok && !isPseudo(t) && t.ArrayOID() != 0 {
+		if t, ok := ByInternalName[rest]; ok && !isPseudo(t) && t.ArrayOID() != 0 {
 			return t.AsList(), true
 		}
 	}

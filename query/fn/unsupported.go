@@ -26,10 +26,10 @@ var postgresOverloads = sync.OnceValue(func() map[string][]overload {
 	overloads:
 		for _, sig := range fields[1:] {
 			list, variadic := strings.CutSuffix(strings.Trim(sig, "()"), "...")
-			o := overload{fn: &Func{Variadic: variadic}}
+			o := overload{Func: &Func{Variadic: variadic}}
 			for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 				base, array := strings.CutPrefix(name, "_")
-				t, ok := typeNames[base]
+				t, ok := ByInternalName[base]
 				if !ok {
 					continue overloads
 				}
@@ -45,7 +45,7 @@ var postgresOverloads = sync.OnceValue(func() map[string][]overload {
 // and nil otherwise. Call it for a name that does not exist here.
 func UnsupportedName(name string) error {
 	// The name of a type can be called, as a cast.
-	if _, ok := postgresOverloads()[name]; ok || pgTypeNames()[name] != nil {
+	if _, ok := postgresOverloads()[name]; ok || PGTypesByName()[name] != nil {
 		return sqlerr.Unsupported("the " + noun(name) + " " + name)
 	}
 	return nil
@@ -62,7 +62,7 @@ func UnsupportedOverload(name string, args []schema.Type) error {
 		return nil
 	}
 	if isOperator(name) && len(args) == 2 {
-		return sqlerr.Unsupported("the operator " + plain(args[0]).String() + " " + name + " " + plain(args[1]).String())
+		return sqlerr.Unsupported("the operator " + Unmodified(args[0]).String() + " " + name + " " + Unmodified(args[1]).String())
 	}
 	return sqlerr.Unsupported("the " + signature(name, args))
 }

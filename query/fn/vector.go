@@ -19,7 +19,7 @@ func registerVectors(r *registry) {
 			if err != nil {
 				return err
 			}
-			return c.putF64(f(a, b))
+			return c.PutFloat64(f(a, b))
 		})
 	}
 	pair("inner_product", dot)
@@ -39,14 +39,14 @@ func registerVectors(r *registry) {
 		case err != nil:
 			return err
 		case dot(a, a) == 0 || dot(b, b) == 0:
-			return c.putF64(c.f64(2, i))
+			return c.PutFloat64(c.Float64(2, i))
 		}
-		return c.putF64(cosineDistance(a, b))
+		return c.PutFloat64(cosineDistance(a, b))
 	})
-	r.row("vector_dims(float4[]) int4", func(c *call, i int) error { return c.putI32(int32(len(elementsOf[float32](c, 0, i)))) })
+	r.row("vector_dims(float4[]) int4", func(c *call, i int) error { return c.PutInt32(int32(len(elementsOf[float32](c, 0, i)))) })
 	r.row("vector_norm(float4[]) float8", func(c *call, i int) error {
 		a := elementsOf[float32](c, 0, i)
-		return c.putF64(math.Sqrt(dot(a, a)))
+		return c.PutFloat64(math.Sqrt(dot(a, a)))
 	})
 	for _, more := range []string{"", ",int8", ",int8,int4,int4"} {
 		r.row(VectorSimilarity+"(float4[],float4[]"+more+") bool", func(*call, int) error { return MisplacedSimilarity() })

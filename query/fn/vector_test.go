@@ -169,15 +169,15 @@ func TestConstArguments(t *testing.T) {
 	f("extract", texts("hour", "day"), ints(schema.Timestamp, 1_718_454_645_000_000, 5))
 }
 
-// TestFieldsComeRound checks that cyclic fields are within FieldRange, and that the scaled fast
+// TestCyclicFields checks that cyclic fields are within FieldRange, and that the scaled fast
 // path matches row-by-row evaluation.
-func TestFieldsComeRound(t *testing.T) {
+func TestCyclicFields(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	times := column.New(schema.Timestamp, 0)
 	for range 3000 {
 		times.Append(column.IntValue(schema.Timestamp, r.Int64N(4e17)-2e17))
 	}
-	for name := range timeFields {
+	for name := range FieldsByName {
 		least, most, scale, ok := FieldRange(name, schema.Timestamp)
 		if !ok {
 			continue
@@ -197,7 +197,7 @@ func TestFieldsComeRound(t *testing.T) {
 			}
 		}
 	}
-	if scaledField([]*column.Vector{constant(column.TextValue("hour"), 1), ints(schema.Timestamp, tsInfinity)}, 1, &column.Vector{}) {
+	if scaledField([]*column.Vector{constant(column.TextValue("hour"), 1), ints(schema.Timestamp, TimestampInfinity)}, 1, &column.Vector{}) {
 		t.Error("an infinite time has an hour")
 	}
 }
@@ -239,7 +239,7 @@ func TestNoAllocations(t *testing.T) {
 	for i := range n {
 		a.Append(column.IntValue(schema.Int64, int64(i)))
 		b.Append(column.FloatValue(schema.Float64, float64(i)))
-		ts.Append(column.IntValue(schema.Timestamp, int64(i)*usHour))
+		ts.Append(column.IntValue(schema.Timestamp, int64(i)*MicrosPerHour))
 	}
 	ctx := &Context{Context: context.Background()}
 	f := func(name string, args ...*column.Vector) {
@@ -296,7 +296,7 @@ func BenchmarkFunctions(b *testing.B) {
 	for i := range n {
 		x.Append(column.IntValue(schema.Int64, int64(i)))
 		f.Append(column.FloatValue(schema.Float64, float64(i)))
-		ts.Append(column.IntValue(schema.Timestamp, int64(i)*usHour))
+		ts.Append(column.IntValue(schema.Timestamp, int64(i)*MicrosPerHour))
 		s.AppendString("product-42")
 	}
 	seven := constant(column.IntValue(schema.Int64, 7), n)
@@ -318,16 +318,16 @@ func TestTruncCursor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for f := fieldMicro; f <= fieldMillennium; f++ {
-			c := truncCursor{f: f, zone: zoneCursor{loc: loc}}
+		for f := FieldMicro; f <= FieldMillennium; f++ {
+			c := truncCursor{Unit: f, zone: zoneCursor{loc: loc}}
 			for ts := int64(-2e15); ts < 2e15; ts += 3_333_333_333_333 {
-				for _, x := range []int64{ts, ts + usHour, ts - 5*usDay} {
-					if got, want := c.cut(x), truncZoned(f, x, loc); got != want {
+				for _, x := range []int64{ts, ts + MicrosPerHour, ts - 5*MicrosPerDay} {
+					if got, want := c.Trunc(x), truncZoned(f, x, loc); got != want {
 						t.Fatalf("%s, field %d of %s: %s, want %s", zone, f, appendTimestamp(nil, Styles{}, x), appendTimestamp(nil, Styles{}, got), appendTimestamp(nil, Styles{}, want))
 					}
 				}
 			}
-			if c.cut(tsInfinity) != tsInfinity {
+			if c.Trunc(TimestampInfinity) != TimestampInfinity {
 				t.Error("infinity is cut")
 			}
 		}

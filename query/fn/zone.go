@@ -141,7 +141,7 @@ func posixZone(name string) (*time.Location, bool) {
 		secs, ok := parseOffset(offset)
 		return time.FixedZone(label[1:], -secs), ok
 	}
-	end := span(name, 0, isAlpha)
+	end := SkipWhile(name, 0, isAlpha)
 	if end < 3 || end == len(name) {
 		return nil, false
 	}
@@ -212,7 +212,7 @@ func offsetAt(loc *time.Location, ts int64) int64 {
 	if loc == time.UTC {
 		return 0
 	}
-	return timetext.OffsetAt(loc, floorDiv(ts, usSecond))
+	return timetext.OffsetAt(loc, floorDiv(ts, MicrosPerSecond))
 }
 
 // toLocal returns the wall clock time of an instant in a zone.
@@ -220,7 +220,7 @@ func toLocal(loc *time.Location, ts int64) int64 {
 	if !finite(ts) {
 		return ts
 	}
-	return ts + offsetAt(loc, ts)*usSecond
+	return ts + offsetAt(loc, ts)*MicrosPerSecond
 }
 
 // fromLocal returns the instant of a wall clock time.
@@ -228,10 +228,10 @@ func fromLocal(loc *time.Location, local int64) int64 {
 	if !finite(local) || loc == time.UTC {
 		return local
 	}
-	ts := local - timetext.OffsetAtLocal(loc, floorDiv(local, usSecond))*usSecond
+	ts := local - timetext.OffsetAtLocal(loc, floorDiv(local, MicrosPerSecond))*MicrosPerSecond
 	if loc.String() == "MSK" {
 		// An abbreviation stands for its offset at that instant, even if the clocks skipped the time.
-		return local - offsetAt(loc, ts)*usSecond
+		return local - offsetAt(loc, ts)*MicrosPerSecond
 	}
 	return ts
 }
@@ -249,15 +249,15 @@ func (z *zoneCursor) at(ts int64) int64 {
 	if ts >= z.lo && ts < z.hi {
 		return z.off
 	}
-	t := time.Unix(floorDiv(ts, usSecond), 0).In(z.loc)
+	t := time.Unix(floorDiv(ts, MicrosPerSecond), 0).In(z.loc)
 	_, off := t.Zone()
 	start, end := t.ZoneBounds()
-	z.off, z.lo, z.hi = int64(off), minTS, maxTSus
+	z.off, z.lo, z.hi = int64(off), MinTimestamp, MaxTimestamp
 	if !start.IsZero() {
-		z.lo = start.Unix() * usSecond
+		z.lo = start.Unix() * MicrosPerSecond
 	}
 	if !end.IsZero() {
-		z.hi = end.Unix() * usSecond
+		z.hi = end.Unix() * MicrosPerSecond
 	}
 	return z.off
 }

@@ -134,7 +134,7 @@ func (x *exprBinder) populated(name string, args []Expr, inFrom bool, loc int) (
 	for i, f := range base.fields {
 		cols[i] = fn.SetCol{Name: base.names[i], Type: f.Type()}
 	}
-	set := fn.Populated(name, doc.Type(), cols)
+	set := fn.PopulateRecord(name, doc.Type(), cols)
 	call := &Call{Fn: set, Args: append([]Expr{doc}, base.fields...), Typ: set.Ret}
 	if inFrom {
 		return call, nil

@@ -41,7 +41,7 @@ func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return f
 	}
 	if of, ok := strings.CutPrefix(name, variadicPrefix); ok {
-		f := fn.Spread(of, args, d)
+		f := fn.ExpandVariadic(of, args, d)
 		if f != nil {
 			f.Name = name
 		}

@@ -240,7 +240,7 @@ func (x *exprBinder) listAgg(f *pg.FuncCall) (Expr, error) {
 
 // arrayAgg is ARRAYAGG(x, 'type' [, distinct]).
 func (x *exprBinder) arrayAgg(f *pg.FuncCall) (Expr, error) {
-	t, ok := fn.PinotType(f.Args[1].GetAConst().GetSval().GetSval())
+	t, ok := fn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
 	if !ok || t.List {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "the second argument of arrayAgg must name a type, such as 'LONG'").At(nodeLoc(f.Args[1]))
 	}

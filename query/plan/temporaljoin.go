@@ -152,7 +152,7 @@ func (b *binder) mustRemember(rel *relation, at Expr) error {
 	if at.Type().IsTime() {
 		since = column.IntValue(schema.TimestampTZ, micros)
 	}
-	known, err := b.call(fn.MustKnow, []Expr{at, &Const{Value: since}}, -1)
+	known, err := b.call(fn.HistoryCheckName, []Expr{at, &Const{Value: since}}, -1)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -223,9 +224,9 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 // PolicyTitle names a policy or a mask in messages.
 func PolicyTitle(p *access.Policy) string {
 	if p.Mask != nil {
-		return "mask " + fn.QuoteIdent(p.Name)
+		return "mask " + pgtype.QuoteIdent(p.Name)
 	}
-	return "policy " + fn.QuoteIdent(p.Name)
+	return "policy " + pgtype.QuoteIdent(p.Name)
 }
 
 // mayScan refuses relations of the schema system that are about the cluster, unless the session monitors that.

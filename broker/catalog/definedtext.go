@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -63,15 +63,15 @@ func (s *snapshot) nameNow(refs []Ref, r *sql.Reference, path []string) (text st
 			switch {
 			case f == nil:
 			case f.Name == c.Name:
-				list = append(list, fn.QuoteIdent(c.Name))
+				list = append(list, pgtype.QuoteIdent(c.Name))
 			default:
-				list = append(list, fn.QuoteIdent(f.Name)+" AS "+fn.QuoteIdent(c.Name))
+				list = append(list, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(c.Name))
 			}
 		}
 		text = "(SELECT " + strings.Join(list, ", ") + " FROM " + text + ")"
 	}
 	if !r.Aliased && (!strings.EqualFold(name, r.Name) || text[0] == '(') {
-		text += " " + fn.QuoteIdent(r.Name)
+		text += " " + pgtype.QuoteIdent(r.Name)
 	}
 	return text, true
 }
@@ -93,9 +93,9 @@ func fieldByID(s *schema.Schema, id uint32) *schema.Field {
 // visibleName is a name as SQL writes it, with its schema if the search path does not have that.
 func visibleName(space, name string, path []string) string {
 	if slices.Contains(path, space) {
-		return fn.QuoteIdent(name)
+		return pgtype.QuoteIdent(name)
 	}
-	return fn.QuoteIdent(space) + "." + fn.QuoteIdent(name)
+	return pgtype.QuoteIdent(space) + "." + pgtype.QuoteIdent(name)
 }
 
 // viewText is the query of a view as PostgreSQL prints it.
@@ -106,7 +106,7 @@ func (s *snapshot) viewText(e *entry, path []string) string {
 		for i, c := range e.view.Columns {
 			names[i] = c.Name
 		}
-		text = "SELECT * FROM (" + text + ") AS " + fn.QuoteIdent(e.name) + "(" + identList(names) + ")"
+		text = "SELECT * FROM (" + text + ") AS " + pgtype.QuoteIdent(e.name) + "(" + identList(names) + ")"
 	}
 	return " " + text + ";"
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // TableSummary identifies a table, view or materialized view.
@@ -85,15 +85,15 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 		if k.kind == "p" {
 			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
 		}
-		elements = append(elements, "CONSTRAINT "+fn.QuoteIdent(k.name)+" "+text)
+		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(k.name)+" "+text)
 	}
 	for _, k := range e.table.Schema.Checks {
-		elements = append(elements, "CONSTRAINT "+fn.QuoteIdent(k.Name)+" CHECK ("+k.Expression+")")
+		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(k.Name)+" CHECK ("+k.Expression+")")
 	}
 
 	var b strings.Builder
 	if e.temp != nil {
-		b.WriteString("CREATE TEMPORARY TABLE " + fn.QuoteIdent(e.name))
+		b.WriteString("CREATE TEMPORARY TABLE " + pgtype.QuoteIdent(e.name))
 	} else {
 		b.WriteString("CREATE TABLE " + visibleName(e.space, e.name, nil))
 	}
@@ -134,7 +134,7 @@ func columnSQL(e *entry, f *schema.Field) string {
 	if notNull(e, f) {
 		typ += " NOT NULL"
 	}
-	return strings.TrimSpace(fn.QuoteIdent(f.Name) + " " + typ + " " + clause)
+	return strings.TrimSpace(pgtype.QuoteIdent(f.Name) + " " + typ + " " + clause)
 }
 
 // generatedClause returns the GENERATED clause of a column, or "" if it has none.
@@ -156,7 +156,7 @@ func columnTypeSQL(f *schema.Field) string {
 	if a, ok := f.Type.Array(); ok {
 		mod = -1 - int32(a.More)
 	}
-	if name, ok := fn.FormatType(f.Type.OID(), mod); ok {
+	if name, ok := pgtype.FormatType(f.Type.OID(), mod); ok {
 		return name
 	}
 	return f.Type.String()

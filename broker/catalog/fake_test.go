@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -247,7 +248,7 @@ func query(c *Catalog, text string) ([]string, error) {
 		for i := range b.N {
 			cells := make([]string, len(b.Cols))
 			for k, v := range b.Cols {
-				cells[k] = string(fn.FormatText(nil, ctx, v, i))
+				cells[k] = string(textio.FormatText(nil, ctx, v, i))
 			}
 			out = append(out, strings.Join(cells, "|"))
 		}

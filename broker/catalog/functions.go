@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // userProc describes a function that SQL made as a row of pg_proc does.
@@ -95,7 +96,7 @@ func (p *proc) text(part fn.FunctionPart) (string, bool) {
 	}
 	args := make([]string, len(p.args))
 	for i, a := range p.args {
-		args[i], _ = fn.FormatType(procTypeOID(a), -1)
+		args[i], _ = pgtype.FormatType(procTypeOID(a), -1)
 		if p.variadic && i == len(args)-1 {
 			args[i] = "VARIADIC " + args[i]
 		}
@@ -136,5 +137,5 @@ func columnText(c Column) string {
 	if c.Name == "" {
 		return c.Type
 	}
-	return fn.QuoteIdent(c.Name) + " " + c.Type
+	return pgtype.QuoteIdent(c.Name) + " " + c.Type
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // index is an index as clients see it: that of a primary key, or one that CREATE INDEX named.
@@ -145,7 +145,7 @@ func (x *index) parts(e *entry) []string {
 	out := make([]string, len(x.columns))
 	for i, n := range x.columns {
 		if n > 0 {
-			out[i] = fn.QuoteIdent(e.table.Schema.Fields[n-1].Name)
+			out[i] = pgtype.QuoteIdent(e.table.Schema.Fields[n-1].Name)
 		} else if out[i] = x.special.Parts[i]; !strings.HasSuffix(out[i], ")") || strings.HasPrefix(out[i], "(") {
 			out[i] = "(" + out[i] + ")"
 		}
@@ -180,7 +180,7 @@ func (x *index) definition(e *entry) string {
 	if x.primary || x.unique {
 		unique = "UNIQUE "
 	}
-	text := "CREATE " + unique + "INDEX " + fn.QuoteIdent(x.name) + " ON " + visibleName(e.space, e.name, nil) +
+	text := "CREATE " + unique + "INDEX " + pgtype.QuoteIdent(x.name) + " ON " + visibleName(e.space, e.name, nil) +
 		" USING " + x.method + " ("
 	for i, part := range x.parts(e) {
 		if i > 0 {
@@ -190,7 +190,7 @@ func (x *index) definition(e *entry) string {
 	}
 	text += ")"
 	for i, n := range x.include {
-		text += [...]string{" INCLUDE (", ", "}[min(i, 1)] + fn.QuoteIdent(e.table.Schema.Fields[n-1].Name)
+		text += [...]string{" INCLUDE (", ", "}[min(i, 1)] + pgtype.QuoteIdent(e.table.Schema.Fields[n-1].Name)
 	}
 	if x.include != nil {
 		text += ")"
@@ -211,7 +211,7 @@ func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 	case x == nil || n > len(x.columns)+len(x.include):
 		return "", false
 	case n > len(x.columns):
-		return fn.QuoteIdent(e.table.Schema.Fields[x.include[n-len(x.columns)-1]-1].Name), true
+		return pgtype.QuoteIdent(e.table.Schema.Fields[x.include[n-len(x.columns)-1]-1].Name), true
 	case n > 0:
 		return x.parts(e)[n-1], true
 	}

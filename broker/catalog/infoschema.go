@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 func catalogNameRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
@@ -82,7 +82,7 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			x.timePrecision = f.TimeDigits()
 		}
 		r.add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
-			x.timePrecision, fn.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
+			x.timePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
 	}
 	for _, v := range s.defs {
 		for i, col := range v.cols {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // LookupRegclass finds the object id of a relation by its SQL name, which may
@@ -32,7 +32,7 @@ func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, 
 
 // splitName splits a qualified name, and drops the database if it is the current one.
 func (c *Catalog) splitName(name string) (parts []string, ok bool) {
-	parts, ok = fn.SplitName(name)
+	parts, ok = pgtype.SplitName(name)
 	if len(parts) == 3 && parts[0] == c.src.Database() {
 		parts = parts[1:]
 	}
@@ -61,16 +61,16 @@ func indexName(e *entry) string { return e.name + "_pkey" }
 func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
 	if d := c.defs[oid]; d != nil {
 		if d.schema == "pg_catalog" {
-			return fn.QuoteIdent(d.name), true
+			return pgtype.QuoteIdent(d.name), true
 		}
-		return fn.QuoteIdent(d.schema) + "." + fn.QuoteIdent(d.name), true
+		return pgtype.QuoteIdent(d.schema) + "." + pgtype.QuoteIdent(d.name), true
 	}
 	s := c.snapshot()
 	if e := s.byOID[oid]; e != nil && oid == e.oid {
 		return e.quoted(), true
 	}
 	if _, x := s.indexOf(oid); x != nil {
-		return fn.QuoteIdent(x.name), true
+		return pgtype.QuoteIdent(x.name), true
 	}
 	return "", false
 }
@@ -78,14 +78,14 @@ func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
 // quoted is the name as SQL writes it, with its schema unless that is public.
 func (e *entry) quoted() string {
 	if e.space == schema.PublicSchema || e.temp != nil {
-		return fn.QuoteIdent(e.name)
+		return pgtype.QuoteIdent(e.name)
 	}
-	return fn.QuoteIdent(e.space) + "." + fn.QuoteIdent(e.name)
+	return pgtype.QuoteIdent(e.space) + "." + pgtype.QuoteIdent(e.name)
 }
 
 // LookupRegtype finds the object id of a type by its SQL name.
 func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
-	if oid, ok := fn.NamedType(name); ok {
+	if oid, ok := pgtype.NamedType(name); ok {
 		return oid, true
 	}
 	base, list := strings.CutSuffix(name, "[]")
@@ -155,7 +155,7 @@ func (o *object) takes(types string) bool {
 		list = nil
 	}
 	return slices.EqualFunc(list, o.Args, func(name string, a Column) bool {
-		t, ok := fn.ParseTypeName(strings.TrimSpace(name))
+		t, ok := pgtype.ParseTypeName(strings.TrimSpace(name))
 		return ok && t.OID() == typeOIDOf(a.Type)
 	})
 }
@@ -173,7 +173,7 @@ func (c *Catalog) RegprocName(oid uint32) (name string, ok bool) {
 
 // LookupRegnamespace finds the object id of a schema.
 func (c *Catalog) LookupRegnamespace(name string) (oid uint32, ok bool) {
-	parts, ok := fn.SplitName(name)
+	parts, ok := pgtype.SplitName(name)
 	if !ok || len(parts) != 1 {
 		return 0, false
 	}
@@ -228,7 +228,7 @@ func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
 func identList(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {
-		quoted[i] = fn.QuoteIdent(n)
+		quoted[i] = pgtype.QuoteIdent(n)
 	}
 	return strings.Join(quoted, ", ")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -159,7 +159,7 @@ func (o *object) statement() (*sql.Statement, error) {
 }
 
 func columnOf(c Column) plan.OutCol {
-	t, ok := fn.ParseTypeName(c.Type)
+	t, ok := pgtype.ParseTypeName(c.Type)
 	if !ok {
 		t = schema.Text
 	}

@@ -3,7 +3,7 @@ package catalog
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // operatorClasses are PostgreSQL's default B-tree operator classes, by the name of their input
@@ -27,7 +27,7 @@ const oidTextOps = 3126
 func operatorClassRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "opcname", "opcintype")
 	for _, c := range operatorClasses {
-		input, _ := fn.NamedType(c.input)
+		input, _ := pgtype.NamedType(c.input)
 		r.add(c.oid, c.name, input)
 	}
 	return r.done(map[string]any{
@@ -39,7 +39,7 @@ func operatorClassRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 func operatorClassOf(t schema.Type) uint32 {
 	input := "anyarray"
 	if !t.List {
-		input = fn.InternalName(t)
+		input = pgtype.InternalName(t)
 	}
 	for _, c := range operatorClasses {
 		if c.input == input {

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // tableRelations make the rows of the relations that follow from the tables
@@ -74,7 +74,7 @@ func namespaceRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		model := s.people().model
 		acl, _ := model.ACL(model.Schema(x.name))
 		if x.oid == oidPublic && acl.Owner == "" { // as PostgreSQL makes it, or pg_dump writes down the difference
-			r.add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, fn.QuoteIdent))
+			r.add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, pgtype.QuoteIdent))
 			continue
 		}
 		r.add(x.oid, x.name, s.ownerOID(&acl), s.items(&acl, access.Schema, 0))
@@ -220,7 +220,7 @@ type physical struct {
 // physicals caches physicalOf for the few types that exist.
 var physicals = func() map[uint32]physical {
 	m := map[uint32]physical{}
-	for _, t := range fn.PGTypes() {
+	for _, t := range pgtype.PGTypes() {
 		p := physical{length: int(t.Len), byVal: t.ByVal, align: t.Align, storage: t.Storage, collation: int64(t.Collation)}
 		if t.Category == "A" && t.Name[0] == '_' {
 			p.dims = 1

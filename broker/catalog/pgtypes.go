@@ -2,20 +2,20 @@ package catalog
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
 		"typrelid", "typelem", "typarray", "typalign", "typstorage", "typcollation", "typinput", "typoutput", "typreceive", "typsend",
 		"typmodin", "typmodout", "typsubscript")
-	add := func(t *fn.PGType, namespace, relation uint32) {
+	add := func(t *pgtype.PGType, namespace, relation uint32) {
 		f := t.Funcs
 		r.add(t.OID, t.Name, namespace, t.Len, t.ByVal, t.Kind, t.Category, t.Preferred, t.Delim, relation, t.Elem, t.Array, t.Align,
 			t.Storage, t.Collation, f[0].OID, f[1].OID, f[2].OID, f[3].OID, f[4].OID, f[5].OID, f[6].OID)
 	}
-	for i := range fn.PGTypes() {
-		add(&fn.PGTypes()[i], oidPgCatalog, 0)
+	for i := range pgtype.PGTypes() {
+		add(&pgtype.PGTypes()[i], oidPgCatalog, 0)
 	}
 	row, array := rowTypes()
 	addRow := func(oid uint32, name string, namespace, relation uint32) {
@@ -39,8 +39,8 @@ func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 
 // rowTypes returns what the types of tables' rows, and of arrays over them, have from
 // record and record[].
-func rowTypes() (row, array fn.PGType) {
-	for _, t := range fn.PGTypes() {
+func rowTypes() (row, array pgtype.PGType) {
+	for _, t := range pgtype.PGTypes() {
 		switch t.Name {
 		case "record":
 			row = t

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // The relations of the catalogs that show roles, privileges and policies.
@@ -81,7 +82,7 @@ func (s *snapshot) items(acl *access.ACL, kind access.Kind, column uint32) any {
 	if !slices.ContainsFunc(acl.Grants, func(g access.Grant) bool { return g.Column == column }) && (column != 0 || acl.Waived == 0) {
 		return nil
 	}
-	return append([]string{}, acl.Items(kind, column, s.people().admin, fn.QuoteIdent)...)
+	return append([]string{}, acl.Items(kind, column, s.people().admin, pgtype.QuoteIdent)...)
 }
 
 // ownerOID returns the object id of the owner that an ACL has.
@@ -147,7 +148,7 @@ func defaultACLRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	for o, acl := range s.people().model.ACLs() {
 		if acl.For != "" {
 			space, _ := s.spaceOID(access.DefaultsSchema(o))
-			r.add(1<<29+r.batch.N, s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, fn.QuoteIdent))
+			r.add(1<<29+r.batch.N, s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, pgtype.QuoteIdent))
 		}
 	}
 	return r.done(nil)

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -49,15 +50,15 @@ type procTable struct {
 // PostgreSQL's object ids, then those of the query engine.
 var procs = sync.OnceValue(func() *procTable {
 	p := &procTable{byName: map[string]uint32{}, byOID: map[uint32]string{}}
-	for _, t := range fn.PGTypes() {
+	for _, t := range pgtype.PGTypes() {
 		for _, f := range t.Funcs {
 			if f.OID != 0 && p.byOID[f.OID] == "" {
 				p.add(proc{oid: f.OID, name: f.Name, kind: "f", strict: true, volatile: "i"})
 			}
 		}
 	}
-	for _, name := range fn.Names() {
-		for _, f := range fn.Overloads(name) {
+	for _, name := range builtins.Names() {
+		for _, f := range builtins.Overloads(name) {
 			if !isWord(name) {
 				break
 			}
@@ -98,7 +99,7 @@ func (p *procTable) addDocumented(name, kind string) {
 // for any type in the function registry as well.
 func signatureType(name string) schema.Type {
 	element, isArray := strings.CutSuffix(name, "[]")
-	t, _ := fn.ParseTypeName(element)
+	t, _ := pgtype.ParseTypeName(element)
 	t.List = isArray
 	return t
 }
@@ -197,11 +198,11 @@ func procRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 func operatorRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "oprname", "oprkind", "oprleft", "oprright", "oprresult")
 	next := uint32(firstOperatorOID)
-	for _, name := range fn.Names() {
+	for _, name := range builtins.Names() {
 		if isWord(name) {
 			continue
 		}
-		for _, f := range fn.Overloads(name) {
+		for _, f := range builtins.Overloads(name) {
 			left, right, kind := uint32(0), uint32(0), "b"
 			switch len(f.Args) {
 			case 1:
@@ -236,18 +237,18 @@ func viaText(from, to schema.Type) bool {
 func castRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "castsource", "casttarget", "castcontext")
 	next := uint32(firstCastOID)
-	for _, from := range fn.AllTypes() {
-		for _, to := range fn.AllTypes() {
-			if from == to || from.ID == schema.TypeUnknown || !fn.CanCast(from, to, true) || viaText(from, to) {
+	for _, from := range pgtype.AllTypes() {
+		for _, to := range pgtype.AllTypes() {
+			if from == to || from.ID == schema.TypeUnknown || !pgtype.CanCast(from, to, true) || viaText(from, to) {
 				continue
 			}
 			context := "e"
 			switch {
 			case from.ID == schema.TypeJSON && to.ID == schema.TypeJSONB: // as in PostgreSQL, though it is implicit here
 				context = "a"
-			case fn.CanCast(from, to, false):
+			case pgtype.CanCast(from, to, false):
 				context = "i"
-			case fn.CanAssign(from, to):
+			case pgtype.CanAssign(from, to):
 				context = "a"
 			}
 			r.add(next, from.OID(), to.OID(), context)

@@ -1,14 +1,14 @@
 package catalog
 
 import (
-	_ "embed" // for the relations
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -117,10 +117,10 @@ func columnType(name string) schema.Type {
 	if name == "_char" {
 		return schema.Type{ID: schema.TypeInternalChar}.AsList()
 	}
-	if t, ok := fn.ParseTypeName(name); ok {
+	if t, ok := pgtype.ParseTypeName(name); ok {
 		return t
 	}
-	if _, ok := fn.NamedType(name); !ok && name != "_pg_statistic" {
+	if _, ok := pgtype.NamedType(name); !ok && name != "_pg_statistic" {
 		panic("catalog: unknown column type " + name)
 	}
 	return schema.Text // types without values here, of relations without rows

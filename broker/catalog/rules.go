@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -31,7 +32,7 @@ func defaultOf(e *entry, f *schema.Field) any {
 	typ := schema.Type{ID: f.Type.ID, List: f.Type.List}.String()
 	switch f.Type.ID {
 	case schema.TypeChar:
-		typ = fn.InternalName(f.Type)
+		typ = pgtype.InternalName(f.Type)
 	case schema.TypeBit, schema.TypeNested, schema.TypeNumeric:
 		typ = f.Type.String()
 	}
@@ -124,7 +125,7 @@ func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 		candidates := slices.DeleteFunc(slices.Clone(c.snapshot().functions[strings.ToLower(name)]), func(o *object) bool {
 			return len(parts) > 1 && o.space != parts[len(parts)-2]
 		})
-		if len(candidates) == 1 && (len(parts) > 1 || len(fn.Overloads(name)) == 0) {
+		if len(candidates) == 1 && (len(parts) > 1 || len(builtins.Overloads(name)) == 0) {
 			functions = append(functions, tableOID(candidates[0].Id))
 		}
 	}

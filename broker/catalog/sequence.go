@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -115,7 +116,7 @@ var sequenceColumns = []plan.OutCol{{Name: "last_value", Type: schema.Int64}, {N
 func sequenceRelation(e *entry) *plan.Relation {
 	v := &plan.Virtual{Schema: e.space, Name: e.name, OID: e.oid, Cols: sequenceColumns}
 	v.Scan = func(ctx *fn.Context, _ []int) (*column.Batch, error) {
-		last, called, err := fn.SequenceState(ctx, e.oid)
+		last, called, err := sysfn.SequenceState(ctx, e.oid)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +146,7 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, err
 		if q == nil {
 			continue
 		}
-		last, called, err := fn.SequenceState(ctx, e.oid)
+		last, called, err := sysfn.SequenceState(ctx, e.oid)
 		if err != nil && sqlerr.Code(err) != sqlerr.InsufficientPrivilege { // who may not read it sees NULL
 			return nil, err
 		}

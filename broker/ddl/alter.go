@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -336,7 +337,7 @@ func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
 		t.changed = append(t.changed, f.Name)
 	}
 	if next.HasDefault {
-		if _, err := fn.ParseText(&fn.Context{}, []byte(next.Default), next.Type); err != nil {
+		if _, err := textio.ParseText(&fn.Context{}, []byte(next.Default), next.Type); err != nil {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "default for column %q cannot be cast automatically to type %s", f.Name, next.Type)
 		}
 	}

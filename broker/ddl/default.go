@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -26,7 +28,7 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	if null {
 		return nil
 	}
-	v, err := fn.ParseText(&fn.Context{}, []byte(text), f.Type)
+	v, err := textio.ParseText(&fn.Context{}, []byte(text), f.Type)
 	if err != nil {
 		return err
 	}
@@ -67,15 +69,15 @@ func redundantCast(literal string, cast *pg.TypeName, typ schema.Type) bool {
 		return true
 	}
 	ctx := &fn.Context{Context: context.Background()}
-	v, err := fn.CastValue(ctx, column.BytesValue(schema.Text, []byte(literal)), via)
+	v, err := castfn.CastValue(ctx, column.BytesValue(schema.Text, []byte(literal)), via)
 	if err == nil {
-		v, err = fn.CastValue(ctx, v, typ)
+		v, err = castfn.CastValue(ctx, v, typ)
 	}
 	if err != nil {
 		return false
 	}
-	direct, err := fn.ParseText(ctx, []byte(literal), typ)
-	return err == nil && fn.FormatValue(ctx, v) == fn.FormatValue(ctx, direct)
+	direct, err := textio.ParseText(ctx, []byte(literal), typ)
+	return err == nil && textio.FormatValue(ctx, v) == textio.FormatValue(ctx, direct)
 }
 
 // ExpressionText writes an expression as SQL.

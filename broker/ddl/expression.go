@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -66,7 +67,7 @@ func mutableCall(root *pg.Node) (name string) {
 			return
 		}
 		called := parts[len(parts)-1].GetString_().GetSval()
-		overloads := fn.Overloads(called)
+		overloads := builtins.Overloads(called)
 		if len(overloads) > 0 && !slices.ContainsFunc(overloads, func(f *fn.Func) bool { return f.Volatility == fn.Immutable }) {
 			name = called
 		}

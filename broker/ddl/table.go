@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -288,7 +289,7 @@ func declaresTimePrecision(name *pg.TypeName) bool {
 	if len(name.GetTypmods()) == 0 {
 		return false
 	}
-	typ, ok := fn.ParseTypeName(name.Names[len(name.Names)-1].GetString_().GetSval())
+	typ, ok := pgtype.ParseTypeName(name.Names[len(name.Names)-1].GetString_().GetSval())
 	return ok && typ.TakesTimePrecision()
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -180,7 +182,7 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 		return appendFloat(dst, v.Float64s[i], 64)
 	case schema.TypeTimestamp, schema.TypeTimestampTZ:
 		if micros := v.Int64s[i]; micros != math.MaxInt64 && micros != math.MinInt64 { // infinities
-			return append(fn.AppendPinotTimestamp(append(dst, '"'), micros), '"')
+			return append(pinotfn.AppendPinotTimestamp(append(dst, '"'), micros), '"')
 		}
 	case schema.TypeBytea:
 		dst = append(dst, '"')
@@ -190,7 +192,7 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	if v.Type.IsOID() {
 		return strconv.AppendInt(dst, v.Int64s[i], 10)
 	}
-	return appendString(dst, fn.FormatText(nil, ctx, v, i))
+	return appendString(dst, textio.FormatText(nil, ctx, v, i))
 }
 
 func appendList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {

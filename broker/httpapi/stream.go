@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -402,7 +403,7 @@ func parameters(ctx *fn.Context, p *session.Prepared, given []json.RawMessage) (
 			}
 			text = list
 		}
-		v, err := fn.ParseText(ctx, text, t)
+		v, err := textio.ParseText(ctx, text, t)
 		if err != nil {
 			return nil, sqlerr.New(sqlerr.Code(err), "parameter $%d: %w", i+1, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Levels of Parquet for values that may be missing, and for those of lists that may be, too.
@@ -157,7 +157,7 @@ func texts(v *column.Vector, at []int) []parquet.ByteArray {
 		return out
 	}
 	for k, i := range at {
-		out[k] = fn.FormatText(nil, nil, v, i)
+		out[k] = textio.FormatText(nil, nil, v, i)
 	}
 	return out
 }

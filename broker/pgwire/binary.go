@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // The two formats of values on the wire.
@@ -109,8 +111,8 @@ func appendBinaryList(dst []byte, v *column.Vector, i int) []byte {
 	if v.Type.ID == schema.TypeInt2Vector || v.Type.ID == schema.TypeOIDVector {
 		lower = 0
 	}
-	dims := fn.Lengths(list)
-	list = fn.Flat(list)
+	dims := pgtype.Lengths(list)
+	list = pgtype.Flat(list)
 	hasNull := uint32(0)
 	if list.HasNulls() {
 		hasNull = 1
@@ -197,7 +199,7 @@ func decodeText(b []byte, t schema.Type) (column.Value, error) {
 	if err := checkText(b); err != nil {
 		return column.Value{}, err
 	}
-	return fn.ParseText(&fn.Context{Context: context.Background()}, append([]byte(nil), b...), t)
+	return textio.ParseText(&fn.Context{Context: context.Background()}, append([]byte(nil), b...), t)
 }
 
 // invalidByteSequence is the SQLSTATE character_not_in_repertoire.
@@ -272,7 +274,7 @@ func decodeBinaryList(b []byte, t schema.Type) (column.Value, error) {
 	if rest, err = decodeElements(rest, n, t, list); err != nil || len(rest) > 0 {
 		return column.Value{}, cmp.Or(err, badBinary(t))
 	}
-	list = fn.Nest(list, lengths)
+	list = pgtype.Nest(list, lengths)
 	out := column.Value{Type: list.Type.AsList(), List: list}
 	if list.Type == t.Elem() {
 		out.Type = t

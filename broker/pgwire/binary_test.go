@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 func decimal(t *testing.T, s string) column.Value {
@@ -115,7 +116,7 @@ func FuzzDecodeBinary(f *testing.F) {
 func TestBinaryOfRareTypes(t *testing.T) {
 	f := func(id schema.TypeID, text, want string) {
 		t.Helper()
-		v, err := fn.ParseText(&fn.Context{Context: t.Context()}, []byte(text), schema.Type{ID: id})
+		v, err := textio.ParseText(&fn.Context{Context: t.Context()}, []byte(text), schema.Type{ID: id})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // The binary formats of types that few tables have.
@@ -36,10 +37,10 @@ func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
 	case schema.TypeRecord:
 		return appendBinaryRecord(dst, b)
 	case schema.TypeTimeTZ:
-		local, east := fn.TimeTZ(b)
+		local, east := pgtime.TimeTZ(b)
 		return be.AppendUint32(be.AppendUint64(dst, uint64(local)), uint32(-east))
 	case schema.TypeInet, schema.TypeCIDR:
-		return appendBinaryInet(dst, fn.Inet(b), v.Type.ID == schema.TypeCIDR)
+		return appendBinaryInet(dst, textio.Inet(b), v.Type.ID == schema.TypeCIDR)
 	case schema.TypeBit, schema.TypeVarbit:
 		return appendBinaryBits(dst, b)
 	case schema.TypeJSONPath:
@@ -118,7 +119,7 @@ func decodeBinaryRare(b []byte, t schema.Type) (v column.Value, ok bool, err err
 		if len(b) != 12 {
 			return bad(true)
 		}
-		return column.BytesValue(t, fn.AppendTimeTZ(nil, int64(be.Uint64(b)), -int64(int32(be.Uint32(b[8:]))))), true, nil
+		return column.BytesValue(t, pgtime.AppendTimeTZ(nil, int64(be.Uint64(b)), -int64(int32(be.Uint32(b[8:]))))), true, nil
 	case schema.TypeInet, schema.TypeCIDR:
 		if len(b) < 8 {
 			return bad(true)

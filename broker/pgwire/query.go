@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -240,7 +242,7 @@ func (e *encoder) row(buf []byte, b *column.Batch, i int) []byte {
 		if formatOf(e.formats, k) == formatBinary {
 			buf = appendBinary(buf, v, i)
 		} else {
-			buf = fn.FormatText(buf, e.ctx, v, i)
+			buf = textio.FormatText(buf, e.ctx, v, i)
 		}
 		putLen(buf, at, len(buf)-at-4)
 	}
@@ -284,7 +286,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 		}
 		whole := t
 		whole.More = 0 // the text tells its dimensions, for which the session plans
-		v, err := fn.ParseText(ctx, raw, fn.LiteralType(raw, whole))
+		v, err := textio.ParseText(ctx, raw, textio.LiteralType(raw, whole))
 		if err == nil && v.B != nil {
 			v.B = append([]byte(nil), v.B...) // the message buffer is reused
 		}
@@ -297,7 +299,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 		if t.List {
 			t.More = v.Type.More
 		}
-		return fn.CastValue(ctx, v, t)
+		return castfn.CastValue(ctx, v, t)
 	}
 	return column.Value{}, sqlerr.New(sqlerr.InvalidParameter, "unsupported format code: %d", format)
 }

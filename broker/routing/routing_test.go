@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -38,7 +39,7 @@ func leafOf(filter plan.Expr) *plan.Leaf {
 // equals is n = v.
 func equals(t testing.TB, v int64) plan.Expr {
 	t.Helper()
-	f, _, err := fn.Resolve("=", []schema.Type{schema.Int64, schema.Int64}, fn.Postgres)
+	f, _, err := builtins.Resolve("=", []schema.Type{schema.Int64, schema.Int64}, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -294,7 +295,7 @@ func TestPruningIsSound(t *testing.T) {
 		bound := rapid.Int64Range(-12, 12).Draw(rt, "bound")
 		key := fmt.Sprint(op, bound)
 		if calls[key] == nil {
-			f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Postgres)
+			f, _, err := builtins.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Postgres)
 			if err != nil {
 				rt.Fatal(err)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -140,5 +141,5 @@ func validText(ctx *fn.Context, t schema.Type, at int64) string {
 	case math.MaxInt64:
 		return "infinity"
 	}
-	return fn.FormatValue(ctx, column.IntValue(t, at))
+	return textio.FormatValue(ctx, column.IntValue(t, at))
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -265,7 +267,7 @@ func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err
 			return plan.Always, err
 		}
 		// A tag names the same time for everybody, whatever the zone and the style of a session.
-		v, err := fn.ParseText(&fn.Context{Context: m.ctx.Context, NowMicros: m.ctx.NowMicros}, []byte(tag.Valid), t)
+		v, err := textio.ParseText(&fn.Context{Context: m.ctx.Context, NowMicros: m.ctx.NowMicros}, []byte(tag.Valid), t)
 		return plan.TimeSpan{AsOf: true, From: v.I}, err
 	}
 	if c.From.Kind == sql.PointVersion {
@@ -304,9 +306,9 @@ func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	v := c.Value
 	var err error
 	if v.Type.Kind() == schema.KindBytes {
-		v, err = fn.ParseText(m.ctx, v.B, t)
+		v, err = textio.ParseText(m.ctx, v.B, t)
 	} else {
-		v, err = fn.CastValue(m.ctx, v, t)
+		v, err = castfn.CastValue(m.ctx, v, t)
 	}
 	return v.I, err
 }

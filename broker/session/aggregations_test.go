@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // sale is a row of the table sales; a pointer is a column that may be NULL.
@@ -490,7 +491,7 @@ func TestAggregationParameters(t *testing.T) {
 		}
 		var cells []string
 		for _, v := range batch.Cols {
-			cells = append(cells, string(fn.FormatText(nil, r.FnContext(), v, 0)))
+			cells = append(cells, string(textio.FormatText(nil, r.FnContext(), v, 0)))
 		}
 		if got := strings.Join(cells, "|"); got != want {
 			t.Errorf("%v, %v: %s, want %s", a, b, got, want)

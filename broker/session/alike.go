@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -123,7 +124,7 @@ func (s *Session) constants(ctx context.Context, list []sql.Constant, types []sc
 		if fctx == nil {
 			fctx = s.FnContext(ctx)
 		}
-		v, err := fn.ParseText(fctx, []byte(c.Text), t)
+		v, err := textio.ParseText(fctx, []byte(c.Text), t)
 		if err != nil {
 			return nil, err
 		}

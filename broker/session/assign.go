@@ -10,6 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // looseType is the type that values of a column are converted to before their length is
@@ -36,9 +40,9 @@ func paramType(t schema.Type) schema.Type {
 // mayStore refuses an expression whose values a column does not take without a CAST.
 func mayStore(f *schema.Field, from schema.Type, loc int) error {
 	if from.List && f.Type.List && from.More != f.Type.More {
-		return fn.ErrDimensions()
+		return pgtype.ErrDimensions()
 	}
-	if to := looseType(f.Type); from == to || from.ID == schema.TypeUnknown || fn.CanAssign(from, to) {
+	if to := looseType(f.Type); from == to || from.ID == schema.TypeUnknown || pgtype.CanAssign(from, to) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.DatatypeMismatch, "column %q is of type %s but expression is of type %s", f.Name, f.Type, from).
@@ -50,7 +54,7 @@ func mayStore(f *schema.Field, from schema.Type, loc int) error {
 func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
 	if to := looseType(f.Type); v.Type != to {
 		out := &column.Vector{}
-		if err := fn.Cast(ctx, v, to, nil, out); err != nil {
+		if err := castfn.Cast(ctx, v, to, nil, out); err != nil {
 			return nil, inColumn(err, f)
 		}
 		v = out
@@ -61,7 +65,7 @@ func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 		}
 	}
 	if f.RoundsTimes() {
-		v = fn.RoundTimes(v, f.TimeDigits())
+		v = pgtime.RoundTimes(v, f.TimeDigits())
 	}
 	if v.Type == f.Type {
 		return v, fit(f, v)
@@ -169,7 +173,7 @@ func defaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	if !f.HasDefault {
 		return column.NullValue(to), nil
 	}
-	v, err := fn.ParseText(ctx, []byte(f.Default), to.Elem())
+	v, err := textio.ParseText(ctx, []byte(f.Default), to.Elem())
 	if err != nil {
 		return v, inColumn(err, f)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -76,7 +78,7 @@ func (s *Session) newEntry(kind audit.Kind, action string) audit.Entry {
 }
 
 // answerSettings are those that change what a query answers.
-var answerSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
+var answerSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, pgtype.StyleSettings...)
 
 // noteContext notes what it takes to run a query again, if its entry has it as it was written.
 func (s *Session) noteContext(e *audit.Entry, p *Prepared, params []column.Value) {
@@ -91,7 +93,7 @@ func (s *Session) noteContext(e *audit.Entry, p *Prepared, params []column.Value
 			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > outputBatchBytes {
 				return // far above audit.MaxText, and too large to format without a reservation
 			}
-			text := fn.FormatValue(nil, v)
+			text := textio.FormatValue(nil, v)
 			if size += len(text); size > audit.MaxText || audit.IsSecret("", text) {
 				return
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -145,7 +145,7 @@ func appendHashed(dst []byte, v *column.Vector, i int) []byte {
 		b := v.Bytes(i)
 		return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 	default:
-		dst = fn.FormatText(dst, nil, v, i)
+		dst = textio.FormatText(dst, nil, v, i)
 	}
 	return append(dst, 0)
 }

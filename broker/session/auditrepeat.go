@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
@@ -106,13 +108,13 @@ func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, erro
 
 func (x repetition) parameters(ctx *fn.Context) (out []column.Value, err error) {
 	for i, p := range x.Context.Parameters {
-		t, ok := fn.ParseTypeName(p.Type)
+		t, ok := pgtype.ParseTypeName(p.Type)
 		if !ok {
 			return nil, sqlerr.Unsupported(fmt.Sprintf("repeating a statement whose parameter $%d is of type %s", i+1, p.Type))
 		}
 		v := column.NullValue(t)
 		if p.Value != nil {
-			if v, err = fn.ParseText(ctx, []byte(*p.Value), t); err != nil {
+			if v, err = textio.ParseText(ctx, []byte(*p.Value), t); err != nil {
 				return nil, err
 			}
 		}

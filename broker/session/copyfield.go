@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // copyField takes the values of one column of a COPY. Numbers, times and texts in their usual
@@ -66,7 +68,7 @@ func (f *copyField) add(ctx *fn.Context, text []byte) error {
 			}
 		}
 	}
-	x, err := fn.ParseText(ctx, text, v.Type)
+	x, err := textio.ParseText(ctx, text, v.Type)
 	if err != nil {
 		return err
 	}
@@ -266,7 +268,7 @@ func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
 	default:
 		x, err := c.Binary(raw, paramType(f.field.Type))
 		if err == nil && x.Type != v.Type {
-			x, err = fn.CastValue(c.r.fnCtx, x, v.Type)
+			x, err = castfn.CastValue(c.r.fnCtx, x, v.Type)
 		}
 		if err != nil {
 			if sqlerr.Code(err) == sqlerr.InternalError {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // load carries out a COPY … FROM an address: all its files, or nothing of them.
@@ -84,7 +84,7 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 		v := column.NullValue(looseType(f.Type))
 		if p.Value != nil {
 			var err error
-			if v, err = fn.ParseText(c.r.fnCtx, p.Value, v.Type); err != nil {
+			if v, err = textio.ParseText(c.r.fnCtx, p.Value, v.Type); err != nil {
 				c.partitionErr = inColumn(err, f)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -150,7 +151,7 @@ func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
 			dst = append(dst, w.Null...)
 			continue
 		}
-		w.field = fn.FormatText(w.field[:0], w.ctx, v, i)
+		w.field = textio.FormatText(w.field[:0], w.ctx, v, i)
 		dst = w.appendField(dst, w.field, w.force[k], len(b.Cols) == 1)
 	}
 	return append(dst, '\n')

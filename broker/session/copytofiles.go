@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -178,7 +179,7 @@ func (o *filesOut) folder(b *column.Batch, i int) (out string) {
 	for _, k := range o.by {
 		o.text = o.text[:0]
 		if !b.Cols[k].IsNull(i) {
-			o.text = fn.FormatText(o.text, o.fn, b.Cols[k], i)
+			o.text = textio.FormatText(o.text, o.fn, b.Cols[k], i)
 		}
 		out += hive.DirName(o.query.Columns[k].Name, o.text) + "/"
 	}

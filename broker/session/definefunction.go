@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -34,7 +35,7 @@ func (s *Session) createFunction(ctx context.Context, r *Result, p *Prepared) (s
 		return tag, err
 	}
 	name := rangeVarOf(texts(c.Funcname))
-	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	if low := strings.ToLower(name.Relname); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return tag, sqlerr.New(duplicateFunction, "%q is a built-in function", name.Relname)
 	}
 	at, err := s.newPlace(name.Schemaname, name.Relname, -1)

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -118,7 +119,7 @@ func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list
 			return sqlerr.New(sqlerr.InvalidParameter, "sequence type must be smallint, integer, or bigint")
 		}
 		q.Type = typ.String()
-	} else if t, ok := fn.ParseTypeName(q.Type); ok {
+	} else if t, ok := pgtype.ParseTypeName(q.Type); ok {
 		typ = t
 	}
 	number := func(name string, into *int64) (found bool, err error) {

@@ -18,6 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -106,7 +108,7 @@ func (s *Session) expireTable(r *Result, c *sql.Command) error {
 	out.Cols[0].Append(column.IntValue(schema.Int64, int64(next.GetCommit())))
 	from := ""
 	if next.GetHasValid() {
-		from = fn.FormatValue(r.fnCtx, column.IntValue(t.ValidType(), next.Valid))
+		from = textio.FormatValue(r.fnCtx, column.IntValue(t.ValidType(), next.Valid))
 	}
 	text(1, from)
 	out.Cols[2].Append(column.IntValue(schema.Int64, rows))
@@ -149,7 +151,7 @@ func keepers(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) strin
 func (s *Session) forgettable(r *Result, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
 	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
-		from := fn.FormatValue(&fn.Context{Context: r.ctx}, column.IntValue(t.ValidType(), h.Valid))
+		from := textio.FormatValue(&fn.Context{Context: r.ctx}, column.IntValue(t.ValidType(), h.Valid))
 		times.Valid = &sql.TimeClause{
 			Kind: sql.TimeFromTo,
 			From: sql.TimePoint{Node: castNode(sql.String(from), t.ValidType())},
@@ -184,7 +186,7 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 	now, foreign := r.fnCtx.NowMicros, false
 	for _, ctx := range []fn.Context{
 		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
-		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: fn.Styles{Order: fn.OrderDMY}},
+		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: pgtype.Styles{Order: pgtype.OrderDMY}},
 	} {
 		ctx.Context = r.ctx
 		leaf, err := plan.FilteredLeafOf(&ctx, t, where)

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -39,10 +40,10 @@ func TestCancelInterruptsPlanning(t *testing.T) {
 // TestHostileSessionFunctions complements TestHostileArguments in query/fn, which has no session.
 func TestHostileSessionFunctions(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
-	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return fn.ParseText(nil, []byte(text), t) })
+	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return textio.ParseText(nil, []byte(text), t) })
 	hostile.Rounds(t, func(round *hostile.Round) {
-		for _, name := range fn.Names() {
-			for _, f := range fn.Overloads(name) {
+		for _, name := range builtins.Names() {
+			for _, f := range builtins.Overloads(name) {
 				if !f.NeedsSession {
 					continue
 				}

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -309,7 +310,7 @@ func (ins *insertion) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schem
 
 func typeNameOf(t schema.Type) *pg.TypeName {
 	name := func(s string) *pg.Node { return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}} }
-	out := &pg.TypeName{Names: []*pg.Node{name("pg_catalog"), name(fn.InternalName(t.Base()))}, Typemod: -1, Location: -1}
+	out := &pg.TypeName{Names: []*pg.Node{name("pg_catalog"), name(pgtype.InternalName(t.Base()))}, Typemod: -1, Location: -1}
 	if t.List {
 		out.ArrayBounds = []*pg.Node{{Node: &pg.Node_Integer{Integer: &pg.Integer{Ival: -1}}}}
 	}

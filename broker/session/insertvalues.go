@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -161,7 +163,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	}
 	switch e := c.Val.(type) {
 	case *pg.A_Const_Sval:
-		v, err = fn.ParseText(x.ctx, []byte(e.Sval.Sval), to)
+		v, err = textio.ParseText(x.ctx, []byte(e.Sval.Sval), to)
 		return v, true, placed(err, loc)
 	case *pg.A_Const_Ival:
 		v = column.IntValue(schema.Int32, int64(e.Ival.Ival))
@@ -170,7 +172,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	case *pg.A_Const_Fval:
 		if n, err := strconv.ParseInt(e.Fval.Fval, 10, 64); err == nil {
 			v = column.IntValue(schema.Int64, n)
-		} else if v, err = fn.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
+		} else if v, err = textio.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
 			return v, true, placed(err, loc)
 		}
 	default:
@@ -179,7 +181,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	if err := mayStore(f, v.Type, loc); err != nil {
 		return v, true, err
 	}
-	v, err = fn.CastValue(x.ctx, v, to)
+	v, err = castfn.CastValue(x.ctx, v, to)
 	return v, true, placed(err, loc)
 }
 
@@ -245,7 +247,7 @@ func (ins *insertion) gatherCells(ctx *fn.Context, out *column.Vector, field int
 			}
 		}
 		if err == nil && v.Type != to {
-			v, err = fn.CastValue(ctx, v, to)
+			v, err = castfn.CastValue(ctx, v, to)
 		}
 		if err != nil {
 			return inColumn(err, f)

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
@@ -263,7 +264,7 @@ func describeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row i
 			names, values = names+", ", values+", "
 		}
 		names += columns[i]
-		values += fn.FormatValue(ctx, v.Value(row))
+		values += textio.FormatValue(ctx, v.Value(row))
 	}
 	return "Key (" + names + ")=(" + values + ")"
 }

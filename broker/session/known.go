@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -31,7 +32,7 @@ type known struct {
 	allRows                       bool   // row_security is off
 	actor                         uint64 // a hash of these two where one was set, else 0
 	dialect                       fn.Dialect
-	styles                        fn.Styles
+	styles                        pgtype.Styles
 	// servers are the settings that servers are told of. Nobody writes to it.
 	servers map[string]string
 	// answers is that of forAnswers, once it was asked for.
@@ -81,7 +82,7 @@ var severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log
 func (s *settings) changed() { s.read = nil }
 
 // serverSettings are the settings that change what servers do.
-var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, fn.StyleSettings...)
+var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
 
 // forServers returns the server settings that differ from their defaults; servers get
 // them with each fragment.

@@ -4,7 +4,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // rowExclusive is the strongest mode of LOCK TABLE that keeps nobody from reading or
@@ -23,9 +23,9 @@ func (s *Session) lockTables(n *pg.LockStmt) error {
 	}
 	for _, t := range n.Relations {
 		v := t.GetRangeVar()
-		name := fn.QuoteIdent(v.Relname)
+		name := pgtype.QuoteIdent(v.Relname)
 		if v.Schemaname != "" {
-			name = fn.QuoteIdent(v.Schemaname) + "." + name
+			name = pgtype.QuoteIdent(v.Schemaname) + "." + name
 		}
 		if _, ok := s.funcs().LookupRegclass(name); !ok {
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", v.Relname).At(int(v.Location))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -17,7 +18,7 @@ type planKey struct {
 	dialect    fn.Dialect
 	searchPath string
 	zone       string
-	styles     fn.Styles
+	styles     pgtype.Styles
 	limit      int64
 	pinot      plan.PinotRules
 	catalog    uint64

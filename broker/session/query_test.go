@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -83,7 +84,7 @@ func execute(ctx context.Context, s *session.Session, p *session.Prepared) (*ans
 		for i := range b.N {
 			var cells []string
 			for _, v := range b.Cols {
-				cells = append(cells, string(fn.FormatText(nil, r.FnContext(), v, i)))
+				cells = append(cells, string(textio.FormatText(nil, r.FnContext(), v, i)))
 			}
 			a.rows = append(a.rows, strings.Join(cells, "|"))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -98,7 +99,7 @@ func castTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []str
 			continue
 		}
 		out[i] = &column.Vector{}
-		if err := fn.Cast(ctx, v, to, nil, out[i]); err != nil {
+		if err := castfn.Cast(ctx, v, to, nil, out[i]); err != nil {
 			return nil, err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // roleEdits are the roles that a statement changes.
@@ -275,7 +275,7 @@ func verifierOf(password string) (string, error) {
 
 // validUntil reads the end of a role's validity in µs, 0 for none.
 func (s *Session) validUntil(ctx context.Context, text string) (int64, error) {
-	v, err := fn.ParseText(s.FnContext(ctx), []byte(text), schema.TimestampTZ)
+	v, err := textio.ParseText(s.FnContext(ctx), []byte(text), schema.TimestampTZ)
 	if err != nil || v.I == math.MaxInt64 {
 		return 0, err
 	}

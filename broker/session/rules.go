@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -332,7 +333,7 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 		case c.Elems != nil && fn.TextBytes(c, row, row+1) > outputBatchBytes:
 			parts[i] = "{...}" // too large to format without a reservation
 		default:
-			parts[i] = clip(fn.FormatValue(ctx, c.Value(row)))
+			parts[i] = clip(textio.FormatValue(ctx, c.Value(row)))
 		}
 	}
 	return strings.Join(parts, ", ")

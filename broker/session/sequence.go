@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // Numbers of sequences are drawn from the cluster's log many at a time, and given out here. No
@@ -316,7 +317,7 @@ func sqlName(raw string) string {
 	if space == "" {
 		space = schema.PublicSchema
 	}
-	return fn.QuoteIdent(space) + "." + fn.QuoteIdent(name)
+	return pgtype.QuoteIdent(space) + "." + pgtype.QuoteIdent(name)
 }
 
 // boundsOf returns the least and the most value of a type.

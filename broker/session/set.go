@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -157,7 +157,7 @@ func offsetZone(interval string) (string, error) {
 		sign = "+"
 	}
 	v = sign + strings.TrimLeft(v, "+-")
-	if _, err := fn.LoadZone(v); err != nil {
+	if _, err := pgtime.LoadZone(v); err != nil {
 		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid interval for time zone: %q", interval).WithHint("Specify hours and minutes, such as '+02:00'.")
 	}
 	return v, nil

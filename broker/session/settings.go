@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -259,9 +260,9 @@ func (s *settings) style(d *setting, value string) (string, error) {
 }
 
 // styles are the forms in which values are read and written.
-func (s *settings) styles() fn.Styles {
-	var st fn.Styles
-	for _, name := range fn.StyleSettings {
+func (s *settings) styles() pgtype.Styles {
+	var st pgtype.Styles
+	for _, name := range pgtype.StyleSettings {
 		if v, _ := s.get(name); v != settingByName[name].def {
 			st.Set(name, v) // checked when it was set
 		}
@@ -402,7 +403,7 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 		}
 		return "<+" + clock + ">-" + clock, nil
 	}
-	switch _, err := fn.LoadZone(z); {
+	switch _, err := pgtime.LoadZone(z); {
 	case err == nil && z != "":
 		return z, nil // such as UTC+3
 	case err != nil && sqlerr.Code(err) == sqlerr.FeatureNotSupported:

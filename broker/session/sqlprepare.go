@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
@@ -101,7 +102,7 @@ func (s *Session) arguments(ctx context.Context, stmt *Statement, e *pg.ExecuteS
 	}
 	fctx := s.FnContext(ctx)
 	for i := range values {
-		if values[i], err = fn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
+		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
 			return nil, err
 		}
 	}

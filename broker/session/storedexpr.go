@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -56,7 +56,7 @@ func (s *Session) bindDefinition(ctx context.Context, t *ddl.Table, old *schema.
 // qualifySequence resolves the name of a sequence and returns it with its schema, so that the
 // expression means the same sequence under every search path.
 func (s *Session) qualifySequence(ctx context.Context, t *ddl.Table, name string) (string, error) {
-	parts, ok := fn.SplitName(name)
+	parts, ok := pgtype.SplitName(name)
 	if !ok || len(parts) == 0 {
 		return "", sqlerr.New(invalidTableName, "invalid name syntax")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -87,7 +88,7 @@ func periodsOf(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
 		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", nameIn(t.Name),
-			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil
 }
@@ -148,9 +149,9 @@ func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) erro
 		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", describeKey(r.fnCtx, key.keys[0].Columns, key.keys[0].cols, row), name).
 			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
 		if x.Forward {
-			return e.WithDetail("The row is valid from %s.", fn.FormatValue(r.fnCtx, from.Value(row)))
+			return e.WithDetail("The row is valid from %s.", textio.FormatValue(r.fnCtx, from.Value(row)))
 		}
-		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.fnCtx, from.Value(row)), fn.FormatValue(r.fnCtx, to.Value(row)))
+		return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(r.fnCtx, from.Value(row)), textio.FormatValue(r.fnCtx, to.Value(row)))
 	}
 	earlier := newTimesOf(t, rows)
 	for i := range rows.N {

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -470,7 +471,7 @@ func (s *Session) reshape(x *temporary, fields []schema.Field) ([]tempBlock, err
 			}
 			v := column.NullValue(f.Type)
 			if f.HasDefault {
-				if v, err = fn.ParseText(s.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
+				if v, err = textio.ParseText(s.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
 					return nil, err
 				}
 				v.Type = f.Type

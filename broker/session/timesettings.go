@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -42,7 +43,7 @@ func readMoment(v string) (*plan.TimeClause, error) {
 	case "date", "timestamp", "timestamptz":
 		v = unquoted(rest)
 	}
-	if _, err := fn.ParseText(&fn.Context{Context: context.Background()}, []byte(v), schema.TimestampTZ); err != nil {
+	if _, err := textio.ParseText(&fn.Context{Context: context.Background()}, []byte(v), schema.TimestampTZ); err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "%q is not a valid point in time", v).WithHint("Specify VERSION n, TAG 'name', a date or a timestamp.")
 	}
 	c.From = plan.TimePoint{Expr: text(v)}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -172,7 +173,7 @@ func (s *Session) validTimeOf(r *Result, x *pg.Node, typ schema.Type) (string, e
 	case v.Null:
 		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag must not be null")
 	}
-	return fn.FormatValue(&fn.Context{Context: r.ctx}, v), nil
+	return textio.FormatValue(&fn.Context{Context: r.ctx}, v), nil
 }
 
 func (s *Session) dropTag(r *Result, c *sql.Command) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
@@ -171,7 +172,7 @@ func writeCopy(ctx context.Context, out *bufio.Writer, r file.Reader, format *fn
 				}
 				if x := v.Value(i); x.Null {
 					out.WriteString(`\N`)
-				} else if _, err := copyEscapes.WriteString(out, fn.FormatValue(format, x)); err != nil {
+				} else if _, err := copyEscapes.WriteString(out, textio.FormatValue(format, x)); err != nil {
 					return err
 				}
 			}

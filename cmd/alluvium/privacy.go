@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 func newPrivacy() *cobra.Command {
@@ -119,7 +120,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 			continue
 		}
 		used[strings.ToLower(f.Name)] = true
-		value, err := fn.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
+		value, err := textio.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
 		isDocument := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
 		if err != nil && !isDocument || f.Type.ID == schema.TypeBool { // no row can have the value
 			continue
@@ -134,7 +135,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 			continue
 		}
 		var forms, hashes []string
-		for _, form := range slices.Compact([]string{fn.FormatValue(&fn.Context{}, value), fn.FormatValue(&fn.Context{}, stored)}) {
+		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
 			forms, hashes = append(forms, quoteText(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
 		conditions = append(conditions, quoteName(f.Name)+" IN ("+strings.Join(forms, ", ")+")")

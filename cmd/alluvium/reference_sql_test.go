@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // exampleSession runs the SQL of the reference. Each example has its own session.
@@ -188,7 +189,7 @@ func functionSignatures(e *reference.Entry) (forms []string) {
 		}
 	}
 	sqlName := func(name string) string {
-		if typ, ok := fn.ParseTypeName(name); ok {
+		if typ, ok := pgtype.ParseTypeName(name); ok {
 			return typ.String()
 		}
 		return strings.Replace(name, "setof record", "rows", 1)
@@ -199,7 +200,7 @@ func functionSignatures(e *reference.Entry) (forms []string) {
 		}
 		add(sig.Args, " → "+sqlName(sig.Result))
 	}
-	for _, f := range fn.Overloads(e.Names()[0]) {
+	for _, f := range builtins.Overloads(e.Names()[0]) {
 		var args []string
 		for _, arg := range f.Args {
 			args = append(args, argumentTypeName(arg))

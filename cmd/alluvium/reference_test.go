@@ -22,6 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -41,7 +43,7 @@ const (
 // TestReferenceIsComplete compares the descriptions with the registries, in both directions.
 func TestReferenceIsComplete(t *testing.T) {
 	var types []string
-	for _, typ := range fn.AllTypes() {
+	for _, typ := range pgtype.AllTypes() {
 		if typ.ID != schema.TypeUnknown && typ.ID != schema.TypeVoid {
 			types = append(types, typ.String())
 		}
@@ -121,8 +123,8 @@ func compareNames(t *testing.T, where string, existing, described []string) {
 func checkFunctionsDescribed(t *testing.T) {
 	aggregates := slices.Concat(agg.Names(), plan.ComposedAggregates(), window.Names())
 	existing := slices.Clone(aggregates)
-	for _, name := range fn.Names() {
-		if len(fn.Overloads(name)) > 0 {
+	for _, name := range builtins.Names() {
+		if len(builtins.Overloads(name)) > 0 {
 			existing = append(existing, name)
 		}
 	}
@@ -159,7 +161,7 @@ func checkAggregateSignatures(t *testing.T, name string, e *reference.Entry) {
 		}
 		// Integers stand in for any type.
 		concrete := func(name string) schema.Type {
-			typ, _ := fn.ParseTypeName(strings.Replace(name, "any", "int4", 1))
+			typ, _ := pgtype.ParseTypeName(strings.Replace(name, "any", "int4", 1))
 			return typ
 		}
 		var args []schema.Type

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // suggestion is what alluvium table suggest shall look at.
@@ -211,13 +211,13 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 		return err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "CREATE TABLE %s (", fn.QuoteIdent(name))
+	fmt.Fprintf(&b, "CREATE TABLE %s (", pgtype.QuoteIdent(name))
 	for i := range inf.Schema.Fields {
 		f := &inf.Schema.Fields[i]
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		fmt.Fprintf(&b, "\n  %s %s", fn.QuoteIdent(f.Name), f.Type)
+		fmt.Fprintf(&b, "\n  %s %s", pgtype.QuoteIdent(f.Name), f.Type)
 	}
 	b.WriteString("\n) WITH (")
 	for i, option := range ddl.Shown(schema.NewTable(1, 1, name, typ, inf.Schema, cfg), nil) {

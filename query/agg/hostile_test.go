@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 const hostileMemoryLimit = 8 << 20
@@ -141,7 +142,7 @@ func decodedForms(result []byte) []column.Value {
 }
 
 func TestHostileArguments(t *testing.T) {
-	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return fn.ParseText(nil, []byte(text), t) })
+	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return textio.ParseText(nil, []byte(text), t) })
 	var seeds []hostileCall
 	hostile.Rounds(t, func(round *hostile.Round) {
 		if seeds == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 )
 
 // TestScaledInput folds numerics that come as whole numbers of one or several scales,
@@ -32,7 +33,7 @@ func TestScaledInput(t *testing.T) {
 			for range 4 {
 				v := scaledVector(r, scales[r.IntN(len(scales))], n)
 				d := column.New(schema.Numeric, n)
-				if err := fn.Cast(&fn.Context{}, v, schema.Numeric, nil, d); err != nil {
+				if err := castfn.Cast(&fn.Context{}, v, schema.Numeric, nil, d); err != nil {
 					t.Fatal(err)
 				}
 				if round%4 == 3 && r.IntN(2) == 0 {

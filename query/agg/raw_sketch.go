@@ -15,6 +15,7 @@ import (
 	raw "github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 )
 
 // The aggregations with sketches in Pinot's raw forms. A value of BYTES is such a sketch and is
@@ -82,7 +83,7 @@ var (
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) }}
 )
 
-func hashed(t schema.Type) (schema.Type, bool) { return t, fn.SketchSupportsType(t) }
+func hashed(t schema.Type) (schema.Type, bool) { return t, pinotfn.SketchSupportsType(t) }
 
 func countedAs(to schema.Type, accept func(schema.Type) bool) func(schema.Type) (schema.Type, bool) {
 	return func(t schema.Type) (schema.Type, bool) { return to, !t.List && accept(t) }

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // The ids of the aggregations. Numbers are never reused.
@@ -238,14 +239,14 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 	}
 	def := byName(low)
 	if def == nil || def.pinotOnly && d != fn.Pinot {
-		if err := fn.UnsupportedName(low); err != nil && !fn.Exists(low, d) {
+		if err := builtins.UnsupportedName(low); err != nil && !builtins.Exists(low, d) {
 			return nil, nil, err
 		}
 		return nil, nil, undefined(name, args)
 	}
 	castTo, ok := def.bind(args, d)
 	if !ok {
-		if err := fn.UnsupportedOverload(strings.ToLower(name), args); err != nil && d == fn.Postgres {
+		if err := builtins.UnsupportedOverload(strings.ToLower(name), args); err != nil && d == fn.Postgres {
 			return nil, nil, err
 		}
 		return nil, nil, undefined(name, args)

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // tiesDef is what EXPRMIN(x, by, …) and EXPRMAX are made of: the list of x of all rows with the
@@ -52,7 +53,7 @@ func (a *ties) admits(t *tied, by []*column.Vector, i int) bool {
 			return false
 		}
 		if order == 0 && t.by != nil {
-			order = a.sign * fn.CompareValues(v.Value(i), t.by[k])
+			order = a.sign * pgtype.CompareValues(v.Value(i), t.by[k])
 		}
 	}
 	if t.by == nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Column names a column of the output.
@@ -116,7 +116,7 @@ func (r *builder) append(b array.Builder, v *column.Vector, i int) {
 	case *array.BinaryBuilder:
 		b.Append(v.Bytes(i))
 	case *array.StringBuilder:
-		r.buf = fn.FormatText(r.buf[:0], nil, v, i)
+		r.buf = textio.FormatText(r.buf[:0], nil, v, i)
 		b.BinaryBuilder.Append(r.buf)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -174,7 +175,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 	}
 	x.vec[0] = v
 	if v.Const {
-		one, err := fn.CastValue(fr.ctx, v.Value(0), x.typ)
+		one, err := castfn.CastValue(fr.ctx, v.Value(0), x.typ)
 		if err != nil {
 			return nil, err
 		}
@@ -184,7 +185,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		return &x.out, nil
 	}
 	sel := liveRows(fr, x.vec[:], &x.sel)
-	if err := forWanted(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return fn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
+	if err := forWanted(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return castfn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
 		return nil, err
 	}
 	x.out.Type = x.typ

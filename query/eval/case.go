@@ -5,8 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -229,7 +229,7 @@ func (x *array) eval(fr *frame) (*column.Vector, error) {
 		x.out.Offsets = append(x.out.Offsets, uint32(x.out.Elems.N))
 		x.out.N++
 		if x.typ.More > 0 {
-			if err := fn.CheckShape(x.out.Value(i).List); err != nil {
+			if err := pgtype.CheckShape(x.out.Value(i).List); err != nil {
 				return nil, err
 			}
 		}

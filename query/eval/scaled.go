@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -33,7 +34,7 @@ func decimals(ctx *fn.Context, v, buf *column.Vector) (*column.Vector, error) {
 	if !v.Type.IsScaled() {
 		return v, nil
 	}
-	return buf, fn.Cast(ctx, v, schema.Numeric, nil, buf)
+	return buf, castfn.Cast(ctx, v, schema.Numeric, nil, buf)
 }
 
 // scaledConst returns the scaled form of a constant, itself if it has none.

@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -162,7 +164,7 @@ func operator(t *testing.T, name string, args ...plan.Expr) plan.Expr {
 	for i := range types {
 		types[i] = schema.Numeric
 	}
-	f, _, err := fn.Resolve(name, types, fn.Postgres)
+	f, _, err := builtins.Resolve(name, types, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +215,7 @@ func compareExact(t *testing.T, x exactExpr, v *column.Vector, n int) {
 			want = column.Numeric{Coef: w.coef, Scale: w.scale}.String()
 		}
 		if !v.IsNull(i) {
-			got = string(fn.FormatText(nil, &fn.Context{}, v, i))
+			got = string(textio.FormatText(nil, &fn.Context{}, v, i))
 		}
 		if got != want {
 			t.Fatalf("%s\nrow %d is %s, want %s", plan.ExprString(x.expr), i, got, want)
@@ -247,7 +249,7 @@ func revenue(t testing.TB) (*Program, *column.Batch) {
 		b.Cols = append(b.Cols, v)
 	}
 	call := func(op string, x, y plan.Expr) plan.Expr {
-		f, _, err := fn.Resolve(op, []schema.Type{schema.Numeric, schema.Numeric}, fn.Postgres)
+		f, _, err := builtins.Resolve(op, []schema.Type{schema.Numeric, schema.Numeric}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/query/startree"
@@ -88,7 +89,7 @@ func trunc(tb testing.TB, d fn.Dialect, name, unit string, c int, zone ...string
 	for _, a := range args {
 		types = append(types, a.Type())
 	}
-	f, _, err := fn.Resolve(name, types, d)
+	f, _, err := builtins.Resolve(name, types, d)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -170,7 +171,7 @@ func TestTimestampIndexAnswers(t *testing.T) {
 		return konst(column.IntValue(timeTypes[c], time.Date(1970, month, 1, 0, 0, 0, 0, time.UTC).UnixMicro()))
 	}
 	after := func(e plan.Expr, c int) plan.Expr {
-		g, _, err := fn.Resolve(">=", []schema.Type{timeTypes[c], timeTypes[c]}, fn.Postgres)
+		g, _, err := builtins.Resolve(">=", []schema.Type{timeTypes[c], timeTypes[c]}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

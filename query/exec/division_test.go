@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -62,7 +63,7 @@ func TestDividedGroups(t *testing.T) {
 // someRows are aggregations with a FILTER, of which one would fail for other rows.
 func someRows(t *testing.T) []plan.AggCall {
 	zero := konst(column.IntValue(schema.Int32, 0))
-	div, _, err := fn.Resolve("/", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
+	div, _, err := builtins.Resolve("/", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}

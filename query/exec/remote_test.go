@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
@@ -168,7 +169,7 @@ func TestRemoteReads(t *testing.T) {
 		return &plan.Leaf{Cols: leafCols(), Filter: filter, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{{Spec: sum, Args: []plan.Expr{ref(colLong)}}}}
 	}
 	timeIs := func(op string, row int64) plan.Expr {
-		f, _, err := fn.Resolve(op, []schema.Type{schema.Timestamp, schema.Timestamp}, fn.Postgres)
+		f, _, err := builtins.Resolve(op, []schema.Type{schema.Timestamp, schema.Timestamp}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -40,7 +41,7 @@ func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	}
 	unit := func(unit string, c int) plan.Expr { return trunc(t, fn.Postgres, "date_trunc", unit, c) }
 	after := func(e plan.Expr) plan.Expr {
-		g, _, err := fn.Resolve(">=", []schema.Type{e.Type(), e.Type()}, fn.Postgres)
+		g, _, err := builtins.Resolve(">=", []schema.Type{e.Type(), e.Type()}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,19 +4,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// call is the state of a row function during one batch. It is not safe for concurrent use.
+// Call is the state of a row function during one batch. It is not safe for concurrent use.
 //
 // Accessors such as Int64(k, i) read row i of argument k, which may be constant. The Put methods
 // append one value to Out; most cannot fail, and return an error so that a row function can end
 // with "return c.PutInt64(x)".
-type call struct {
-	ctx  *Context
-	args []*column.Vector
-	out  *column.Vector
-	// memo caches a value for the rest of the batch, such as a compiled pattern. See Memoize.
-	memo any
+type Call struct {
+	Ctx  *Context
+	Args []*column.Vector
+	Out  *column.Vector
+	// Memo caches a value for the rest of the batch, such as a compiled pattern. See Memoize.
+	Memo any
 	// scratch is the buffer of ScratchInts.
 	scratch []int
 	// stop caches the result of CancelCheck.
@@ -29,7 +30,7 @@ type call struct {
 
 // CountSteps counts n steps of a loop that is not linear in the size of the arguments, and returns an
 // error once the statement has been canceled. A nil call counts nothing.
-func (c *call) CountSteps(n int) error {
+func (c *Call) CountSteps(n int) error {
 	const stepsPerCheck = 1 << 16
 	if c == nil {
 		return nil
@@ -38,11 +39,11 @@ func (c *call) CountSteps(n int) error {
 		return nil
 	}
 	c.steps = 0
-	return c.ctx.Canceled()
+	return c.Ctx.Canceled()
 }
 
 // ScratchInts returns n uninitialized ints, which are valid until the next call.
-func (c *call) ScratchInts(n int) []int {
+func (c *Call) ScratchInts(n int) []int {
 	if cap(c.scratch) < n {
 		c.scratch = make([]int, n)
 	}
@@ -50,24 +51,24 @@ func (c *call) ScratchInts(n int) []int {
 }
 
 // CancelCheck returns c.Ctx.Canceled as a function value, allocated once per batch.
-func (c *call) CancelCheck() func() error {
+func (c *Call) CancelCheck() func() error {
 	if c.stop == nil {
-		c.stop = c.ctx.Canceled
+		c.stop = c.Ctx.Canceled
 	}
 	return c.stop
 }
 
-// rowFunc computes row i. Unless it fails, it must append exactly one value to c.Out.
-type rowFunc func(c *call, i int) error
+// RowFunc computes row i. Unless it fails, it must append exactly one value to c.Out.
+type RowFunc func(c *Call, i int) error
 
-// rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
+// Rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
 // to a strict function, evaluates constant arguments once, and reserves memory for large arguments.
-func rowwise(fn *Func, f rowFunc) evalFunc {
+func Rowwise(fn *Func, f RowFunc) EvalFunc {
 	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(resultType(fn, args))
-		c := call{ctx: ctx, args: args, out: out}
-		if n > 1 && fn.Volatility != Volatile && allConst(args) {
-			return evalConst(fn, f, &c, n, sel)
+		c := Call{Ctx: ctx, Args: args, Out: out}
+		if n > 1 && fn.Volatility != Volatile && AllConst(args) {
+			return EvalConst(fn, f, &c, n, sel)
 		}
 		defer c.Release()
 		every, quiet := SizeCheckInterval(args), 0
@@ -94,17 +95,17 @@ func rowwise(fn *Func, f rowFunc) evalFunc {
 	}
 }
 
-// evalConst evaluates f once for constant arguments, and makes c.Out a constant vector of n rows.
-func evalConst(fn *Func, f rowFunc, c *call, n int, sel column.Bitmap) error {
+// EvalConst evaluates f once for constant arguments, and makes c.Out a constant vector of n rows.
+func EvalConst(fn *Func, f RowFunc, c *Call, n int, sel column.Bitmap) error {
 	defer c.Release()
-	if (sel != nil && !sel.Any()) || (!fn.NullCall && kernel.AnyNull(c.args, 0)) {
+	if (sel != nil && !sel.Any()) || (!fn.NullCall && kernel.AnyNull(c.Args, 0)) {
 		c.PutNull()
 	} else if err := c.reserveForRow(0); err != nil {
 		return err
 	} else if err := f(c, 0); err != nil {
 		return err
 	}
-	c.out.N, c.out.Const = n, true
+	c.Out.N, c.Out.Const = n, true
 	return nil
 }
 
@@ -119,7 +120,7 @@ func resultType(fn *Func, args []*column.Vector) schema.Type {
 	return fn.RetType(types)
 }
 
-func allConst(args []*column.Vector) bool {
+func AllConst(args []*column.Vector) bool {
 	for _, a := range args {
 		if !a.Const {
 			return false
@@ -139,11 +140,11 @@ func IsLive(args []*column.Vector, sel column.Bitmap, i int) bool {
 }
 
 // SkipRow appends a placeholder (NULL) for a row that is not evaluated.
-func (c *call) SkipRow() { c.out.AppendNull() }
+func (c *Call) SkipRow() { c.Out.AppendNull() }
 
 // PutNull appends NULL.
-func (c *call) PutNull() error {
-	c.out.AppendNull()
+func (c *Call) PutNull() error {
+	c.Out.AppendNull()
 	return nil
 }
 
@@ -154,108 +155,172 @@ func RowIndex(v *column.Vector, i int) int {
 	return i
 }
 
-func (c *call) isNull(k, i int) bool     { return c.args[k].IsNull(i) }
-func (c *call) bool(k, i int) bool       { v := c.args[k]; return v.Bools[RowIndex(v, i)] }
-func (c *call) Float32(k, i int) float32 { v := c.args[k]; return v.Float32s[RowIndex(v, i)] }
-func (c *call) Float64(k, i int) float64 { v := c.args[k]; return v.Float64s[RowIndex(v, i)] }
-func (c *call) Int64(k, i int) int64     { v := c.args[k]; return v.Int64s[RowIndex(v, i)] }
-func (c *call) Int32(k, i int) int32     { v := c.args[k]; return v.Int32s[RowIndex(v, i)] }
-func (c *call) bytes(k, i int) []byte    { return c.args[k].Bytes(i) }
-func (c *call) str(k, i int) string      { return string(c.args[k].Bytes(i)) }
-func (c *call) Decimal(k, i int) column.Decimal {
-	v := c.args[k]
+func (c *Call) IsNull(k, i int) bool     { return c.Args[k].IsNull(i) }
+func (c *Call) Bool(k, i int) bool       { v := c.Args[k]; return v.Bools[RowIndex(v, i)] }
+func (c *Call) Float32(k, i int) float32 { v := c.Args[k]; return v.Float32s[RowIndex(v, i)] }
+func (c *Call) Float64(k, i int) float64 { v := c.Args[k]; return v.Float64s[RowIndex(v, i)] }
+func (c *Call) Int64(k, i int) int64     { v := c.Args[k]; return v.Int64s[RowIndex(v, i)] }
+func (c *Call) Int32(k, i int) int32     { v := c.Args[k]; return v.Int32s[RowIndex(v, i)] }
+func (c *Call) Bytes(k, i int) []byte    { return c.Args[k].Bytes(i) }
+func (c *Call) Str(k, i int) string      { return string(c.Args[k].Bytes(i)) }
+func (c *Call) Decimal(k, i int) column.Decimal {
+	v := c.Args[k]
 	return v.Decimals[RowIndex(v, i)]
 }
-func (c *call) Interval(k, i int) column.Interval {
-	v := c.args[k]
+func (c *Call) Interval(k, i int) column.Interval {
+	v := c.Args[k]
 	return v.Intervals[RowIndex(v, i)]
 }
 
-// list returns the elements of an array argument, sharing its memory.
-func (c *call) list(k, i int) *column.Vector {
-	v := c.args[k]
+// List returns the elements of an array argument, sharing its memory.
+func (c *Call) List(k, i int) *column.Vector {
+	v := c.Args[k]
 	i = RowIndex(v, i)
 	return v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
 }
 
 // constArgs reports whether all of the arguments ks that are present are constant.
-func (c *call) constArgs(ks ...int) bool {
+func (c *Call) constArgs(ks ...int) bool {
 	for _, k := range ks {
-		if k < len(c.args) && !c.args[k].Const {
+		if k < len(c.Args) && !c.Args[k].Const {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *call) putBool(b bool) error {
-	c.out.Bools = append(c.out.Bools, b)
-	c.out.N++
+func (c *Call) PutBool(b bool) error {
+	c.Out.Bools = append(c.Out.Bools, b)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutInt32(x int32) error {
-	c.out.Int32s = append(c.out.Int32s, x)
-	c.out.N++
+func (c *Call) PutInt32(x int32) error {
+	c.Out.Int32s = append(c.Out.Int32s, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutInt64(x int64) error {
-	c.out.Int64s = append(c.out.Int64s, x)
-	c.out.N++
+func (c *Call) PutInt64(x int64) error {
+	c.Out.Int64s = append(c.Out.Int64s, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutFloat32(x float32) error {
-	c.out.Float32s = append(c.out.Float32s, x)
-	c.out.N++
+func (c *Call) PutFloat32(x float32) error {
+	c.Out.Float32s = append(c.Out.Float32s, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutFloat64(x float64) error {
-	c.out.Float64s = append(c.out.Float64s, x)
-	c.out.N++
+func (c *Call) PutFloat64(x float64) error {
+	c.Out.Float64s = append(c.Out.Float64s, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutDecimal(x column.Decimal) error {
-	c.out.Decimals = append(c.out.Decimals, x)
-	c.out.N++
+func (c *Call) PutDecimal(x column.Decimal) error {
+	c.Out.Decimals = append(c.Out.Decimals, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) PutInterval(x column.Interval) error {
-	c.out.Intervals = append(c.out.Intervals, x)
-	c.out.N++
+func (c *Call) PutInterval(x column.Interval) error {
+	c.Out.Intervals = append(c.Out.Intervals, x)
+	c.Out.N++
 	return nil
 }
 
-func (c *call) putBytes(b []byte) error {
-	c.out.AppendBytes(b)
+func (c *Call) PutBytes(b []byte) error {
+	c.Out.AppendBytes(b)
 	return nil
 }
 
-func (c *call) putStr(s string) error {
-	c.out.AppendString(s)
+func (c *Call) PutStr(s string) error {
+	c.Out.AppendString(s)
 	return nil
 }
 
-// endRow finishes a string value whose bytes were appended directly to c.Out.Data.
-func (c *call) endRow() error {
-	c.out.Offsets = append(c.out.Offsets, uint32(len(c.out.Data)))
-	c.out.N++
+// EndRow finishes a string value whose bytes were appended directly to c.Out.Data.
+func (c *Call) EndRow() error {
+	c.Out.Offsets = append(c.Out.Offsets, uint32(len(c.Out.Data)))
+	c.Out.N++
 	return nil
 }
 
-// memoize returns the result of build, which must depend only on the arguments ks. If they are all
+// Memoize returns the result of build, which must depend only on the arguments ks. If they are all
 // constant, the result is cached for the batch. A call has one cache slot.
-func memoize[T any](c *call, build func() (T, error), ks ...int) (T, error) {
-	if m, ok := c.memo.(T); ok {
+func Memoize[T any](c *Call, build func() (T, error), ks ...int) (T, error) {
+	if m, ok := c.Memo.(T); ok {
 		return m, nil
 	}
 	m, err := build()
 	if err == nil && c.constArgs(ks...) {
-		c.memo = m
+		c.Memo = m
 	}
 	return m, err
+}
+
+// Numeric returns an integer or numeric argument in arbitrary precision.
+func (c *Call) Numeric(k, i int) column.Numeric { return c.Args[k].Numeric(i) }
+
+// PutNumeric appends n. It returns err if that is not nil, and fails if n overflows the numeric format.
+func (c *Call) PutNumeric(n column.Numeric, err error) error {
+	if err != nil {
+		return err
+	}
+	if n, err = n.Checked(); err != nil {
+		return pgtype.ErrNumericRange
+	}
+	x := column.NumericValue(schema.Numeric, n)
+	if err := c.GrowOutput(len(x.B)); err != nil {
+		return err
+	}
+	c.Out.Append(x)
+	return nil
+}
+
+// PutStrings appends a text array.
+func (c *Call) PutStrings(list []string) error {
+	for _, s := range list {
+		c.Out.Elems.AppendString(s)
+	}
+	return c.EndList()
+}
+
+// EndList finishes an array value whose elements were appended to c.Out.Elems. It fails if the
+// array is ragged.
+func (c *Call) EndList() error {
+	c.Out.Offsets = append(c.Out.Offsets, uint32(c.Out.Elems.N))
+	c.Out.N++
+	if c.Out.Type.More > 0 {
+		return pgtype.CheckShape(c.Out.Value(c.Out.N - 1).List)
+	}
+	return nil
+}
+
+// ElementRange returns the elements of an array argument as rows [from, to) of v, without allocating. A
+// scalar argument counts as one element.
+func (c *Call) ElementRange(k, i int) (v *column.Vector, from, to int) {
+	v = c.Args[k]
+	if i = RowIndex(v, i); v.Kind() != schema.KindList {
+		return v, i, i + 1
+	}
+	return v.Elems, int(v.Offsets[i]), int(v.Offsets[i+1])
+}
+
+// ElementsOf returns the non-NULL elements of an array argument. The result may alias the argument.
+func ElementsOf[T FixedWidth](c *Call, k, i int) []T {
+	v, from, to := c.ElementRange(k, i)
+	all := Values[T](v)[from:to]
+	if len(v.Nulls) == 0 || kernel.CountRange(v.Nulls, from, to) == 0 {
+		return all
+	}
+	var present []T
+	for j, x := range all {
+		if !v.IsNull(from + j) {
+			present = append(present, x)
+		}
+	}
+	return present
 }

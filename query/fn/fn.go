@@ -7,10 +7,7 @@
 package fn
 
 import (
-	"context"
-
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -35,61 +32,6 @@ const (
 	Stable
 	Volatile
 )
-
-// Context is the environment in which expressions are evaluated. Its plain values are sent to
-// servers with each plan fragment.
-type Context struct {
-	context.Context
-	// NowMicros is the statement's time, µs UTC, the same on every server.
-	NowMicros int64
-	// Zone is the session's TimeZone, an IANA name; "" means UTC.
-	Zone string
-	// Styles holds the session's text input and output settings.
-	Styles  Styles
-	Dialect Dialect
-	User    string
-	Session Session // nil on servers
-	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
-	// means unlimited.
-	Memory *resource.Account
-}
-
-// Session gives functions access to the state of a SQL session. Only brokers have sessions, so
-// functions that need one are evaluated there.
-type Session interface {
-	Database() string
-	SearchPath() []string
-	Setting(name string) (string, bool)
-	SetSetting(name, value string, local bool) error
-	BackendPID() int32
-	// Catalog look-ups for regclass, format_type, pg_table_is_visible, …:
-	// implemented by broker/catalog.
-	LookupRegclass(name string) (oid uint32, ok bool)
-	RegclassName(oid uint32) (name string, ok bool)
-	LookupRegtype(name string) (oid uint32, ok bool)
-	LookupRegproc(name string) (oid uint32, ok bool)
-	RegprocName(oid uint32) (name string, ok bool)
-	LookupRegnamespace(name string) (oid uint32, ok bool)
-	RegnamespaceName(oid uint32) (name string, ok bool)
-	TableVisible(oid uint32) bool
-	RoleName(oid uint32) (string, bool)
-	// EndBackend cancels the statement of another session, or terminates the session. It returns
-	// false if there is no such session or the user lacks the privilege.
-	EndBackend(pid int32, session bool) bool
-	// ReadsAudit is called before the session reads the audit log. An error denies the access.
-	ReadsAudit() error
-	// SeesUsageOf reports whether the session may see the resource usage of a user, or of the
-	// cluster for "".
-	SeesUsageOf(user string) bool
-	AdvisoryLocker
-	Describer
-	HistoryInfo
-	Notifier
-	ObjectNames
-	PrivilegeChecker
-	Sequences
-	SessionObjects
-}
 
 // Func is one overload of a function or operator ("+", "=", "~~" for LIKE, …).
 type Func struct {

@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // callArgs binds the arguments of a function, in the order of its parameters if some are
@@ -17,8 +19,8 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 	if !slices.ContainsFunc(f.Args, func(n *pg.Node) bool { return n.GetNamedArgExpr() != nil }) {
 		return x.exprs(f.Args)
 	}
-	names, defaults := fn.Params(name)
-	if names == nil && fn.UnsupportedName(name) != nil {
+	names, defaults := builtins.Params(name)
+	if names == nil && builtins.UnsupportedName(name) != nil {
 		return nil, sqlerr.Unsupported("calling " + name + " with named arguments").At(int(f.Location))
 	}
 	out := make([]Expr, len(names))
@@ -52,12 +54,12 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 // typeCall is type(x), which casts: an untyped literal, and what no function of that name
 // takes. It returns nil for other calls.
 func (x *exprBinder) typeCall(name string, args []Expr, loc int) (Expr, error) {
-	t, ok := fn.CalledType(name)
+	t, ok := pgtype.CalledType(name)
 	if !ok || len(args) != 1 || x.pinot() {
 		return nil, nil
 	}
 	if from := asValue(args[0]).Type(); from.ID != schema.TypeUnknown {
-		if _, _, err := fn.Resolve(name, []schema.Type{from}, x.opt.Dialect); err == nil || !fn.CanCast(from, t, true) {
+		if _, _, err := builtins.Resolve(name, []schema.Type{from}, x.opt.Dialect); err == nil || !pgtype.CanCast(from, t, true) {
 			return nil, nil
 		}
 	}
@@ -128,6 +130,6 @@ func lockstep(calls []*Call) *Call {
 	for _, c := range calls {
 		fns, types, args = append(fns, c.Fn), append(types, exprTypes(c.Args)), append(args, c.Args...)
 	}
-	f := fn.RowsFrom(fns, types)
+	f := builtins.RowsFrom(fns, types)
 	return &Call{Fn: f, Args: args, Typ: f.Ret}
 }

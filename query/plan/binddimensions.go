@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // slicesName is array[a:b][c:d], flatName all elements of an array of several dimensions.
@@ -122,7 +124,7 @@ func flatFunc(array schema.Type) *fn.Func {
 					out.AppendNull()
 					continue
 				}
-				out.Append(column.Value{Type: t, List: fn.Flat(in[0].Value(i).List)})
+				out.Append(column.Value{Type: t, List: pgtype.Flat(in[0].Value(i).List)})
 			}
 			return nil
 		},
@@ -164,7 +166,7 @@ func commonDimensions(list []Expr) (more uint8) {
 	for _, e := range list {
 		t := e.Type()
 		if text, ok := literalText(e); ok {
-			t = fn.LiteralType([]byte(text), schema.Text.AsList())
+			t = textio.LiteralType([]byte(text), schema.Text.AsList())
 		}
 		more = max(more, t.More)
 	}
@@ -176,13 +178,13 @@ func commonDimensions(list []Expr) (more uint8) {
 func (b *binder) coerceExactly(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
 	if from := e.Type(); t.List && from.List && from.More != t.More {
 		if !hasAnyDimensions(e) {
-			return nil, at(fn.ErrMixedDimensions(), loc)
+			return nil, at(pgtype.ErrMixedDimensions(), loc)
 		}
 		return &Cast{Arg: e, Typ: t}, nil
 	}
 	x, err := b.coerce(e, t, explicit, loc)
 	if err == nil && t.List && x.Type().More != t.More {
-		return nil, at(fn.ErrMixedDimensions(), loc)
+		return nil, at(pgtype.ErrMixedDimensions(), loc)
 	}
 	return x, err
 }

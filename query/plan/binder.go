@@ -11,6 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -127,7 +130,7 @@ func (b *binder) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, er
 			return b.coerceArray(x, t, loc)
 		}
 	}
-	if !fn.CanCast(from, t, explicit) {
+	if !pgtype.CanCast(from, t, explicit) {
 		if explicit {
 			return nil, sqlerr.New(codeCannotCoerce, "cannot cast type %s to %s", plainType(from), plainType(t)).At(loc)
 		}
@@ -160,8 +163,8 @@ func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 	if isReg(t.ID) {
 		return &Cast{Arg: &Const{Value: text}, Typ: t}, nil
 	}
-	t = fn.LiteralType(c.Value.B, t)
-	v, err := fn.ParseText(b.ctx, c.Value.B, t)
+	t = textio.LiteralType(c.Value.B, t)
+	v, err := textio.ParseText(b.ctx, c.Value.B, t)
 	if err != nil {
 		if l, ok := b.literals[c]; ok {
 			loc = l
@@ -183,7 +186,7 @@ func (b *binder) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
 	case known.ID == schema.TypeUnknown:
 		b.params[p.N-1] = want
 		known = want
-	case known != want && !fn.CanCast(known, want, false):
+	case known != want && !pgtype.CanCast(known, want, false):
 		return nil, sqlerr.New(codeAmbiguousParameter, "inconsistent types deduced for parameter $%d", p.N).At(loc).
 			WithDetail("%s versus %s", known, want)
 	}
@@ -217,13 +220,13 @@ func (b *binder) settle(e Expr, loc int) (Expr, error) {
 // commonType converts expressions to one type; what names the construct.
 func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Expr, schema.Type, error) {
 	list = asValues(list)
-	t, ok := fn.CommonType(exprTypes(list))
+	t, ok := pgtype.CommonType(exprTypes(list))
 	if !ok && b.pinot() {
 		list = b.pinotCommon(list)
-		t, ok = fn.CommonType(exprTypes(list))
+		t, ok = pgtype.CommonType(exprTypes(list))
 	}
 	if !ok && differInDimensions(exprTypes(list)) {
-		return nil, t, at(fn.ErrMixedDimensions(), locs(0))
+		return nil, t, at(pgtype.ErrMixedDimensions(), locs(0))
 	}
 	if !ok {
 		return nil, t, mismatch(list, what, locs)
@@ -262,7 +265,7 @@ func mismatch(list []Expr, what string, locs func(int) int) error {
 		case first.ID == schema.TypeInvalid:
 			first = t
 		default:
-			if _, ok := fn.CommonType([]schema.Type{first, t}); !ok {
+			if _, ok := pgtype.CommonType([]schema.Type{first, t}); !ok {
 				return sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", what, plainType(first), plainType(t)).At(locs(i))
 			}
 		}
@@ -273,7 +276,7 @@ func mismatch(list []Expr, what string, locs func(int) int) error {
 // call resolves a function or operator and converts its arguments.
 func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
-	f, castTo, err := fn.Resolve(name, exprTypes(args), b.opt.Dialect)
+	f, castTo, err := builtins.Resolve(name, exprTypes(args), b.opt.Dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}

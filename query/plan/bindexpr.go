@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // exprBinder binds the expressions of one clause.
@@ -154,7 +155,7 @@ func (x *exprBinder) constant(c *pg.A_Const) (Expr, error) {
 		x.literals[lit] = int(c.Location)
 		return lit, nil
 	}
-	v, err := fn.ParseText(x.ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
+	v, err := textio.ParseText(x.ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
 	return &Const{Value: v}, at(err, int(c.Location))
 }
 
@@ -555,7 +556,7 @@ func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (Expr, error) {
 	if err != nil || v.cast == "" {
 		return e, err
 	}
-	t, _ := fn.ParseTypeName(v.cast)
+	t, _ := pgtype.ParseTypeName(v.cast)
 	if e, err = x.coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
 		return e, err
 	}

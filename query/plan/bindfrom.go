@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // addItems makes names of FROM visible; a name may stand there once.
@@ -417,7 +419,7 @@ func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*Call, string, erro
 		}
 		cols[i] = fn.SetCol{Name: d.GetColumnDef().Colname, Type: t}
 	}
-	fun := fn.RecordSet(name, exprTypes(args), cols)
+	fun := jsonfn.RecordSet(name, exprTypes(args), cols)
 	if fun == nil && len(args) > 0 && args[0].Type().ID == schema.TypeRecord {
 		return nil, "", sqlerr.Unsupported("a column definition list for " + name).At(int(f.Location))
 	}
@@ -653,7 +655,7 @@ func (b *binder) mergedColumn(kind JoinKind, l, r Expr) (Expr, error) {
 		return coalesceOf(list, t), nil
 	}
 	if l.Type() != r.Type() {
-		if t, ok := fn.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != l.Type() {
+		if t, ok := pgtype.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != l.Type() {
 			return &Cast{Arg: l, Typ: t}, nil
 		}
 	}

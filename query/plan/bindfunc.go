@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -119,8 +119,8 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	case len(f.AggOrder) > 0:
 		what = "ORDER BY specified"
 	}
-	if !fn.Exists(name, x.opt.Dialect) {
-		if err := fn.UnsupportedName(name); err != nil {
+	if !builtins.Exists(name, x.opt.Dialect) {
+		if err := builtins.UnsupportedName(name); err != nil {
 			return at(err, int(f.Location))
 		}
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))

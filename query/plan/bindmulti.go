@@ -3,6 +3,8 @@ package plan
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // In Pinot's dialect a condition on a multi-value column and a single value is
@@ -54,7 +56,7 @@ func (x *exprBinder) multiValue(name string, left, right Expr, loc int) (Expr, e
 
 // ofElements is element op single for any element.
 func (x *exprBinder) ofElements(op string, list, single Expr, loc int) (Expr, error) {
-	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, x.opt.Dialect)
+	f, castTo, err := builtins.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, x.opt.Dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}
@@ -113,7 +115,7 @@ func (x *exprBinder) elementsEqual(mv Expr, list []Expr, negated bool, loc int) 
 // elementBetween is mv BETWEEN lo AND hi: one element lies between both.
 func (x *exprBinder) elementBetween(mv, lo, hi Expr, loc int) (Expr, error) {
 	elem := mv.Type().Elem()
-	if t, ok := fn.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
+	if t, ok := pgtype.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
 		mv, elem = &Cast{Arg: mv, Typ: t.AsList()}, t
 	}
 	for _, bound := range []*Expr{&lo, &hi} {

@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // opInfo is a comparison that is resolved for given types.
@@ -252,7 +254,7 @@ func (x *exprBinder) inArray(left Expr, list []Expr, nodes []*pg.Node, negated b
 		}
 		values, types, at = append(values, e), append(types, e.Type()), append(at, i)
 	}
-	t, ok := fn.CommonType(types)
+	t, ok := pgtype.CommonType(types)
 	if _, isRecord := left.(*recordExpr); isRecord || len(values) < 2 || !ok || t.Kind() == schema.KindList {
 		return list, nodes, nil, nil
 	}
@@ -396,7 +398,7 @@ func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) 
 	if err != nil {
 		return nil, err
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, x.opt.Dialect)
+	f, castTo, err := builtins.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, x.opt.Dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}
@@ -556,7 +558,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr
 	if len(cols) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery has too many columns").At(loc)
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{arg.Type(), cols[0].typ}, x.opt.Dialect)
+	f, castTo, err := builtins.Resolve(name, []schema.Type{arg.Type(), cols[0].typ}, x.opt.Dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 )
 
 // The name of a relation is also the type of its rows. A value of it is taken apart while the query is
@@ -134,7 +135,7 @@ func (x *exprBinder) populated(name string, args []Expr, inFrom bool, loc int) (
 	for i, f := range base.fields {
 		cols[i] = fn.SetCol{Name: base.names[i], Type: f.Type()}
 	}
-	set := fn.PopulateRecord(name, doc.Type(), cols)
+	set := jsonfn.PopulateRecord(name, doc.Type(), cols)
 	call := &Call{Fn: set, Args: append([]Expr{doc}, base.fields...), Typ: set.Ret}
 	if inFrom {
 		return call, nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 var setKinds = map[pg.SetOperation]SetOpKind{
@@ -36,9 +36,9 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*query, error) {
 	types := make([]schema.Type, len(l))
 	cols := make([]queryCol, len(l))
 	for i := range l {
-		t, ok := fn.CommonType([]schema.Type{l[i].typ, r[i].typ})
+		t, ok := pgtype.CommonType([]schema.Type{l[i].typ, r[i].typ})
 		if differInDimensions([]schema.Type{l[i].typ, r[i].typ}) {
-			return nil, at(fn.ErrMixedDimensions(), targetLoc(s.Rarg, i))
+			return nil, at(pgtype.ErrMixedDimensions(), targetLoc(s.Rarg, i))
 		}
 		if !ok {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", name, plainType(l[i].typ), plainType(r[i].typ)).
@@ -425,7 +425,7 @@ func (b *binder) matchStep(def *cteDef, loc int) error {
 	types := make([]schema.Type, len(cols))
 	for i := range cols {
 		types[i] = def.cols[i].typ
-		if t, ok := fn.CommonType([]schema.Type{types[i], cols[i].typ}); !ok || plainType(t) != plainType(types[i]) {
+		if t, ok := pgtype.CommonType([]schema.Type{types[i], cols[i].typ}); !ok || plainType(t) != plainType(types[i]) {
 			return sqlerr.New(sqlerr.DatatypeMismatch,
 				"recursive query %q column %d has type %s in non-recursive term but type %s overall", def.name, i+1, types[i], t).At(loc).
 				WithHint("Cast the output of the non-recursive term to the correct type.")

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // setRelation makes a function of the select list a relation of FROM; equal
@@ -189,7 +189,7 @@ func callsSet(m protoreflect.Message) (found bool) {
 		return false
 	case *pg.FuncCall:
 		parts := names(n.Funcname)
-		if fn.ReturnsSet(parts[len(parts)-1]) {
+		if builtins.ReturnsSet(parts[len(parts)-1]) {
 			return true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // typeName resolves a type name of a cast.
@@ -37,11 +38,11 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	if err := checkNumericModifiers(name, mods, loc); err != nil {
 		return schema.Type{}, err
 	}
-	t, ok := fn.ParseTypeName(name + mods)
+	t, ok := pgtype.ParseTypeName(name + mods)
 	if !ok && b.pinot() {
 		t, ok = pinotTypes[name]
 	}
-	if _, named := fn.NamedType(name); !ok && named {
+	if _, named := pgtype.NamedType(name); !ok && named {
 		return t, sqlerr.Unsupported("a value of type " + name).At(loc)
 	}
 	if !ok && parts[0] == "information_schema" && slices.Contains(informationSchemaDomains, name) {

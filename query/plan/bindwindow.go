@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -150,7 +151,7 @@ func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
 
 // noWindowFunc is the error for another function with OVER.
 func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
-	if !fn.Exists(name, x.opt.Dialect) {
+	if !builtins.Exists(name, x.opt.Dialect) {
 		return x.notAggregate(f, name)
 	}
 	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
@@ -366,7 +367,7 @@ func (x *exprBinder) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, o
 	if !ok || key.List {
 		return sqlerr.New(sqlerr.FeatureNotSupported, unsupported, plainType(key)).At(loc)
 	}
-	if t := offset.Type(); t.ID != schema.TypeUnknown && !fn.CanCast(t, types.offset, false) {
+	if t := offset.Type(); t.ID != schema.TypeUnknown && !pgtype.CanCast(t, types.offset, false) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, unsupported+" and offset type %s", plainType(key), plainType(t)).At(loc).
 			WithHint("Cast the offset value to an appropriate type.")
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // The functions of this file stand for syntax that has no function of its own
@@ -41,7 +42,7 @@ func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return f
 	}
 	if of, ok := strings.CutPrefix(name, variadicPrefix); ok {
-		f := fn.ExpandVariadic(of, args, d)
+		f := builtins.ExpandVariadic(of, args, d)
 		if f != nil {
 			f.Name = name
 		}
@@ -76,7 +77,7 @@ func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return nil
 	}
 	types := []schema.Type{args[0], args[1].Elem()}
-	f, castTo, err := fn.Resolve(op, types, d)
+	f, castTo, err := builtins.Resolve(op, types, d)
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}

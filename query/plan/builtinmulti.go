@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // builtinOfElements returns the function of that name over the elements of an
@@ -26,7 +28,7 @@ func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return nil
 	}
 	types := []schema.Type{elem, args[1]}
-	f, castTo, err := fn.Resolve(op, types, d)
+	f, castTo, err := builtins.Resolve(op, types, d)
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}
@@ -82,7 +84,7 @@ func anyBetween(array, lo, hi column.Value) column.Value {
 		switch {
 		case v.Null:
 			unknown = true
-		case fn.CompareValues(v, lo) >= 0 && fn.CompareValues(v, hi) <= 0:
+		case pgtype.CompareValues(v, lo) >= 0 && pgtype.CompareValues(v, hi) <= 0:
 			return column.BoolValue(true)
 		}
 	}

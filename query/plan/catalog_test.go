@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -57,7 +58,7 @@ func table(id uint32, name, timeColumn string, cols ...string) *Relation {
 	s := &schema.Schema{Name: name, Version: 1}
 	for i, c := range cols {
 		n, t, _ := strings.Cut(c, " ")
-		typ, ok := fn.ParseTypeName(t)
+		typ, ok := pgtype.ParseTypeName(t)
 		if !ok {
 			panic("type " + t)
 		}
@@ -73,7 +74,7 @@ func virtual(oid uint32, schemaName, name string, cols ...string) *Relation {
 	v := &Virtual{Schema: schemaName, Name: name, OID: oid}
 	for i, c := range cols {
 		n, t, _ := strings.Cut(c, " ")
-		typ, ok := fn.ParseTypeName(t)
+		typ, ok := pgtype.ParseTypeName(t)
 		if !ok {
 			panic("type " + t)
 		}

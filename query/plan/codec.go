@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Tags of expressions in a fragment. Numbers are never reused.
@@ -479,7 +480,7 @@ func resolveExact(name string, args []schema.Type, d fn.Dialect) (*fn.Func, erro
 	if f := builtin(name, args, d); f != nil {
 		return f, nil
 	}
-	f, castTo, err := fn.Resolve(name, args, d)
+	f, castTo, err := builtins.Resolve(name, args, d)
 	if err != nil {
 		return nil, err
 	}

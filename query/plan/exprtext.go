@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // maxListText is the number of list values that a printed expression shows.
@@ -93,7 +94,7 @@ func literal(v column.Value) string {
 	if v.Null {
 		return "NULL"
 	}
-	text := fn.FormatValue(&fn.Context{}, v)
+	text := textio.FormatValue(&fn.Context{}, v)
 	switch {
 	case v.Type.IsNumeric() || v.Type.ID == schema.TypeBool && !v.Type.List:
 		return text

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 )
 
 // codeInvalidOffset is the SQLSTATE of a negative OFFSET.
@@ -70,7 +71,7 @@ func (f *finisher) param(p *Param) Expr {
 	case v.Null:
 		v = column.NullValue(p.Typ)
 	case v.Type.Kind() != p.Typ.Kind() || v.Type.Kind() == schema.KindInt64 && v.Type.Scale != p.Typ.Scale:
-		out, err := fn.CastValue(f.z.ctx, v, p.Typ)
+		out, err := castfn.CastValue(f.z.ctx, v, p.Typ)
 		if err != nil && f.err == nil {
 			f.err = err
 		}

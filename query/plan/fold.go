@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // errNotConstant is returned by evaluate for an expression that is not known
@@ -124,7 +126,7 @@ func (ev *evaluator) cast(e *Cast) (column.Value, error) {
 	if !ev.stable && !immutableCast(v, e.Typ) || ev.ctx.Session == nil && sessionCast(v.Type, e.Typ) {
 		return v, errNotConstant
 	}
-	out, err := fn.CastValue(ev.ctx, v, e.Typ)
+	out, err := castfn.CastValue(ev.ctx, v, e.Typ)
 	out.Type = e.Typ
 	return out, err
 }
@@ -225,7 +227,7 @@ func (ev *evaluator) in(e *In) (column.Value, error) {
 		return column.NullValue(schema.Bool), err
 	}
 	for i := range e.List.N {
-		if fn.CompareValues(v, e.List.Value(i)) == 0 {
+		if pgtype.CompareValues(v, e.List.Value(i)) == 0 {
 			return column.BoolValue(!e.Negated), nil
 		}
 	}
@@ -267,7 +269,7 @@ func (ev *evaluator) array(e *Array) (column.Value, error) {
 		list.Append(v)
 	}
 	if e.Typ.More > 0 {
-		if err := fn.CheckShape(list); err != nil {
+		if err := pgtype.CheckShape(list); err != nil {
 			return column.Value{}, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // Fragment is what a broker sends to a server: a leaf and the segments to run it over, or
@@ -117,7 +118,7 @@ type SnapshotMark struct {
 // evaluated, without a context.Context.
 func (f *Fragment) Context() *fn.Context {
 	ctx := &fn.Context{NowMicros: f.NowMicros, Zone: f.Zone, Dialect: f.Dialect, User: f.User}
-	for _, name := range fn.StyleSettings {
+	for _, name := range pgtype.StyleSettings {
 		if v, ok := f.Settings[name]; ok {
 			ctx.Styles.Set(name, v) // checked by the broker's session
 		}

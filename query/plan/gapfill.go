@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -42,7 +42,7 @@ type gapFill struct {
 // isGapBucket holds for the calls that ask for buckets without rows.
 func isGapBucket(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.Name == fn.GapBucket
+	return ok && c.Fn.Name == timefn.GapBucket
 }
 
 // gapFill finds time_bucket_gapfill in GROUP BY, and gives locf and interpolate, which
@@ -54,15 +54,15 @@ func (sb *selectBinder) gapFill() error {
 		case !isGapBucket(g):
 			continue
 		case b.gaps != nil:
-			return sqlerr.New(sqlerr.FeatureNotSupported, "multiple %s calls are not allowed", fn.GapBucket)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "multiple %s calls are not allowed", timefn.GapBucket)
 		case b.sets != nil:
-			return sqlerr.Unsupported(fn.GapBucket + " with grouping sets")
+			return sqlerr.Unsupported(timefn.GapBucket + " with grouping sets")
 		}
 		b.gaps = &gapFill{group: i}
 	}
 	if b.gaps == nil {
 		if len(sb.fills) > 0 {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER requires %s in GROUP BY", sb.fills[0].name, fn.GapBucket).At(sb.fills[0].loc)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER requires %s in GROUP BY", sb.fills[0].name, timefn.GapBucket).At(sb.fills[0].loc)
 		}
 		return sb.noGapBucket()
 	}
@@ -82,7 +82,7 @@ func (sb *selectBinder) noGapBucket() error {
 	found := false
 	sb.body.eachOutput(func(e Expr) { found = found || contains(e, isGapBucket) })
 	if found {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "no top level %s in GROUP BY clause", fn.GapBucket).
+		return sqlerr.New(sqlerr.FeatureNotSupported, "no top level %s in GROUP BY clause", timefn.GapBucket).
 			WithHint("Add the call itself to GROUP BY, not an expression that contains it.")
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -325,7 +326,7 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 	defer func() { b.ctx, b.asOf, b.times, b.inView, b.inRule = ctx, asOf, times, view, false }()
 	defer b.enter(rel.table.OID)()
 	plain := *ctx
-	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, fn.Styles{}, ""
+	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, pgtype.Styles{}, ""
 	b.ctx, b.asOf, b.times, b.inView, b.inRule = &plain, "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
 		b.opt.Dialect, b.opt.Pinot, b.opt.SystemTime = fn.Postgres, PinotRules{}, nil

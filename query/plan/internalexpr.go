@@ -6,7 +6,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // The types of this file are expressions of a bound query that has no plan
@@ -86,7 +86,7 @@ func (*recordExpr) expr() {}
 // recordType is the type of a row: that of a table's rows, if it is one.
 func recordType(row schema.Type) schema.Type {
 	if row.ID == schema.TypeInvalid {
-		return fn.RecordType
+		return pgtype.RecordType
 	}
 	return row
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -278,8 +279,8 @@ func (m *matcher) compareCast(op string, cast *Cast, k column.Value) outcome {
 	if !r.HasRange || !sameOrder(c.Typ, r.Type) {
 		return anyOutcome
 	}
-	lo, err1 := fn.CastValue(&fn.Context{}, r.Min, cast.Typ)
-	hi, err2 := fn.CastValue(&fn.Context{}, r.Max, cast.Typ)
+	lo, err1 := castfn.CastValue(&fn.Context{}, r.Min, cast.Typ)
+	hi, err2 := castfn.CastValue(&fn.Context{}, r.Max, cast.Typ)
 	if err1 != nil || err2 != nil {
 		return anyOutcome
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/vectorfn"
 )
 
 // Nearest asks for the K rows of a segment whose vectors in a column of the leaf are nearest to Vector.
@@ -67,20 +68,20 @@ func (n *Nearest) between(col, vector Expr) bool {
 // IsSimilarity tells whether an expression is a call of VECTOR_SIMILARITY.
 func IsSimilarity(e Expr) bool {
 	call, ok := e.(*Call)
-	return ok && call.Fn.Name == fn.VectorSimilarity
+	return ok && call.Fn.Name == vectorfn.VectorSimilarity
 }
 
 // Similarity returns what a call of VECTOR_SIMILARITY in the filter of a leaf asks for.
 func Similarity(e Expr) (n Nearest, err error) {
 	args := e.(*Call).Args
 	if len(args) != 5 || !n.between(args[0], args[1]) {
-		return n, fn.MisplacedSimilarity()
+		return n, vectorfn.MisplacedSimilarity()
 	}
 	var numbers [3]int
 	for i := range numbers {
 		k, ok := args[2+i].(*Const)
 		if !ok || k.Value.Null {
-			return n, fn.MisplacedSimilarity()
+			return n, vectorfn.MisplacedSimilarity()
 		}
 		numbers[i] = int(min(k.Value.I, math.MaxInt32))
 	}
@@ -89,7 +90,7 @@ func Similarity(e Expr) (n Nearest, err error) {
 	case n.K < 1:
 		return n, sqlerr.New(sqlerr.InvalidParameter, "the number of neighbors in VECTOR_SIMILARITY must be at least 1, not %d", n.K)
 	case n.Dimensions > 0 && n.Dimensions != len(n.Vector):
-		return n, fn.DimensionsDiffer(n.Dimensions, len(n.Vector))
+		return n, vectorfn.DimensionsDiffer(n.Dimensions, len(n.Vector))
 	}
 	return n, nil
 }
@@ -131,7 +132,7 @@ func (l *Leaf) completeSimilarities() {
 		args := []Expr{ref, given[1], &Const{Value: column.IntValue(schema.Int64, defaultSimilar)},
 			&Const{Value: column.IntValue(schema.Int32, int64(c.Distance))}, &Const{Value: column.IntValue(schema.Int32, int64(c.Dimensions))}}
 		copy(args[2:], given[2:])
-		f, err := resolveExact(fn.VectorSimilarity, exprTypes(args), fn.Postgres)
+		f, err := resolveExact(vectorfn.VectorSimilarity, exprTypes(args), fn.Postgres)
 		if err != nil {
 			return e
 		}

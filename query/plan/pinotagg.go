@@ -15,6 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -73,7 +75,7 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (Expr, error) {
 		}
 	}
 	own := agg.InPinot(name)
-	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && fn.Exists(name, fn.Pinot) { // BITAND(a, b) is no bit_and
+	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && builtins.Exists(name, fn.Pinot) { // BITAND(a, b) is no bit_and
 		return nil, nil
 	}
 	return x.pinotAgg(f, own)
@@ -137,7 +139,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (Expr, error)
 
 // maxRepeats bounds how often an expression is bound. An aggregation that is made of several binds its
 // arguments for each, and through subqueries such aggregations can lie within each other.
-const maxRepeats = 4 * fn.MaxFunnelSteps
+const maxRepeats = 4 * pinotfn.MaxFunnelSteps
 
 // bindTimes notes that what is bound from now on is bound n times, until setRepeats.
 func (b *binder) bindTimes(n, loc int) error {
@@ -240,7 +242,7 @@ func (x *exprBinder) listAgg(f *pg.FuncCall) (Expr, error) {
 
 // arrayAgg is ARRAYAGG(x, 'type' [, distinct]).
 func (x *exprBinder) arrayAgg(f *pg.FuncCall) (Expr, error) {
-	t, ok := fn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
+	t, ok := pinotfn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
 	if !ok || t.List {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "the second argument of arrayAgg must name a type, such as 'LONG'").At(nodeLoc(f.Args[1]))
 	}

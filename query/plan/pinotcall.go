@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 )
 
 // pinotOperators are the functions of Pinot that are operators here. Those of sums and products take any
@@ -85,7 +86,7 @@ func pinotSyntax(name string, args []*pg.Node, loc int32) *pg.Node {
 // pinotCall binds a call that Pinot's dialect treats in a way of its own; nil for the others.
 func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 	name, loc := fn.PinotName(written), int(f.Location)
-	if err := fn.CheckSupported(written); err != nil {
+	if err := pinotfn.CheckSupported(written); err != nil {
 		return nil, at(err, loc)
 	}
 	if e, err := x.pinotAggregate(f, name); e != nil || err != nil {
@@ -111,7 +112,7 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 		return x.arrayToMV(f.Args[0])
 	case name == "filtermv" && len(f.Args) == 2:
 		return x.filterMV(f)
-	case fn.HasTypeArg(name) && len(f.Args) > fn.TypeArgIndex:
+	case pinotfn.HasTypeArg(name) && len(f.Args) > pinotfn.TypeArgIndex:
 		return x.typedCall(f, name)
 	case (strings.HasPrefix(name, "timestampadd") || strings.HasPrefix(name, "timestampdiff") || name == "dateadd" || name == "datediff") && len(f.Args) == 3:
 		return x.unitCall(f, name, loc)
@@ -126,15 +127,15 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	says := constText(fold(x.ctx, args[fn.TypeArgIndex], false))
+	says := constText(fold(x.ctx, args[pinotfn.TypeArgIndex], false))
 	if says == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a string constant", fn.TypeArgIndex+1, name).At(loc)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a string constant", pinotfn.TypeArgIndex+1, name).At(loc)
 	}
-	typed, err := fn.TypedVariant(name, says)
+	typed, err := pinotfn.TypedVariant(name, says)
 	if err != nil {
 		return nil, at(err, loc)
 	}
-	if t, isType := fn.TypeByName(says); isType && len(args) == 4 { // the default
+	if t, isType := pinotfn.TypeByName(says); isType && len(args) == 4 { // the default
 		if t.List {
 			t = t.Elem()
 		}
@@ -148,7 +149,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 // unitCall binds TIMESTAMPADD and its like, whose unit may be a bare word.
 func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error) {
 	word := names(f.Args[0].GetColumnRef().GetFields())
-	if len(word) != 1 || !fn.IsExtractField(word[0]) {
+	if len(word) != 1 || !pinotfn.IsExtractField(word[0]) {
 		return nil, nil
 	}
 	args, err := x.exprs(f.Args[1:])
@@ -162,7 +163,7 @@ func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error
 func (x *exprBinder) pinotFunction(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	switch short := fn.PinotName(name); {
-	case short == "extract" && len(args) == 2 && fn.IsExtractField(constText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
+	case short == "extract" && len(args) == 2 && pinotfn.IsExtractField(constText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
 		name = "extractfield"
 	case (short == "regexplike" || short == "regexplikevar") && len(args) == 2:
 		if name = "regexp_like"; args[0].Type().List {

@@ -8,7 +8,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // Pinot converts between all its types wherever one is wanted: a TIMESTAMP is a LONG of
@@ -53,7 +54,7 @@ func (b *binder) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
 	}
 	var err error
 	for _, step := range conversionSteps(from, to) {
-		if t, isType := fn.ParseTypeName(step); isType {
+		if t, isType := pgtype.ParseTypeName(step); isType {
 			e, err = b.coerce(e, t, true, loc)
 		} else {
 			e, err = b.call(step, []Expr{e}, loc)
@@ -203,7 +204,7 @@ func (b *binder) pinotList(left Expr, list []Expr, loc int) (err error) {
 
 // pinotArgs converts the arguments of a function for the overload that is nearest to them.
 func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
-	params, ok := fn.PinotParams(name, exprTypes(args))
+	params, ok := builtins.PinotParams(name, exprTypes(args))
 	if !ok {
 		return args, nil
 	}

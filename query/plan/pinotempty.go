@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // To Pinot a multi-value column without elements is a missing value as well. Segments do not tell whether they have such rows,
@@ -20,8 +21,8 @@ func filledList(e Expr) (ref *ColRef, with *Const, ok bool) {
 
 // isEmptyList is the condition that a list has no elements.
 func isEmptyList(list Expr) Expr {
-	count, _, _ := fn.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both are there for all types
-	equals, _, _ := fn.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
+	count, _, _ := builtins.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both are there for all types
+	equals, _, _ := builtins.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 	return &Call{Fn: equals, Args: []Expr{&Call{Fn: count, Args: []Expr{list}, Typ: schema.Int32}, int32Const(0)}, Typ: schema.Bool}
 }
 

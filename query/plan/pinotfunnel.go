@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 )
 
 func callNode(f *pg.FuncCall) *pg.Node { return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: f}} }
@@ -32,8 +33,8 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) > 3 {
 		n = int(f.Args[2].GetAConst().GetIval().GetIval())
 	}
-	if n < 1 || n > min(fn.MaxFunnelSteps, len(f.Args)-3) {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, fn.MaxFunnelSteps).At(int(f.Location))
+	if n < 1 || n > min(pinotfn.MaxFunnelSteps, len(f.Args)-3) {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, pinotfn.MaxFunnelSteps).At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
 	if err := x.bindTimes(2, int(f.Location)); err != nil { // the steps are also the filter
@@ -87,7 +88,7 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (Expr, error) {
 	}
 	delete(parts, "settings")
 	steps, by := parts["steps"], parts["correlateby"]
-	if len(parts) != 2 || len(steps) == 0 || len(steps) > fn.MaxFunnelSteps || len(by) != 1 {
+	if len(parts) != 2 || len(steps) == 0 || len(steps) > pinotfn.MaxFunnelSteps || len(by) != 1 {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)

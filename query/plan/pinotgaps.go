@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -55,7 +57,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 		words[i] = c.GetSval().Sval
 	}
 	g := &pinotGaps{loc: loc}
-	if g.step, err = fn.GranularityMillis(words[3]); err != nil {
+	if g.step, err = pinotfn.GranularityMillis(words[3]); err != nil {
 		return nil, at(err, loc)
 	}
 	if err := x.gapTimes(g, time, words); err != nil {
@@ -215,7 +217,7 @@ func (g *pinotGaps) plan(n Node, refs []int) Node {
 // within is the condition that a time is not before the start and before the end.
 func (g *pinotGaps) within(millis Expr) Expr {
 	compare := func(op string, bound Expr) Expr {
-		f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
+		f, _, err := builtins.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
 		if err != nil {
 			panic(err) // whole numbers can be compared
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Pinot groups by the elements of a multi-value column: a row counts once for each. Here servers
@@ -112,7 +113,7 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 			continue
 		}
 		apart := &Project{Input: partial, Exprs: columnRefs(partial), Out: slices.Clone(partial.Columns())}
-		unnest, _, err := fn.Resolve("unnest", []schema.Type{lists[i].Type()}, fn.Postgres)
+		unnest, _, err := builtins.Resolve("unnest", []schema.Type{lists[i].Type()}, fn.Postgres)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Pinot stores a default value where a record has none; we store NULL. With PinotRules.Defaults
@@ -63,7 +64,7 @@ func declaredDefault(ctx *fn.Context, text string, other column.Value) column.Va
 	if t == schema.Bytea && !strings.HasPrefix(text, `\x`) {
 		text = `\x` + text
 	}
-	v, err := fn.ParseText(ctx, []byte(text), t)
+	v, err := textio.ParseText(ctx, []byte(text), t)
 	if v.Type = t; err != nil {
 		return other
 	}
@@ -83,7 +84,7 @@ func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool
 	case schema.TypeText, schema.TypeSymbol, schema.TypeVarchar, schema.TypeJSON, schema.TypeJSONB:
 		return column.BytesValue(t, []byte("null")), true
 	case schema.TypeNumeric:
-		zero, err := fn.ParseText(ctx, []byte("0"), t)
+		zero, err := textio.ParseText(ctx, []byte("0"), t)
 		zero.Type = t
 		return zero, err == nil
 	case schema.TypeBool, schema.TypeTimestamp, schema.TypeBytea:

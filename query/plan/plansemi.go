@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // semi is a condition EXISTS (…) or x IN (…) that can be answered by a semi
@@ -46,7 +47,7 @@ func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
 	}
 	if sub.arg != nil {
 		args := []Expr{sub.arg, b.targets[0].expr}
-		eq, _, err := fn.Resolve("=", exprTypes(args), fn.Postgres)
+		eq, _, err := builtins.Resolve("=", exprTypes(args), fn.Postgres)
 		if err != nil {
 			return s, false
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // randomFilters makes random conditions and rows over a few columns of kinds
@@ -157,10 +158,10 @@ func rangesOf(cols []LeafCol, rows [][]column.Value) RangeFunc {
 				continue
 			}
 			r.AllNull = false
-			if !r.HasRange || fn.CompareValues(v, r.Min) < 0 {
+			if !r.HasRange || pgtype.CompareValues(v, r.Min) < 0 {
 				r.Min = v
 			}
-			if !r.HasRange || fn.CompareValues(v, r.Max) > 0 {
+			if !r.HasRange || pgtype.CompareValues(v, r.Max) > 0 {
 				r.Max = v
 			}
 			r.HasRange = true

@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 )
 
 // rowID is ctid: a name for the row of its partition and its number, which it has as long
@@ -28,7 +30,7 @@ func (r *relation) rowID(loc int) Expr {
 			args = append(args, r.ref(c, loc))
 		}
 	}
-	f, _, err := fn.Resolve(fn.RowIDName, exprTypes(args), fn.Postgres)
+	f, _, err := builtins.Resolve(sysfn.RowIDName, exprTypes(args), fn.Postgres)
 	if err != nil {
 		panic("plan: " + err.Error()) // it takes these types
 	}
@@ -37,12 +39,12 @@ func (r *relation) rowID(loc int) Expr {
 
 func isRowID(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.Name == fn.RowIDName && len(c.Args) == 2
+	return ok && c.Fn.Name == sysfn.RowIDName && len(c.Args) == 2
 }
 
 // rowWithID makes ctid = constant a condition on the partition and the number.
 func (z *normalizer) rowWithID(e *Call, id int64) Expr {
-	partition, seq, ok := fn.RowOf(id)
+	partition, seq, ok := sysfn.RowOf(id)
 	if !ok {
 		return e
 	}

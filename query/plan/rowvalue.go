@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // A row is taken apart while a query is bound, where that is enough: to compare,
@@ -27,7 +28,7 @@ func rowValue(r *recordExpr) Expr {
 		args, types = append(args, f), append(types, f.Type())
 	}
 	args[0] = &Const{Value: column.Value{Type: types[0], List: names}}
-	f, _, err := fn.Resolve(name, types, fn.Postgres)
+	f, _, err := builtins.Resolve(name, types, fn.Postgres)
 	if err != nil {
 		panic("plan: " + err.Error()) // it takes any types
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // sharedKey is a GROUP BY expression whose repetitions cannot be recognized after binding: two volatile
@@ -42,7 +43,7 @@ func (sb *selectBinder) needsSharing(n *pg.Node) (found bool) {
 		case *pg.FuncCall:
 			name := lower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
 			found = found || len(sb.exprs("GROUP BY").userFunctions(call)) > 0 ||
-				slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
+				slices.ContainsFunc(builtins.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
 		}
 	})
 	return found

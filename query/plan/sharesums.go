@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Sums of one column plus different constants follow from one sum:
@@ -154,7 +155,7 @@ func aggregateOf(name string, arg Expr, loc int, d fn.Dialect) (Expr, error) {
 }
 
 func bigintCall(op string, x, y Expr, d fn.Dialect) (Expr, error) {
-	f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, d)
+	f, _, err := builtins.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, d)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Servers compute an expression of one column for all values of its dictionary, also for those of hidden rows. One that takes
@@ -82,7 +82,7 @@ func (f *finisher) forRows(e Expr) Expr {
 	if effortOf(e).work <= quickWork || contains(e, isVolatileCall) || contains(e, IsSimilarity) {
 		return e
 	}
-	random, _, err := fn.Resolve("random", nil, f.z.dialect)
+	random, _, err := builtins.Resolve("random", nil, f.z.dialect)
 	if err != nil {
 		f.err = err
 		return e

@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -24,7 +26,7 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
 	name, space := parts[len(parts)-1], ""
 	if len(parts) > 1 {
 		space = parts[len(parts)-2]
-	} else if low := lower(name); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	} else if low := lower(name); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return nil
 	}
 	return c.Functions(space, name)
@@ -79,7 +81,7 @@ func takes(f *Function, args []Expr, exact bool) bool {
 			continue
 		}
 		from, to := a.Type(), f.Args[i].Type
-		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !fn.CanCast(from, to, false)) {
+		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !pgtype.CanCast(from, to, false)) {
 			return false
 		}
 	}
@@ -207,7 +209,7 @@ func loneExpr(s *pg.SelectStmt) *pg.Node {
 			plain = false
 		case *pg.FuncCall:
 			name := lower(n.Funcname[len(n.Funcname)-1].GetString_().GetSval())
-			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Set })
+			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(builtins.Overloads(name), func(f *fn.Func) bool { return f.Set })
 		}
 	})
 	if !plain {

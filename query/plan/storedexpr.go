@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -98,7 +99,7 @@ func RenameColumns(text string, kind schema.ExpressionKind, names map[string]str
 			}
 			spelling := quoted(now)
 			if kind == schema.ColumnExpression && !c.name.Quoted {
-				spelling = fn.QuoteIdent(now)
+				spelling = pgtype.QuoteIdent(now)
 			}
 			edits = append(edits, sql.Edit{Location: c.ref.Location, Tokens: 2*len(c.ref.Fields) - 1, Text: spelling})
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // TestTemporalLeaf: what a temporal leaf reads travels with it, also beside a sample, and only
@@ -17,7 +18,7 @@ func TestTemporalLeaf(t *testing.T) {
 		{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Int32}, {ID: 3, Name: "vf", Type: schema.Date},
 	}}, &schema.TableConfig{Temporal: &schema.Temporal{Key: []string{"k"}, Forward: true, ValidFrom: "vf"}})
 	above := func(col int, n int64) Expr {
-		f, _, err := fn.Resolve(">", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
+		f, _, err := builtins.Resolve(">", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

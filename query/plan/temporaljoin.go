@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -152,7 +152,7 @@ func (b *binder) mustRemember(rel *relation, at Expr) error {
 	if at.Type().IsTime() {
 		since = column.IntValue(schema.TimestampTZ, micros)
 	}
-	known, err := b.call(fn.HistoryCheckName, []Expr{at, &Const{Value: since}}, -1)
+	known, err := b.call(sysfn.HistoryCheckName, []Expr{at, &Const{Value: since}}, -1)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // tableNumbers are statistics of a test: rows, and by column the distinct values and,
@@ -30,7 +30,7 @@ func tpchCatalog() (*testCatalog, StatisticsOf) {
 		for i := 0; i < len(cols); i += 2 {
 			defs = append(defs, cols[i].(string))
 			s := ColumnStatistics{Distinct: float64(cols[i+1].(int))}
-			t, _ := fn.ParseTypeName(defs[len(defs)-1][len(firstWord(defs[len(defs)-1]))+1:])
+			t, _ := pgtype.ParseTypeName(defs[len(defs)-1][len(firstWord(defs[len(defs)-1]))+1:])
 			if t.IsInteger() {
 				s.HasRange, s.Min, s.Max = true, column.IntValue(t, 0), column.IntValue(t, int64(math.Abs(s.Distinct)))
 			}
@@ -78,4 +78,4 @@ func firstWord(s string) string {
 	return s
 }
 
-var dateType, _ = fn.ParseTypeName("date")
+var dateType, _ = pgtype.ParseTypeName("date")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 )
 
 // uncast rewrites (column)::wider op constant to column op narrower constant,
@@ -67,7 +67,7 @@ func preservesValues(from, to schema.Type) bool {
 // make the conversion ambiguous: the comparison stays, and one that follows
 // from it with a day's margin is added for indexes and statistics.
 func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
-	local, err := fn.CastValue(z.ctx, k, schema.Timestamp)
+	local, err := castfn.CastValue(z.ctx, k, schema.Timestamp)
 	if err != nil || !z.stable || local.I == math.MinInt64 || local.I == math.MaxInt64 {
 		return nil
 	}

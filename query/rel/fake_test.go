@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -239,7 +240,7 @@ func result(ctx *fn.Context, text string, env Env) string {
 			for _, v := range b.Cols {
 				text := "null"
 				if !v.IsNull(i) {
-					text = string(fn.FormatText(nil, ctx, v, i))
+					text = string(textio.FormatText(nil, ctx, v, i))
 				}
 				cells = append(cells, text)
 			}

@@ -4,7 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -95,7 +95,7 @@ type filler struct {
 	q       *query
 	in      *column.Batch
 	time    *column.Vector
-	buckets fn.Buckets
+	buckets timefn.Buckets
 	from    int64 // the first bucket
 	to      int64 // no bucket begins there, or later
 	empty   bool  // there is no time at all
@@ -114,7 +114,7 @@ func (g *gapFill) filler(in *column.Batch) (*filler, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.buckets, err = fn.NewBuckets(width, g.types[g.node.Time]); err != nil {
+	if f.buckets, err = timefn.NewBuckets(width, g.types[g.node.Time]); err != nil {
 		return nil, err
 	}
 	from, err := g.value(g.from)

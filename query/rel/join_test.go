@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -49,7 +50,7 @@ type pairCond struct {
 
 func (c pairCond) expr(t *testing.T) plan.Expr {
 	t.Helper()
-	f, _, err := fn.Resolve(c.op, []schema.Type{joinTypes[c.l], joinTypes[c.r]}, fn.Postgres)
+	f, _, err := builtins.Resolve(c.op, []schema.Type{joinTypes[c.l], joinTypes[c.r]}, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}

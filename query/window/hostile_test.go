@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 const hostileMemoryLimit = 8 << 20
@@ -51,7 +52,7 @@ func randomFrame(rng *rand.Rand) Frame {
 // TestHostileArguments covers the window functions, and the aggregations without parameters over
 // frames with extreme offsets.
 func TestHostileArguments(t *testing.T) {
-	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return fn.ParseText(nil, []byte(text), t) })
+	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return textio.ParseText(nil, []byte(text), t) })
 	rows := &Rows{N: 6, Partitions: []uint32{0, 1, 6}, Peers: []uint32{0, 1, 2, 4, 5, 6}}
 	hostile.Rounds(t, func(round *hostile.Round) {
 		for _, name := range append(Names(), agg.Names()...) {

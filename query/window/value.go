@@ -4,8 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // seen returns the rows that a function of values sees.
@@ -87,7 +87,7 @@ func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	}
 	t := settled(args[0])
 	if len(args) == 3 && args[2].ID != schema.TypeUnknown {
-		common, ok := fn.CommonType([]schema.Type{args[0], args[2]})
+		common, ok := pgtype.CommonType([]schema.Type{args[0], args[2]})
 		if !ok {
 			return nil, schema.Type{}, false
 		}

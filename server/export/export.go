@@ -14,7 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -136,5 +136,5 @@ func text(dst []byte, v *column.Vector, i int) []byte {
 		}
 		return append(dst, "false"...)
 	}
-	return fn.FormatText(dst, nil, v, i)
+	return textio.FormatText(dst, nil, v, i)
 }

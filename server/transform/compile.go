@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -358,7 +359,7 @@ func listAsJSON(e plan.Expr, to schema.Type) (plan.Expr, error) {
 	if !e.Type().List || to.List {
 		return e, nil
 	}
-	f, _, err := fn.Resolve("to_json", []schema.Type{e.Type()}, fn.Postgres)
+	f, _, err := builtins.Resolve("to_json", []schema.Type{e.Type()}, fn.Postgres)
 	return &plan.Call{Fn: f, Args: []plan.Expr{e}, Typ: schema.JSON}, err
 }
 

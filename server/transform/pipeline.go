@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // pipeline turns what was read of records into rows, a column at a time. It is used by one goroutine.
@@ -109,7 +109,7 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 	for _, c := range p.columns {
 		vec := c.vec
 		if c.field.RoundsTimes() {
-			vec = fn.RoundTimes(vec, c.field.TimeDigits())
+			vec = pgtime.RoundTimes(vec, c.field.TimeDigits())
 		}
 		p.cols = append(p.cols, vec)
 	}

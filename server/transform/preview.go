@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Previews run on the controller, and unnesting can turn one record into millions of rows. These
@@ -69,7 +69,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 			rows[i] = map[string]string{}
 			for k, v := range out.Rows.Cols {
 				if name := t.Schema.Fields[k].Name; out.Filled[k] && !v.IsNull(i) && !omitted[name] {
-					rows[i][name] = string(fn.FormatText(nil, nil, v, i))
+					rows[i][name] = string(textio.FormatText(nil, nil, v, i))
 				}
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // step computes a value of all rows. What it computes is taken as if the record had it: a number in a TIMESTAMP
@@ -176,7 +177,7 @@ func (s *step) put(v *column.Vector, i int) string {
 		}
 		return f.Cell(v.Bytes(i))
 	}
-	s.text = fn.FormatText(s.text[:0], &s.ctx, v, i)
+	s.text = textio.FormatText(s.text[:0], &s.ctx, v, i)
 	if v.Type.ID == schema.TypeNumeric && s.to.typ.Elem().IsInteger() {
 		s.text, _, _ = bytes.Cut(s.text, []byte("."))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Options returns how the values of a table's records and files are read.
@@ -27,7 +27,7 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	if cfg.Stream != nil {
 		opt.Format = cfg.Stream.Format
 		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" { // these have intervals and other SQL types
-			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return fn.ParseText(nil, text, t) }
+			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return textio.ParseText(nil, text, t) }
 		}
 	}
 	if c := cfg.Ingestion.Complex; c != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // table makes a table of columns such as "id:INT tags:STRING[] at:LONG!", where ! means notNull and =x a default,
@@ -75,7 +76,7 @@ func show(t testing.TB, b *column.Batch) (lines []string) {
 			if v.IsNull(i) {
 				cells = append(cells, "NULL")
 			} else {
-				cells = append(cells, fn.FormatValue(&fn.Context{}, v.Value(i)))
+				cells = append(cells, textio.FormatValue(&fn.Context{}, v.Value(i)))
 			}
 		}
 		lines = append(lines, strings.Join(cells, "|"))

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // engine answers statements.
@@ -120,7 +121,7 @@ func textRow(ctx *fn.Context, b *column.Batch, i int) []string {
 	for k, v := range b.Cols {
 		row[k] = Null
 		if !v.IsNull(i) {
-			row[k] = string(fn.FormatText(nil, ctx, v, i))
+			row[k] = string(textio.FormatText(nil, ctx, v, i))
 		}
 	}
 	return row

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // ways holds the same rows as a consuming segment, sealed without indexes, and
@@ -72,7 +72,7 @@ func run(s *session.Session, sql string) ([]string, error) {
 		for i := range b.N {
 			var row []string
 			for _, v := range b.Cols {
-				row = append(row, string(fn.FormatText(nil, r.FnContext(), v, i)))
+				row = append(row, string(textio.FormatText(nil, r.FnContext(), v, i)))
 			}
 			out = append(out, strings.Join(row, ","))
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -160,7 +161,7 @@ func fill(seg *mutable.Segment, fields []schema.Field, rows [][]string) error {
 				v.AppendNull()
 				continue
 			}
-			x, err := fn.ParseText(&fn.Context{Context: context.Background()}, []byte(row[k]), f.Type)
+			x, err := textio.ParseText(&fn.Context{Context: context.Background()}, []byte(row[k]), f.Type)
 			if err != nil {
 				return fmt.Errorf("column %s: %w", f.Name, err)
 			}

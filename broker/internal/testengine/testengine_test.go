@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 func TestEventsAreThere(t *testing.T) {
@@ -33,7 +33,7 @@ func TestEventsAreThere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := string(fn.FormatText(nil, r.FnContext(), b.Cols[0], 0)); got != want {
+		if got := string(textio.FormatText(nil, r.FnContext(), b.Cols[0], 0)); got != want {
 			t.Errorf("%s: %s, want %s", sql, got, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
@@ -80,7 +80,7 @@ func ask(s *session.Session, sql string) (out answer.Rows, err error) {
 			row := make([]*string, len(b.Cols))
 			for k, v := range b.Cols {
 				if !v.IsNull(i) {
-					text := string(fn.FormatText(nil, r.FnContext(), v, i))
+					text := string(textio.FormatText(nil, r.FnContext(), v, i))
 					row[k] = &text
 				}
 			}

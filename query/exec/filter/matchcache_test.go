@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -49,7 +50,7 @@ func randomTexts(r *rand.Rand, n int) *column.Vector {
 // textCondition makes column 0 op pattern.
 func textCondition(t *testing.T, op, pattern string) plan.Expr {
 	t.Helper()
-	f, _, err := fn.Resolve(op, []schema.Type{schema.Text, schema.Text}, fn.Postgres)
+	f, _, err := builtins.Resolve(op, []schema.Type{schema.Text, schema.Text}, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,10 +188,10 @@ func TestMatchKeys(t *testing.T) {
 		}
 		seen[k] = true
 	}
-	f, _, err := fn.Resolve("current_user", nil, fn.Postgres)
+	f, _, err := builtins.Resolve("current_user", nil, fn.Postgres)
 	if err == nil {
 		user := &plan.Call{Fn: f, Typ: f.Ret}
-		eq, _, err := fn.Resolve("=", []schema.Type{schema.Text, f.Ret}, fn.Postgres)
+		eq, _, err := builtins.Resolve("=", []schema.Type{schema.Text, f.Ret}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/vectorfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -146,7 +146,7 @@ func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	p := &predDocs{docs: roaring.New(), method: "exact distance scan", about: sp.describeNearest(&n)}
 	switch c := sp.Cols[n.Col]; {
 	case c.Cast:
-		return nil, fn.MisplacedSimilarity()
+		return nil, vectorfn.MisplacedSimilarity()
 	case c.Source == nil: // it was added later
 		return p, nil
 	}
@@ -229,7 +229,7 @@ func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 				continue
 			}
 			fits++
-			if d := fn.VectorDistance(n.Distance, n.Vector, v.Elems.Float32s[from:to]); d < worst && !math.IsInf(d, 0) {
+			if d := vectorfn.VectorDistance(n.Distance, n.Vector, v.Elems.Float32s[from:to]); d < worst && !math.IsInf(d, 0) {
 				best = append(best, neighbour{d, doc})
 			}
 		}
@@ -239,7 +239,7 @@ func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 		}
 	}
 	if n.Dimensions == 0 && fits == 0 && other > 0 { // then it is the query's vector that is wrong
-		return nil, fn.DimensionsDiffer(other, len(n.Vector))
+		return nil, vectorfn.DimensionsDiffer(other, len(n.Vector))
 	}
 	docs = docs[:0]
 	for _, b := range nearestFirst(best, n.K) {

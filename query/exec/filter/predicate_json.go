@@ -8,6 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonmatch"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -35,7 +37,7 @@ func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if x == nil {
 		return nil, nil
 	}
-	cond, err := fn.ParseJSONMatch(string(text.B))
+	cond, err := jsonfn.ParseJSONMatch(string(text.B))
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +135,7 @@ func extractedPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 		if ref, ok := call.Args[0].(*plan.ColRef); !ok || ref.Index != col || len(call.Args) > 3 {
 			return nil, false
 		}
-		if steps, ok := fn.JSONExtractPath(string(k.Value.B)); ok {
+		if steps, ok := pinotfn.JSONExtractPath(string(k.Value.B)); ok {
 			return memberPath(steps)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -45,7 +46,7 @@ func asTextTest(e plan.Expr, i int) (t textTest, ok bool) {
 var errSlowPattern = errors.New("slow pattern")
 
 func likeTest(pattern string) (t textTest, err error) {
-	p, err := fn.CompileLike(pattern, '\\', false)
+	p, err := textfn.CompileLike(pattern, '\\', false)
 	if err != nil {
 		return t, err
 	}
@@ -60,11 +61,11 @@ func likeTest(pattern string) (t textTest, err error) {
 }
 
 func regexpTest(pattern string) (t textTest, err error) {
-	re, err := fn.CompileRegexp(pattern, "")
+	re, err := textfn.CompileRegexp(pattern, "")
 	if err != nil {
 		return t, err
 	}
-	l := fn.RegexpLiterals(re)
+	l := textfn.RegexpLiterals(re)
 	return textTest{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
 }
 

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -26,7 +27,7 @@ func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if x == nil {
 		return nil, nil
 	}
-	q, err := fn.ParseTextMatch(string(text.B))
+	q, err := textfn.ParseTextMatch(string(text.B))
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -79,7 +79,7 @@ func fieldRange(e plan.Expr) (numberRange, bool) {
 	if !ok || field.Value.Null {
 		return numberRange{}, false
 	}
-	least, most, scale, ok := fn.FieldRange(string(field.Value.B), c.Args[1].Type())
+	least, most, scale, ok := timefn.FieldRange(string(field.Value.B), c.Args[1].Type())
 	return numberRange{least, most, scale}, ok
 }
 

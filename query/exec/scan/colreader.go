@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -203,7 +204,7 @@ func (r *ColumnReader) castRaw(ctx *fn.Context, n int) (*column.Vector, error) {
 		sel.SetAll(n)
 		kernel.AndNot(sel, r.raw.Nulls)
 	}
-	if err := fn.Cast(ctx, &r.raw, r.c.Type, sel, &r.buf); err != nil {
+	if err := castfn.Cast(ctx, &r.raw, r.c.Type, sel, &r.buf); err != nil {
 		return nil, err
 	}
 	r.buf.Type = r.c.Type

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -133,7 +134,7 @@ func (c *Column) openDict(ctx *fn.Context) error {
 		return nil
 	}
 	out := &column.Vector{}
-	if err := fn.Cast(ctx, c.Values.Whole(), c.Type, nil, out); err != nil {
+	if err := castfn.Cast(ctx, c.Values.Whole(), c.Type, nil, out); err != nil {
 		return fmt.Errorf("could not convert the column from its stored type %s: %w", c.StoredType, err)
 	}
 	c.Values, c.Dict = segment.ValuesOf(out.Flatten()), castDict{c.Dict}

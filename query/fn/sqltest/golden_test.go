@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -133,7 +134,7 @@ func run(ctx *fn.Context, text string) (string, error) {
 				if v.IsNull(i) {
 					cells = append(cells, "NULL")
 				} else {
-					cells = append(cells, strings.ReplaceAll(string(fn.FormatText(nil, ctx, v, i)), "\n", `\n`))
+					cells = append(cells, strings.ReplaceAll(string(textio.FormatText(nil, ctx, v, i)), "\n", `\n`))
 				}
 			}
 			lines = append(lines, strings.Join(cells, "|"))

@@ -1,0 +1,49 @@
+package arrayfn
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// registerRecord registers the record constructors. row(names, fields…)
+// implements ROW(…) and whole-row references. whole_row is the variant for the nullable side of
+// an outer join, and returns NULL if all fields are NULL.
+func registerRecord(r *fn.Registry) {
+	r.Row("row(text[],any...) record stable null", func(c *fn.Call, i int) error {
+		return putRecord(c, i)
+	})
+	r.Row("whole_row(text[],any...) record stable null", func(c *fn.Call, i int) error {
+		for k := 1; k < len(c.Args); k++ {
+			if !c.IsNull(k, i) {
+				return putRecord(c, i)
+			}
+		}
+		return c.PutNull()
+	})
+}
+
+// putRecord appends the row of arguments 1…, named by argument 0.
+func putRecord(c *fn.Call, i int) error {
+	names := c.List(0, i)
+	var b []byte
+	nested := false
+	for k := range min(names.N, len(c.Args)-1) { // the counts can differ in a direct call
+		b = column.AppendRecord(b, string(names.Bytes(k)), c.Args[k+1].Value(i))
+		nested = nested || c.Args[k+1].Type.ID == schema.TypeRecord
+	}
+	if nested {
+		// Every level of nesting doubles the quotes in the text of a row. FormatText cannot fail,
+		// so a row whose text would not fit is rejected here.
+		size, _ := fn.TextSize(column.BytesValue(pgtype.RecordType, b))
+		if size > fn.MaxValueBytes {
+			return sqlerr.New("54000", "row is nested too deeply").WithDetail("Its text representation would exceed %d bytes.", fn.MaxValueBytes)
+		}
+		if err := c.Ctx.CheckMemory(int64(size) * fn.WorkFactor); err != nil {
+			return err
+		}
+	}
+	return c.PutBytes(b)
+}

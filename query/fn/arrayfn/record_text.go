@@ -1,0 +1,85 @@
+package arrayfn
+
+import (
+	"bytes"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// recordText splits a record literal such as (a,"b c",) into exactly n fields. A NULL field is nil.
+func recordText(s []byte, n int) ([][]byte, error) {
+	fail := func(detail string) ([][]byte, error) {
+		return nil, sqlerr.New(sqlerr.InvalidText, "malformed record literal: %q", s).WithDetail("%s", detail)
+	}
+	rest := bytes.TrimSpace(s)
+	if len(rest) == 0 || rest[0] != '(' {
+		return fail("Missing left parenthesis.")
+	}
+	rest = rest[1:]
+	var out [][]byte
+	for {
+		field, k, ok := recordField(rest)
+		if !ok || k == len(rest) {
+			return fail("Unexpected end of input.")
+		}
+		out = append(out, field)
+		end := rest[k]
+		rest = rest[k+1:]
+		switch {
+		case end == ')' && len(out) < n:
+			return fail("Too few columns.")
+		case end == ',' && len(out) == n:
+			return fail("Too many columns.")
+		case end == ')':
+			if len(rest) > 0 {
+				return fail("Junk after right parenthesis.")
+			}
+			return out, nil
+		}
+	}
+}
+
+// recordField parses a field up to the next comma or closing parenthesis. ok is false for an
+// unterminated quote or escape.
+func recordField(s []byte) (field []byte, length int, ok bool) {
+	quoted := false
+	for i := 0; i < len(s); i++ {
+		switch c := s[i]; {
+		case !quoted && (c == ',' || c == ')'):
+			return field, i, true
+		case c == '\\':
+			if i++; i == len(s) {
+				return nil, 0, false
+			}
+			field = append(field, s[i])
+		case c == '"' && quoted && i+1 < len(s) && s[i+1] == '"':
+			i++
+			field = append(field, c)
+		case c == '"':
+			quoted = !quoted
+			if field == nil {
+				field = []byte{}
+			}
+		default:
+			field = append(field, c)
+		}
+	}
+	return field, len(s), !quoted
+}
+
+// registerRecordText registers record_field(text, i, n), which returns field i of a literal with n
+// fields. Casts to a table's row type use it.
+func registerRecordText(r *fn.Registry) {
+	r.Row("record_field(text,int4,int4) text", func(c *fn.Call, i int) error {
+		fields, err := recordText(c.Bytes(0, i), int(c.Int32(2, i)))
+		at := int(c.Int32(1, i))
+		switch {
+		case err != nil:
+			return err
+		case at < 0 || at >= len(fields) || fields[at] == nil:
+			return c.PutNull()
+		}
+		return c.PutBytes(fields[at])
+	})
+}

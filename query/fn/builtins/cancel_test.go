@@ -1,0 +1,74 @@
+package builtins
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// CallWithin calls a function with a memory limit of 16 MB.
+func CallWithin(t *testing.T, name string, args ...column.Value) (column.Value, error) {
+	t.Helper()
+	types, vectors := make([]schema.Type, len(args)), make([]*column.Vector, len(args))
+	for i, a := range args {
+		types[i], vectors[i] = a.Type, column.NewConst(a, 1)
+	}
+	f, _, err := Resolve(name, types, fn.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := &column.Vector{}
+	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(16 << 20)}
+	if err := f.Eval(ctx, vectors, 1, nil, out); err != nil {
+		return column.Value{}, err
+	}
+	return out.Value(0), nil
+}
+
+// expiringContext is canceled after a number of checks.
+type expiringContext struct {
+	context.Context
+	checks int
+}
+
+func (c *expiringContext) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestQuadraticFunctionsCanBeCanceled(t *testing.T) {
+	const n = 2000
+	one, two := column.IntValue(schema.Int32, 1), column.IntValue(schema.Int32, 2)
+	ones := slices.Repeat([]column.Value{one}, n)
+	twos := hostile.List(schema.Int32.AsList(), slices.Repeat([]column.Value{two}, n)...)
+	document := func(text string) column.Value { return column.BytesValue(schema.JSONB, []byte(text)) }
+	for _, c := range []struct {
+		name string
+		a, b column.Value
+	}{
+		{"&&", hostile.List(twos.Type, ones...), twos},
+		{"@>", hostile.List(twos.Type, append(ones, two)...), twos},
+		{"@>", document("[" + strings.Repeat("1, ", n) + "2]"), document("[" + strings.Repeat("2, ", n) + "2]")},
+		{"~~", column.TextValue(strings.Repeat("a", 2*n)), column.TextValue("%" + strings.Repeat("_", n) + "b%")},
+	} {
+		f, _, err := Resolve(c.name, []schema.Type{c.a.Type, c.b.Type}, fn.Postgres)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := &fn.Context{Context: &expiringContext{context.Background(), 5}}
+		err = f.Eval(ctx, []*column.Vector{column.NewConst(c.a, 1), column.NewConst(c.b, 1)}, 1, nil, &column.Vector{})
+		if err == nil || sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("%v %s %v: got %v, want SQLSTATE 57014", c.a.Type, c.name, c.b.Type, err)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package castfn
+
+import (
+	"context"
+	"math"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/fntest"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// FuzzCast converts a value of one type to another: no panic, vectors and
+// values agree.
+func FuzzCast(f *testing.F) {
+	f.Add(int64(5), 1.5, []byte("12"), uint8(3), uint8(7))
+	f.Add(int64(math.MinInt64), math.NaN(), []byte("x"), uint8(5), uint8(6))
+	f.Fuzz(func(t *testing.T, i int64, x float64, b []byte, from, to uint8) {
+		ft := schema.Type{ID: schema.TypeID(from%uint8(schema.TypeCount-1)) + 1}
+		tt := schema.Type{ID: schema.TypeID(to%uint8(schema.TypeCount-1)) + 1}
+		ctx := &fn.Context{Context: context.Background(), Zone: "America/New_York"}
+		v, err := textio.ParseText(ctx, b, ft)
+		if err != nil {
+			switch ft.Kind() {
+			case schema.KindInt32:
+				i = int64(int16(i))
+				fallthrough
+			case schema.KindInt64:
+				if pgtype.IsOIDLike(ft.ID) {
+					i = int64(uint32(i))
+				}
+				v = column.IntValue(ft, i)
+			case schema.KindFloat64:
+				v = column.FloatValue(ft, x)
+			case schema.KindFloat32:
+				v = column.FloatValue(ft, float64(float32(x)))
+			default:
+				return
+			}
+		}
+		one, err := CastValue(ctx, v, tt)
+		vec, out := column.New(ft, 3), column.New(tt, 3)
+		vec.AppendNull()
+		vec.Append(v)
+		vec.AppendNull()
+		err2 := Cast(ctx, vec, tt, nil, out)
+		if (err == nil) != (err2 == nil) {
+			t.Fatalf("%s to %s: %v and %v", ft, tt, err, err2)
+		}
+		if err != nil {
+			return
+		}
+		if out.N != 3 || !out.IsNull(0) || !out.IsNull(2) {
+			t.Fatalf("%s to %s: NULLs are lost", ft, tt)
+		}
+		if a, b := textio.FormatValue(ctx, one), string(textio.FormatText(nil, ctx, out, 1)); a != b {
+			t.Fatalf("%s to %s: %q and %q", ft, tt, a, b)
+		}
+	})
+}
+
+// TestCastSelection checks that a cast looks only at selected rows.
+func TestCastSelection(t *testing.T) {
+	v := fntest.Texts("1", "x", "3")
+	out := &column.Vector{}
+	if err := Cast(nil, v, schema.Int32, fntest.Picked(3, 0, 2), out); err != nil {
+		t.Fatal(err)
+	}
+	if out.N != 3 || out.Int32s[0] != 1 || out.Int32s[2] != 3 {
+		t.Errorf("%+v", out)
+	}
+	if err := Cast(nil, v, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.InvalidText {
+		t.Errorf("all rows: %v", err)
+	}
+	c := builtins.Constant(column.TextValue("x"), 3)
+	if err := Cast(nil, c, schema.Int32, fntest.Picked(3), out); err != nil || out.N != 3 {
+		t.Errorf("a constant that nobody wants: %v", err)
+	}
+	wide := fntest.Ints(schema.Int64, 1, 1<<40)
+	if err := Cast(nil, wide, schema.Int32, fntest.Picked(2, 0), out); err != nil {
+		t.Error(err)
+	}
+	if err := Cast(nil, wide, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.NumericOutOfRange {
+		t.Errorf("out of range: %v", err)
+	}
+	scaled := schema.Type{ID: schema.TypeNumeric, Precision: 10, Scale: 2}
+	if err := Cast(nil, fntest.Floats(1.005, 2), scaled, nil, out); err != nil || out.Int64s[1] != 200 {
+		t.Errorf("scaled: %v %v", out.Int64s, err)
+	}
+}

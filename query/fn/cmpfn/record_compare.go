@@ -1,0 +1,72 @@
+package cmpfn
+
+import (
+	"cmp"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// compareRecords orders two rows field by field; NULLs are equal and above all values.
+func compareRecords(ctx *fn.Context, a, b []byte) (int, error) {
+	x, err := column.Record(a)
+	if err != nil {
+		return 0, err
+	}
+	y, err := column.Record(b)
+	if err != nil {
+		return 0, err
+	}
+	for i := range min(len(x), len(y)) {
+		v, w, err := castToCommonType(ctx, x[i].Value, y[i].Value)
+		if err != nil {
+			return 0, err
+		}
+		if c := kernel.CompareRows(column.NewConst(v, 1), 0, column.NewConst(w, 1), 0); c != 0 {
+			return c, nil
+		}
+	}
+	if len(x) != len(y) {
+		return cmp.Compare(len(x), len(y)), sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare record types with different numbers of columns")
+	}
+	return 0, nil
+}
+
+// castToCommonType casts two values to their common type.
+func castToCommonType(ctx *fn.Context, v, w column.Value) (column.Value, column.Value, error) {
+	if pgtype.SameStorage(v.Type, w.Type) || pgtype.SameStorage(w.Type, v.Type) {
+		return v, w, nil
+	}
+	t, ok := pgtype.CommonType([]schema.Type{v.Type, w.Type})
+	if !ok {
+		return v, w, sqlerr.New(sqlerr.DatatypeMismatch, "cannot compare dissimilar column types %s and %s", v.Type, w.Type)
+	}
+	v, err := castfn.CastValue(ctx, v, t)
+	if err != nil {
+		return v, w, err
+	}
+	w, err = castfn.CastValue(ctx, w, t)
+	return v, w, err
+}
+
+// registerRecordCompare registers the comparison operators on records.
+func registerRecordCompare(r *fn.Registry) {
+	for _, op := range comparisons {
+		f := func(c *fn.Call, i int) error {
+			order, err := compareRecords(c.Ctx, c.Bytes(0, i), c.Bytes(1, i))
+			if err != nil {
+				return err
+			}
+			return c.PutBool(op.op.holds(order))
+		}
+		r.Row(op.name+"(record,record) bool", f)
+		if op.op == opNE {
+			r.Row("!=(record,record) bool", f)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package fn
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// Context is the environment in which expressions are evaluated. Its plain values are sent to
+// servers with each plan fragment.
+type Context struct {
+	context.Context
+	// NowMicros is the statement's time, µs UTC, the same on every server.
+	NowMicros int64
+	// Zone is the session's TimeZone, an IANA name; "" means UTC.
+	Zone string
+	// Styles holds the session's text input and output settings.
+	Styles  pgtype.Styles
+	Dialect Dialect
+	User    string
+	Session Session // nil on servers
+	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
+	// means unlimited.
+	Memory *resource.Account
+}
+
+// TextStyles returns ctx.Styles, or the defaults if ctx is nil.
+func (ctx *Context) TextStyles() pgtype.Styles {
+	if ctx == nil {
+		return pgtype.Styles{}
+	}
+	return ctx.Styles
+}
+
+// AppendKey appends a cache key for the dialect, styles and time zone. They determine the value of
+// any expression that does not depend on the current time or the session.
+func (ctx *Context) AppendKey(dst []byte) []byte {
+	st, escaped := &ctx.Styles, byte(0)
+	if st.EscapedBytea {
+		escaped = 1
+	}
+	dst = append(dst, byte(ctx.Dialect), byte(st.Date), byte(st.Order), byte(st.Interval), st.Rounded, escaped)
+	return append(append(dst, ctx.Zone...), 0)
+}
+
+// SessionZone returns the location of the session's TimeZone.
+func SessionZone(ctx *Context) (*time.Location, error) {
+	if ctx == nil {
+		return time.UTC, nil
+	}
+	return pgtime.LoadZone(ctx.Zone)
+}
+
+// ZoneNow returns the seconds east of UTC that a zone has at the statement's time.
+func ZoneNow(ctx *Context, zone *time.Location) int64 {
+	now := int64(0)
+	if ctx != nil {
+		now = ctx.NowMicros
+	}
+	_, east := time.UnixMicro(now).In(zone).Zone()
+	return int64(east)
+}
+
+// Canceled returns a SQL error if the statement was canceled or timed out. ctx may be nil.
+func (ctx *Context) Canceled() error {
+	if ctx == nil || ctx.Context == nil {
+		return nil
+	}
+	err := ctx.Err()
+	if err == nil {
+		return nil
+	}
+	var cause *sqlerr.Error
+	switch {
+	case errors.As(context.Cause(ctx.Context), &cause):
+		return cause
+	case errors.Is(err, context.DeadlineExceeded):
+		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout: %w", err)
+	}
+	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
+}
+
+// ZoneIf returns the session's time zone if zoned is true (timestamptz), and UTC otherwise.
+func ZoneIf(ctx *Context, zoned bool) (*time.Location, error) {
+	if !zoned {
+		return time.UTC, nil
+	}
+	return SessionZone(ctx)
+}

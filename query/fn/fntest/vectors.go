@@ -1,0 +1,38 @@
+package fntest
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func Ints(t schema.Type, vals ...int64) *column.Vector {
+	v := column.New(t, len(vals))
+	for _, x := range vals {
+		v.Append(column.IntValue(t, x))
+	}
+	return v
+}
+
+func Floats(vals ...float64) *column.Vector {
+	v := column.New(schema.Float64, len(vals))
+	for _, x := range vals {
+		v.Append(column.FloatValue(schema.Float64, x))
+	}
+	return v
+}
+
+func Texts(vals ...string) *column.Vector {
+	v := column.New(schema.Text, len(vals))
+	for _, x := range vals {
+		v.AppendString(x)
+	}
+	return v
+}
+
+func Picked(n int, set ...int) column.Bitmap {
+	b := column.NewBitmap(n)
+	for _, i := range set {
+		b.Set(i)
+	}
+	return b
+}

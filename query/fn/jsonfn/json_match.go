@@ -1,0 +1,42 @@
+package jsonfn
+
+import (
+	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// registerJSONMatch registers json_match(document, condition).
+func registerJSONMatch(r *fn.Registry) {
+	for _, t := range []string{"json", "jsonb", "text"} {
+		r.Row("json_match("+t+",text) bool", jsonMatch)
+	}
+	r.Alias("json_match", "jsonmatch")
+}
+
+// ParseJSONMatch parses the condition of json_match.
+func ParseJSONMatch(cond string) (*jsonmatch.Cond, error) {
+	c, err := jsonmatch.Parse(cond)
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid JSON_MATCH condition: %w", err)
+	}
+	return c, nil
+}
+
+func jsonMatch(c *fn.Call, i int) error {
+	m, err := fn.Memoize(c, func() (*jsonmatch.Matcher, error) {
+		cond, err := ParseJSONMatch(c.Str(1, i))
+		if err != nil {
+			return nil, err
+		}
+		return jsonmatch.NewMatcher(cond), nil
+	}, 1)
+	if err != nil {
+		return err
+	}
+	ok, err := m.Match(c.Bytes(0, i))
+	if err != nil {
+		return sqlerr.New(sqlerr.StatementTooComplex, "JSON_MATCH: %w", err)
+	}
+	return c.PutBool(ok)
+}

@@ -1,0 +1,19 @@
+package jsonfn
+
+import (
+	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// registerJSONOrder registers jsonb_order_key, whose results compare as bytes the way the documents
+// compare. The planner wraps operands and sort keys in it, so that each key is computed once and an
+// equality can be a hash join key.
+func registerJSONOrder(r *fn.Registry) {
+	r.Row("jsonb_order_key(jsonb) bytea", func(c *fn.Call, i int) error {
+		doc := c.Bytes(0, i)
+		if err := c.Reserve(fn.ParsedBytes(doc)); err != nil {
+			return err
+		}
+		return putBuilt(c, jsonb.AppendOrderKey(make([]byte, 0, len(doc)+8), doc))
+	})
+}

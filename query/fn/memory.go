@@ -1,0 +1,268 @@
+package fn
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// A result can be far larger than its arguments, as in repeat('x', 1e9), so a function reserves
+// memory in the statement's account before it allocates. Small values are not accounted, because
+// the batch size bounds their total.
+
+const (
+	// SmallBytes is the largest allocation that needs no reservation.
+	SmallBytes = 64 << 10
+	// WideBytes bounds the total result size of a batch with more than one row.
+	WideBytes = 4 << 20
+	// MaxValueBytes bounds one value, as in PostgreSQL.
+	MaxValueBytes = 1<<30 - 1
+	// WorkFactor is the memory that is reserved automatically per byte of large arguments.
+	WorkFactor = 4
+)
+
+// ErrWide is returned when the results of a batch are too large to compute together. The evaluator
+// then retries with fewer rows. A single row never fails with ErrWide.
+var ErrWide = sqlerr.New(sqlerr.OutOfMemory, "out of memory: the rows are too wide to process in one batch").
+	WithHint("Reduce the size of the values that the query computes.")
+
+// CheckMemory fails if n more bytes exceed the memory limit or the statement was canceled. It holds no
+// reservation, and does not check sizes up to SmallBytes.
+func (ctx *Context) CheckMemory(n int64) error {
+	if ctx == nil || n <= SmallBytes {
+		return nil
+	}
+	if err := ctx.Canceled(); err != nil {
+		return err
+	}
+	if err := ctx.Memory.Take(n); err != nil {
+		return err
+	}
+	ctx.Memory.Give(n)
+	return nil
+}
+
+// MulSize multiplies two sizes, saturating at MaxInt64/4 so that a few results can be added safely.
+func MulSize(a, b int) int {
+	if a > 0 && b > math.MaxInt64/4/a {
+		return math.MaxInt64 / 4
+	}
+	return a * b
+}
+
+// GrowOutput prepares for appending n bytes to c.Out.Data, reserving memory if the buffer is large. It
+// can fail with ErrWide or a limit error.
+func (c *Call) GrowOutput(n int) error {
+	have := len(c.Out.Data)
+	if have+n <= SmallBytes || have+n <= cap(c.Out.Data) {
+		return nil
+	}
+	if c.Out.N > 0 && have+n > WideBytes {
+		return ErrWide
+	}
+	// Doubling amortizes the reservations.
+	size := max(have+n, min(2*cap(c.Out.Data), MaxValueBytes))
+	if err := c.Reserve(size - cap(c.Out.Data)); err != nil {
+		return err
+	}
+	if size > MaxValueBytes {
+		return sqlerr.New("54000", "requested length too large").WithDetail("The maximum size of a value is %d bytes.", MaxValueBytes)
+	}
+	c.Out.Data = slices.Grow(c.Out.Data, size-have)
+	return nil
+}
+
+// Reserve reserves n bytes until the end of the current row. It fails if the memory limit is exceeded
+// or the statement was canceled.
+func (c *Call) Reserve(n int) error {
+	if n <= SmallBytes || c.Ctx == nil {
+		return nil
+	}
+	if err := c.Ctx.Canceled(); err != nil {
+		return err
+	}
+	if err := c.Ctx.Memory.Take(int64(n)); err != nil {
+		return err
+	}
+	c.reserved += int64(n)
+	return nil
+}
+
+// Release releases the row's reservations. From then on, the owner of the result accounts for it. Code
+// that creates its own Call must call Release.
+func (c *Call) Release() {
+	if c.reserved > 0 {
+		c.Ctx.Memory.Give(c.reserved)
+		c.reserved = 0
+	}
+}
+
+// SizeCheckInterval returns the number of rows between checks of argument sizes: 1 if single values may be
+// large, 16 if only the batch is large, and 0 for no checks.
+func SizeCheckInterval(args []*column.Vector) int {
+	every := 0
+	for _, a := range args {
+		switch {
+		case a.Type.ID == schema.TypeRecord, hasLargeElements(a):
+			return 1
+		case len(a.Data) <= SmallBytes:
+		case a.Kind() != schema.KindBytes || widest(a)*WorkFactor*len(args) > SmallBytes:
+			return 1
+		default:
+			every = 16
+		}
+	}
+	return every
+}
+
+// hasLargeElements reports whether any dimension of an array has many elements or wide numerics.
+func hasLargeElements(v *column.Vector) bool {
+	e := v.Elems
+	return e != nil && (8*e.N > SmallBytes || e.Wide() || hasLargeElements(e))
+}
+
+// widest returns the length of the longest value.
+func widest(v *column.Vector) int {
+	if v.Const {
+		return len(v.Data)
+	}
+	most := uint32(0)
+	for i, to := range v.Offsets[1 : v.N+1] {
+		most = max(most, to-v.Offsets[i])
+	}
+	return int(most)
+}
+
+// reserveForRow reserves working memory for the arguments of row i. It returns ErrWide if the batch has
+// become too large.
+func (c *Call) reserveForRow(i int) error {
+	n := c.TotalArgSize(i)
+	if c.Out.N > 0 && ResultBytes(c.Out)+n > WideBytes {
+		return ErrWide
+	}
+	return c.Reserve(MulSize(n, WorkFactor))
+}
+
+// TotalArgSize returns the total size of the variable-length arguments of row i.
+func (c *Call) TotalArgSize(i int) int {
+	n := 0
+	for k := range c.Args {
+		n += c.ArgSize(k, i)
+	}
+	return n
+}
+
+// ArgSize returns the size of an argument in bytes, or 0 for a fixed-width type. A wide numeric counts
+// with its digits, which printing or comparing it produces.
+func (c *Call) ArgSize(k, i int) int {
+	v := c.Args[k]
+	switch v.Kind() {
+	case schema.KindBytes:
+		if v.Type.ID == schema.TypeRecord {
+			return TextBytes(v, i, i+1)
+		}
+		return len(v.Bytes(i))
+	case schema.KindDecimal:
+		return v.WideDigits(i)
+	case schema.KindList:
+		i = RowIndex(v, i)
+		return ListBytes(v, int(v.Offsets[i]), int(v.Offsets[i+1]))
+	}
+	return 0
+}
+
+// ListBytes estimates the text length of elements [from, to) of an array vector.
+func ListBytes(v *column.Vector, from, to int) int { return TextBytes(v.Elems, from, to) }
+
+// TextBytes estimates the length of the text of rows from..to-1, within a small factor. The text can
+// be thousands of times larger than the vector: a constant is stored once, 1e-16000 takes four
+// bytes, and each level of nested records doubles the quotes. TextBytes takes constant time unless
+// the vector contains records or wide numerics.
+func TextBytes(v *column.Vector, from, to int) int {
+	repeat := 1
+	if v.Const {
+		repeat, from, to = to-from, 0, 1
+	}
+	n := 8 * (to - from)
+	switch {
+	case v.Wide():
+		for i := from; i < to; i++ {
+			n += v.WideDigits(i)
+		}
+	case from == to || len(v.Offsets) <= to:
+	case v.Kind() == schema.KindList:
+		n += ListBytes(v, int(v.Offsets[from]), int(v.Offsets[to]))
+	case v.Type.ID == schema.TypeRecord:
+		for i := from; i < to; i++ {
+			record := v.Value(i)
+			size, _ := TextSize(record)
+			n += max(size, len(record.B))
+		}
+	case v.Kind() == schema.KindBytes:
+		n += int(v.Offsets[to] - v.Offsets[from])
+	}
+	return MulSize(n, repeat)
+}
+
+// ParsedBytes estimates the memory that a JSON text or an array literal needs once parsed.
+func ParsedBytes(b []byte) int {
+	n := 0
+	for _, c := range b {
+		if c == ',' || c == '[' || c == '{' || c == ':' {
+			n++
+		}
+	}
+	return MulSize(n, 96)
+}
+
+func ResultBytes(v *column.Vector) int {
+	n := len(v.Data)
+	if v.Elems != nil {
+		n += 8*v.Elems.N + len(v.Elems.Data)
+	}
+	return n
+}
+
+// TrackGrowth accounts for a vector that is being built, doubling the reservation whenever the vector
+// outgrows it.
+func (c *Call) TrackGrowth(list *column.Vector) error {
+	n := int64(ResultBytes(list) + 4*list.N)
+	if n <= max(SmallBytes, c.reserved) {
+		return nil
+	}
+	return c.Reserve(int(2*n - c.reserved))
+}
+
+// Reserved returns the number of bytes that the current row has reserved.
+func (c *Call) Reserved() int64 { return c.reserved }
+
+// TextSize estimates the length of a value's text and the number of quotes and backslashes in it.
+// Values of a fixed width count as empty, since they do not grow with nesting.
+func TextSize(v column.Value) (size, quotes int) {
+	var parts []column.Value
+	switch {
+	case v.Null:
+	case v.List != nil:
+		for i := range v.List.N {
+			parts = append(parts, v.List.Value(i))
+		}
+	case v.Type.ID == schema.TypeRecord:
+		fields, _ := column.Record(v.B) // a malformed row is printed without fields
+		for _, f := range fields {
+			parts = append(parts, f.Value)
+		}
+	case v.Type.Kind() == schema.KindDecimal && len(v.B) > 0:
+		return column.NewConst(v, 1).WideDigits(0), 0
+	default:
+		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
+	}
+	for _, part := range parts {
+		s, q := TextSize(part)
+		size, quotes = min(size+s+q+3, MaxValueBytes+1), min(quotes+2*q+2, MaxValueBytes+1)
+	}
+	return size, quotes
+}

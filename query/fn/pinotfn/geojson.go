@@ -1,0 +1,76 @@
+package pinotfn
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/geo"
+)
+
+// geoJSON is a geometry of GeoJSON, or a feature that has one.
+type geoJSON struct {
+	Type        string
+	Coordinates any
+	Geometries  []geoJSON
+	Geometry    *geoJSON
+}
+
+// parseGeoJSON parses a geometry, or that of a feature. A third coordinate is left out.
+func parseGeoJSON(text []byte) (*geo.Geometry, error) {
+	var doc geoJSON
+	if err := json.Unmarshal(text, &doc); err != nil {
+		return nil, fmt.Errorf("invalid GeoJSON: %w", err)
+	}
+	wkt, err := doc.appendWKT(nil) // the WKT parser validates the geometry
+	if err != nil {
+		return nil, fmt.Errorf("invalid GeoJSON: %w", err)
+	}
+	return geo.ParseWKT(string(wkt))
+}
+
+func (g *geoJSON) appendWKT(dst []byte) (_ []byte, err error) {
+	switch {
+	case g.Type == "Feature" && g.Geometry != nil:
+		return g.Geometry.appendWKT(dst)
+	case g.Type == "" || strings.ContainsAny(g.Type, " (;"):
+		return nil, errors.New("type is missing")
+	}
+	dst = append(dst, g.Type...)
+	for i := range g.Geometries {
+		if dst, err = g.Geometries[i].appendWKT(append(dst, "(,"[min(i, 1)])); err != nil {
+			return nil, err
+		}
+	}
+	list, _ := g.Coordinates.([]any)
+	switch {
+	case len(g.Geometries) > 0:
+		return append(dst, ')'), nil
+	case len(list) == 0:
+		return append(dst, " EMPTY"...), nil
+	case g.Type == "Point":
+		list = []any{list}
+	}
+	return appendPositions(dst, list)
+}
+
+// appendPositions appends a position, or a list of them or of such lists.
+func appendPositions(dst []byte, v any) (_ []byte, err error) {
+	list, _ := v.([]any)
+	if len(list) == 0 {
+		return nil, errors.New("coordinates are missing")
+	}
+	if x, ok := list[0].(float64); ok && len(list) > 1 {
+		if y, ok := list[1].(float64); ok {
+			return strconv.AppendFloat(append(strconv.AppendFloat(dst, x, 'g', -1, 64), ' '), y, 'g', -1, 64), nil
+		}
+	}
+	for i, item := range list {
+		if dst, err = appendPositions(append(dst, "(,"[min(i, 1)]), item); err != nil {
+			return nil, err
+		}
+	}
+	return append(dst, ')'), nil
+}

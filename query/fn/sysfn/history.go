@@ -1,0 +1,47 @@
+package sysfn
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// HistoryCheckName names the function that the planner adds to as-of joins. The function fails if a row
+// refers to a point in time whose history has expired.
+const HistoryCheckName = "_must_know"
+
+func registerHistory(r *fn.Registry) {
+	r.Row(HistoryCheckName+"(int8,int8) bool null", func(c *fn.Call, i int) error {
+		if !c.IsNull(0, i) && c.Int64(0, i) < c.Int64(1, i) {
+			return historyExpiredError("the history at commit %d has expired: the earliest readable commit is %d", c.Int64(0, i), c.Int64(1, i))
+		}
+		return c.PutBool(true)
+	})
+	r.Row(HistoryCheckName+"(timestamptz,timestamptz) bool null", func(c *fn.Call, i int) error {
+		if !c.IsNull(0, i) && c.Int64(0, i) < c.Int64(1, i) {
+			text := func(arg int) string { return time.UnixMicro(c.Int64(arg, i)).UTC().Format(time.RFC3339Nano) }
+			return historyExpiredError("the history at %s has expired: the earliest readable time is %s", text(0), text(1))
+		}
+		return c.PutBool(true)
+	})
+	r.Row("erasures_since_tag(text) int8[] session", func(c *fn.Call, i int) error {
+		return withSession(c, func(s fn.Session) error {
+			list, err := s.ErasuresSinceTag(c.Str(0, i))
+			if err != nil {
+				return err
+			}
+			for _, n := range list {
+				c.Out.Elems.Append(column.IntValue(schema.Int64, int64(n)))
+			}
+			return c.EndList()
+		})
+	})
+}
+
+func historyExpiredError(message string, args ...any) error {
+	return sqlerr.New(sqlerr.PastForgotten, message, args...).
+		WithHint("The join reads the temporal table as of a time taken from each row of the other table. Use WHERE to exclude rows whose time is before the retained history.")
+}

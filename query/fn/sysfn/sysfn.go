@@ -1,0 +1,12 @@
+package sysfn
+
+import "github.com/alluviumdb/alluvium/query/fn"
+
+// Register adds the functions of this package to r.
+func Register(r *fn.Registry) {
+	registerRowID(r)
+	registerAdministration(r)
+	registerSession(r)
+	registerHistory(r)
+	registerCatalogInfo(r)
+}

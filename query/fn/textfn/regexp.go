@@ -1,0 +1,358 @@
+package textfn
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/regex"
+)
+
+// regexps caches compiled patterns. The cache is cleared when it is full.
+var regexps struct {
+	sync.Mutex
+	m map[string]*regex.Regexp
+}
+
+// CompileRegexp compiles PostgreSQL's (ARE) pattern; flags are those of regexp
+// functions.
+func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
+	key := flags + "\x00" + pattern
+	regexps.Lock()
+	re := regexps.m[key]
+	regexps.Unlock()
+	if re != nil {
+		return re, nil
+	}
+	re, err := regex.Compile(pattern, flags)
+	if err != nil {
+		return nil, err
+	}
+	regexps.Lock()
+	defer regexps.Unlock()
+	if regexps.m == nil || len(regexps.m) >= 1000 {
+		regexps.m = map[string]*regex.Regexp{}
+	}
+	regexps.m[strings.Clone(key)] = re
+	return re, nil
+}
+
+// registerRegexp registers the operators and functions on regular expressions.
+func registerRegexp(r *fn.Registry) {
+	for _, op := range []struct {
+		name, flags string
+		not         bool
+	}{{"~", "", false}, {"!~", "", true}, {"~*", "i", false}, {"!~*", "i", true}} {
+		f := func(c *fn.Call, i int) error {
+			re, err := fn.Memoize(c, func() (*regex.Regexp, error) { return CompileRegexp(c.Str(1, i), op.flags) }, 1)
+			if err != nil {
+				return err
+			}
+			found, err := re.MatchUntil(c.Bytes(0, i), c.CancelCheck())
+			c.PutBool(found != op.not)
+			return err
+		}
+		r.Row(op.name+"(text,text) bool", f)
+		r.Row(op.name+"(name,text) bool", f)
+		r.Row(op.name+"(bpchar,text) bool", f)
+	}
+	r.Row("regexp_like(text,text) bool", regexpLike)
+	r.Row("regexp_like(text,text,text) bool", regexpLike)
+	r.Row("regexp_match(text,text) text[]", regexpMatch)
+	r.Row("regexp_match(text,text,text) text[]", regexpMatch)
+	r.Row("substring(text,text) text", regexpSubstring)
+	r.Row("substring(text,text,text) text", similarSubstring)
+	r.Row("regexp_split_to_array(text,text) text[]", regexpSplit)
+	r.Row("regexp_split_to_array(text,text,text) text[]", regexpSplit)
+	r.Row("similar_to_escape(text) text", func(c *fn.Call, i int) error { return similarRow(c, i, `\`) })
+	r.Row("similar_to_escape(text,text) text", func(c *fn.Call, i int) error { return similarRow(c, i, c.Str(1, i)) })
+	r.Set("regexp_matches(text,text) setof (regexp_matches text[])", regexpMatches)
+	r.Set("regexp_matches(text,text,text) setof (regexp_matches text[])", regexpMatches)
+	r.Set("regexp_split_to_table(text,text) setof (regexp_split_to_table text)", regexpSplitToTable)
+	r.Set("regexp_split_to_table(text,text,text) setof (regexp_split_to_table text)", regexpSplitToTable)
+	registerRegexpNth(r)
+}
+
+// flaggedRegexp is a compiled pattern and its g flag.
+type flaggedRegexp struct {
+	*regex.Regexp
+	global bool
+}
+
+// regexpArg compiles the pattern in argument 1 with the optional flags in argument k. If name is not
+// empty, the g flag is rejected with an error that names that function.
+func regexpArg(c *fn.Call, i, k int, name string) (re *regex.Regexp, global bool, err error) {
+	from := []int{1, k}
+	if k >= len(c.Args) {
+		from = from[:1]
+	}
+	f, err := fn.Memoize(c, func() (flaggedRegexp, error) { return compileRegexpArg(c, i, k, name) }, from...)
+	return f.Regexp, f.global, err
+}
+
+func compileRegexpArg(c *fn.Call, i, k int, name string) (f flaggedRegexp, err error) {
+	flags := ""
+	if k < len(c.Args) {
+		flags = c.Str(k, i)
+		f.global = strings.Contains(flags, "g")
+		flags = strings.ReplaceAll(flags, "g", "")
+	}
+	if f.global && name != "" {
+		err := sqlerr.New(sqlerr.InvalidParameter, "%s() does not support the \"global\" option", name)
+		if name == "regexp_match" {
+			err.WithHint("Use the regexp_matches function instead.")
+		}
+		return f, err
+	}
+	f.Regexp, err = CompileRegexp(c.Str(1, i), flags)
+	return f, err
+}
+
+func regexpLike(c *fn.Call, i int) error {
+	re, _, err := regexpArg(c, i, 2, "regexp_like")
+	if err != nil {
+		return err
+	}
+	found, err := re.MatchUntil(c.Bytes(0, i), c.CancelCheck())
+	c.PutBool(found)
+	return err
+}
+
+// appendReplacement expands \1 … \9, \& and \\.
+func appendReplacement(dst, repl, src []byte, m []int) []byte {
+	for k := 0; k < len(repl); k++ {
+		if repl[k] != '\\' || k+1 == len(repl) {
+			dst = append(dst, repl[k])
+			continue
+		}
+		k++
+		switch d := repl[k]; {
+		case d >= '1' && d <= '9':
+			if g := int(d-'0') * 2; g < len(m) && m[g] >= 0 {
+				dst = append(dst, src[m[g]:m[g+1]]...)
+			}
+		case d == '&':
+			dst = append(dst, src[m[0]:m[1]]...)
+		case d == '\\':
+			dst = append(dst, '\\')
+		default:
+			dst = append(dst, '\\', d)
+		}
+	}
+	return dst
+}
+
+// appendGroups appends the groups of a match, or the whole match when the
+// pattern has none.
+func appendGroups(dst *column.Vector, src []byte, m []int) {
+	from := 2
+	if len(m) == 2 {
+		from = 0
+	}
+	for k := from; k < len(m); k += 2 {
+		if m[k] < 0 {
+			dst.AppendNull()
+		} else {
+			dst.AppendBytes(src[m[k]:m[k+1]])
+		}
+	}
+}
+
+func regexpMatch(c *fn.Call, i int) error {
+	re, _, err := regexpArg(c, i, 2, "regexp_match")
+	if err != nil {
+		return err
+	}
+	m := make([]int, 2*(re.Groups()+1))
+	if ok, err := re.Find(c.Bytes(0, i), 0, m, c.CancelCheck()); !ok {
+		c.PutNull()
+		return err
+	}
+	appendGroups(c.Out.Elems, c.Bytes(0, i), m)
+	return c.EndList()
+}
+
+// regexpSubstring implements substring(text from pattern): the first group, or the match when there
+// is none.
+func regexpSubstring(c *fn.Call, i int) error {
+	re, _, err := regexpArg(c, i, 2, "")
+	if err != nil {
+		return err
+	}
+	return firstGroup(c, re, i)
+}
+
+func firstGroup(c *fn.Call, re *regex.Regexp, i int) error {
+	m := make([]int, 2*(re.Groups()+1))
+	if ok, err := re.Find(c.Bytes(0, i), 0, m, c.CancelCheck()); !ok {
+		c.PutNull()
+		return err
+	}
+	if len(m) > 2 {
+		m = m[2:]
+	}
+	if m[0] < 0 {
+		return c.PutNull()
+	}
+	return c.PutBytes(c.Bytes(0, i)[m[0]:m[1]])
+}
+
+// splitRegexp splits s at matches and appends the parts to out. It ignores an empty match at the
+// start, at the end or directly after another match.
+func splitRegexp(c *fn.Call, re *regex.Regexp, s []byte, out *column.Vector) error {
+	last := 0
+	err := re.All(s, 0, c.CancelCheck(), func(m []int) (bool, error) {
+		if m[0] >= len(s) || m[1] <= last {
+			return true, nil
+		}
+		out.AppendBytes(s[last:m[0]])
+		last = m[1]
+		return true, c.TrackGrowth(out)
+	})
+	out.AppendBytes(s[last:])
+	return err
+}
+
+func regexpSplit(c *fn.Call, i int) error {
+	re, _, err := regexpArg(c, i, 2, "regexp_split_to_array")
+	if err != nil {
+		return err
+	}
+	if err := splitRegexp(c, re, c.Bytes(0, i), c.Out.Elems); err != nil {
+		return err
+	}
+	return c.EndList()
+}
+
+// similarPattern translates a SIMILAR TO pattern to a regular expression. Escaped double quotes
+// delimit the part that SUBSTRING … SIMILAR returns; the part before it is non-greedy.
+func similarPattern(pattern, escape string) (string, error) {
+	esc, err := escapeRune(escape)
+	if err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	b.WriteString("^(?:")
+	after, bracket, quotes := false, false, 0
+	for _, r := range pattern {
+		switch {
+		case after && r == '"' && !bracket:
+			if quotes++; quotes > 2 {
+				return "", sqlerr.New("2200C", "SQL regular expression may not contain more than two escape-double-quote separators")
+			}
+			b.WriteString([...]string{"){1,1}?(", "){1,1}(?:"}[quotes-1])
+			after = false
+		case after:
+			b.WriteString(regexp.QuoteMeta(string(r)))
+			after = false
+		case r == esc && esc != 0:
+			after = true
+		case bracket:
+			bracket = r != ']'
+			b.WriteRune(r)
+		case r == '%':
+			b.WriteString(".*")
+		case r == '_':
+			b.WriteByte('.')
+		case r == '(':
+			b.WriteString("(?:")
+		case r == '[':
+			bracket = true
+			b.WriteRune(r)
+		case strings.ContainsRune(`.^$\`, r):
+			b.WriteString(`\` + string(r))
+		default:
+			b.WriteRune(r)
+		}
+	}
+	b.WriteString(")$")
+	return b.String(), nil
+}
+
+func similarRow(c *fn.Call, i int, escape string) error {
+	text, err := similarPattern(c.Str(0, i), escape)
+	if err != nil {
+		return err
+	}
+	return c.PutStr(text)
+}
+
+// similarSubstring implements SUBSTRING(text SIMILAR pattern ESCAPE escape).
+func similarSubstring(c *fn.Call, i int) error {
+	text, err := similarPattern(c.Str(1, i), c.Str(2, i))
+	if err != nil {
+		return err
+	}
+	re, err := CompileRegexp(text, "")
+	if err != nil {
+		return err
+	}
+	return firstGroup(c, re, i)
+}
+
+// setRegexp compiles the pattern and flags of a set-returning function.
+func setRegexp(args []column.Value) (re *regex.Regexp, global bool, err error) {
+	flags := ""
+	if len(args) > 2 {
+		flags = string(args[2].B)
+		global = strings.Contains(flags, "g")
+		flags = strings.ReplaceAll(flags, "g", "")
+	}
+	re, err = CompileRegexp(string(args[1].B), flags)
+	return re, global, err
+}
+
+func regexpMatches(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	out := column.New(schema.Text.AsList(), 1)
+	if fn.AnyNull(args) {
+		return &column.Batch{Cols: []*column.Vector{out}}, nil
+	}
+	re, global, err := setRegexp(args)
+	if err != nil {
+		return nil, err
+	}
+	c := fn.Call{Ctx: ctx}
+	defer c.Release()
+	err = re.All(args[0].B, 0, ctx.Canceled, func(m []int) (bool, error) {
+		appendGroups(out.Elems, args[0].B, m)
+		out.Offsets = append(out.Offsets, uint32(out.Elems.N))
+		out.N++
+		return global, c.TrackGrowth(out.Elems)
+	})
+	return &column.Batch{N: out.N, Cols: []*column.Vector{out}}, err
+}
+
+func regexpSplitToTable(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	out := column.New(schema.Text, 1)
+	if !fn.AnyNull(args) {
+		re, _, err := setRegexp(args)
+		if err != nil {
+			return nil, err
+		}
+		c := fn.Call{Ctx: ctx}
+		defer c.Release()
+		if err := splitRegexp(&c, re, args[0].B, out); err != nil {
+			return nil, err
+		}
+	}
+	return &column.Batch{N: out.N, Cols: []*column.Vector{out}}, nil
+}
+
+// charOffset returns the byte offset of the 1-based character position n. It returns len(s) for one
+// past the end, and len(s)+1 beyond that.
+func charOffset(s []byte, n int32) int {
+	at := 0
+	for ; n > 1 && at < len(s); n-- {
+		_, size := utf8.DecodeRune(s[at:])
+		at += size
+	}
+	if n > 1 {
+		return len(s) + 1
+	}
+	return at
+}

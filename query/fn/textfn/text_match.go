@@ -1,0 +1,36 @@
+package textfn
+
+import (
+	"github.com/alluviumdb/alluvium/internal/fulltext"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// registerTextMatch registers text_match(text, query).
+func registerTextMatch(r *fn.Registry) {
+	r.Row("text_match(text,text) bool", textMatch)
+	r.Alias("text_match", "textmatch")
+}
+
+// ParseTextMatch parses the query of text_match.
+func ParseTextMatch(query string) (*fulltext.Query, error) {
+	q, err := fulltext.Parse(query)
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid TEXT_MATCH query: %w", err)
+	}
+	return q, nil
+}
+
+func textMatch(c *fn.Call, i int) error {
+	m, err := fn.Memoize(c, func() (*fulltext.Matcher, error) {
+		q, err := ParseTextMatch(c.Str(1, i))
+		if err != nil {
+			return nil, err
+		}
+		return fulltext.NewMatcher(q), nil
+	}, 1)
+	if err != nil {
+		return err
+	}
+	return c.PutBool(m.Match(c.Bytes(0, i)))
+}

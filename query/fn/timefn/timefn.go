@@ -1,0 +1,12 @@
+package timefn
+
+import "github.com/alluviumdb/alluvium/query/fn"
+
+// Register adds the functions of this package to r.
+func Register(r *fn.Registry) {
+	registerDateTime(r)
+	registerTimeBucket(r)
+	registerDateArith(r)
+	registerDateMake(r)
+	registerTimePrecision(r)
+}

@@ -1,0 +1,31 @@
+package pgtime
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// TestTruncCursor compares cached with uncached truncation.
+func TestTruncCursor(t *testing.T) {
+	for _, zone := range []string{"UTC", "America/New_York", "Europe/Paris", "Asia/Kolkata", "America/Sao_Paulo", "Australia/Lord_Howe"} {
+		loc, err := LoadZone(zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for f := FieldMicro; f <= FieldMillennium; f++ {
+			c := TruncCursor{Unit: f, Zone: ZoneCursor{Loc: loc}}
+			for ts := int64(-2e15); ts < 2e15; ts += 3_333_333_333_333 {
+				for _, x := range []int64{ts, ts + MicrosPerHour, ts - 5*MicrosPerDay} {
+					if got, want := c.Trunc(x), TruncZoned(f, x, loc); got != want {
+						t.Fatalf("%s, field %d of %s: %s, want %s", zone, f, textio.AppendTimestamp(nil, pgtype.Styles{}, x), textio.AppendTimestamp(nil, pgtype.Styles{}, got), textio.AppendTimestamp(nil, pgtype.Styles{}, want))
+					}
+				}
+			}
+			if c.Trunc(TimestampInfinity) != TimestampInfinity {
+				t.Error("infinity is cut")
+			}
+		}
+	}
+}

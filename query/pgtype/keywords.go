@@ -1,0 +1,41 @@
+package pgtype
+
+import (
+	_ "embed"
+	"strings"
+)
+
+// keywordList has a line per keyword of PostgreSQL 15's grammar: the word, its
+// class (U unreserved, C column name, T type or function name, R reserved) and
+// whether it may be a bare label (t or f).
+//
+//go:embed data/keywords.txt
+var keywordList string
+
+type Keyword struct {
+	Word  string
+	Class byte
+	Bare  bool
+}
+
+var Keywords = readKeywords()
+
+func readKeywords() []Keyword {
+	var out []Keyword
+	for line := range strings.Lines(keywordList) {
+		f := strings.Fields(line)
+		out = append(out, Keyword{Word: f[0], Class: f[1][0], Bare: f[2] == "t"})
+	}
+	return out
+}
+
+// reservedWords are the keywords that quote_ident puts in quotes.
+var reservedWords = func() map[string]bool {
+	m := map[string]bool{}
+	for _, k := range Keywords {
+		if k.Class != 'U' {
+			m[k.Word] = true
+		}
+	}
+	return m
+}()

@@ -24,7 +24,7 @@ failed=0
 { echo "# Nightly test results for $(date -u +%F)"; echo; } > "$out"
 run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...
 run "make fuzz (60 s each)" make fuzz
-run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test -count=1 -p 1 -timeout 60m ./query/fn ./query/agg ./query/window ./broker/session ./ingest/decode ./ingest/file -run '^TestHostile' -hostile-time 5m
+run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test -count=1 -p 1 -timeout 60m ./query/fn/builtins ./query/agg ./query/window ./broker/session ./ingest/decode ./ingest/file -run '^TestHostile' -hostile-time 5m
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
 run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/simulation -sim-time 1h

@@ -83,6 +83,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 	for _, dir := range []string{
 		"broker", "broker/catalog", "broker/scatter", "broker/session", "broker/write",
 		"internal/auth", "query/fn", "query/plan", "query/rel",
+		"query/fn/arrayfn", "query/fn/builtins", "query/fn/castfn", "query/fn/sysfn", "query/fn/textio",
 	} {
 		for _, file := range parsePackage(t, positions, dir) {
 			for node := range ast.Preorder(file) {

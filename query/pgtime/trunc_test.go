@@ -2,9 +2,7 @@ package pgtime
 
 import (
 	"testing"
-
-	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/pgtype"
+	"time"
 )
 
 // TestTruncCursor compares cached with uncached truncation.
@@ -19,7 +17,7 @@ func TestTruncCursor(t *testing.T) {
 			for ts := int64(-2e15); ts < 2e15; ts += 3_333_333_333_333 {
 				for _, x := range []int64{ts, ts + MicrosPerHour, ts - 5*MicrosPerDay} {
 					if got, want := c.Trunc(x), TruncZoned(f, x, loc); got != want {
-						t.Fatalf("%s, field %d of %s: %s, want %s", zone, f, textio.AppendTimestamp(nil, pgtype.Styles{}, x), textio.AppendTimestamp(nil, pgtype.Styles{}, got), textio.AppendTimestamp(nil, pgtype.Styles{}, want))
+						t.Fatalf("%s, field %d of %s: %s, want %s", zone, f, time.UnixMicro(x).UTC(), time.UnixMicro(got).UTC(), time.UnixMicro(want).UTC())
 					}
 				}
 			}

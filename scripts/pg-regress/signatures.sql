@@ -1,4 +1,4 @@
--- Prints query/fn/data/signatures.txt. Run it on PostgreSQL 15 with psql -XAtf.
+-- Prints query/fn/builtins/data/signatures.txt. Run it on PostgreSQL 15 with psql -XAtf.
 WITH callable(name, args, variadic_type) AS (
     SELECT proname, proargtypes::oid[], provariadic
     FROM pg_proc

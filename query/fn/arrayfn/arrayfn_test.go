@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -22,7 +22,7 @@ func TestNestedRowsAreBounded(t *testing.T) {
 	v := column.BytesValue(schema.Text, []byte(`"`))
 	for depth := 1; depth <= 40; depth++ {
 		var err error
-		if v, err = builtins.CallWithin(t, "row", column.Value{Type: schema.Text.AsList(), List: names}, v); err != nil {
+		if v, err = fntest.Call(t, Register, "row", column.Value{Type: schema.Text.AsList(), List: names}, v); err != nil {
 			if sqlerr.Code(err) != sqlerr.OutOfMemory || depth < 15 {
 				t.Errorf("depth %d: %v", depth, err)
 			}
@@ -35,7 +35,7 @@ func TestNestedRowsAreBounded(t *testing.T) {
 func TestArrayReplaceChargesItsResult(t *testing.T) {
 	a := column.TextValue("a")
 	list := hostile.List(schema.Text.AsList(), slices.Repeat([]column.Value{a}, 1000)...)
-	_, err := builtins.CallWithin(t, "array_replace", list, a, column.TextValue(strings.Repeat("b", 50_000)))
+	_, err := fntest.Call(t, Register, "array_replace", list, a, column.TextValue(strings.Repeat("b", 50_000)))
 	if err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
@@ -47,7 +47,7 @@ func TestArraysOfWideNumericsAreCharged(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := hostile.List(schema.Numeric.AsList(), slices.Repeat([]column.Value{tiny}, 2000)...)
-	if _, err := builtins.CallWithin(t, "array_to_string", list, column.TextValue(",")); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if _, err := fntest.Call(t, Register, "array_to_string", list, column.TextValue(",")); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("array_to_string: got %v, want SQLSTATE 53200", err)
 	}
 	for _, to := range []schema.Type{schema.Text, schema.Text.AsList()} {
@@ -75,4 +75,23 @@ func TestWideNumericSeries(t *testing.T) {
 			t.Errorf("%s: got %v, %v, want %d rows", arguments, b, err, want)
 		}
 	}
+}
+
+func TestFunctions(t *testing.T) {
+	fntest.Run(t, Register, `
+		array_length(int4[],int4) {}; 1 => NULL
+		array_dims(int4[]) {4,5} => [1:2]
+		array_position(int4[],int4) {1,NULL}; NULL => 2
+		array_positions(int4[],int4) {1,2,1}; 1 => {1,3}
+		array_append(int4[],int4) NULL; 1 => {1}
+		array_remove(int4[],int4) {1,2,1}; 1 => {2}
+		trim_array(int4[],int4) {1}; 2 => ERROR 2202E
+		@>(int4[],int4[]) {1,NULL}; {NULL} => f
+		&&(int4[],int4[]) {1,2}; {2,3} => t
+		array_to_string(int4[],text,text) {1,NULL}; ,; * => 1,*
+		string_to_array(text,text,text) a,b; ,; b => {a,NULL}
+		parse_ident(text) "A".B => {A,b}
+		row(text[],int4,text) {a,b}; 1; x y => (1,"x y")
+		record_field(text,int4,int4) (1,"x y"); 1; 2 => x y
+	`)
 }

@@ -7,31 +7,11 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
-
-// CallWithin calls a function with a memory limit of 16 MB.
-func CallWithin(t *testing.T, name string, args ...column.Value) (column.Value, error) {
-	t.Helper()
-	types, vectors := make([]schema.Type, len(args)), make([]*column.Vector, len(args))
-	for i, a := range args {
-		types[i], vectors[i] = a.Type, column.NewConst(a, 1)
-	}
-	f, _, err := Resolve(name, types, fn.Postgres)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := &column.Vector{}
-	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(16 << 20)}
-	if err := f.Eval(ctx, vectors, 1, nil, out); err != nil {
-		return column.Value{}, err
-	}
-	return out.Value(0), nil
-}
 
 // expiringContext is canceled after a number of checks.
 type expiringContext struct {

@@ -15,10 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
-func Constant(x column.Value, n int) *column.Vector { return column.NewConst(x, n) }
-
-// CallFunc resolves and evaluates a function over vectors.
-func CallFunc(name string, sel column.Bitmap, args ...*column.Vector) (*column.Vector, error) {
+// callFunc resolves and evaluates a function over vectors.
+func callFunc(name string, sel column.Bitmap, args ...*column.Vector) (*column.Vector, error) {
 	types := make([]schema.Type, len(args))
 	for i, a := range args {
 		types[i] = a.Type
@@ -56,13 +54,13 @@ func TestErrorsOnlyForSelectedRows(t *testing.T) {
 				others = append(others, i)
 			}
 		}
-		if _, err := CallFunc(name, fntest.Picked(n, others...), args...); err != nil {
+		if _, err := callFunc(name, fntest.Picked(n, others...), args...); err != nil {
 			t.Errorf("%s without row %d: %v", name, bad, err)
 		}
-		if _, err := CallFunc(name, fntest.Picked(n, bad), args...); err == nil {
+		if _, err := callFunc(name, fntest.Picked(n, bad), args...); err == nil {
 			t.Errorf("%s with row %d: no error", name, bad)
 		}
-		if _, err := CallFunc(name, nil, args...); err == nil {
+		if _, err := callFunc(name, nil, args...); err == nil {
 			t.Errorf("%s of all rows: no error", name)
 		}
 		if args[0].Const {
@@ -72,7 +70,7 @@ func TestErrorsOnlyForSelectedRows(t *testing.T) {
 		null.Nulls = nil
 		null.SetNull(bad)
 		args[0] = &null
-		if _, err := CallFunc(name, nil, args...); err != nil {
+		if _, err := callFunc(name, nil, args...); err != nil {
 			t.Errorf("%s with row %d NULL: %v", name, bad, err)
 		}
 	}
@@ -99,7 +97,7 @@ func TestErrorsOnlyForSelectedRows(t *testing.T) {
 func TestConstArguments(t *testing.T) {
 	f := func(name string, args ...*column.Vector) {
 		t.Helper()
-		want, err := CallFunc(name, nil, args...)
+		want, err := callFunc(name, nil, args...)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -108,10 +106,10 @@ func TestConstArguments(t *testing.T) {
 			for i, a := range args {
 				mixed[i] = a
 				if mask>>i&1 == 1 {
-					mixed[i] = Constant(a.Value(0), a.N)
+					mixed[i] = column.NewConst(a.Value(0), a.N)
 				}
 			}
-			got, err := CallFunc(name, nil, mixed...)
+			got, err := callFunc(name, nil, mixed...)
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
@@ -172,9 +170,9 @@ func TestNoAllocations(t *testing.T) {
 	}
 	f("+", a, a)
 	f("*", b, b)
-	f("<", a, Constant(column.IntValue(schema.Int64, 7), n))
-	f("date_trunc", Constant(column.TextValue("day"), n), ts)
-	f("extract", Constant(column.TextValue("hour"), n), ts)
+	f("<", a, column.NewConst(column.IntValue(schema.Int64, 7), n))
+	f("date_trunc", column.NewConst(column.TextValue("day"), n), ts)
+	f("extract", column.NewConst(column.TextValue("hour"), n), ts)
 	f("floor", b)
 	f("abs", a)
 }
@@ -207,15 +205,15 @@ func BenchmarkFunctions(b *testing.B) {
 		ts.Append(column.IntValue(schema.Timestamp, int64(i)*pgtime.MicrosPerHour))
 		s.AppendString("product-42")
 	}
-	seven := Constant(column.IntValue(schema.Int64, 7), n)
+	seven := column.NewConst(column.IntValue(schema.Int64, 7), n)
 	b.Run("add_int8", func(b *testing.B) { benchmarkFunc(b, "+", x, x) })
 	b.Run("mul_float8", func(b *testing.B) { benchmarkFunc(b, "*", f, f) })
 	b.Run("div_int8", func(b *testing.B) { benchmarkFunc(b, "/", x, seven) })
 	b.Run("less_const", func(b *testing.B) { benchmarkFunc(b, "<", x, seven) })
-	b.Run("date_trunc_hour", func(b *testing.B) { benchmarkFunc(b, "date_trunc", Constant(column.TextValue("hour"), n), ts) })
-	b.Run("date_trunc_month", func(b *testing.B) { benchmarkFunc(b, "date_trunc", Constant(column.TextValue("month"), n), ts) })
-	b.Run("extract_hour", func(b *testing.B) { benchmarkFunc(b, "extract", Constant(column.TextValue("hour"), n), ts) })
-	b.Run("like", func(b *testing.B) { benchmarkFunc(b, "~~", s, Constant(column.TextValue("%42%"), n)) })
+	b.Run("date_trunc_hour", func(b *testing.B) { benchmarkFunc(b, "date_trunc", column.NewConst(column.TextValue("hour"), n), ts) })
+	b.Run("date_trunc_month", func(b *testing.B) { benchmarkFunc(b, "date_trunc", column.NewConst(column.TextValue("month"), n), ts) })
+	b.Run("extract_hour", func(b *testing.B) { benchmarkFunc(b, "extract", column.NewConst(column.TextValue("hour"), n), ts) })
+	b.Run("like", func(b *testing.B) { benchmarkFunc(b, "~~", s, column.NewConst(column.TextValue("%42%"), n)) })
 	b.Run("lower", func(b *testing.B) { benchmarkFunc(b, "lower", s) })
 }
 

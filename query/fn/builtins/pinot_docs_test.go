@@ -16,7 +16,7 @@ var rewritePage = flag.Bool("rewrite-page", false, "write the lists of docs/migr
 
 // TestPinotPage checks the generated lists in docs/migration/pinot-compatibility.md.
 func TestPinotPage(t *testing.T) {
-	const path = "../../docs/migration/pinot-compatibility.md"
+	const path = "../../../docs/migration/pinot-compatibility.md"
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +41,6 @@ func TestPinotPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if page != string(data) {
-		t.Error("docs/migration/pinot-compatibility.md is not what the registry says: go test ./query/fn -run TestPinotPage -rewrite-page")
+		t.Error("docs/migration/pinot-compatibility.md is not what the registry says: go test ./query/fn/builtins -run TestPinotPage -rewrite-page")
 	}
 }

@@ -212,8 +212,8 @@ func BenchmarkPinotTwins(b *testing.B) {
 		docs.AppendString(fmt.Sprintf(`{"user":"u%d","n":%d,"on":true}`, i, i))
 		words.AppendString(fmt.Sprintf("shoes/red/%d", i))
 	}
-	text := func(s string) *column.Vector { return Constant(column.TextValue(s), n) }
-	number := func(t schema.Type, x int64) *column.Vector { return Constant(column.IntValue(t, x), n) }
+	text := func(s string) *column.Vector { return column.NewConst(column.TextValue(s), n) }
+	number := func(t schema.Type, x int64) *column.Vector { return column.NewConst(column.IntValue(t, x), n) }
 	run := func(twin string, d fn.Dialect, name string, args ...*column.Vector) {
 		b.Run(twin+"/"+d.String(), func(b *testing.B) {
 			var types []schema.Type
@@ -234,13 +234,13 @@ func BenchmarkPinotTwins(b *testing.B) {
 	run("trunc", fn.Pinot, "datetrunc", text("hour"), millis)
 	run("trunc", fn.Postgres, "date_trunc", text("hour"), times)
 	run("bucket", fn.Pinot, "datetimeconvertlong", millis, text("1:MILLISECONDS:EPOCH"), text("1:MILLISECONDS:EPOCH"), text("15:MINUTES"))
-	run("bucket", fn.Postgres, "date_bin", Constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * pgtime.MicrosPerMinute}}, n), times, number(schema.Timestamp, 0))
+	run("bucket", fn.Postgres, "date_bin", column.NewConst(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * pgtime.MicrosPerMinute}}, n), times, number(schema.Timestamp, 0))
 	run("year", fn.Pinot, "year", millis)
 	run("year", fn.Postgres, "date_part", text("year"), times)
 	run("add", fn.Pinot, "dateadd", text("month"), number(schema.Int64, 1), millis)
-	run("add", fn.Postgres, "+", times, Constant(column.Value{Type: schema.Interval, Iv: column.Interval{Months: 1}}, n))
+	run("add", fn.Postgres, "+", times, column.NewConst(column.Value{Type: schema.Interval, Iv: column.Interval{Months: 1}}, n))
 	run("addhours", fn.Pinot, "dateadd", text("hour"), number(schema.Int64, 5), millis)
-	run("addhours", fn.Postgres, "+", times, Constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 5 * pgtime.MicrosPerHour}}, n))
+	run("addhours", fn.Postgres, "+", times, column.NewConst(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 5 * pgtime.MicrosPerHour}}, n))
 	run("print", fn.Pinot, "todatetime", millis, text("yyyy-MM-dd"))
 	run("print", fn.Postgres, "to_char", times, text("YYYY-MM-DD"))
 	run("json", fn.Pinot, "jsonpathstring", docs, text("$.user"))

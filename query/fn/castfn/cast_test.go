@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -77,7 +76,7 @@ func TestCastSelection(t *testing.T) {
 	if err := Cast(nil, v, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.InvalidText {
 		t.Errorf("all rows: %v", err)
 	}
-	c := builtins.Constant(column.TextValue("x"), 3)
+	c := column.NewConst(column.TextValue("x"), 3)
 	if err := Cast(nil, c, schema.Int32, fntest.Picked(3), out); err != nil || out.N != 3 {
 		t.Errorf("a constant that nobody wants: %v", err)
 	}
@@ -92,4 +91,25 @@ func TestCastSelection(t *testing.T) {
 	if err := Cast(nil, fntest.Floats(1.005, 2), scaled, nil, out); err != nil || out.Int64s[1] != 200 {
 		t.Errorf("scaled: %v %v", out.Int64s, err)
 	}
+}
+
+func TestFunctions(t *testing.T) {
+	fntest.Run(t, Register, `
+		int4(float8) 2.5 => 2
+		int4(numeric) 2.5 => 3
+		int2(int4) 40000 => ERROR 22003
+		int8(numeric) NaN => ERROR 0A000
+		float4(float8) 1e300 => ERROR 22003
+		numeric(float8) 0.1 => 0.1
+		numeric(money) $1,234.50 => 1234.50
+		date(timestamp) 1969-12-31 23:00 => 1969-12-31
+		timestamp(date) infinity => infinity
+		time(timestamp) 2024-01-02 03:04:05 => 03:04:05
+		timetz(time) 03:04 => 03:04:00+00
+		text(bool) t => true
+		int4(bit) 101 => 5
+		int4(jsonb) "a" => ERROR 22023
+		cidr(inet) 10.1.2.3/8 => 10.0.0.0/8
+		oid(int8) -1 => ERROR 22003
+	`)
 }

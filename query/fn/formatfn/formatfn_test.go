@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
@@ -27,4 +28,18 @@ func FuzzTemplate(f *testing.F) {
 			nf.print("12.5", ts < 0)
 		}
 	})
+}
+
+func TestFunctions(t *testing.T) {
+	fntest.Run(t, Register, `
+		to_char(timestamp,text) 2024-01-02 15:04; FMDay FMDDth Mon YYYY HH12:MI AM => Tuesday 2nd Jan 2024 03:04 PM
+		to_char(timestamp,text) 2021-01-01; IYYY-IW-ID DDD Q => 2020-53-5 001 1
+		to_char(numeric,text) -1234.5; FM9,999.00 => -1,234.50
+		to_char(int4,text) -485; 999PR => <485>
+		to_char(int4,text) 485; FMRN => CDLXXXV
+		to_number(text,text) 12,454.8-; 99G999D9S => -12454.8
+		to_date(text,text) Tuesday 05 Dec 2000; Day DD Mon YYYY => 2000-12-05
+		to_date(text,text) 20230229; YYYYMMDD => ERROR 22008
+		to_timestamp(text,text) 2024-01-02 03 PM +02; YYYY-MM-DD HH AM TZH => 2024-01-02 13:00:00+00
+	`)
 }

@@ -7,13 +7,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/fntest"
 )
 
 func TestHugeGeometriesAreNotCompared(t *testing.T) {
 	line := geo.Geometry{Kind: geo.KindLineString, Points: make([]geo.Point, 40_000)}
 	v := column.BytesValue(schema.Bytea, line.AppendBytes(nil))
-	if _, err := builtins.CallWithin(t, "st_distance", v, v); err == nil || sqlerr.Code(err) != "54000" {
+	if _, err := fntest.Call(t, Register, "st_distance", v, v); err == nil || sqlerr.Code(err) != "54000" {
 		t.Errorf("got %v, want SQLSTATE 54000", err)
 	}
+}
+
+func TestFunctions(t *testing.T) {
+	fntest.Run(t, Register, `
+		st_point(float8,float8) 1; 2 => \x0101000000000000000000f03f0000000000000040
+		stgeomfromtext(text) POINT(1 2) => \x0101000000000000000000f03f0000000000000040
+		st_geomfromtext(text) POINT(1 => ERROR 22P02
+		st_polygon(text) POINT(1 2) => ERROR 22023
+		st_y(bytea) \x0101000000000000000000f03f0000000000000040 => 2
+		st_x(bytea) \x01 => ERROR 22023
+		st_distance(bytea,bytea) \x0101000000000000000000f03f0000000000000040; \x010100000000000000000010400000000000001840 => 5
+		st_equals(bytea,bytea) \x0101000000000000000000f03f0000000000000040; \x0101000000000000000000f03f0000000000000040 => t
+	`)
 }

@@ -6,13 +6,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 func TestDateTruncOfNullWithInvalidUnit(t *testing.T) {
-	if _, err := builtins.CallWithin(t, "date_trunc", column.TextValue("fortnight"), column.NullValue(schema.Timestamp)); err != nil {
+	if _, err := fntest.Call(t, Register, "date_trunc", column.TextValue("fortnight"), column.NullValue(schema.Timestamp)); err != nil {
 		t.Error(err)
 	}
 }
@@ -30,8 +30,9 @@ func TestCyclicFields(t *testing.T) {
 		if !ok {
 			continue
 		}
-		args := []*column.Vector{builtins.Constant(column.TextValue(name), times.N), times}
-		want, err := builtins.CallFunc("extract", nil, args...)
+		args := []*column.Vector{column.NewConst(column.TextValue(name), times.N), times}
+		want := &column.Vector{}
+		err := fntest.Find(t, Register, "extract", schema.Text, schema.Timestamp).Eval(&fn.Context{}, args, times.N, nil, want)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +46,29 @@ func TestCyclicFields(t *testing.T) {
 			}
 		}
 	}
-	if scaledField([]*column.Vector{builtins.Constant(column.TextValue("hour"), 1), fntest.Ints(schema.Timestamp, pgtime.TimestampInfinity)}, 1, &column.Vector{}) {
+	if scaledField([]*column.Vector{column.NewConst(column.TextValue("hour"), 1), fntest.Ints(schema.Timestamp, pgtime.TimestampInfinity)}, 1, &column.Vector{}) {
 		t.Error("an infinite time has an hour")
 	}
+}
+
+func TestFunctions(t *testing.T) {
+	fntest.Run(t, Register, `
+		+(timestamp,interval) 2024-01-31; 1 month => 2024-02-29 00:00:00
+		+(time,interval) 23:00; 2 hours => 01:00:00
+		-(date,date) 2024-03-01; 2024-02-01 => 29
+		-(timestamp,timestamp) infinity; 2024-01-01 => ERROR 22008
+		*(interval,float8) 1 month; 1.5 => 1 mon 15 days
+		age(timestamp,timestamp) 2001-04-10; 1957-06-13 => 43 years 9 mons 27 days
+		justify_interval(interval) 1 mon -1 hour => 29 days 23:00:00
+		justify_days(interval) 2147483647 months 30 days => ERROR 22008
+		date_trunc(text,timestamp) week; 2024-06-15 12:00 => 2024-06-10 00:00:00
+		date_bin(interval,timestamp,timestamp) 15 min; 2020-02-11 15:44; 2001-01-01 => 2020-02-11 15:30:00
+		time_bucket(interval,date) 3 months; 2024-05-20 => 2024-04-01
+		extract(text,date) isoyear; 2021-01-01 => 2020
+		extract(text,timestamp) hour; infinity => NULL
+		timezone(text,timestamptz) Asia/Kolkata; 2024-01-01 00:00Z => 2024-01-01 05:30:00
+		make_date(int4,int4,int4) 2023; 2; 29 => ERROR 22008
+		timestamp(timestamp,int4) -infinity; 0 => -infinity
+		overlaps(time,time,time,time) 01:00; 02:00; 02:00; 03:00 => f
+	`)
 }

@@ -1,0 +1,41 @@
+package pinotfn
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/fntest"
+	"github.com/alluviumdb/alluvium/query/fn/mathfn"
+	"github.com/alluviumdb/alluvium/query/fn/textfn"
+)
+
+func TestFunctions(t *testing.T) {
+	register := func(r *fn.Registry) {
+		mathfn.Register(r)
+		textfn.Register(r)
+		Register(r)
+	}
+	fntest.Run(t, register, `
+		/(float8,float8) 1; 0 => Infinity
+		rounddecimal(float8,int4) 2.675; 2 => 2.68
+		toint(float8) 1e20 => 2147483647
+		substr(text,int4,int4) hello; 1; 3 => el
+		strpos(text,text) abc; x => -1
+		splitpart(text,text,int4) a,,b; ,; 1 => b
+		levenshteindistance(text,text) kitten; sitting => 3
+		soundex(text) Ashcraft => A261
+		regexpreplace(text,text,text) ab; (a)(b); $2$1 => ba
+		arrayunionint(int4[],int4[]) {2,1}; {1,3} => {2,1,3}
+		datetrunc(text,int8) hour; 3700000 => 3600000
+		datetimeconvertlong(int8,text,text,text) 1000000; 1:MILLISECONDS:EPOCH; 1:MINUTES:EPOCH; 15:MINUTES => 15
+		todatetime(int8,text) 86400000; yyyy-MM-dd => 1970-01-02
+		toepochsecondsmv(int8[]) {1000,2500} => {1,2}
+		jsonpathstring(text,text) {"a":[{"n":1},{"n":2}]}; $.a[?(@.n > 1)].n => [2]
+		jsonpathlong(text,text,int8) {}; $.a; 7 => 7
+		md2(bytea) abc => da853b0d3f88d99b30283a69e6ded6bb
+		urldomainwithoutwww(text) http://www.example.org/a => example.org
+		ipsubnetmax(text) 10.0.0.0/8 => 10.255.255.255
+		encodegeohash(float8,float8,int4) 42.6; -5.6; 5 => ezs42
+		funnelcountof(int4[],int4[]) {1,2,3}; {3,4} => {3,1}
+	`)
+}

@@ -120,6 +120,7 @@ func resultType(fn *Func, args []*column.Vector) schema.Type {
 	return fn.RetType(types)
 }
 
+// AllConst reports whether every argument is a constant vector.
 func AllConst(args []*column.Vector) bool {
 	for _, a := range args {
 		if !a.Const {
@@ -148,6 +149,7 @@ func (c *Call) PutNull() error {
 	return nil
 }
 
+// RowIndex returns the index at which v stores row i, which is 0 for a constant.
 func RowIndex(v *column.Vector, i int) int {
 	if v.Const {
 		return 0
@@ -155,18 +157,37 @@ func RowIndex(v *column.Vector, i int) int {
 	return i
 }
 
-func (c *Call) IsNull(k, i int) bool     { return c.Args[k].IsNull(i) }
-func (c *Call) Bool(k, i int) bool       { v := c.Args[k]; return v.Bools[RowIndex(v, i)] }
+// IsNull reports whether row i of argument k is NULL.
+func (c *Call) IsNull(k, i int) bool { return c.Args[k].IsNull(i) }
+
+// Bool reads a bool argument.
+func (c *Call) Bool(k, i int) bool { v := c.Args[k]; return v.Bools[RowIndex(v, i)] }
+
+// Float32 reads a float4 argument.
 func (c *Call) Float32(k, i int) float32 { v := c.Args[k]; return v.Float32s[RowIndex(v, i)] }
+
+// Float64 reads a float8 argument.
 func (c *Call) Float64(k, i int) float64 { v := c.Args[k]; return v.Float64s[RowIndex(v, i)] }
-func (c *Call) Int64(k, i int) int64     { v := c.Args[k]; return v.Int64s[RowIndex(v, i)] }
-func (c *Call) Int32(k, i int) int32     { v := c.Args[k]; return v.Int32s[RowIndex(v, i)] }
-func (c *Call) Bytes(k, i int) []byte    { return c.Args[k].Bytes(i) }
-func (c *Call) Str(k, i int) string      { return string(c.Args[k].Bytes(i)) }
+
+// Int64 reads an argument that is stored as an int64, such as int8, oid or timestamp.
+func (c *Call) Int64(k, i int) int64 { v := c.Args[k]; return v.Int64s[RowIndex(v, i)] }
+
+// Int32 reads an int2, int4 or date argument.
+func (c *Call) Int32(k, i int) int32 { v := c.Args[k]; return v.Int32s[RowIndex(v, i)] }
+
+// Bytes reads a variable-length argument without copying. The caller must not modify it.
+func (c *Call) Bytes(k, i int) []byte { return c.Args[k].Bytes(i) }
+
+// Str returns a copy of a string argument.
+func (c *Call) Str(k, i int) string { return string(c.Args[k].Bytes(i)) }
+
+// Decimal reads a numeric argument. If the result IsWide, use Numeric instead.
 func (c *Call) Decimal(k, i int) column.Decimal {
 	v := c.Args[k]
 	return v.Decimals[RowIndex(v, i)]
 }
+
+// Interval reads an interval argument.
 func (c *Call) Interval(k, i int) column.Interval {
 	v := c.Args[k]
 	return v.Intervals[RowIndex(v, i)]
@@ -189,53 +210,62 @@ func (c *Call) constArgs(ks ...int) bool {
 	return true
 }
 
+// PutBool appends a bool result.
 func (c *Call) PutBool(b bool) error {
 	c.Out.Bools = append(c.Out.Bools, b)
 	c.Out.N++
 	return nil
 }
 
+// PutInt32 appends an int2, int4 or date result.
 func (c *Call) PutInt32(x int32) error {
 	c.Out.Int32s = append(c.Out.Int32s, x)
 	c.Out.N++
 	return nil
 }
 
+// PutInt64 appends a result that is stored as an int64.
 func (c *Call) PutInt64(x int64) error {
 	c.Out.Int64s = append(c.Out.Int64s, x)
 	c.Out.N++
 	return nil
 }
 
+// PutFloat32 appends a float4 result.
 func (c *Call) PutFloat32(x float32) error {
 	c.Out.Float32s = append(c.Out.Float32s, x)
 	c.Out.N++
 	return nil
 }
 
+// PutFloat64 appends a float8 result.
 func (c *Call) PutFloat64(x float64) error {
 	c.Out.Float64s = append(c.Out.Float64s, x)
 	c.Out.N++
 	return nil
 }
 
+// PutDecimal appends a numeric result that is not wide.
 func (c *Call) PutDecimal(x column.Decimal) error {
 	c.Out.Decimals = append(c.Out.Decimals, x)
 	c.Out.N++
 	return nil
 }
 
+// PutInterval appends an interval result.
 func (c *Call) PutInterval(x column.Interval) error {
 	c.Out.Intervals = append(c.Out.Intervals, x)
 	c.Out.N++
 	return nil
 }
 
+// PutBytes appends a copy of b.
 func (c *Call) PutBytes(b []byte) error {
 	c.Out.AppendBytes(b)
 	return nil
 }
 
+// PutStr appends a string result.
 func (c *Call) PutStr(s string) error {
 	c.Out.AppendString(s)
 	return nil

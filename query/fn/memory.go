@@ -219,6 +219,7 @@ func ParsedBytes(b []byte) int {
 	return MulSize(n, 96)
 }
 
+// ResultBytes estimates the size of the variable-length data and array elements of v.
 func ResultBytes(v *column.Vector) int {
 	n := len(v.Data)
 	if v.Elems != nil {

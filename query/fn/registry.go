@@ -142,6 +142,7 @@ func (r *Registry) AddPinot(name string, fns ...*Func) {
 	}
 }
 
+// FirstArgType is a Func.RetType that returns the type of the first argument.
 func FirstArgType(args []schema.Type) schema.Type { return args[0] }
 
 // PinotName normalizes a function name as Pinot does: lower case, without underscores.

@@ -24,6 +24,7 @@ func ErrorIfLive(args []*column.Vector, sel column.Bitmap, n int, err error, bad
 	return nil
 }
 
+// AnyNull reports whether any argument of a set-returning function is NULL.
 func AnyNull(args []column.Value) bool {
 	for _, a := range args {
 		if a.Null {
@@ -33,6 +34,7 @@ func AnyNull(args []column.Value) bool {
 	return false
 }
 
+// OneColumn wraps v as the result of a set-returning function.
 func OneColumn(v *column.Vector) *column.Batch {
 	return &column.Batch{N: v.N, Cols: []*column.Vector{v}}
 }

@@ -34,6 +34,7 @@ const (
 	MaxTimestamp = math.MaxInt64/MicrosPerDay*MicrosPerDay - 1
 )
 
+// Finite reports whether a timestamp is neither infinity nor -infinity.
 func Finite(ts int64) bool { return ts != TimestampInfinity && ts != TimestampNegInfinity }
 
 // LastPostgresDay is 294276-12-31, the last day of PostgreSQL's timestamps, which count from 2000.
@@ -42,6 +43,7 @@ const LastPostgresDay = 106762939
 // LateTimestampError returns a new error each time, because the binder sets its position.
 func LateTimestampError() error { return sqlerr.Unsupported("a timestamp after January 9, 294247") }
 
+// ErrTimestampRange is returned for a timestamp outside [MinTimestamp, MaxTimestamp].
 var ErrTimestampRange = sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range")
 
 // FloorDiv divides rounding towards minus infinity.
@@ -103,6 +105,7 @@ func isLeapYear(y int64) bool { return y%4 == 0 && (y%100 != 0 || y%400 == 0) }
 
 var monthDays = [...]int{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
 
+// DaysIn returns the number of days in month m (1 to 12) of year y.
 func DaysIn(y int64, m int) int {
 	if m == 2 && isLeapYear(y) {
 		return 29
@@ -149,9 +152,11 @@ func CheckTimestamp(ts int64) (int64, error) {
 	return ts, nil
 }
 
+// MonthNames holds the English month names in lower case.
 var MonthNames = [...]string{"january", "february", "march", "april", "may", "june", "july",
 	"august", "september", "october", "november", "december"}
 
+// DayNames holds the English day names in lower case, indexed by Weekday.
 var DayNames = [...]string{"sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"}
 
 // DateToTimestamp returns midnight of a date, or an error if it is outside the timestamp range.
@@ -178,6 +183,7 @@ func TimestampToDate(ts int64) int32 {
 	return int32(FloorDiv(ts, MicrosPerDay))
 }
 
+// ErrIntervalRange is returned when a field of an interval overflows.
 var ErrIntervalRange = sqlerr.New(sqlerr.DatetimeOverflow, "interval out of range")
 
 // AddInterval returns ts + sign*iv, or an error if that is out of range. Months and days are added in the
@@ -207,6 +213,7 @@ func AddInterval(loc *time.Location, ts int64, iv column.Interval, sign int64) (
 	return CheckTimestamp(sum)
 }
 
+// NegInterval returns -iv, or an error on overflow.
 func NegInterval(iv column.Interval) (column.Interval, error) {
 	if iv.Months == math.MinInt32 || iv.Days == math.MinInt32 || iv.Micros == math.MinInt64 {
 		return iv, ErrIntervalRange

@@ -3,6 +3,7 @@ package pgtime
 // Field is a unit of date_trunc or a field of EXTRACT.
 type Field uint8
 
+// The fields. Callers compare them, so the units must stay in ascending order of length.
 const (
 	FieldMicro Field = iota + 1
 	FieldMilli
@@ -29,6 +30,7 @@ const (
 	FieldZoneMinute
 )
 
+// FieldsByName maps lower-case names and abbreviations to fields. It is read-only.
 var FieldsByName = map[string]Field{
 	"microseconds": FieldMicro, "microsecond": FieldMicro, "us": FieldMicro, "usec": FieldMicro, "usecs": FieldMicro,
 	"milliseconds": FieldMilli, "millisecond": FieldMilli, "ms": FieldMilli, "msec": FieldMilli, "msecs": FieldMilli,
@@ -108,6 +110,7 @@ func displayYear(y int64) int64 {
 	return y
 }
 
+// DateField returns a calendar field, such as the month or century, of a day number.
 func DateField(f Field, day int64) int64 {
 	y, m, d := CivilDate(day)
 	switch f {

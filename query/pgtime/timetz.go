@@ -6,6 +6,8 @@ import "encoding/binary"
 // positive, and the zone offset in seconds west of UTC. Both are big-endian, so that byte order
 // equals PostgreSQL's sort order.
 
+// AppendTimeTZ encodes a timetz from the local time in microseconds and the offset in seconds east
+// of UTC.
 func AppendTimeTZ(dst []byte, local, east int64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(local-east*MicrosPerSecond+MicrosPerDay))
 	return binary.BigEndian.AppendUint32(dst, uint32(-east)^1<<31)

@@ -22,6 +22,7 @@ func truncLocal(f Field, ts int64) int64 {
 	return truncMonths(f, ts)
 }
 
+// TruncOrigin returns the origin for TruncFixed of a unit. Weeks start on Monday.
 func TruncOrigin(f Field) int64 {
 	if f == FieldWeek {
 		return weekOrigin
@@ -29,6 +30,7 @@ func TruncOrigin(f Field) int64 {
 	return 0
 }
 
+// TruncFixed rounds ts down to origin plus a multiple of size.
 func TruncFixed(ts, size, origin int64) int64 {
 	m := (ts - origin) % size
 	if m < 0 {
@@ -85,6 +87,7 @@ type TruncCursor struct {
 	lo, hi int64 // local bounds of the cached unit (a day or longer); initially empty
 }
 
+// Trunc truncates ts like TruncZoned.
 func (t *TruncCursor) Trunc(ts int64) int64 {
 	if !Finite(ts) {
 		return ts

@@ -107,6 +107,7 @@ func LoadZone(name string) (*time.Location, error) {
 	return l, nil
 }
 
+// FindZone is LoadZone without the cache and the error messages.
 func FindZone(name string) (*time.Location, bool) {
 	if name == "" || strings.EqualFold(name, "local") {
 		return nil, false

@@ -5,6 +5,7 @@ import "github.com/alluviumdb/alluvium/internal/schema"
 // Category groups types as PostgreSQL's typcategory does.
 type Category byte
 
+// The type categories.
 const (
 	catNone        Category = 0
 	catBool        Category = 'B'
@@ -21,6 +22,7 @@ const (
 	catBits        Category = 'V'
 )
 
+// CategoryOf returns the category of t.
 func CategoryOf(t schema.Type) Category {
 	if t.Kind() == schema.KindList {
 		return catArray
@@ -111,8 +113,10 @@ func NumericRank(t schema.Type) int {
 	return 0
 }
 
+// IsOIDLike reports whether id is oid or a reg type such as regclass.
 func IsOIDLike(id schema.TypeID) bool { return schema.Type{ID: id}.IsOID() }
 
+// IsStringType reports whether id belongs to the string category.
 func IsStringType(id schema.TypeID) bool {
 	switch id {
 	case schema.TypeText, schema.TypeVarchar, schema.TypeChar, schema.TypeSymbol, schema.TypeName:
@@ -356,6 +360,8 @@ func allSame(types []schema.Type) (schema.Type, bool) {
 	return types[0], true
 }
 
+// MixedNumericPairs lists the operand types of cross-type numeric operators: left, right, and the
+// type to which both are cast. It is read-only.
 var MixedNumericPairs = [][3]schema.Type{
 	{schema.Int16, schema.Int32, schema.Int32}, {schema.Int32, schema.Int16, schema.Int32},
 	{schema.Int16, schema.Int64, schema.Int64}, {schema.Int64, schema.Int16, schema.Int64},
@@ -363,4 +369,5 @@ var MixedNumericPairs = [][3]schema.Type{
 	{schema.Float32, schema.Float64, schema.Float64}, {schema.Float64, schema.Float32, schema.Float64},
 }
 
+// IsTimestamp reports whether t is timestamp or timestamptz.
 func IsTimestamp(t schema.Type) bool { return t == schema.Timestamp || t == schema.TimestampTZ }

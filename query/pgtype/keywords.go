@@ -12,12 +12,14 @@ import (
 //go:embed data/keywords.txt
 var keywordList string
 
+// Keyword is a keyword of PostgreSQL's grammar. See keywordList for the fields.
 type Keyword struct {
 	Word  string
 	Class byte
 	Bare  bool
 }
 
+// Keywords lists PostgreSQL's keywords. It is read-only.
 var Keywords = readKeywords()
 
 func readKeywords() []Keyword {

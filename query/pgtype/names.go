@@ -60,8 +60,8 @@ func InternalName(t schema.Type) string {
 	return t.String()
 }
 
-// TypeByOID returns the type with PostgreSQL's OID.
-func TypeByOID(oid uint32) (schema.Type, bool) {
+// typeByOID returns the type with PostgreSQL's OID.
+func typeByOID(oid uint32) (schema.Type, bool) {
 	t, ok := typesByOID()[oid]
 	return t, ok
 }
@@ -157,7 +157,7 @@ func numericType(t schema.Type, mods []int) (schema.Type, bool) {
 // FormatType is PostgreSQL's format_type: the SQL name of a type by OID and modifier; typmod -1
 // means none.
 func FormatType(oid uint32, typmod int32) (string, bool) {
-	t, ok := TypeByOID(oid)
+	t, ok := typeByOID(oid)
 	if !ok {
 		if p := pgTypesByOID()[oid]; p != nil {
 			return p.sqlName(), true
@@ -203,6 +203,7 @@ var (
 	AnyArray   = schema.Type{ID: schema.TypeInvalid, Length: 2, List: true}
 )
 
+// IsPseudo reports whether t is a polymorphic parameter type such as AnyElement.
 func IsPseudo(t schema.Type) bool { return t.ID == schema.TypeInvalid }
 
 // ByInternalName maps PostgreSQL's internal type names, which function signatures use, to types. It is

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
+// IntRangeError returns the error 22003 for overflow of the integer type t.
 func IntRangeError(t schema.Type) error {
 	return sqlerr.New(sqlerr.NumericOutOfRange, "%s out of range", Unmodified(t))
 }
@@ -29,6 +30,7 @@ func NumericToInt(n column.Numeric, to schema.Type) (int64, error) {
 	return whole.Int64(), nil
 }
 
+// DecimalToInt is NumericToInt for a Decimal that is not wide.
 func DecimalToInt(d column.Decimal, to schema.Type) (int64, error) {
 	if d.IsSpecial() {
 		what := "infinity"
@@ -106,6 +108,7 @@ func powerText(n int) string {
 	return "10^" + strconv.Itoa(n)
 }
 
+// NegNumeric returns -n.
 func NegNumeric(n column.Numeric) column.Numeric {
 	if n.IsSpecial() {
 		return column.Numeric{Infinity: -n.Infinity}
@@ -120,6 +123,7 @@ func MulOverflows(x, y int64) bool {
 	return hi != 0 || lo > math.MaxInt64 && !(neg && lo == 1<<63)
 }
 
+// AbsUint64 returns |x|, also for math.MinInt64.
 func AbsUint64(x int64) uint64 {
 	if x < 0 {
 		return -uint64(x)
@@ -139,6 +143,8 @@ func SubOverflows(x, y int64) bool {
 	return (x^y)&(x^s) < 0
 }
 
+// ErrDivZero is the error 22012.
 var ErrDivZero = sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 
+// ErrNumericRange is returned for a value with more digits than numeric can store.
 var ErrNumericRange = sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")

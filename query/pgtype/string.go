@@ -67,6 +67,7 @@ func wholeRunes(b []byte, limit int) int {
 	return limit
 }
 
+// PadChar truncates or blank-pads b to n characters, without modifying b.
 func PadChar(b []byte, n int) []byte {
 	have := RuneCount(b)
 	if have >= n {

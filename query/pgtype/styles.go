@@ -61,9 +61,9 @@ func (s *Styles) DateStyleText() string {
 	return dateStyleNames[s.Date] + ", " + dateOrderNames[s.Order]
 }
 
-// SetDateStyle parses a DateStyle value, which may give a format, an order or both. An omitted part
+// setDateStyle parses a DateStyle value, which may give a format, an order or both. An omitted part
 // is unchanged. It returns false for unknown or conflicting keywords.
-func (s *Styles) SetDateStyle(value string) bool {
+func (s *Styles) setDateStyle(value string) bool {
 	next, form, order := *s, false, false
 	for _, w := range strings.Split(value, ",") {
 		w = strings.ToLower(strings.Trim(strings.TrimSpace(w), `"'`))
@@ -108,8 +108,8 @@ func parseDateOrder(w string) (DateOrder, bool) {
 	return 0, false
 }
 
-// SetIntervalStyle parses an IntervalStyle value and reports whether it is valid.
-func (s *Styles) SetIntervalStyle(value string) bool {
+// setIntervalStyle parses an IntervalStyle value and reports whether it is valid.
+func (s *Styles) setIntervalStyle(value string) bool {
 	i := indexFold(intervalStyleNames[:], value)
 	if i < len(intervalStyleNames) {
 		s.Interval = IntervalStyle(i)
@@ -134,9 +134,9 @@ var StyleSettings = []string{"bytea_output", "datestyle", "extra_float_digits", 
 func (s *Styles) Set(name, value string) bool {
 	switch name {
 	case "datestyle":
-		return s.SetDateStyle(value)
+		return s.setDateStyle(value)
 	case "intervalstyle":
-		return s.SetIntervalStyle(value)
+		return s.setIntervalStyle(value)
 	case "bytea_output":
 		s.EscapedBytea = strings.EqualFold(value, "escape")
 		return s.EscapedBytea || strings.EqualFold(value, "hex")

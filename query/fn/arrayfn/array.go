@@ -17,7 +17,7 @@ import (
 func registerArray(r *fn.Registry) {
 	bound := func(lower bool) fn.RowFunc {
 		return func(c *fn.Call, i int) error {
-			n := DimensionLength(c.List(0, i), c.Int32(1, i))
+			n := dimensionLength(c.List(0, i), c.Int32(1, i))
 			if n == 0 {
 				return c.PutNull()
 			}
@@ -31,7 +31,7 @@ func registerArray(r *fn.Registry) {
 	r.Row("array_lower(anyarray,int4) int4", bound(true))
 	r.Row("array_upper(anyarray,int4) int4", bound(false))
 	r.Row("array_length(anyarray,int4) int4", func(c *fn.Call, i int) error {
-		if n := DimensionLength(c.List(0, i), c.Int32(1, i)); n > 0 {
+		if n := dimensionLength(c.List(0, i), c.Int32(1, i)); n > 0 {
 			return c.PutInt32(n)
 		}
 		return c.PutNull()
@@ -351,8 +351,8 @@ func invalidIdent(s string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "string is not a valid identifier: %q", s)
 }
 
-// DimensionLength returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
-func DimensionLength(l *column.Vector, dimension int32) int32 {
+// dimensionLength returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
+func dimensionLength(l *column.Vector, dimension int32) int32 {
 	d := pgtype.Lengths(l)
 	if dimension < 1 || int(dimension) > len(d) {
 		return 0

@@ -1,3 +1,5 @@
+// Package arrayfn implements the functions on arrays and records, and set-returning functions such
+// as unnest and generate_series.
 package arrayfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

@@ -216,7 +216,7 @@ func subscripts(_ *fn.Context, args []column.Value) (*column.Batch, error) {
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
 	}
-	first, n := firstIndex(args[0].Type), DimensionLength(args[0].List, int32(args[1].I))
+	first, n := firstIndex(args[0].Type), dimensionLength(args[0].List, int32(args[1].I))
 	for k := range n {
 		x := first + k
 		if len(args) > 2 && args[2].I != 0 {

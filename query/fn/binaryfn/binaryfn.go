@@ -1,3 +1,4 @@
+// Package binaryfn implements the functions and operators on bit strings and bytea.
 package binaryfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

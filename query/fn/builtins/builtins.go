@@ -1,3 +1,6 @@
+// Package builtins assembles all function families and resolves calls to their overloads. It is the
+// only package that resolves calls, so a program cannot use an incomplete registry by omitting an
+// import. All functions are safe for concurrent use.
 package builtins
 
 import (

@@ -54,10 +54,10 @@ func TestErrorsOnlyForSelectedRows(t *testing.T) {
 				others = append(others, i)
 			}
 		}
-		if _, err := callFunc(name, fntest.Picked(n, others...), args...); err != nil {
+		if _, err := callFunc(name, fntest.Selection(n, others...), args...); err != nil {
 			t.Errorf("%s without row %d: %v", name, bad, err)
 		}
-		if _, err := callFunc(name, fntest.Picked(n, bad), args...); err == nil {
+		if _, err := callFunc(name, fntest.Selection(n, bad), args...); err == nil {
 			t.Errorf("%s with row %d: no error", name, bad)
 		}
 		if _, err := callFunc(name, nil, args...); err == nil {

@@ -67,7 +67,7 @@ func FuzzCast(f *testing.F) {
 func TestCastSelection(t *testing.T) {
 	v := fntest.Texts("1", "x", "3")
 	out := &column.Vector{}
-	if err := Cast(nil, v, schema.Int32, fntest.Picked(3, 0, 2), out); err != nil {
+	if err := Cast(nil, v, schema.Int32, fntest.Selection(3, 0, 2), out); err != nil {
 		t.Fatal(err)
 	}
 	if out.N != 3 || out.Int32s[0] != 1 || out.Int32s[2] != 3 {
@@ -77,11 +77,11 @@ func TestCastSelection(t *testing.T) {
 		t.Errorf("all rows: %v", err)
 	}
 	c := column.NewConst(column.TextValue("x"), 3)
-	if err := Cast(nil, c, schema.Int32, fntest.Picked(3), out); err != nil || out.N != 3 {
+	if err := Cast(nil, c, schema.Int32, fntest.Selection(3), out); err != nil || out.N != 3 {
 		t.Errorf("a constant that nobody wants: %v", err)
 	}
 	wide := fntest.Ints(schema.Int64, 1, 1<<40)
-	if err := Cast(nil, wide, schema.Int32, fntest.Picked(2, 0), out); err != nil {
+	if err := Cast(nil, wide, schema.Int32, fntest.Selection(2, 0), out); err != nil {
 		t.Error(err)
 	}
 	if err := Cast(nil, wide, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.NumericOutOfRange {

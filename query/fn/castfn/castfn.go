@@ -1,3 +1,5 @@
+// Package castfn executes casts on vectors and values, and registers function-style casts such as
+// date(x). Package pgtype decides which casts are allowed.
 package castfn
 
 import (

@@ -1,3 +1,5 @@
+// Package cmpfn implements the comparison operators, and the conditional functions coalesce,
+// nullif, greatest and least.
 package cmpfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

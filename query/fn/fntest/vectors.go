@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// Ints returns a vector of a type that is stored as integers.
 func Ints(t schema.Type, vals ...int64) *column.Vector {
 	v := column.New(t, len(vals))
 	for _, x := range vals {
@@ -13,6 +14,7 @@ func Ints(t schema.Type, vals ...int64) *column.Vector {
 	return v
 }
 
+// Floats returns a float8 vector.
 func Floats(vals ...float64) *column.Vector {
 	v := column.New(schema.Float64, len(vals))
 	for _, x := range vals {
@@ -21,6 +23,7 @@ func Floats(vals ...float64) *column.Vector {
 	return v
 }
 
+// Texts returns a text vector.
 func Texts(vals ...string) *column.Vector {
 	v := column.New(schema.Text, len(vals))
 	for _, x := range vals {
@@ -29,7 +32,8 @@ func Texts(vals ...string) *column.Vector {
 	return v
 }
 
-func Picked(n int, set ...int) column.Bitmap {
+// Selection returns a selection of the given rows out of n.
+func Selection(n int, set ...int) column.Bitmap {
 	b := column.NewBitmap(n)
 	for _, i := range set {
 		b.Set(i)

@@ -1,3 +1,5 @@
+// Package formatfn implements PostgreSQL's template-based formatting functions: to_char,
+// to_timestamp, to_date and to_number.
 package formatfn
 
 import (

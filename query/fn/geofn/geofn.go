@@ -1,3 +1,4 @@
+// Package geofn exposes package geo as the ST_ functions of both dialects.
 package geofn
 
 import (

@@ -1,3 +1,5 @@
+// Package jsonfn implements the json and jsonb functions and operators, including SQL/JSON paths.
+// Pinot's JSON functions are in package pinotfn.
 package jsonfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

@@ -107,6 +107,7 @@ func divInt(x, y int64) (int64, error) {
 	return x / y, nil
 }
 
+// ModInt returns x % y, or an error if y is zero.
 func ModInt(x, y int64) (int64, error) {
 	switch y {
 	case 0:

@@ -14,6 +14,7 @@ import (
 // overflowed; a second pass checks whether that row is live.
 type ArithOp uint8
 
+// The vectorized operators.
 const (
 	OpAdd ArithOp = iota
 	OpSub
@@ -148,6 +149,7 @@ func float32Arith(op ArithOp) fn.EvalFunc {
 	}
 }
 
+// FloatLoop sets dst[i] to a[i*sa] op b[i*sb], without checking for overflow.
 func FloatLoop[T float32 | float64](op ArithOp, a, b []T, sa, sb int, dst []T) {
 	switch op {
 	case OpAdd:

@@ -1,3 +1,5 @@
+// Package mathfn implements arithmetic operators and mathematical functions on integers, floats,
+// numerics and money, with PostgreSQL's overflow checks and result scales.
 package mathfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

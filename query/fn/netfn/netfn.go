@@ -1,3 +1,4 @@
+// Package netfn implements the functions and operators on inet, cidr and MAC addresses.
 package netfn
 
 import (

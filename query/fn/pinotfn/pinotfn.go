@@ -1,3 +1,5 @@
+// Package pinotfn implements the scalar functions that Apache Pinot adds or defines differently
+// from PostgreSQL. They are only visible in the Pinot dialect.
 package pinotfn
 
 import (

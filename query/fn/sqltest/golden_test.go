@@ -1,7 +1,7 @@
-// Package sqltest tests the functions of package fn through SQL expressions.
+// Package sqltest tests the built-in functions through SQL expressions.
 //
-// It is not an external test of fn, because the go command would then compile the planner and the
-// operators a second time against the test build of fn.
+// It is not an external test of builtins, because the go command would then compile the planner and the
+// operators a second time against the test build of builtins.
 package sqltest
 
 import (

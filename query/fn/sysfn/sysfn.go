@@ -1,3 +1,6 @@
+// Package sysfn implements system information and administration functions: session state, catalog
+// lookups, privileges, sequences and advisory locks. Functions that use fn.Session run only on
+// brokers.
 package sysfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

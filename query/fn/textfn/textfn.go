@@ -1,3 +1,5 @@
+// Package textfn implements string functions, LIKE, regular expressions and text_match. Segment
+// filters use its compiled patterns directly.
 package textfn
 
 import "github.com/alluviumdb/alluvium/query/fn"

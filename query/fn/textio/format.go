@@ -252,6 +252,7 @@ func formatReg(dst []byte, ctx *fn.Context, id schema.TypeID, oid uint32) []byte
 	return strconv.AppendUint(dst, uint64(oid), 10)
 }
 
+// RegName returns the name of the object with an OID, for the reg type id. ctx may be nil.
 func RegName(ctx *fn.Context, id schema.TypeID, oid uint32) (string, bool) {
 	if id == schema.TypeRegtype {
 		if name, ok := pgtype.FormatType(oid, -1); ok {
@@ -350,6 +351,7 @@ func equalFoldASCII(b []byte, s string) bool {
 	return true
 }
 
+// RegtypeName returns the name of a type that is not built in. It returns false without a session.
 func RegtypeName(ctx *fn.Context, oid uint32) (string, bool) {
 	if ctx == nil || ctx.Session == nil {
 		return "", false

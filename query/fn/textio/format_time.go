@@ -161,6 +161,7 @@ func appendFraction(dst []byte, us int64) []byte {
 	return dst
 }
 
+// AppendOffset appends seconds east of UTC as ±hh[:mm[:ss]].
 func AppendOffset(dst []byte, secs int64) []byte {
 	sign := byte('+')
 	if secs < 0 {

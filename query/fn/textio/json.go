@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
+// InvalidJSONError returns the error 22P02 for the type named t.
 func InvalidJSONError(t string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s", t)
 }
@@ -81,6 +82,7 @@ func CompileJSONPath(s string) (_ *path.Path, err error) {
 	return p, nil
 }
 
+// ErrPathNumberRange returns the error for a number that the jsonpath library cannot represent.
 func ErrPathNumberRange() error {
 	return sqlerr.Unsupported("a number in a jsonpath that exceeds the range of bigint or double precision")
 }

@@ -107,6 +107,7 @@ func parseMAC(s string, t schema.Type) ([]byte, error) {
 	return b, nil
 }
 
+// FormatMAC appends a MAC address as colon-separated hexadecimal bytes.
 func FormatMAC(dst, b []byte) []byte {
 	for i := range b {
 		if i > 0 {

@@ -186,6 +186,7 @@ func hasNonZeroDigit(s string) bool {
 	return strings.ContainsAny(mant, "123456789")
 }
 
+// ParseNumeric parses a number and rounds it to the precision and scale of t.
 func ParseNumeric(s string, t schema.Type) (column.Value, error) {
 	d, err := column.ParseDecimal(s)
 	if err == nil {
@@ -293,6 +294,8 @@ func parseNegativeOID(text, s string) (uint32, error) {
 	return uint32(n), nil
 }
 
+// LookupReg resolves an object name for the reg type id. Without a session, it only finds built-in
+// types.
 func LookupReg(ctx *fn.Context, name string, id schema.TypeID) (uint32, error) {
 	if id == schema.TypeRegtype {
 		if oid, ok := pgtype.NamedType(name); ok {

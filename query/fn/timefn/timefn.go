@@ -1,3 +1,5 @@
+// Package timefn implements the SQL functions and operators on dates, times and intervals. The
+// calendar arithmetic is in package pgtime.
 package timefn
 
 import "github.com/alluviumdb/alluvium/query/fn"

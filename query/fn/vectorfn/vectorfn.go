@@ -1,3 +1,4 @@
+// Package vectorfn implements distance functions on embeddings, which are stored as real[].
 package vectorfn
 
 import (

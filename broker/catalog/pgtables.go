@@ -155,7 +155,7 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
 		name, t := f.Name, f.Type
 		p, mod := physicalOf(t), f.Typmod()
-		if a, ok := t.Array(); ok { // see fn.FormatType
+		if a, ok := t.Array(); ok { // see pgtype.FormatType
 			p.dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
 		r.add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)

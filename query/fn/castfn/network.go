@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// castToShortMAC converts a macaddr8 to a macaddr by removing the ff:fe that parseMAC inserts.
+// castToShortMAC converts a macaddr8 to a macaddr by removing the ff:fe in the middle.
 func castToShortMAC(c *castArgs) error {
 	return c.each(func(i int) error {
 		b := c.v.Bytes(i)

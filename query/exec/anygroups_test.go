@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestAnyGroups demands of a LIMIT without ORDER BY enough groups, each of them
-// complete.
+// TestAnyGroups checks that LIMIT without ORDER BY returns enough groups, each fully aggregated.
 func TestAnyGroups(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 6) {
 		g := newGen(seed + 500)

@@ -22,8 +22,7 @@ func (g *gen) randomBloom(table *schema.Table, f *schema.Field) {
 	ix.Bloom[f.Name] = schema.BloomConfig{FPP: []float64{0, 0.5, 0.01}[g.r.IntN(3)], MaxBytes: g.r.IntN(2) * 64}
 }
 
-// TestBloomPrunes asks for values that lie within the bounds of a segment and
-// that it lacks.
+// TestBloomPrunes queries absent values within a segment's min/max range.
 func TestBloomPrunes(t *testing.T) {
 	g := newGen(1)
 	table := g.storedTable()

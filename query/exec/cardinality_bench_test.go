@@ -64,8 +64,8 @@ var nameSegs = sync.OnceValues(func() ([]segment.Segment, error) {
 	return out, nil
 })
 
-// BenchmarkManyNames asks for the number of names and for the greatest groups by
-// name: at first, without a numbering that is kept, and with one.
+// BenchmarkManyNames measures high-cardinality count(DISTINCT) and top-N groups, with a cold and a
+// warm global dictionary.
 func BenchmarkManyNames(b *testing.B) {
 	segs, err := nameSegs()
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestDividedGroups compares the groups of workers that divide them soon with those of
-// workers that never do: all, those of a condition, and the first by an order.
+// TestPartitionedGroups compares partitioned with unpartitioned aggregation, also under HAVING and
+// top-N.
 func TestDividedGroups(t *testing.T) {
 	never, soon := eager(), eager()
 	never.divideAt, soon.divideAt = 0, 40
@@ -59,7 +59,7 @@ func TestDividedGroups(t *testing.T) {
 	}
 }
 
-// someRows are aggregations with a FILTER, of which one would fail for other rows.
+// filteredAggs returns aggregates with FILTER. One divides by zero if evaluated on excluded rows.
 func someRows(t *testing.T) []plan.AggCall {
 	zero := konst(column.IntValue(schema.Int32, 0))
 	div, _, err := fn.Resolve("/", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
@@ -73,8 +73,8 @@ func someRows(t *testing.T) []plan.AggCall {
 	return []plan.AggCall{count, sum, least}
 }
 
-// firstCounts returns the greatest counts of groups, which stand in a column: of groups
-// with the same count any may be given.
+// firstCounts returns the n largest counts in column col, negated. Only counts are compared because
+// ties are broken arbitrarily.
 func firstCounts(t *testing.T, groups []string, col, n int) []int {
 	t.Helper()
 	var out []int

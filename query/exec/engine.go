@@ -1,7 +1,10 @@
-// Package exec runs leaves of plans over segments: it filters, groups,
-// aggregates and sorts rows where they lie and hands out batches of rows or of
-// partial groups. It knows the interfaces of the segment root, expressions and
-// aggregations; it knows nothing of SQL, of files, or of where segments are.
+// Package exec executes the leaves of a query plan on segments. It filters, joins, aggregates and
+// sorts rows and emits batches of rows or partial aggregates. It uses only the interfaces of
+// package segment and is independent of SQL syntax, file formats and segment placement.
+//
+// Parallelism is morsel-driven (Leis et al., "Morsel-Driven Parallelism", SIGMOD 2014).
+//
+// Lock order: resultCache.mu before the mutex of cache.Cache.
 package exec
 
 import (
@@ -24,61 +27,55 @@ import (
 
 // Config configures an Engine.
 type Config struct {
-	// Workers bounds the goroutines that work beside the callers of RunLeaf,
-	// for all queries together; zero means one less than the cores, negative
-	// none.
+	// Workers limits the helper goroutines of all queries, not counting the callers of RunLeaf.
+	// Zero means the number of cores minus one; negative means none.
 	Workers int
-	// Turns shares the cores between long leaves and with others; nil makes one for
-	// this engine.
+	// Turns is the CPU scheduler for long-running leaves. If nil, the engine creates its own.
 	Turns *resource.Turns
-	// CacheBytes bounds the memory for what is kept between leaves: results over
-	// segments that never change, numbers of the values of dictionaries, and
-	// which of them pass conditions. Zero means cache.DefaultBytes, negative none.
+	// CacheBytes is the shared budget for cached results, global dictionaries and predicate
+	// matches. Zero means cache.DefaultBytes; negative disables caching.
 	CacheBytes int64
-	// NoResults has every leaf read its segments.
+	// NoResults disables the result cache.
 	NoResults bool
-	// ResultCacheTime is how long a leaf takes whose results are worth keeping;
-	// zero means 50 µs, negative that all are, whatever keeping them costs.
+	// ResultCacheTime is the minimum run time of a leaf whose result is cached. Zero means 50 µs;
+	// negative caches regardless of cost.
 	ResultCacheTime time.Duration
 }
 
-// Options are the limits and wishes of one leaf.
+// Options configures one execution of a leaf.
 type Options struct {
-	// MemoryLimit bounds the bytes that the leaf holds for groups, heaps and
-	// buffers; beyond it fails with 53200. Zero means no limit.
+	// MemoryLimit limits the bytes used for groups, heaps and buffers. Exceeding it fails the leaf
+	// with SQLSTATE 53200. Zero means no limit.
 	MemoryLimit int64
-	// Trace asks for stats.Leaf.Segments.
+	// Trace enables per-segment statistics in stats.Leaf.Segments.
 	Trace bool
-	// Settings are the session settings that change execution: float_sum, star_tree,
-	// result_cache, shared_work.
-	// Unknown names are ignored here; the session refuses them.
+	// Settings holds session settings such as float_sum, star_tree, result_cache and shared_work.
+	// Unknown names are ignored.
 	Settings map[string]string
-	// Wanted, when not nil, tells that the segments are all that an aggregating
-	// leaf reads: its groups are finished, and what is wanted of them is
-	// emitted.
+	// Wanted, if not nil, declares that the segments are the entire input of the aggregation. The
+	// leaf then finalizes its groups and applies the pushed-down HAVING and top-N.
 	Wanted *plan.Wanted
 }
 
-// Engine runs leaves. It is safe for concurrent use; all leaves share one
-// bound of worker goroutines. It needs no closing: it has no goroutine while
-// no leaf runs.
+// Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper
+// goroutines. An idle Engine has no goroutines and need not be closed.
 type Engine struct {
 	helpers *pool.Helpers
 	turns   *resource.Turns
-	// forceTrees makes leaves use star-trees that cost more than the rows.
+	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
-	// forceMerges makes leaves number all values of bytes by merging
-	// dictionaries, and gives the groups of a single key an array.
+	// forceMerges always encodes strings by merging dictionaries and uses an array for single-key
+	// groups. For tests.
 	forceMerges bool
-	// divideAt is the number of groups from which on workers divide them.
+	// partitionThreshold is the group count at which workers switch to radix partitioning.
 	divideAt int
 	buffers  pool.BufferPool
-	room     *cache.Cache // of the following
+	room     *cache.Cache // shared by the caches below
 	domains  *domain.Cache
-	results  *resultCache       // nil: none
-	matches  *filter.MatchCache // nil: none
+	results  *resultCache       // nil if disabled
+	matches  *filter.MatchCache // nil if disabled
 	flights  flights
-	seed     maphash.Seed // of the keys of leaves
+	seed     maphash.Seed // for hashing cache keys
 }
 
 // New returns an engine.
@@ -103,25 +100,23 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-// CacheStats returns the figures of what is kept between leaves, by kind.
+// CacheStats returns statistics for each kind of cache entry.
 func (e *Engine) CacheStats() []cache.Stats { return e.room.Stats() }
 
-// RunLeaf runs leaf over segments, which the caller retains until RunLeaf
-// returns. emit gets the batches one at a time, never concurrently; a batch
-// and its vectors are the receiver's to keep. An error of emit ends the leaf
-// and is returned.
+// RunLeaf executes leaf on segs, which the caller must retain until it returns. emit is never
+// called concurrently and takes ownership of each batch. An error from emit aborts the leaf and is
+// returned.
 //
-// With Leaf.Aggregate the batches together hold every group once: the group
-// columns, then the state columns of each aggregation; without group columns
-// exactly one row is emitted, also when there are no segments. Without
-// Options.Wanted they hold the results in place of the states, of the wanted
-// groups at least. Without
-// Aggregate they hold the rows of Leaf.Output: for a leaf with OrderBy and
-// Limit >= 0 the first Limit rows in that order; otherwise in no order, at
-// most Limit. OrderBy without a limit asks for nothing.
+// With Leaf.Aggregate, batches hold the group keys followed by the state columns of each aggregate.
+// A group may appear more than once if the leaf flushes under memory pressure or reads remote
+// segments in waves. With Options.Wanted, batches hold final values instead of states, for at least
+// the requested groups. Without group keys, a row is emitted even if segs is empty.
 //
-// The context of ctx is checked for every block: a cancelled leaf fails with
-// 57014, one past its deadline too.
+// Otherwise batches hold Leaf.Output. With OrderBy and Limit >= 0 they are the top Limit rows in
+// order; in all other cases they are unordered, up to Limit rows. OrderBy without a limit is
+// ignored.
+//
+// ctx is checked once per block. Cancellation and timeouts fail with SQLSTATE 57014.
 func (e *Engine) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if leaf.Sample != nil {
 		segs = sampled(leaf.Sample, segs)

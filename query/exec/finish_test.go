@@ -19,8 +19,7 @@ func groupCounts(t *testing.T, col int) *plan.Leaf {
 		Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "max", ref(0))}}
 }
 
-// TestWantedGroups compares the groups that are given with the first of all
-// groups that a condition holds for.
+// TestGroupPushdown compares pushed-down HAVING and top-N with filtering and sorting all groups.
 func TestWantedGroups(t *testing.T) {
 	for seed := range seedCount() {
 		g := newGen(uint64(seed))
@@ -44,8 +43,7 @@ func TestWantedGroups(t *testing.T) {
 	}
 }
 
-// randomWanted asks for the first groups by a column of all, sometimes of those
-// with more than one row.
+// randomWanted returns a top-N on column key, sometimes with HAVING count(*) > 1.
 func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted {
 	w := &plan.Wanted{Limit: limit, OrderBy: []plan.SortKey{
 		{Expr: &plan.ColRef{Index: key, Typ: all.Cols[key].Type}, Desc: g.chance(0.5), NullsFirst: g.chance(0.5)}}}
@@ -56,8 +54,7 @@ func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted 
 	return w
 }
 
-// checkWanted demands that got holds only groups that the condition is true
-// for, and the first of them.
+// checkWanted checks that got satisfies HAVING and includes the top N groups.
 func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted, got []string) {
 	t.Helper()
 	var keep []uint32
@@ -88,7 +85,8 @@ func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted
 	}
 }
 
-// TestWantedWithoutKeys demands that the one group is given whatever is wanted.
+// TestPushdownWithoutKeys checks that a scalar aggregate emits its row regardless of HAVING and
+// LIMIT.
 func TestWantedWithoutKeys(t *testing.T) {
 	leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")}}
 	never := konst(column.BoolValue(false))

@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// firsts keeps of each partition the first rows by ORDER BY, as a Window above the leaf
-// needs them (plan.LeafFirst). Like topN it reads only the keys of the rows that pass,
-// and the output at the end. Each worker keeps its own; the Window chooses among them.
+// partitionTopN retains the top N rows of each partition for a Window above the leaf
+// (plan.LeafFirst). Like topN, it reads only the keys during the scan and materializes the output
+// late. Each worker emits its own candidates, and the Window makes the final selection.
 //
-// Where nearly every row has a partition of its own that saves nothing: a worker that
-// notices gives the further rows as they are.
+// A worker that eliminates few rows, because partitions are tiny, passes its remaining rows
+// through.
 type firsts struct {
 	*topN
-	partition []int // expressions
+	partition []int // expression indexes
 	rows      *rows
 }
 
@@ -37,7 +37,7 @@ func newFirsts(q *query, emit func(*column.Batch) error) *firsts {
 // Method implements operator.
 func (op *firsts) Method() string { return "top-N per partition" }
 
-// orderMorsels leaves them in their order: no block can be skipped for the others.
+// orderMorsels does nothing, because a per-partition top-N cannot skip blocks.
 func (op *firsts) orderMorsels([]morsel) {}
 
 // NewSink implements operator.
@@ -47,16 +47,16 @@ func (op *firsts) NewSink(r *scan.Reader) (scan.Sink, error) {
 }
 
 const (
-	// manyFirsts is the number of rows from which a worker asks whether keeping them
-	// pays.
+	// passThroughRows is the number of retained rows above which a worker considers passing rows
+	// through.
 	manyFirsts = 1 << 17
-	// fewDropped is the part of rows that must be dropped for it: one in so many.
+	// A worker switches to pass-through if it drops fewer than one in minDropRatio rows.
 	fewDropped = 4
-	// partitionBytes is about what a partition takes beside its rows.
+	// partitionBytes is the approximate overhead of a partition.
 	partitionBytes = 64
 )
 
-// firstSink is what one worker keeps.
+// partitionTopSink is the per-worker state of partitionTopN.
 type firstSink struct {
 	op     *firsts
 	r      *scan.Reader
@@ -64,15 +64,15 @@ type firstSink struct {
 	parts  []firstRows
 	seen   int
 	held   int
-	mem    int64 // of the keys of rows
+	mem    int64 // bytes of row keys
 	key    []byte
-	vecs   []*column.Vector // partition, then keys
+	vecs   []*column.Vector // partition keys, then sort keys
 	gaveUp bool
 	rest   *rowSink
 }
 
-// firstRows are the rows of a partition, up to twice as many as are wanted. Once there
-// are enough, worst is the key that a row must not exceed.
+// partitionRows holds about 2N candidates of a partition. After the first trim, worst is the sort
+// key of the Nth row.
 type firstRows struct {
 	rows  []topRow
 	worst []byte
@@ -121,7 +121,7 @@ func (s *firstSink) Consume(c *scan.Chunk) error {
 	return nil
 }
 
-// offer takes row i of the chunk if it may be among the first of its partition.
+// offer retains row i of c if it can be in the top N of its partition.
 func (s *firstSink) offer(p *firstRows, c *scan.Chunk, i int) {
 	if p.worst != nil {
 		if d := bytes.Compare(s.key, p.worst); d > 0 || d == 0 && !s.op.q.Leaf.First.Ties {
@@ -142,7 +142,7 @@ func (s *firstSink) offer(p *firstRows, c *scan.Chunk, i int) {
 
 func (r *topRow) bytes() int64 { return int64(len(r.key)) + allocSlack + 4*int64(len(r.partners)) }
 
-// cut drops the rows of a partition that are not among its first.
+// trim drops all but the top N rows of a partition and, if requested, their ties.
 func (s *firstSink) cut(p *firstRows) {
 	slices.SortFunc(p.rows, func(a, b topRow) int { return bytes.Compare(a.key, b.key) })
 	n := s.op.limit
@@ -158,7 +158,7 @@ func (s *firstSink) cut(p *firstRows) {
 	p.rows = p.rows[:n]
 }
 
-// Finish reads the output of the rows that stay.
+// Finish materializes and emits the retained rows.
 func (op *firsts) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
 	r := scan.NewReader(op.q.Task, op.q.Exprs)
 	rest := make([]scan.Sink, len(sinks))

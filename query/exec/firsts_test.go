@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestFirstOfEachMetamorphic: a leaf gives the first rows of each partition, and no rows
-// that there are not.
+// TestPartitionTopNMetamorphic checks that a leaf emits the top rows of each partition and no
+// spurious rows.
 func TestFirstOfEachMetamorphic(t *testing.T) {
 	given, all := 0, 0
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
@@ -33,7 +33,7 @@ func TestFirstOfEachMetamorphic(t *testing.T) {
 		}
 		out := naiveOutput(t, x.leaf.Output, rows)
 		slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(f.OrderBy, a, b) })
-		left := map[string]int{} // rows that there are, by text
+		left := map[string]int{} // multiset of input rows
 		for _, row := range texts(out) {
 			left[row]++
 		}
@@ -58,8 +58,8 @@ func TestFirstOfEachMetamorphic(t *testing.T) {
 	}
 }
 
-// checkFirsts demands the first rows of each partition; sorted rows hold the keys, then
-// the partition.
+// checkPartitionTopN checks that got includes the top rows of each partition. Rows hold sort keys,
+// then partition keys.
 func checkFirsts(t *testing.T, name string, f *plan.LeafFirst, sorted [][]column.Value, got map[string]int) {
 	t.Helper()
 	type part struct {

@@ -4,9 +4,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/group"
 )
 
-// fixGroups is for leaves that any groups will do for: it runs morsels with the
-// first worker until it has enough, gives its groups to the other workers, and
-// returns the morsels that are left.
+// fixGroups implements GROUP BY with LIMIT and no ORDER BY. It runs morsels on the first worker
+// until there are enough groups, restricts the other workers to these groups, and returns the
+// remaining morsels.
 func (q *query) fixGroups(op *group.Operator, morsels []morsel, workers int) ([]morsel, error) {
 	first, err := q.worker(0)
 	if err != nil || !op.AnyGroups() {

@@ -10,25 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Many people open the same dashboard at the same moment. What they ask is then
-// computed once: the first leaf is a flight that others board while it is on its
-// way, and all get its answer. Nothing is kept once it has landed. Only leaves
-// over segments that never change are flights, and only for exactly the same
-// segments, so that an answer is what each would have found by itself.
+// Identical concurrent leaves, as from many users opening one dashboard, are deduplicated
+// (singleflight): a leader computes the result and the waiters get copies. Sharing requires exactly
+// the same immutable segments, so each waiter gets the result it would have computed. Nothing is
+// retained afterwards.
 
 const (
-	// sharedWorkOff is the value of the setting shared_work with which a leaf is
-	// computed for its own statement alone.
+	// sharedWorkOff is the shared_work value that disables deduplication.
 	sharedWorkOff = "off"
-	// flightRows is the number of rows from which on a leaf is a flight: for fewer,
-	// looking for others would cost more than is gained.
+	// flightRows is the minimum input size for which deduplication is worth its overhead.
 	flightRows = 1 << 18
-	// flightBytes bounds the answer of a flight that others have boarded.
+	// flightBytes limits the size of a shared result.
 	flightBytes = 4 << 20
 )
 
-// flights are the leaves on their way, by what they ask. It is safe for
-// concurrent use.
+// flightGroup tracks in-flight leaves by cache key. It is safe for concurrent use.
 type flights struct {
 	rows  int   // flightRows
 	bytes int64 // flightBytes
@@ -41,32 +37,31 @@ func (s *flights) init() {
 	s.rows, s.bytes, s.of = flightRows, flightBytes, map[string]*flight{}
 }
 
-// flight is one leaf that is computed.
+// flight is an in-flight execution of a leaf.
 type flight struct {
 	segs segmentSet
-	// boarded is how many others wait, guarded by flights.mu.
+	// waiters is guarded by flightGroup.mu.
 	boarded int
-	// landed is closed once what follows is set.
+	// done is closed once the fields below are set.
 	landed  chan struct{}
 	batches []*column.Batch // read-only
 	stats   stats.Leaf
 	end     landing
 }
 
-// landing is how a flight ended.
 type landing uint8
 
 const (
-	// crashed: there is no answer, and may be none.
+	// flightFailed means an error or an oversized result. Each waiter computes its own.
 	crashed landing = iota
-	// diverted: its own statement was cancelled, which says nothing of others.
+	// flightCanceled means the leader was canceled. A waiter takes over.
 	diverted
-	// arrived: all have an answer.
+	// flightSucceeded means the result is available.
 	arrived
 )
 
-// board finds the flight of a leaf, or makes one, which the caller then leads.
-// It returns nil where the one on its way reads other segments.
+// join joins the flight for key, or starts one with the caller as leader. It returns nil if the
+// existing flight reads different segments.
 func (s *flights) board(key string, segs *segmentSet) (f *flight, leads bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +77,7 @@ func (s *flights) board(key string, segs *segmentSet) (f *flight, leads bool) {
 	return f, false
 }
 
-// close lets nobody else board and reports whether somebody has.
+// close stops accepting waiters and reports whether there are any.
 func (s *flights) close(key string, f *flight) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +87,7 @@ func (s *flights) close(key string, f *flight) bool {
 	return f.boarded > 0
 }
 
-// land ends the flight, unless it has ended.
+// complete wakes the waiters. Only the first call has an effect.
 func (f *flight) land(end landing) {
 	select {
 	case <-f.landed:
@@ -102,8 +97,7 @@ func (f *flight) land(end landing) {
 	}
 }
 
-// shares reports whether a leaf may be computed together with others, and takes
-// long enough for that.
+// shares reports whether deduplication is enabled and the leaf is large enough for it.
 func (s *flights) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options) bool {
 	if o.Trace || o.Settings["shared_work"] == sharedWorkOff {
 		return false
@@ -113,7 +107,7 @@ func (s *flights) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options) bo
 		rows += int(s.NumDocs())
 	}
 	if i := lookedUp(leaf); i >= 0 && rows >= s.rows {
-		// As many as one value has on average, going by the first segment.
+		// Estimate the rows per value from the first segment.
 		if c := segs[0].Metadata().Column(leaf.Cols[i].ID); c != nil {
 			rows /= int(max(c.Cardinality, 1))
 		}
@@ -121,10 +115,10 @@ func (s *flights) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options) bo
 	return rows >= s.rows
 }
 
-// runShared computes the leaf, or waits for another that asks the same.
+// runShared computes the leaf or waits for an identical one in flight.
 func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error) {
 	key := string(r.key) + string(r.wanted) + r.opt.Settings["star_tree"]
-	if r.uncached { // others may begin with what the cache has
+	if r.uncached { // do not join a leader that may use the cache
 		key += "\x00" + resultCacheOff
 	}
 	for {
@@ -147,7 +141,7 @@ func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error
 	}
 }
 
-// wait returns when the flight has landed, or this statement is over.
+// wait blocks until the flight completes or this statement is canceled.
 func (r *cachedRun) wait(f *flight) error {
 	var done <-chan struct{}
 	if r.ctx != nil && r.ctx.Context != nil {
@@ -161,9 +155,8 @@ func (r *cachedRun) wait(f *flight) error {
 	}
 }
 
-// lead computes the leaf for all who board until its first batch is there. If
-// there are any, batches are held back until all are: a client that does not
-// read must not keep the others waiting.
+// lead computes the leaf as the leader. Waiters can join until the first batch is ready. If any
+// did, the whole result is buffered, so that the leader's slow client cannot stall them.
 func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) (stats.Leaf, error) {
 	defer func() {
 		r.e.flights.close(key, f)
@@ -185,7 +178,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 		f.land(crashed)
 		return emitAll(f.batches, emit)
 	})
-	if !closed { // an answer without rows
+	if !closed { // empty result
 		shared = r.e.flights.close(key, f)
 	}
 	switch {
@@ -198,7 +191,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 		return st, nil
 	}
 	f.stats = st
-	// What it took is counted once.
+	// Only the leader reports resource usage.
 	f.stats.Work, f.stats.PeakBytes, f.stats.Segments = 0, 0, nil
 	f.land(arrived)
 	return st, emitCopies(f.batches, emit)
@@ -213,7 +206,7 @@ func emitAll(batches []*column.Batch, emit func(*column.Batch) error) error {
 	return nil
 }
 
-// emitCopies leaves the batches as they are, whatever their receivers do.
+// emitCopies emits deep copies, because receivers may modify batches.
 func emitCopies(batches []*column.Batch, emit func(*column.Batch) error) error {
 	for _, b := range batches {
 		if err := emit(cloneBatch(b)); err != nil {

@@ -87,8 +87,8 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 	})
 }
 
-// TestSharedLeafOutlivesItsStatement cancels the statement that computes, and one
-// that waits: the others are answered.
+// TestSharedLeafOutlivesItsStatement cancels the leader and one waiter. The other waiters must
+// succeed.
 func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
@@ -134,8 +134,8 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 	})
 }
 
-// TestLargeAnswersAreNotShared checks that everybody gets all rows of an answer
-// that is too large to be held back.
+// TestLargeResultsAreNotShared checks that each caller gets the complete result if it is too large
+// to buffer.
 func TestLargeAnswersAreNotShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
@@ -159,8 +159,8 @@ func TestLargeAnswersAreNotShared(t *testing.T) {
 	})
 }
 
-// TestUncachedLeavesReadThemselves asks the same with and without the result cache: who
-// wants nothing of the cache gets nothing of it by way of others.
+// TestUncachedLeafIsNotSharedWithCached checks that result_cache = off cannot receive cached data
+// through singleflight.
 func TestUncachedLeavesReadThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)

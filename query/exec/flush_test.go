@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestGroupsBeyondTheLimit groups by far more values than memory holds: states come in
-// pieces, finished groups can not.
+// TestGroupsBeyondTheLimit checks that partial aggregation flushes at the memory limit, while final
+// aggregation fails.
 func TestGroupsBeyondTheLimit(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 80_000

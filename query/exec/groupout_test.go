@@ -35,7 +35,7 @@ func TestDependentKeys(t *testing.T) {
 	}
 }
 
-// TestChosenKeys groups by a CASE that makes texts of columns and constants.
+// TestCaseKeys groups by a CASE over string columns and constants.
 func TestChosenKeys(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 4) {
 		g := newGen(seed + 170)

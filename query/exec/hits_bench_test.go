@@ -22,7 +22,7 @@ func hitsTable() *schema.Table {
 	return &schema.Table{ID: 2, Name: "hits", Type: schema.Offline, Schema: hitsSchema(), Config: cfg}
 }
 
-// hitsSchema is that of the segments: of a store they have other ids than the generator's.
+// hitsSchema uses the column IDs of existing segment files, which may differ from the generator's.
 var hitsSchema = sync.OnceValue(func() *schema.Schema {
 	s := *hits.Schema()
 	s.Fields = slices.Clone(s.Fields)

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestGroupsOfAlikePartners groups by columns of a build side that has several rows for each
-// owner: name follows from owner, kind does not.
+// TestGroupByDependentBuildColumns groups by build-side columns with duplicates. owner determines
+// name but not kind.
 func TestGroupsOfAlikePartners(t *testing.T) {
 	for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
 		const partners = 60

@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// joined is a random leaf with joins, and the rows that it works on according to a
-// nested loop.
+// joinFixture is a random leaf with joins and its expected rows from a nested-loop join.
 type joined struct {
 	g    *gen
 	leaf *plan.Leaf
@@ -72,7 +71,7 @@ func (x *joined) shift(e plan.Expr) plan.Expr {
 	})
 }
 
-// condition returns one over two sides.
+// condition returns a random comparison between two join inputs.
 func (x *joined) condition() plan.Expr {
 	c := joinableCols[x.g.r.IntN(len(joinableCols))]
 	return call(compareFunc(opNames[x.g.r.IntN(6)], tableTypes[c]), sideRef(x.seen(), c), sideRef(x.seen(), c))
@@ -153,7 +152,7 @@ func naiveJoin(t *testing.T, rows [][]column.Value, j *plan.LeafJoin, build [][]
 	return out
 }
 
-// naivePair reports whether a pair fulfils the join, or only for a NULL does not.
+// naivePair reports whether a pair matches, and whether a NULL key made the result unknown.
 func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, null bool) {
 	t.Helper()
 	for i, k := range j.Keys {
@@ -179,7 +178,7 @@ func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, 
 	return !v.Null && v.I != 0, false
 }
 
-// bare is the leaf as it works on joined rows.
+// bare returns the equivalent leaf over already joined rows.
 func (x *joined) bare() *plan.Leaf {
 	l := *x.leaf
 	l.Filter, l.Joins, l.After = l.After, nil, nil
@@ -201,7 +200,7 @@ func (x *joined) text() string {
 	return s
 }
 
-// groupByPartner often groups by the key of a build side, and by what follows from it.
+// groupByBuildRow randomly groups by a build key and columns that depend on it.
 func (x *joined) groupByPartner() {
 	i := x.g.r.IntN(len(x.leaf.Joins))
 	j := &x.leaf.Joins[i]
@@ -301,7 +300,7 @@ func TestJoinedTopNMetamorphic(t *testing.T) {
 	}
 }
 
-// One row of the table may have more partners than fit a chunk.
+// One probe row may have more matches than fit in a chunk.
 func TestJoinWithManyPartners(t *testing.T) {
 	const partners = 10_000
 	side := &column.Batch{N: partners, Cols: []*column.Vector{column.New(schema.Int32, partners), column.New(schema.Int64, partners)}}

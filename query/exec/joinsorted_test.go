@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestJoinFindsFewKeys joins segments that are sorted by the key, without a dictionary, with few
-// rows: only documents with a partner are read.
+// TestJoinFindsFewKeys checks that a small build side reads only matching documents of a sorted raw
+// key column.
 func TestJoinFindsFewKeys(t *testing.T) {
 	const rows = 9000
 	var segs []segment.Segment
@@ -61,8 +61,7 @@ func TestJoinFindsFewKeys(t *testing.T) {
 	}
 }
 
-// TestJoinLooksForNumbers joins a column without a dictionary, in no order, with a third of its
-// values: the others are not read for anything else, and a semi join is done with that.
+// TestJoinKeyBitmap checks that a key bitmap filters an unsorted raw column before the probe.
 func TestJoinLooksForNumbers(t *testing.T) {
 	const rows = 6000
 	for _, typ := range []schema.Type{schema.Int32, schema.Int64} {
@@ -100,8 +99,8 @@ func TestJoinLooksForNumbers(t *testing.T) {
 	}
 }
 
-// TestJoinWithoutRoomForNumbers joins with keys that lie so far apart that a set of them has no room,
-// though their table has.
+// TestJoinWithoutMemoryForKeyBitmap uses keys so sparse that the hash table fits in memory but the
+// bitmap does not.
 func TestJoinWithoutRoomForNumbers(t *testing.T) {
 	const rows = 12_000
 	v, build := column.New(schema.Int64, rows), column.New(schema.Int64, rows)
@@ -130,7 +129,7 @@ func keySegment(name string, v *column.Vector) segment.Segment {
 	return testseg.New(name, v.N, testseg.Col{ID: 1, Name: "k", Vec: v})
 }
 
-// TestJoinSearchesUnevenKeys demands that all rows of some keys are found, however they lie.
+// TestJoinSearchesUnevenKeys checks the sorted search on skewed distributions.
 func TestJoinSearchesUnevenKeys(t *testing.T) {
 	const rows = 60_000
 	for name, value := range map[string]func(i int) int64{

@@ -16,8 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestDocumentsOfPartnersAreKept asks for the rows with a partner again and again, and in
-// between for those of others.
+// TestJoinDocsAreCached alternates repeated joins with different key sets.
 func TestDocumentsOfPartnersAreKept(t *testing.T) {
 	t.Run("small dictionary", func(t *testing.T) { testKeptPartners(t, 2000) })
 	t.Run("large dictionary", func(t *testing.T) {
@@ -79,8 +78,8 @@ func testKeptPartners(t *testing.T, values int) {
 	}
 }
 
-// TestDocumentsOfOtherMasksAreNotKept asks for the same keys in two segments behind masks that
-// are known by nothing: what is found in one must not be taken for the other's.
+// TestDocsOfAnonymousMasksAreNotCached checks that masked segments without an identity do not share
+// cached documents.
 func TestDocumentsOfOtherMasksAreNotKept(t *testing.T) {
 	const rows, values = 20_000, 2000
 	keys := column.New(schema.Int32, 0)
@@ -90,7 +89,7 @@ func TestDocumentsOfOtherMasksAreNotKept(t *testing.T) {
 	table := join.Build(&column.Batch{N: keys.N, Cols: []*column.Vector{keys}}, []int{0})
 	e := New(Config{Workers: -1})
 	for run := range 10 {
-		for _, once := range []int{rows, values} { // behind it all rows have key 1
+		for _, once := range []int{rows, values} { // later rows all have key 1
 			v, want := column.New(schema.Int32, rows), 0
 			for i := range rows {
 				key := i % values

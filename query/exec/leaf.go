@@ -23,23 +23,23 @@ import (
 // morselBlocks is the largest number of blocks in a morsel.
 const morselBlocks = 4
 
-// query is one leaf on its way.
+// query is the state of one leaf execution.
 type query struct {
 	*scan.Task
 	e       *Engine
 	opt     Options
 	op      operator
-	joins   *probe.Joins // nil: none
+	joins   *probe.Joins // nil without joins
 	vectors plan.Vectors
 	far     *remoteLeaf // nil: all segments are local
 	segs    []*segPlan
-	workers []*worker // by number; nil where none was needed
+	workers []*worker // created lazily; may contain nil
 	stats   stats.Leaf
 	cost    leafCost
 	effort  resource.Effort
 }
 
-// operator is what a leaf does with the rows that pass its filter.
+// operator consumes the rows that pass a leaf's filter.
 type operator interface {
 	// Prepare is called once all segments are planned.
 	Prepare(segs []*filter.Filter) error
@@ -48,7 +48,7 @@ type operator interface {
 	// Finish combines the sinks, of which there is at least one, and emits the
 	// result.
 	Finish(sinks []scan.Sink, emit func(*column.Batch) error) error
-	// Method names how rows are used, for the trace.
+	// Method names the algorithm for the trace.
 	Method() string
 }
 
@@ -61,14 +61,13 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	return q
 }
 
-// runLeaf runs a leaf over segments and over parts of the result cache, which
-// stand for others.
+// runLeaf executes a leaf on segs and merges in the cached partial results of other segments.
 func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, parts []*cacheEntry, opt Options, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	q := newQuery(e, ctx, leaf, opt)
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
-	if q.far != nil { // it may be one wave of many
+	if q.far != nil { // more waves may follow
 		q.Mem.GiveBack()
 	}
 	return q.stats, q.cost, err
@@ -92,7 +91,7 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	err := q.read(segs, parts)
 	workers := slices.DeleteFunc(q.workers, func(w *worker) bool { return w == nil })
 	if err != nil {
-		q.collect(workers) // what is cancelled has often cost the most
+		q.collect(workers) // failed and canceled queries must report their usage too
 		return err
 	}
 	sinks := make([]scan.Sink, len(workers))
@@ -127,7 +126,7 @@ func (q *query) read(segs []segment.Segment, parts []*cacheEntry) error {
 	return q.scan(q.segs)
 }
 
-// filters returns the segments as operators know them.
+// filters returns the filter of each planned segment.
 func (q *query) filters() []*filter.Filter {
 	out := make([]*filter.Filter, len(q.segs))
 	for i, sp := range q.segs {
@@ -136,7 +135,7 @@ func (q *query) filters() []*filter.Filter {
 	return out
 }
 
-// check refuses what the engine does not do.
+// check rejects invalid and unsupported leaves.
 func (q *query) check() error {
 	for i := range q.Leaf.Aggs {
 		a := &q.Leaf.Aggs[i]
@@ -165,10 +164,10 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 	return newRows(q, emit)
 }
 
-// planSegments prunes and plans, in parallel when there is much to do.
+// planSegments prunes and plans segments, in parallel for large inputs.
 func (q *query) planSegments(segs []segment.Segment) error {
 	start := time.Now()
-	var planning atomic.Int64 // trying a condition on a dictionary may be most of the work
+	var planning atomic.Int64 // evaluating predicates on dictionaries can dominate the cost
 	defer func() {
 		q.cost.reading += time.Since(start)
 		q.stats.Work += time.Duration(planning.Load())
@@ -225,9 +224,8 @@ func (q *query) planSegments(segs []segment.Segment) error {
 	return nil
 }
 
-// lookedUp returns the column of which the filter wants one value, -1 for another
-// filter. Planning a segment is then no more than to look that up: not worth waking
-// others for.
+// pointLookupColumn returns the column of a filter of the form column = constant, or -1. Such
+// filters are too cheap to plan in parallel.
 func lookedUp(leaf *plan.Leaf) int {
 	call, ok := leaf.Filter.(*plan.Call)
 	if !ok || call.Fn.Name != "=" {
@@ -264,7 +262,7 @@ func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
 	}
 }
 
-// countUnread counts a segment that turned out not to be needed, and why.
+// countUnread records a segment as pruned for the given reason.
 func (q *query) countUnread(seg segment.Segment, why string) {
 	q.countSegment(seg.Metadata(), false, false)
 	if st := q.stats.Segments; q.opt.Trace {
@@ -321,7 +319,7 @@ func (q *query) scan(segs []*segPlan) error {
 	return err
 }
 
-// worker returns worker i, which only one goroutine at a time may ask for.
+// worker returns worker i, creating it if needed. Calls with the same i must not be concurrent.
 func (q *query) worker(i int) (*worker, error) {
 	if q.workers[i] == nil {
 		w, err := newWorker(q)
@@ -341,14 +339,14 @@ func (q *query) worker(i int) (*worker, error) {
 	return q.workers[i], nil
 }
 
-// orderer is an operator that wants some morsels before others.
+// orderer is an operator that prefers a particular morsel order.
 type orderer interface {
 	orderMorsels(m []morsel)
 }
 
 func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	var out []morsel
-	_, picks := q.op.(*topN) // among blocks
+	_, picks := q.op.(*topN) // top-N skips individual blocks
 	work := 0.0
 	for _, sp := range segs {
 		work += sp.work()
@@ -370,7 +368,7 @@ func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	return out, work
 }
 
-// collect adds up the workers' figures.
+// collect sums the workers' statistics.
 func (q *query) collect(workers []*worker) {
 	s := &q.stats
 	for _, w := range workers {
@@ -381,13 +379,13 @@ func (q *query) collect(workers []*worker) {
 	q.collectSegments()
 }
 
-// collectSegments adds up the figures of the segments that were planned.
+// collectSegments sums the statistics of the planned segments.
 func (q *query) collectSegments() {
 	s := &q.stats
 	for _, sp := range q.segs {
 		s.Work += time.Duration(sp.nanos.Load())
 		if sp.part != nil {
-			s.DocsScanned -= sp.matched.Load() // groups are no rows
+			s.DocsScanned -= sp.matched.Load() // cached groups do not count as scanned rows
 			q.cost.merging += time.Duration(sp.nanos.Load())
 			continue
 		}

@@ -148,8 +148,7 @@ func bigSegment(n int) *testseg.Segment {
 	return testseg.New("big", n, testseg.Col{ID: 1, Name: "a", Vec: a}, testseg.Col{ID: 2, Name: "b", Vec: b})
 }
 
-// TestTopOfManyBlocks wants the last rows first where few rows of each block
-// pass.
+// TestTopOfManyBlocks runs a top-N in both directions with few matches per block.
 func TestTopOfManyBlocks(t *testing.T) {
 	n := 4 * segment.BlockRows
 	a, b := column.New(schema.Int32, n), column.New(schema.Text, n)
@@ -187,7 +186,7 @@ func TestMemoryLimit(t *testing.T) {
 	f(0, all, "")
 	f(1<<30, all, "")
 	f(1<<20, all, "limit of 1 MB")
-	f(1<<20, nil, "") // groups that others finish are handed on in pieces
+	f(1<<20, nil, "") // partial aggregation can flush
 	f(1000, nil, "limit of 1000 bytes")
 }
 

@@ -87,9 +87,8 @@ func allocated() int64 {
 	return int64(m.TotalAlloc)
 }
 
-// TestMemoryIsCounted compares what leaves count with what is really live when
-// they emit, and demands that with a fraction of that as their limit they fail,
-// having allocated little more; groups with their states are handed out instead.
+// TestMemoryIsCounted compares accounted memory with the live heap. With a quarter of that as its
+// limit, a leaf must flush partial groups or fail without allocating much more.
 func TestMemoryIsCounted(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 40_000
@@ -118,7 +117,7 @@ func TestMemoryIsCounted(t *testing.T) {
 			limit := stats.PeakBytes / 4
 			start := allocated()
 			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Wanted: h.want, MemoryLimit: limit}, func(*column.Batch) error { return nil })
-			if h.want == nil && len(h.leaf.GroupBy) > 0 { // the groups come in pieces, if they have no array of all values
+			if h.want == nil && len(h.leaf.GroupBy) > 0 { // flushes, unless it uses a dense array
 				if err != nil && !dict {
 					t.Errorf("%s with a limit of %d kB: %v", name, limit>>10, err)
 				}
@@ -134,8 +133,8 @@ func TestMemoryIsCounted(t *testing.T) {
 	}
 }
 
-// TestQueryOverLimitFailsAlone runs leaves that pass their limit beside small
-// ones, which all succeed.
+// TestQueryOverLimitFailsAlone checks that leaves exceeding their limit do not affect concurrent
+// small ones.
 func TestQueryOverLimitFailsAlone(t *testing.T) {
 	segs := []segment.Segment{manySegment("s1", 0, 40_000, true), manySegment("s2", 20_000, 40_000, false)}
 	e := New(Config{Workers: 2, CacheBytes: 2 << 20})

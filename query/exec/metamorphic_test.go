@@ -34,7 +34,7 @@ func eager() *Engine {
 	return e
 }
 
-// merging is an eager engine that numbers all values by merging dictionaries.
+// merging returns an eager engine with forceMerges set.
 func merging() *Engine {
 	e := eager()
 	e.forceMerges = true
@@ -128,8 +128,7 @@ func mergedWith(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment
 	return out
 }
 
-// finished runs an aggregating leaf that finishes its groups and returns those
-// that it gives as text, sorted.
+// finished runs a final aggregation and returns the groups as sorted strings.
 func finished(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, want *plan.Wanted) []string {
 	t.Helper()
 	batches, _, err := runLeaf(t, e, leaf, segs, Options{Wanted: want})
@@ -175,8 +174,7 @@ func sameText(got, want string) bool {
 	})
 }
 
-// sizes are the row counts of the random tables: mostly small, now and then
-// more than one block.
+// tableSize returns a random row count, occasionally above one block.
 func tableSize(g *gen, seed int) int {
 	if seed%20 == 0 && testutil.ScaleFlag("seeds", false, true) { // too slow for the fast tier
 		return 66_000 + g.r.IntN(4000)
@@ -184,8 +182,7 @@ func tableSize(g *gen, seed int) int {
 	return g.r.IntN(testutil.ScaleFlag("seeds", 2000, 6000))
 }
 
-// queriesOf is how many leaves a random table gets: a large one, over which the naive
-// evaluator takes its time, few.
+// queriesOf reduces the query count n for large tables, on which the reference evaluator is slow.
 func queriesOf(table [][]column.Value, n int) int {
 	if len(table) > 1<<16 {
 		return (n + 2) / 3
@@ -266,8 +263,7 @@ func TestRowsMetamorphic(t *testing.T) {
 	}
 }
 
-// checkLimit runs the leaf with a limit: any rows will do, but as many as there
-// are.
+// checkLimit checks that LIMIT returns the right number of rows, all from the full result.
 func checkLimit(t *testing.T, leaf *plan.Leaf, segs []segment.Segment, all []string) {
 	t.Helper()
 	for _, limit := range []int64{0, 3, 5000} {

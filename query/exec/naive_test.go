@@ -217,8 +217,7 @@ func show(v column.Value) string {
 	return fmt.Sprint(v.I)
 }
 
-// floatMark begins the texts of floats with a fraction, which may differ in their
-// last digits, so that they are told from decimals, which may not.
+// floatMark prefixes fractional floats, which are compared approximately, unlike decimals.
 const floatMark = "~"
 
 func showFloat(f float64) string {

@@ -18,8 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// tableTypes are the columns of the random tables, of every kind that a leaf
-// meets.
+// tableTypes are the column types of the random tables.
 var tableTypes = []schema.Type{
 	schema.Int32, schema.Int64, schema.Float64, schema.Text, schema.Bool, schema.Timestamp,
 	{ID: schema.TypeNumeric, Precision: 10, Scale: 2}, schema.Numeric, schema.Text, schema.Date,
@@ -139,7 +138,7 @@ func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 	return out
 }
 
-// amongDead returns the rows with others between them, and which they are.
+// interleaveDeleted mixes deleted rows into rows and returns the positions of the originals.
 func (g *gen) amongDead(rows [][]column.Value) (all [][]column.Value, visible *roaring.Bitmap) {
 	visible = roaring.New()
 	dead := g.table(1 + g.r.IntN(len(rows)/2+2))

@@ -9,27 +9,27 @@ import (
 )
 
 const (
-	// maxAhead bounds the bytes that one leaf fetches ahead: enough to keep some GB a second
-	// coming from a store that takes 30 ms to answer.
+	// maxAhead limits the bytes prefetched per leaf. It sustains several GB/s at 30 ms store
+	// latency.
 	maxAhead = 128 << 20
-	// maxStretch bounds a stretch, unless one morsel is larger.
+	// maxFetchGroupBytes is the size at which a fetch group stops accepting morsels.
 	maxStretch = 16 << 20
-	// denseRows is the number of rows per block from which on the columns of rows that pass
-	// are fetched with those of the filter: hardly a stripe of them would be spared.
+	// denseRows is the number of matching rows per block at which output columns are prefetched
+	// with the filter columns, because lazy fetching would skip almost no stripes.
 	denseRows = 2
 )
 
-// stretch is rows of one remote segment that are fetched together, for some pieces of work.
+// fetchGroup is a set of row ranges of one remote segment that are fetched together.
 type stretch struct {
 	remote  segment.Remote
 	rows    []segment.Rows
 	morsels []morsel
 	// Guarded by readAhead.mu.
-	users   int // pieces of work that have not ended
+	users   int // unfinished morsels
 	fetched segment.Fetching
 }
 
-// add has the stretch fetch some documents of a column of the leaf.
+// add adds document ranges of a column to the group.
 func (s *stretch) add(c *scan.Column, docs []segment.DocRange) {
 	id, ok := c.StoredID()
 	if !ok {
@@ -42,7 +42,7 @@ func (s *stretch) add(c *scan.Column, docs []segment.DocRange) {
 	s.rows[i].Docs = append(s.rows[i].Docs, docs...)
 }
 
-// rangesOf returns ranges that cover ascending documents. Those that lie close share one.
+// rangesOf covers ascending docs with ranges, coalescing nearby documents.
 func rangesOf(docs []uint32) (out []segment.DocRange) {
 	const near = 512
 	for _, d := range docs {
@@ -55,28 +55,28 @@ func rangesOf(docs []uint32) (out []segment.DocRange) {
 	return out
 }
 
-// readAhead fetches stretches before they are read, in their order, and holds each until its work
-// is done. It is safe for concurrent use.
+// readAhead prefetches fetch groups in order and pins each until its morsels are done. It is safe
+// for concurrent use.
 type readAhead struct {
 	stretches []*stretch
 	window    int64
-	// wary tells that the leaf may end early: no more is fetched ahead than was read.
+	// slowStart limits prefetching to the bytes already read, for leaves that may stop early.
 	wary bool
 
 	mu         sync.Mutex
-	next       int // the first stretch that was neither begun nor passed over
+	next       int // first group neither started nor skipped
 	held, read int64
 }
 
-// begin returns stretch i, on its way or there, and begins later ones as far as there is room;
-// not those for which useless says so.
+// begin returns the fetch of group i, starting it if needed. It also prefetches later groups within
+// the budget, except those for which useless returns true.
 func (a *readAhead) begin(i int, useless func(*stretch) bool) segment.Fetching {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.stretches[i]
 	a.fetch(s)
 	for a.next = max(a.next, i+1); a.next < len(a.stretches); a.next++ {
-		// The next one in any case: what two stretches share must not go between them.
+		// Always start the next group, so that data shared by both is not evicted in between.
 		if a.next > i+1 && !a.hasRoom(s.remote) {
 			break
 		}
@@ -102,7 +102,7 @@ func (a *readAhead) fetch(s *stretch) {
 	}
 }
 
-// end tells that a piece of work of stretch i is done.
+// end marks one morsel of group i as done.
 func (a *readAhead) end(i int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,7 +114,7 @@ func (a *readAhead) end(i int) {
 	}
 }
 
-// close gives up what is still held or on its way. Nobody works any more.
+// close releases all remaining fetches. The workers must have stopped.
 func (a *readAhead) close() {
 	for _, s := range a.stretches {
 		if s.fetched != nil {
@@ -123,10 +123,9 @@ func (a *readAhead) close() {
 	}
 }
 
-// newReadAhead returns one without stretches.
 func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.far.room, maxAhead)} }
 
-// planReads divides the morsels of remote segments into stretches.
+// planReads assigns the morsels of remote segments to fetch groups.
 func (q *query) planReads(morsels []morsel) *readAhead {
 	a := q.newReadAhead()
 	a.wary = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
@@ -155,7 +154,7 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 	return a
 }
 
-// endReads gives up what a scan has fetched.
+// endReads releases the data fetched by a scan.
 func (q *query) endReads(a *readAhead) {
 	a.close()
 	q.far.read = a.read
@@ -164,8 +163,8 @@ func (q *query) endReads(a *readAhead) {
 	}
 }
 
-// remoteBlocks returns the blocks of a remote segment in which rows may pass, and decides which
-// columns are fetched for all of these, and which once a row has passed.
+// remoteBlocks returns the candidate blocks of a remote segment and decides whether non-filter
+// columns are prefetched or fetched lazily.
 func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	blocks := slices.DeleteFunc(sp.blocks(false), func(b scan.Block) bool {
 		_, some := sp.Scans(b, nil)
@@ -188,8 +187,7 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	return blocks
 }
 
-// addReads adds to a stretch what is sure to be read of some blocks, and returns about how many
-// bytes that is.
+// addReads adds the ranges that blocks will certainly read to s and returns their estimated size.
 func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
 	var cols []int
 	for _, b := range blocks {
@@ -210,7 +208,7 @@ func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
 	return bytes
 }
 
-// doRemote runs a morsel of a remote segment once its rows are there.
+// doRemote waits for the data of a remote morsel and runs it.
 func (w *worker) doRemote(m *morsel) error {
 	defer m.ahead.end(m.stretch)
 	if w.sink.Done() {
@@ -228,13 +226,13 @@ func (w *worker) doRemote(m *morsel) error {
 	return w.read(m)
 }
 
-// skips tells that the sink has no use for any block of a morsel.
+// skips reports whether the sink can skip every block of m.
 func (w *worker) skips(m *morsel) bool {
 	s, ok := w.sink.(skipper)
 	return ok && !slices.ContainsFunc(m.blocks, func(b scan.Block) bool { return !s.SkipBlock(m.sp.Segment, b) })
 }
 
-// await waits for rows. Others have the worker's place meanwhile.
+// await waits for a fetch, yielding the CPU slot meanwhile.
 func (w *worker) await(f segment.Fetching) error {
 	if f.Ready() {
 		return f.Wait()
@@ -242,8 +240,7 @@ func (w *worker) await(f segment.Fetching) error {
 	return w.turn.Aside(f.Wait)
 }
 
-// fetchLate fetches the columns that were left until rows have passed, for those of the chunk, all
-// at the same time. They stay until the next ones are there.
+// fetchLate fetches all lazy columns for the current chunk. They stay pinned until the next call.
 func (w *worker) fetchLate() error {
 	docs := []segment.DocRange{{From: w.chunk.From, To: w.chunk.From + uint32(w.chunk.N)}}
 	if w.chunk.Docs != nil {
@@ -266,8 +263,8 @@ func (w *worker) dropLate() {
 	}
 }
 
-// planFetch returns stretches for the output of rows that stay: one for each remote segment of
-// them, in their order. It returns nil for a leaf without remote segments.
+// planFetch plans the fetch of the output columns of rows, with one fetch group per remote segment.
+// It returns nil if all segments are local.
 func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
 	if op.q.far == nil {
 		return nil

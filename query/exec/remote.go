@@ -15,32 +15,31 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Segments in an object store (segment.Remote) are read by the same operators as others. What
-// differs is that waiting costs more than computing, and that they may be far larger than the
-// memory. So they are planned many at a time, their rows are fetched ahead of the workers
-// (readahead.go), and only as many are open at once as their dictionaries have room: a wave.
+// Segments in an object store (segment.Remote) use the same operators as local ones, but latency
+// dominates and the data may exceed memory. They are therefore planned concurrently, prefetched
+// (readahead.go), and processed in waves: batches of segments whose dictionaries and indexes fit in
+// memory together.
 
-// planners is the number of remote segments that a leaf plans at the same time. They mostly wait.
+// planners is the number of remote segments planned concurrently. Planning is I/O-bound.
 const planners = 32
 
-// remoteLeaf is what a leaf knows of its remote segments.
+// remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
-	// room is the memory that the segments of a wave may hold, and again the rows that are
-	// fetched ahead.
+	// budget limits the bytes of a wave's segments and, separately, of prefetched rows.
 	room int64
 	// read is the bytes of rows that earlier waves have read.
 	read int64
-	// costs has the most that each segment holds. Those that metadata rules out are not in it.
+	// costs holds an upper bound on the memory of each segment not pruned by metadata.
 	costs map[segment.Segment]int64
-	// charged is what the leaf's memory counts for segments that were planned.
+	// charged holds the bytes reserved for each planned segment.
 	charged map[*scan.Segment]int64
-	// opened are the columns of the leaf whose dictionaries are of use, keys those that joins
-	// look up, joined all that joins read, ordered those of ORDER BY.
+	// Leaf columns by use: opened need their dictionaries, keys are join keys, joined are read by
+	// joins, and ordered make up the first sort key.
 	opened, keys, joined, ordered []int
 }
 
-// expect tells the remote segments of a leaf what it is going to read. It returns nil if the
-// leaf reads none.
+// expect declares the required columns to the remote segments. It returns nil if no remote segment
+// is read.
 func (q *query) expect(segs []segment.Segment) *remoteLeaf {
 	var far *remoteLeaf
 	for _, seg := range segs {
@@ -88,7 +87,7 @@ func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
 	return far
 }
 
-// scanned returns the expressions that the operator reads of all rows that pass.
+// scanned returns the expressions that the operator evaluates for every matching row.
 func (q *query) scanned() []int {
 	switch op := q.op.(type) {
 	case *topN:
@@ -103,7 +102,7 @@ func (q *query) scanned() []int {
 	return all
 }
 
-// needs sorts the columns of the leaf by their use in a segment.
+// needs classifies the leaf's columns by their use in a segment.
 func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 	m, searched := r.Metadata(), slices.Clone(far.keys)
 	treed, _ := r.(segment.StarTreed)
@@ -134,13 +133,13 @@ func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 	return n
 }
 
-// holdsByBounds tells that a condition over one column of whole numbers is true for all rows of a
-// segment, as the bounds of a time mostly are. Planning then needs nothing of that column.
+// holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
+// rows, as is common for time ranges. The filter then need not fetch the column.
 func (q *query) holdsByBounds(cond plan.Expr, cols []int, m *segment.Metadata) bool {
 	return len(cols) == 1 && isWhole(q.Leaf.Cols[cols[0]].Type.Kind()) && plan.MustMatch(q.Leaf, cond, plan.MetadataRanges(m))
 }
 
-// reads tells that a segment is remote and not ruled out by its metadata.
+// reads reports whether seg is remote and not pruned by metadata.
 func (far *remoteLeaf) reads(seg segment.Segment) bool {
 	if far == nil {
 		return false
@@ -149,8 +148,8 @@ func (far *remoteLeaf) reads(seg segment.Segment) bool {
 	return ok
 }
 
-// wave returns how many of the first segments can be open together, at least one. Of them at
-// most so many are remote.
+// wave returns the length of the longest prefix of segs that fits the budget and has no more than
+// most remote segments. The first segment is always included.
 func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 	if far == nil {
 		return len(segs)
@@ -170,8 +169,7 @@ func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 	return len(segs)
 }
 
-// planRemote calls planOne for the remote ones of some segments, side by side, and counts what
-// they hold then.
+// planRemote calls planOne concurrently for the remote segments and reserves their memory.
 func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(i int) error) error {
 	var g safego.Group
 	var failed atomic.Bool
@@ -205,7 +203,7 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 	return nil
 }
 
-// unload lets go of what the remote ones of some segments hold.
+// unload releases the loaded data of the remote segments in segs.
 func (far *remoteLeaf) unload(segs []segment.Segment) {
 	for _, seg := range segs {
 		if far.reads(seg) {
@@ -214,7 +212,7 @@ func (far *remoteLeaf) unload(segs []segment.Segment) {
 	}
 }
 
-// uncharge stops counting the segments that no row refers to which the operator holds.
+// uncharge releases the reservations of segments that no retained row references.
 func (q *query) uncharge() {
 	held := map[*scan.Segment]bool{}
 	note := func(rows []topRow) {
@@ -237,14 +235,14 @@ func (q *query) uncharge() {
 	}
 	for sp, bytes := range q.far.charged {
 		if !held[sp] {
-			_ = q.Mem.Take(-bytes) // giving back never fails
+			_ = q.Mem.Take(-bytes) // releasing never fails
 			delete(q.far.charged, sp)
 		}
 	}
 }
 
-// readWave plans and reads some segments of a leaf that is not aggregated. With remote ones
-// among the leaf's it forgets their plans afterwards.
+// readWave plans and scans one wave of a non-aggregating leaf. If the leaf has remote segments, it
+// then discards the wave's plans.
 func (q *query) readWave(segs []segment.Segment) error {
 	planned := len(q.segs)
 	if err := q.planSegments(segs); err != nil {
@@ -260,8 +258,8 @@ func (q *query) readWave(segs []segment.Segment) error {
 	return nil
 }
 
-// readRows reads the segments of a leaf that hands out rows in no order. With a limit the local
-// ones come first, then one remote one, then twice as many each time.
+// readRows scans the segments of an unordered leaf. With a limit, it reads local segments first and
+// then remote ones in waves of doubling size.
 func (q *query) readRows(segs []segment.Segment) error {
 	op, _ := q.op.(*rows)
 	limited, most := op != nil && q.Leaf.Limit >= 0, len(segs)
@@ -282,8 +280,9 @@ func (q *query) readRows(segs []segment.Segment) error {
 	return nil
 }
 
-// aggregateInWaves runs an aggregating leaf whose segments cannot be open together, as a leaf for
-// each wave. Who asked for states gets those of each, and merges them as those of several servers.
+// aggregateInWaves aggregates segments that do not fit in memory together by running the leaf once
+// per wave. The partial states are merged here if Options.Wanted is set, and by the caller
+// otherwise.
 func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, emit func(*column.Batch) error) error {
 	opt, take := q.opt, emit
 	opt.Wanted = nil

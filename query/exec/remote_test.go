@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// farStore serves the files of sealed segments through a block cache.
+// remoteStore serves sealed segment files through a block cache.
 type farStore struct {
 	cache   *blockcache.Cache
 	remotes []*immutable.Remote
@@ -63,8 +63,8 @@ func (s *farStore) views(ctx context.Context) (segs []segment.Segment) {
 	return segs
 }
 
-// TestRemoteMetamorphic reads remote segments beside a consuming one, with room for all and
-// with room for none, which makes a wave of each.
+// TestRemoteMetamorphic reads remote segments and a consuming one, with a large cache and with a
+// tiny one that forces one wave per segment.
 func TestRemoteMetamorphic(t *testing.T) {
 	trees := 0
 	for seed := range seedCount() {
@@ -204,7 +204,7 @@ func TestRemoteReads(t *testing.T) {
 		const memory = 1 << 20
 		far := newFarStore(t, memory, local...)
 		far.before = func(context.Context) error {
-			if n := far.cache.Stats().MemoryBytes; n > 3*memory { // two morsels are more than it has
+			if n := far.cache.Stats().MemoryBytes; n > 3*memory { // two morsels already exceed the cache
 				return fmt.Errorf("%d bytes in memory", n)
 			}
 			return nil
@@ -221,7 +221,7 @@ func TestRemoteReads(t *testing.T) {
 	})
 }
 
-// checkRemoteFailures has each request of a leaf in turn fail, and end the query while it waits.
+// checkRemoteFailures injects an error, and a cancellation, at each request in turn.
 func checkRemoteFailures(t *testing.T, leaf *plan.Leaf, local []segment.Segment) {
 	away := errors.New("away")
 	for n, failed := int64(1), true; failed; n++ {

@@ -12,35 +12,31 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The result cache keeps what leaves found in segments that never change. It
-// holds two kinds of entries: answers, the batches that were emitted for exactly
-// these segments, and parts, the groups of some segments with the states of
-// their aggregations. An answer serves the same question over the same segments;
-// parts serve it over any segments that include theirs, such as those with a
-// consuming one that grew: only the others are scanned, and states are merged.
+// The result cache stores leaf results for immutable segments, in two forms. A full result holds
+// the emitted batches and serves the same leaf on exactly the same segments. A partial result holds
+// aggregation states and serves any superset of its segments: only the others, such as a consuming
+// segment, are scanned, and the states are merged.
 
 const (
-	// resultShare is the part of the cache that one entry may take.
+	// One entry may use at most 1/resultShare of the cache.
 	resultShare = 128
 	// maxResultRows bounds the rows of an entry.
 	maxResultRows = 100_000
-	// defaultResultTime is the time of a leaf that is worth remembering.
+	// defaultResultTime is the default for Config.ResultCacheTime.
 	defaultResultTime = 50 * time.Microsecond
-	// maxLeafAnswers and maxLeafParts bound what is kept of one leaf; parts of
-	// single segments do not count.
+	// maxLeafResults and maxLeafPartials limit the entries per leaf. Single-segment partial results
+	// are exempt.
 	maxLeafAnswers, maxLeafParts = 8, 4
-	// costPartGroup is about what it costs to build and merge a group of a part.
+	// costPartGroup is the estimated cost per group of building and merging a partial result.
 	costPartGroup = 150 * time.Nanosecond
-	// windowChurn is how many times its cost the part of a window must save: it is built anew, while a query waits,
-	// whenever a segment enters or leaves.
+	// windowChurn multiplies the cost of a sliding window's partial result, which is rebuilt
+	// synchronously whenever a segment enters or leaves the window.
 	windowChurn = 8
-	// refusedRuns is the number of runs after which parts of a leaf are tried
-	// again.
+	// backoffRuns is the number of runs before unprofitable partial results are retried.
 	refusedRuns = 64
 )
 
-// resultCache is safe for concurrent use. Entries are never changed once they
-// are in it.
+// resultCache is safe for concurrent use. Cached entries are immutable.
 type resultCache struct {
 	room    *cache.Cache
 	minTime time.Duration
@@ -57,49 +53,47 @@ type cachedLeaf struct {
 	entries []*cacheEntry // oldest first
 }
 
-// cacheEntry is an answer, or a part when part is set.
+// cacheEntry is a partial result if part is set, and a full result otherwise.
 type cacheEntry struct {
 	item *cache.Item // nil until it is in the cache
 	leaf *cachedLeaf
 	segs segmentSet
-	// wanted is the canonical form of what the answer was asked for.
+	// wanted is the canonical encoding of Options.Wanted for a full result.
 	wanted  string
 	batches []*column.Batch
 	part    *statePart
-	scan    time.Duration // that a part's rows took
-	base    stats.Leaf    // of the segments, as if none of their rows had been read
+	scan    time.Duration // time spent scanning for a partial result
+	base    stats.Leaf    // segment counts to report on a hit
 }
 
-// sight is what is known of a leaf that was run without help of the cache.
+// runHistory records the last uncached run of a leaf, for cache admission.
 type sight struct {
 	leaf uint64 // hash of its key
 	took time.Duration
 	rows int // groups, or rows emitted
 	segs int
-	// refused is for how many further runs parts are taken to be of no help: they
-	// were too large, or merging them took about as long as reading the rows.
+	// backoff is the number of runs left in which no partial result is built, because the last one
+	// was too large or too slow to merge.
 	refused int
 }
 
-// leafCost is what keeping the results of a leaf is decided by.
+// leafCost holds the measurements used for cache admission.
 type leafCost struct {
-	groups int // of an aggregating leaf, before it is told which are wanted
-	// reading is the time for planning and reading segments, merging that for
-	// parts.
+	groups int // before HAVING and top-N
+	// reading is the time spent on segments, merging the time spent on partial results.
 	reading, merging time.Duration
 }
 
-// coverage is what the cache has for a run.
+// coverage describes the partial results usable by a run.
 type coverage struct {
 	parts []*cacheEntry     // disjoint
-	rest  []segment.Segment // that no part covers
-	// churned tells that a part of several segments is of no use any more
-	// because one of them is not asked for; known that there is something of
-	// this leaf, be it of other segments.
+	rest  []segment.Segment // uncovered segments
+	// churned is set if a multi-segment partial result includes a segment that is no longer
+	// queried. known is set if the leaf has any entry.
 	churned, known bool
 }
 
-// exact tells that one part covers all segments.
+// exact reports whether one partial result covers all sealed segments.
 func (c *coverage) exact() bool { return len(c.parts) == 1 && len(c.rest) == 0 }
 
 // segmentSet is the identities of segments. sum does not depend on the order.
@@ -148,7 +142,7 @@ func (s *segmentSet) within(m map[*segment.Identity]bool) bool {
 	return true
 }
 
-// answer returns the entry that answers a run wholly, nil if there is none.
+// lookup returns the full result for r, or nil.
 func (c *resultCache) answer(r *cachedRun) *cacheEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,7 +161,7 @@ func (c *resultCache) answer(r *cachedRun) *cacheEntry {
 	return nil
 }
 
-// cover finds parts of segments of a run.
+// cover greedily selects disjoint partial results for the segments of r.
 func (c *resultCache) cover(r *cachedRun) coverage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +196,7 @@ func (c *resultCache) cover(r *cachedRun) coverage {
 	return out
 }
 
-// byCoverage returns the leaf's parts, those of most segments first.
+// byCoverage returns the partial results by descending segment count.
 func (l *cachedLeaf) byCoverage() []*cacheEntry {
 	var out []*cacheEntry
 	for _, e := range l.entries {
@@ -214,7 +208,7 @@ func (l *cachedLeaf) byCoverage() []*cacheEntry {
 	return out
 }
 
-// put takes an entry of the leaf with that key, unless it is too large.
+// put caches e under key. It returns false if e is too large.
 func (c *resultCache) put(key []byte, e *cacheEntry) bool {
 	size := e.bytes() + int64(len(key))
 	if size > c.maxEntry() {
@@ -225,7 +219,7 @@ func (c *resultCache) put(key []byte, e *cacheEntry) bool {
 	return true
 }
 
-// add makes an entry known, in place of those that it makes needless.
+// add indexes e and removes the entries that it supersedes.
 func (c *resultCache) add(key []byte, e *cacheEntry) {
 	kind := cache.Answers
 	if e.part != nil {
@@ -246,15 +240,14 @@ func (c *resultCache) add(key []byte, e *cacheEntry) {
 	l.entries = append(l.entries, e)
 }
 
-// forget is remove for an entry that had to go.
+// onEvict removes an entry that the shared cache evicted.
 func (c *resultCache) forget(e *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.remove(e)
 }
 
-// entryOverhead and segmentOverhead are about what an entry, and each of its
-// segments, takes besides its data.
+// entryOverhead and segmentOverhead estimate the bookkeeping bytes per entry and per segment.
 const entryOverhead, segmentOverhead = 512, 160
 
 func (e *cacheEntry) bytes() int64 {
@@ -268,8 +261,7 @@ func (e *cacheEntry) bytes() int64 {
 	return n
 }
 
-// replaced returns the entries that a new one makes needless, and the oldest of
-// its kind when there are many.
+// replaced returns the entries that e supersedes, plus the oldest entries above the per-leaf limit.
 func (l *cachedLeaf) replaced(e *cacheEntry) []*cacheEntry {
 	var out, others []*cacheEntry
 	all := e.segs.index()
@@ -308,7 +300,7 @@ func (c *resultCache) remove(e *cacheEntry) {
 	}
 }
 
-// knows reports whether the leaf of a run is worth remembering or has entries.
+// knows reports whether the leaf qualifies for admission or already has entries.
 func (c *resultCache) knows(r *cachedRun) bool {
 	if _, again := c.seen(r.hash); again {
 		return true
@@ -318,7 +310,7 @@ func (c *resultCache) knows(r *cachedRun) bool {
 	return c.leaves[string(r.key)] != nil
 }
 
-// see notes what a run without help of the cache cost.
+// recordRun records the cost of an uncached run.
 func (c *resultCache) see(s sight) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -329,8 +321,7 @@ func (c *resultCache) see(s sight) {
 	*at = s
 }
 
-// refuse drops a part, if it is there, and remembers that parts of the leaf are
-// of no use for a while.
+// rejectPartial removes e and suspends partial results for the leaf for backoffRuns runs.
 func (c *resultCache) refuse(leaf uint64, e *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -342,8 +333,8 @@ func (c *resultCache) refuse(leaf uint64, e *cacheEntry) {
 	}
 }
 
-// seen returns what is known of a leaf that is worth remembering: it ran
-// before, it took some time, and its result was small.
+// lastRun returns the leaf's history and whether it qualifies for admission: it ran before, took at
+// least minTime, and had a small result.
 func (c *resultCache) seen(leaf uint64) (sight, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

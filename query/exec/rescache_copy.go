@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// cloneBatch returns a batch that shares no memory with b: batches of the cache
-// stay as they are, whatever receivers do with theirs.
+// cloneBatch returns a deep copy of b.
 func cloneBatch(b *column.Batch) *column.Batch {
 	out := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(b.Cols))}
 	vecs := make([]column.Vector, len(b.Cols))
@@ -19,7 +18,7 @@ func cloneBatch(b *column.Batch) *column.Batch {
 	return out
 }
 
-// cloneVector copies the rows of v, and nothing that lies beyond them.
+// cloneVector deep-copies v, omitting backing data outside its rows.
 func cloneVector(v, dst *column.Vector) {
 	n := v.N
 	if v.Const {
@@ -66,13 +65,13 @@ func cloneOffsets(v, dst *column.Vector, n int) uint32 {
 	return from
 }
 
-// capture keeps copies of emitted batches while they are small.
+// capture copies emitted batches up to a size limit.
 type capture struct {
 	limit   int64
 	bytes   int64
 	rows    int
 	batches []*column.Batch
-	failed  bool // they were too large
+	failed  bool // limit exceeded
 }
 
 func (c *capture) take(b *column.Batch) {

@@ -14,28 +14,25 @@ import (
 // cache off for a leaf.
 const resultCacheOff = "off"
 
-// maxTopN bounds the limit of a top-n leaf whose answer may be kept.
+// maxTopN is the largest LIMIT of a cacheable top-N leaf.
 const maxTopN = 10_000
 
-// cachedRun is a leaf whose question is known by its canonical form, on its way
-// through the result cache and through those that are computed just now.
+// cachedRun is a leaf execution that uses the result cache, singleflight deduplication, or both.
 type cachedRun struct {
 	e    *Engine
 	ctx  *fn.Context
 	leaf *plan.Leaf
 	opt  Options
-	// partLeaf is the leaf of which parts are kept: leaf, or with windowed one
-	// without conditions that all rows of sealed meet. full is then the hash of
-	// the leaf itself.
+	// partLeaf is the leaf whose partial results are cached. It equals leaf unless windowed is set;
+	// it then omits the predicates that all rows of sealed satisfy, and full is the hash of the
+	// original leaf.
 	partLeaf *plan.Leaf
 	windowed bool
-	// uncached tells that the cache must not be used, shared that the leaf may be
-	// computed together with others that ask the same.
+	// uncached bypasses the cache; shared enables deduplication.
 	uncached, shared bool
 	full             uint64
-	// key is the canonical form of what decides partLeaf's groups or rows over
-	// a segment, wanted that of what is asked of finished groups. Both are valid
-	// during the run only.
+	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Wanted. Both are
+	// valid only during the run.
 	key, wanted []byte
 	hash        uint64 // of key
 	sealed      []segment.Segment
@@ -45,8 +42,7 @@ type cachedRun struct {
 
 var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// cachedRun prepares a run through the cache, or together with others; nil when
-// the leaf is none whose results can be kept or shared.
+// cachedRun prepares a run, or returns nil if the result can be neither cached nor shared.
 func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, buf *[]byte) *cachedRun {
 	uncached := e.results == nil || opt.Settings["result_cache"] == resultCacheOff
 	shared := e.flights.shares(leaf, segs, &opt)
@@ -56,14 +52,14 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0
-	// Only groups can be merged with those of segments that may change.
+	// Only aggregates can be merged with results from mutable segments.
 	if len(r.sealed) == 0 || !leaf.Aggregate && len(r.tail) > 0 || uncached && !r.shared || !r.encode(buf) {
 		return nil
 	}
 	return r
 }
 
-// split tells segments that never change from others.
+// split separates immutable segments (sealed) from mutable ones (tail).
 func (r *cachedRun) split(segs []segment.Segment) {
 	for _, s := range segs {
 		id := (*segment.Identity)(nil)
@@ -79,7 +75,7 @@ func (r *cachedRun) split(segs []segment.Segment) {
 	}
 }
 
-// encode makes the keys in buf.
+// encode builds the cache keys in buf and reports success.
 func (r *cachedRun) encode(buf *[]byte) bool {
 	key := r.ctx.AppendKey((*buf)[:0])
 	for _, name := range [...]string{"float_sum", "vector_index", "vector_ef_search"} {
@@ -101,8 +97,8 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 	return true
 }
 
-// keepable reports whether what a leaf gives depends on its segments alone, and
-// is small by its nature.
+// cacheable reports whether l is an aggregation or a small top-N whose result depends only on its
+// segments.
 func keepable(l *plan.Leaf, want *plan.Wanted) bool {
 	if l.Table == nil || len(l.Joins) > 0 || !l.Aggregate && (len(l.OrderBy) == 0 || l.Limit < 0 || l.Limit > maxTopN) {
 		return false

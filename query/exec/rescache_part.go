@@ -14,9 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// statePart is the groups of some segments: their keys, with dictionaries, and
-// the states of their aggregations. A leaf reads it as it reads the records of a
-// star-tree: like a segment whose aggregations are merged. It is never changed.
+// partialResult holds the group keys and aggregation states of a set of segments. Like star-tree
+// records, it is scanned as a segment whose states are merged. It is immutable.
 type statePart struct {
 	rows   uint32
 	meta   segment.Metadata
@@ -25,7 +24,7 @@ type statePart struct {
 	size   int64
 }
 
-// newStatePart makes a part of the batches that a leaf has emitted.
+// newPartialResult builds a partial result from emitted state batches.
 func newStatePart(leaf *plan.Leaf, table uint32, batches []*column.Batch) *statePart {
 	p := &statePart{meta: segment.Metadata{Name: "cached", TableID: table}}
 	all := make([]*column.Vector, len(leaf.GroupBy))
@@ -60,7 +59,7 @@ func newStatePart(leaf *plan.Leaf, table uint32, batches []*column.Batch) *state
 
 func (p *statePart) bytes() int64 { return p.size }
 
-// partColumn returns the column that group key i is, 0 if it is an expression.
+// partColumn returns the column ID of group key i, or 0 for an expression.
 func partColumn(leaf *plan.Leaf, i int) uint32 {
 	if ref, ok := leaf.GroupBy[i].(*plan.ColRef); ok {
 		return leaf.Cols[ref.Index].ID
@@ -76,8 +75,7 @@ func stateColumns(vecs []*column.Vector) []segment.Column {
 	return out
 }
 
-// newKeyColumn gives the values of a group key a dictionary, unless it would not
-// be smaller than they are.
+// newKeyColumn dictionary-encodes a group key unless that would save no space.
 func newKeyColumn(v *column.Vector, id uint32) *memColumn {
 	c := newMemColumn(v, id)
 	dict, ids := domain.NewDict(v.Type), make([]uint32, v.N)
@@ -92,14 +90,14 @@ func newKeyColumn(v *column.Vector, id uint32) *memColumn {
 	c.vals, c.ids = dict.Values, ids
 	c.dict = &memDict{vals: dict.Values}
 	if id != 0 {
-		// What numbers the values of the table's column may number these.
+		// An identity lets the column's global dictionary encode these values too.
 		c.dict.identity = new(segment.Identity)
 	}
 	c.meta.Cardinality = uint32(dict.Values.N)
 	return c
 }
 
-// segPlan plans a part as a segment of the leaf.
+// segPlan plans a partial result as a segment.
 func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	p := e.part
 	view := &scan.Segment{Task: q.Task, Meta: &p.meta, Docs: p.rows}
@@ -108,9 +106,9 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	for range len(q.Leaf.Cols) + len(q.Truncs) {
 		sp.Cols = append(sp.Cols, null)
 	}
-	at := map[int]int{} // column of an expression
+	at := map[int]int{} // expression index to column index
 	for i := range op.Outs {
-		if op.Outs[i].Key < 0 { // it follows from other keys
+		if op.Outs[i].Key < 0 { // functionally dependent on other keys
 			sp.Cols = append(sp.Cols, null)
 			continue
 		}
@@ -131,20 +129,19 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 		sp.Exprs = append(sp.Exprs, s)
 	}
 	sp.tree = &treeScan{raw: sp, rows: int(p.rows), runs: []segment.DocRange{{To: p.rows}}}
-	sp.Stored = make([]scan.Stored, 0, len(op.Calls)) // not nil, also without any
+	sp.Stored = make([]scan.Stored, 0, len(op.Calls)) // must be non-nil even if empty
 	for i := range op.Calls {
 		sp.Stored = append(sp.Stored, scan.Stored{Terms: []scan.Term{{Cols: p.states[i]}}, Filtered: true})
 	}
 	return sp
 }
 
-// nullColumn stands for columns that a part does not have; nothing reads it.
+// nullColumn returns a placeholder for a column that is never read.
 func nullColumn() *scan.Column {
 	return &scan.Column{Const: &column.Vector{N: 1, Const: true}}
 }
 
-// attach adds parts to the segments of the leaf. The other segments get as many
-// columns as parts have.
+// attach adds partial results as segments and pads the real segments to the same column count.
 func (q *query) attach(parts []*cacheEntry) error {
 	op, ok := q.op.(*group.Operator)
 	if !ok || len(parts) == 0 {
@@ -171,14 +168,14 @@ func (q *query) attach(parts []*cacheEntry) error {
 	return mem.Set(held)
 }
 
-// traceCached notes the segments that are not read.
+// traceCached adds the cached segments to the trace.
 func (q *query) traceCached(e *cacheEntry) {
 	if q.opt.Trace {
 		q.stats.Segments = append(q.stats.Segments, e.base.Segments...)
 	}
 }
 
-// addBase adds what is told of segments that were not read.
+// addBase adds the statistics of cached segments to s.
 func addBase(s *stats.Leaf, b *stats.Leaf) {
 	s.TotalDocs += b.TotalDocs
 	s.SegmentsQueried += b.SegmentsQueried
@@ -207,7 +204,7 @@ func newMemColumn(v *column.Vector, id uint32) *memColumn {
 	return c
 }
 
-// values returns those of the dictionary, nil without one.
+// values returns the dictionary values, or nil.
 func (c *memColumn) values() *segment.Values {
 	if c.vals == nil {
 		return nil
@@ -270,18 +267,18 @@ func (c *memColumn) Gather(docs []uint32, dst *column.Vector) error {
 	return nil
 }
 
-// MatchRange knows no fast way.
+// MatchRange reports that there is no fast path.
 func (c *memColumn) MatchRange(uint32, int, segment.ValueRange, column.Bitmap) (bool, error) {
 	return false, nil
 }
 
-// Zones are not known.
+// Zones returns nil: there is no zone map.
 func (c *memColumn) Zones() *segment.Zones { return nil }
 
-// Inverted tells that there is no index.
+// Inverted returns nil: there is no inverted index.
 func (c *memColumn) Inverted() segment.InvertedIndex { return nil }
 
-// Ranges tells that the column is not sorted.
+// Ranges returns nil: the column is unsorted.
 func (c *memColumn) Ranges() segment.SortedIndex { return nil }
 
 // memDict is the dictionary of a memColumn, in order of appearance.
@@ -293,13 +290,13 @@ type memDict struct {
 // Len implements segment.Dictionary, as the methods below do.
 func (d *memDict) Len() int { return d.vals.N }
 
-// Sorted tells that values are in no order.
+// Sorted returns false.
 func (d *memDict) Sorted() bool { return false }
 
 // Values returns all values.
 func (d *memDict) Values() *segment.Values { return segment.ValuesOf(d.vals) }
 
-// Lookup looks at all values.
+// Lookup finds v in linear time.
 func (d *memDict) Lookup(v column.Value) (uint32, bool) {
 	one := column.NewConst(v, 1)
 	dict := domain.NewDict(d.vals.Type)
@@ -311,7 +308,7 @@ func (d *memDict) Lookup(v column.Value) (uint32, bool) {
 	return code - 1, code != 0 && int(code) < n
 }
 
-// LowerBound is for sorted dictionaries.
+// LowerBound is meaningless for an unsorted dictionary and returns Len.
 func (d *memDict) LowerBound(column.Value) uint32 { return uint32(d.vals.N) }
 
 // Identity is nil for the values of an expression.

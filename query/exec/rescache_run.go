@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// run answers the leaf from the cache as far as that goes, and keeps what is
-// worth it. The first time a leaf is seen nothing is kept, so that a leaf that
-// never comes again costs nothing and puts nothing out.
+// run executes the leaf using cached results where possible. A leaf's first run is never cached, so
+// one-off queries cause no copying or evictions.
 func (r *cachedRun) run(emit func(*column.Batch) error) (stats.Leaf, error) {
 	if err := pool.Canceled(r.ctx); err != nil {
 		return stats.Leaf{}, err
@@ -28,7 +27,7 @@ func (r *cachedRun) run(emit func(*column.Batch) error) (stats.Leaf, error) {
 	return r.compute(emit)
 }
 
-// compute reads what the cache does not answer wholly.
+// compute executes a leaf that has no cached full result.
 func (r *cachedRun) compute(emit func(*column.Batch) error) (stats.Leaf, error) {
 	if r.uncached {
 		st, _, err := r.e.runLeaf(r.ctx, r.leaf, r.sealed, nil, r.opt, emit)
@@ -43,7 +42,7 @@ func (r *cachedRun) compute(emit func(*column.Batch) error) (stats.Leaf, error) 
 	return st, err
 }
 
-// runParts answers the leaf with the help of parts.
+// runParts executes the leaf, using or building partial results if profitable.
 func (r *cachedRun) runParts(emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	cache := r.e.results
 	seen, again := cache.seen(r.hash)
@@ -57,8 +56,8 @@ func (r *cachedRun) runParts(emit func(*column.Batch) error) (stats.Leaf, leafCo
 	return r.runUnseen(emit)
 }
 
-// worthPart tells whether a part of all sealed segments shall be built: where
-// parts cover some already, or the leaf comes again and an answer will not do.
+// shouldBuildPartial reports whether to build a partial result of all sealed segments: either some
+// are already covered, or the leaf recurs and a full result cannot serve it.
 func (r *cachedRun) worthPart(seen *sight, again bool, c *coverage) bool {
 	switch {
 	case seen.refused > 0:
@@ -74,7 +73,7 @@ func (r *cachedRun) worthPart(seen *sight, again bool, c *coverage) bool {
 	return again && cheap && (c.known || len(r.tail) > 0)
 }
 
-// sealedShare returns the share of the rows that parts can stand for.
+// sealedShare returns the fraction of rows in sealed segments.
 func (r *cachedRun) sealedShare() float64 {
 	rows := func(segs []segment.Segment) (n float64) {
 		for _, s := range segs {
@@ -86,15 +85,15 @@ func (r *cachedRun) sealedShare() float64 {
 	return sealed / max(sealed+rows(r.tail), 1)
 }
 
-// churnedDearly tells that segments of parts are replaced, and that these take
-// enough time for a part of each.
+// shouldCachePerSegment reports whether segments are being replaced and are slow enough to justify
+// one partial result each.
 func churnedDearly(cache *resultCache, seen *sight, c *coverage) bool {
 	cheap := time.Duration(seen.rows)*costPartGroup <= seen.perSegment() || cache.minTime < 0
 	return c.churned && cheap && seen.perSegment() >= cache.minTime
 }
 
-// runBuilding runs the leaf and leaves a part of all sealed segments in the
-// cache. The next run only has that and the tail to read.
+// runBuilding executes the leaf and caches a partial result of all sealed segments, so that the
+// next run scans only the tail.
 func (r *cachedRun) runBuilding(c *coverage, each bool, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	b := builder{run: r, each: each}
 	e, err := b.build(c.parts, c.rest)
@@ -109,10 +108,10 @@ func (r *cachedRun) runBuilding(c *coverage, each bool, emit func(*column.Batch)
 	return st, cost, err
 }
 
-// perSegment is the time that a segment took.
+// perSegment returns the mean time per segment.
 func (s *sight) perSegment() time.Duration { return s.took / time.Duration(max(s.segs, 1)) }
 
-// replay emits copies of an answer's batches.
+// replay emits a copy of a full result.
 func (r *cachedRun) replay(e *cacheEntry, emit func(*column.Batch) error) (stats.Leaf, error) {
 	st := stats.Leaf{}
 	addBase(&st, &e.base)
@@ -122,7 +121,7 @@ func (r *cachedRun) replay(e *cacheEntry, emit func(*column.Batch) error) (stats
 	return st, emitCopies(e.batches, emit)
 }
 
-// runUnseen runs the leaf as if there were no cache and notes what it cost.
+// runUncached executes the leaf without the cache and records its cost.
 func (r *cachedRun) runUnseen(emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	rows, start := 0, time.Now()
 	var inEmit time.Duration
@@ -138,13 +137,13 @@ func (r *cachedRun) runUnseen(emit func(*column.Batch) error) (stats.Leaf, leafC
 	return st, cost, err
 }
 
-// segments returns sealed segments and those that may change.
+// segments returns sealed followed by the tail.
 func (r *cachedRun) segments(sealed []segment.Segment) []segment.Segment {
 	return append(slices.Clip(sealed), r.tail...)
 }
 
-// finish runs the leaf over what is left beside parts, and keeps the answer if
-// none of the segments can change.
+// finish merges the partial results with a scan of the uncovered segments, and caches the full
+// result if all segments are immutable.
 func (r *cachedRun) finish(c *coverage, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	cache := r.e.results
 	keep := len(r.tail) == 0 && !r.windowed
@@ -163,7 +162,7 @@ func (r *cachedRun) finish(c *coverage, emit func(*column.Batch) error) (stats.L
 	return st, cost, err
 }
 
-// setBase makes b what o tells of the segments, all of which it counts.
+// setBase copies the segment counts from o to b and traces segs as cached.
 func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 	b.SegmentsProcessed, b.SegmentsMatched, b.SegmentsPruned = o.SegmentsProcessed, o.SegmentsMatched, o.SegmentsPruned
 	b.SegmentsQueried, b.TotalDocs = o.SegmentsQueried, o.TotalDocs
@@ -172,8 +171,8 @@ func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 	}
 }
 
-// addBuilt adds what was read to build parts of this leaf. Their segments are
-// counted already, but as cached.
+// addBuilt adds the cost of building partial results to s and reclassifies their segments from
+// cached to scanned.
 func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 	s.Work += o.Work
 	s.DocsScanned += o.DocsScanned
@@ -192,14 +191,14 @@ func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 	s.Segments = append(s.Segments, o.Segments...)
 }
 
-// builder makes one part of all sealed segments of a run.
+// partialBuilder builds one partial result for all sealed segments of a run.
 type builder struct {
 	run   *cachedRun
-	each  bool       // first a part of every segment
+	each  bool       // also cache each segment separately
 	stats stats.Leaf // of the segments that were read
 }
 
-// build returns the part, given parts of some segments and the others.
+// build combines existing partial results with a scan of rest.
 func (b *builder) build(parts []*cacheEntry, rest []segment.Segment) (*cacheEntry, error) {
 	if b.each && len(rest) > 1 {
 		for _, s := range rest {
@@ -214,7 +213,7 @@ func (b *builder) build(parts []*cacheEntry, rest []segment.Segment) (*cacheEntr
 	return b.part(parts, rest)
 }
 
-// part runs the leaf over parts and segments to the states of its groups.
+// part aggregates parts and segs into a partial result and tries to cache it.
 func (b *builder) part(parts []*cacheEntry, segs []segment.Segment) (*cacheEntry, error) {
 	r, cache := b.run, b.run.e.results
 	opt := r.opt
@@ -247,7 +246,7 @@ func (b *builder) part(parts []*cacheEntry, segs []segment.Segment) (*cacheEntry
 	return e, nil
 }
 
-// read adds what was read of segments, not of parts.
+// read accumulates the statistics of scanned segments, excluding cached ones.
 func (b *builder) read(st *stats.Leaf, parts []*cacheEntry) {
 	cached := map[string]bool{}
 	for _, p := range parts {

@@ -19,8 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// cachingEngine keeps results however cheap they were.
-// results adds up what is kept of answers and parts.
+// results sums the cache statistics of full and partial results.
 func results(e *Engine) cache.Stats {
 	st := e.CacheStats()
 	a, p := st[cache.Answers], st[cache.Parts]
@@ -69,8 +68,8 @@ func growing(g *gen, rows [][]column.Value) []segment.Segment {
 	return out
 }
 
-// TestResultCacheMetamorphic asks the same leaf over segments that come, go and
-// grow, with the cache and without.
+// TestResultCacheMetamorphic compares cached and uncached results while segments are added, removed
+// and grow.
 func TestResultCacheMetamorphic(t *testing.T) {
 	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 12_000)
@@ -124,7 +123,7 @@ func askCache(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, 
 	}
 	out := texts(batchRowsOf(batches))
 	slices.Sort(out)
-	for _, b := range batches { // they are the receiver's
+	for _, b := range batches { // the receiver may overwrite batches
 		for _, v := range b.Cols {
 			clear(v.Int64s)
 			clear(v.Data)
@@ -177,8 +176,8 @@ func TestResultCacheKeepsOnSecondSight(t *testing.T) {
 	f("that grew", append(segs[:3:3], tail[1]), Options{Wanted: all}, 3, 4)
 }
 
-// TestResultCacheSurvivesChange replaces segments one after another, as a
-// background build of indexes does: what is kept of the others stays of use.
+// TestResultCacheSurvivesChange replaces segments one by one, as reindexing does. The others must
+// stay cached.
 func TestResultCacheSurvivesChange(t *testing.T) {
 	g := newGen(2)
 	segs := sealedSegments(g, 6, 700)
@@ -275,8 +274,7 @@ func TestResultCacheKeepsOnlyWhatHolds(t *testing.T) {
 	}
 }
 
-// TestResultCacheRefuses checks that parts which do not help are given up, and
-// tried again after a while.
+// TestResultCacheBackoff checks that unprofitable partial results are dropped and later retried.
 func TestResultCacheRefuses(t *testing.T) {
 	c := newResultCache(cache.New(0), 0, maphash.MakeSeed())
 	f := func(what string, refused int) {
@@ -363,8 +361,7 @@ func TestResultCacheTopN(t *testing.T) {
 	}
 }
 
-// TestResultCacheForgetsFailures checks that neither errors of the receiver nor
-// of the query leave anything behind.
+// TestResultCacheIgnoresFailures checks that receiver and query errors do not corrupt the cache.
 func TestResultCacheForgetsFailures(t *testing.T) {
 	g := newGen(6)
 	segs := sealedSegments(g, 2, 1000)

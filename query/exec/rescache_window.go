@@ -9,16 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A dashboard that shows the last hours asks with another bound each time, so
-// its leaf is never the same. But in all segments between the bounds they are
-// true for every row. Parts of these segments are kept for the leaf without such
-// conditions; the segments at the edges are read like those that may change.
+// A sliding time window ("the last six hours") has new bounds, and thus a new cache key, on every
+// run. However, the bounds hold for every row of the interior segments. Partial results for these
+// segments are cached under the leaf without the bounds, and only the edge segments are scanned.
 
-// maxConditions bounds the conditions that are looked at.
+// maxConditions is the number of conjuncts that fit in a bit mask.
 const maxConditions = 64
 
-// window returns the run with parts for the segments in which conditions of the
-// filter hold for all rows, nil if there are none.
+// window returns a run that caches the interior segments of a sliding window, or nil if there are
+// none.
 func (r *cachedRun) window() *cachedRun {
 	conds := conditions(r.leaf.Filter)
 	if !r.leaf.Aggregate || len(conds) == 0 || len(conds) > maxConditions {
@@ -86,9 +85,8 @@ func withoutConditions(l *plan.Leaf, conds []plan.Expr, drop uint64) *plan.Leaf 
 	return &out
 }
 
-// runWindow answers the leaf with the parts of a window. That the leaf itself
-// was seen is noted too: one whose bounds stay the same gets an answer of its
-// own the next time.
+// runWindow executes a windowed run. It also records the original leaf, so that a leaf with fixed
+// bounds can get a full result next time.
 func (r *cachedRun) runWindow(emit func(*column.Batch) error) (stats.Leaf, error) {
 	start := time.Now()
 	var inEmit time.Duration

@@ -15,10 +15,10 @@ import (
 // batchRows is the number of rows after which a batch is emitted.
 const batchRows = 8192
 
-// maxBatchBytes is the memory from which on a batch of fewer rows is emitted.
+// maxBatchBytes is the size at which a batch is emitted early.
 const maxBatchBytes = 4 << 20
 
-// rows emits the leaf's output per row that passes, in no order, at most Limit.
+// rows is the projection operator. It emits up to Limit matching rows, unordered.
 type rows struct {
 	q    *query
 	out  []int // expressions
@@ -93,12 +93,12 @@ type rowSink struct {
 	r     *scan.Reader
 	batch *column.Batch
 	limit int
-	// helper tells that the sink belongs to a helper, which has a token.
+	// helper is set if the sink runs on a helper goroutine, which holds a pool token.
 	helper bool
 	turn   *resource.Worker // nil when all rows are read
 }
 
-// reset begins a batch of about so many rows.
+// reset starts a batch with the given capacity.
 func (s *rowSink) reset(rows int) {
 	s.batch = &column.Batch{}
 	for _, i := range s.op.out {
@@ -137,7 +137,7 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 	return s.flush()
 }
 
-// reserve announces a copy of the values of v.
+// reserve reserves memory for a copy of v.
 func (s *rowSink) reserve(v *column.Vector) error {
 	n := 2 * v.MemoryBytes() // as read, and the copy
 	if n < pool.MinReserve {
@@ -146,7 +146,7 @@ func (s *rowSink) reserve(v *column.Vector) error {
 	return s.r.Mem.Set(s.Bytes() + n)
 }
 
-// cut shortens a chunk of which the limit leaves only the first rows.
+// truncate shortens c to n rows.
 func (s *rowSink) cut(c *scan.Chunk, n int) {
 	if c.Docs != nil {
 		c.Docs = c.Docs[:n]
@@ -163,7 +163,7 @@ func (s *rowSink) flush() error {
 	if s.turn == nil {
 		return s.op.send(b)
 	}
-	// A client that does not read holds up its own query alone.
+	// Yield the CPU slot and pool token, so that a slow client stalls only its own query.
 	return s.turn.Aside(func() error {
 		if s.helper {
 			return s.q.Helpers.Aside(func() error { return s.op.send(b) })

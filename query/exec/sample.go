@@ -11,12 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sampleBlock is the number of neighbours that SYSTEM takes or leaves together.
+// sampleBlock is the number of consecutive rows that TABLESAMPLE SYSTEM selects as a unit.
 const sampleBlock = 128
 
-// sampled returns segments of which only a random part of the rows is visible. Replicas
-// choose the same rows for the same seed: it depends on the segment's name and on nothing
-// else, so that rows that are added leave those before as they are.
+// sampled masks segs to a random sample. The sample depends only on the seed and segment name, so
+// replicas agree and appending rows does not affect earlier ones.
 func sampled(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 	seed := s.Seed
 	if seed == 0 {
@@ -35,8 +34,8 @@ func sampled(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 	return out
 }
 
-// chosen returns the rows of n that are part of a sample. The work is that of the sample, not
-// of the rows: it goes from one to the next by a random distance.
+// sampleRows draws a sample of n rows. Geometric skips make the cost proportional to the sample
+// size.
 func chosen(s *plan.Sample, r *rand.Rand, n uint64) *roaring.Bitmap {
 	out, width := roaring.New(), uint64(1)
 	if s.Blocks {

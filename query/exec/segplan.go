@@ -12,17 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// segPlan is what a leaf does in one segment. It is made by one goroutine and
-// then shared, read-only but for the counters.
+// segPlan is the execution plan for one segment. Once built, it is shared and read-only except for
+// the counters.
 type segPlan struct {
 	*filter.Filter
 	// tree is set when the plan reads a star-tree of the segment.
 	tree  *treeScan
-	joins *probe.Segment // nil: none
-	// part is set when the plan reads a part of the result cache, by tree.
+	joins *probe.Segment // nil without joins
+	// part is set if the plan reads a cached partial result; tree is then set too.
 	part *cacheEntry
-	// remote is set when the rows have to be fetched. Of the columns that are read of rows which
-	// pass, early are fetched ahead and late when there are such rows.
+	// remote is set if rows must be fetched. The columns in early are prefetched; the columns in
+	// late are fetched after rows have matched.
 	remote      segment.Remote
 	early, late []int
 
@@ -32,7 +32,7 @@ type segPlan struct {
 
 // newSegPlan opens the columns of the leaf and plans its filter.
 func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
-	var room struct { // all in one piece of memory
+	var room struct { // one allocation
 		plan   segPlan
 		filter filter.Filter
 		view   scan.Segment
@@ -60,7 +60,7 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 	return sp, sp.Build()
 }
 
-// blocks returns the blocks in which rows may pass. With joined some may be one.
+// blocks returns the candidate blocks. If joined is set, sparse blocks may be coalesced.
 func (sp *segPlan) blocks(joined bool) []scan.Block {
 	if sp.None || sp.Answered {
 		return nil
@@ -78,8 +78,7 @@ func (sp *segPlan) blocks(joined bool) []scan.Block {
 	return out
 }
 
-// work estimates the nanoseconds that the segment will take, to decide whether
-// helpers are worth their while.
+// work estimates the scan time in nanoseconds, to choose the parallelism.
 func (sp *segPlan) work() float64 {
 	if sp.None || sp.Answered {
 		return 0

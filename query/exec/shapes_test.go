@@ -13,9 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// shape changes random rows so that a build finds more to save than in values
-// without a pattern: runs of equal neighbours, a column that follows from
-// another one, times that ascend, and decimals among the floats.
+// shape adds compressible patterns to random rows: runs, a functional dependency, ascending
+// timestamps and decimal floats.
 func (g *gen) shape(rows [][]column.Value) {
 	for _, c := range []int{colInt, colText, colMoney, colReal, colDate, colName} {
 		if g.chance(0.4) {
@@ -94,8 +93,8 @@ func noteEncodings(seen map[segment.Encoding]bool, segs ...segment.Segment) {
 	}
 }
 
-// TestSelectiveQueriesNumberNoDictionary checks that queries for few rows of a
-// column of many values do not number its values for later queries.
+// TestSelectiveQueriesSkipGlobalDictionary checks that selective queries do not encode a
+// high-cardinality dictionary.
 func TestSelectiveQueriesNumberNoDictionary(t *testing.T) {
 	testutil.Slow(t)
 	const n = 30_000

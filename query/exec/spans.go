@@ -9,21 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// span is the rows of some consecutive values of a key by which all segments are sorted: a
-// range of documents of each segment that has such values.
+// span is a range of values of the key by which all segments are sorted, as one document range per
+// segment. It contains all rows of its groups, which allows streaming aggregation.
 type span []morsel
 
 const (
-	// spanPieces is the share of a span that a segment should have on average. Where segments
-	// have less, as when many cover the same values, reading them in pieces costs more than
-	// it saves.
+	// spanPieces limits the average number of segments per span. With more overlap, fragmented
+	// reads cost more than streaming saves.
 	spanPieces = 8
 	// spanWorkers is the number of spans that each worker should get at least.
 	spanWorkers = 4
 )
 
-// spans divides the rows by the values of a sorted key if groups are best made that way, else it
-// returns nil.
+// spans range-partitions the rows by a sorted group key. It returns nil if streaming aggregation is
+// impossible or unprofitable.
 func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span, error) {
 	expr, rows := op.SpanRows()
 	if rows == 0 || q.far != nil { // a span has rows of all segments
@@ -52,7 +51,7 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 		for i := range part {
 			docs += int(part[i].to - part[i].from)
 		}
-		if docs > s.docs/workers && workers > 1 { // most rows have one value
+		if docs > s.docs/workers && workers > 1 { // too skewed to parallelize
 			return nil, s.err
 		}
 	}
@@ -67,9 +66,9 @@ type spanner struct {
 	segs   []sortedSegment
 	docs   int
 	step   int
-	bounds []column.Value // with each of which a span begins, ascending; the first begins before
+	bounds []column.Value // ascending lower bounds of all spans but the first
 	buf    column.Vector
-	err    error // of the first value that could not be read
+	err    error // read error
 }
 
 // sortedSegment is a segment with the column that it is sorted by.
@@ -78,7 +77,7 @@ type sortedSegment struct {
 	col segment.Column
 }
 
-// value returns the value of a document, which lies in buf.
+// value returns the value of doc, backed by buf.
 func (s *spanner) value(x *sortedSegment, doc uint32, buf *column.Vector) column.Value {
 	if err := x.col.Read(doc, 1, buf); err != nil {
 		s.err = err
@@ -87,8 +86,8 @@ func (s *spanner) value(x *sortedSegment, doc uint32, buf *column.Vector) column
 	return buf.Value(0)
 }
 
-// findBounds chooses the bounds from values that lie evenly in the segments. It returns false if
-// the segments would fall into too many pieces.
+// findBounds picks bounds from evenly spaced samples. It returns false if the segments would be too
+// fragmented.
 func (s *spanner) findBounds() bool {
 	var all []column.Value
 	for i := range s.segs {
@@ -114,12 +113,11 @@ func (s *spanner) findBounds() bool {
 	return s.err == nil && len(s.bounds) > 1 && pieces*s.step <= spanPieces*s.docs
 }
 
-// first returns how many bounds are not above a value: the number of its span.
+// spanOf returns the index of the span that contains v.
 func (s *spanner) first(v column.Value) int {
 	return sort.Search(len(s.bounds), func(i int) bool { return segment.Compare(s.bounds[i], v) > 0 })
 }
 
-// cut returns the spans.
 func (s *spanner) cut() []span {
 	out := make([]span, len(s.bounds)+1)
 	for i := range s.segs {
@@ -141,7 +139,7 @@ func (s *spanner) cut() []span {
 	return out
 }
 
-// find returns the first document from one on whose value is not below v.
+// find returns the first document >= from whose value is >= v.
 func (s *spanner) find(x *sortedSegment, from uint32, v column.Value) uint32 {
 	return from + uint32(sort.Search(int(x.sp.Docs-from), func(i int) bool {
 		return segment.Compare(s.value(x, from+uint32(i), &s.buf), v) >= 0
@@ -155,7 +153,7 @@ func within(blocks []scan.Block, from, to uint32) []scan.Block {
 	return blocks[lo:max(lo, hi)]
 }
 
-// span reads the rows of a span and gives its groups away.
+// span aggregates a span and outputs its groups.
 func (w *worker) span(s span) error {
 	sink := w.sink.(*group.Sink)
 	sink.BeginSpan(len(s) == 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sortedSegments cuts rows into segments of which each is sorted by a column, that has no NULL.
-// With apart they cover the column's values one after the other.
+// sortedSegments splits rows into segments sorted by a non-NULL column. If apart is set, their
+// ranges are consecutive.
 func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []segment.Segment {
 	for _, row := range rows {
 		for row[by].Null {
@@ -52,8 +52,7 @@ func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []seg
 	return out
 }
 
-// TestSpansOfKeys compares groups that are made span by span of a sorted key with those that are
-// made of all rows together: all, those of a condition, and the first by an order.
+// TestStreamingAggregation compares streaming with hash aggregation, also under HAVING and top-N.
 func TestSpansOfKeys(t *testing.T) {
 	testutil.Slow(t)
 	never, spans := eager(), eager()

@@ -114,7 +114,7 @@ func (ssbCatalog) Relation(_ context.Context, _, name string, _ bool) (*plan.Rel
 
 func (ssbCatalog) RelationNames() []string { return nil }
 
-// leafOf plans a query and returns its leaf and what is wanted of its groups.
+// leafOf plans a query and returns its leaf and pushed-down HAVING and top-N.
 func leafOf(text string) (*plan.Leaf, *plan.Wanted, error) {
 	stmts, err := sql.Parse(text, false)
 	if err != nil {
@@ -172,8 +172,7 @@ func BenchmarkRepeated(b *testing.B) {
 	benchmarkQueries(b, New(Config{}), segs, ssbQueries, 3)
 }
 
-// BenchmarkRepeatedWithTail does so while a small segment may change, as one
-// that consumes.
+// BenchmarkRepeatedWithTail is BenchmarkRepeated with an additional small mutable segment.
 func BenchmarkRepeatedWithTail(b *testing.B) {
 	segs, err := ssbSegs()
 	if err != nil {

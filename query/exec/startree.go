@@ -13,20 +13,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A star-tree answers an aggregation from records that stand for many rows
-// each. Its records are planned like a small segment: the dimensions are its
-// columns, what a filter leaves open is applied by the same nodes, groups are
-// found by the same tables. Two things differ: which records are read is
-// decided by walking down the tree, and aggregations merge states in place of
-// folding values.
+// A star-tree serves an aggregation from pre-aggregated records. The records are planned as a small
+// segment whose columns are the dimensions, so residual filters and grouping work as usual. The
+// differences are that a tree traversal selects the records and that aggregates merge states
+// instead of adding values.
 
-// treeScan is the part of a star-tree that answers the leaf in one segment.
+// treeScan holds the star-tree records selected in one segment.
 type treeScan struct {
 	number int // of the tree in its segment, from 0
 	raw    *segPlan
 	runs   []segment.DocRange
 	rows   int           // in runs
-	sets   []*filter.IDs // by which the tree was walked
+	sets   []*filter.IDs // predicates applied during traversal
 }
 
 // The estimated costs of walking a tree, in nanoseconds.
@@ -38,8 +36,8 @@ const (
 // starTreeOff is the value of the setting star_tree that forbids star-trees.
 const starTreeOff = "off"
 
-// starTree returns the plan of answering the leaf from a star-tree of the
-// segment where one can and is estimated to be cheaper than the rows, else nil.
+// starTree returns a star-tree plan if one covers the leaf and is estimated to be cheaper than a
+// scan, or nil.
 func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	op, ok := q.op.(*group.Operator)
 	if !ok || raw.None || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
@@ -81,15 +79,15 @@ type treeMatch struct {
 	raw  *segPlan
 	meta *segment.StarTreeMeta
 
-	needed []bool // by the leaf's columns: told apart in the records
+	needed []bool // per leaf column: must not be aggregated away by a star node
 	calls  []treeSource
-	rest   filter.And // conditions that are no set of ids of one dimension
+	rest   filter.And // residual predicates
 	sets   []*filter.IDs
 }
 
-// treeSource names the metrics that answer one aggregation.
+// treeSource lists the metrics from which an aggregate is computed.
 type treeSource struct {
-	byValue bool // by the values of dimensions, which are needed
+	byValue bool // computed from dimension values instead
 	terms   []treeMetricTerm
 }
 
@@ -103,8 +101,7 @@ func (m *treeMatch) recordCost() float64 {
 	return costTreeRecord * float64(1+len(m.q.Exprs))
 }
 
-// dimension returns the place of column c of the leaf in the tree, -1 if it is
-// not there.
+// dimension returns the dimension index of leaf column c, or -1.
 func (m *treeMatch) dimension(c int) int {
 	if c >= len(m.q.Leaf.Cols) { // truncated times
 		if hidden := m.raw.Cols[c].Meta; hidden != nil {
@@ -119,8 +116,8 @@ func (m *treeMatch) dimension(c int) int {
 	return slices.Index(m.meta.Dimensions, lc.ID)
 }
 
-// teller returns the dimension from which column c of the leaf can be told: its own or, for
-// truncated times, one of a finer unit.
+// sourceDimension returns the dimension from which leaf column c can be derived: its own or, for a
+// truncated timestamp, one of finer granularity.
 func (m *treeMatch) teller(c int) int {
 	if c >= len(m.q.Leaf.Cols) {
 		return m.q.TruncatedIn(c, m.meta.Dimensions)
@@ -128,8 +125,7 @@ func (m *treeMatch) teller(c int) int {
 	return m.dimension(c)
 }
 
-// need marks columns that records must tell apart; false when the tree does
-// not have them. Constants need no telling.
+// need marks cols as needed. It returns false if one is neither constant nor a dimension.
 func (m *treeMatch) need(cols []int) bool { return m.needBy(cols, m.dimension) }
 
 func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
@@ -147,7 +143,7 @@ func (m *treeMatch) needExpr(i int) bool {
 	return !x.Volatile && m.needBy(m.raw.Reads(x), m.teller)
 }
 
-// covers reports whether the tree has all that the leaf asks for.
+// covers reports whether the tree has all required dimensions and metrics.
 func (m *treeMatch) covers() bool {
 	m.needed = make([]bool, len(m.raw.Cols))
 	for _, k := range m.op.Keys {
@@ -179,7 +175,7 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 		m.calls = append(m.calls, src)
 		return true
 	}
-	// Where repetition does not matter the dimensions themselves will do.
+	// Duplicate-insensitive aggregates can be computed from dimension values.
 	if !c.Call.Spec.DistinctInput() || c.Call.Spec.OrderSensitive() {
 		return false
 	}
@@ -256,7 +252,7 @@ func (m *treeMatch) segPlan(recs segment.StarTreeRecords, t *treeScan) (*segPlan
 	return sp, sp.BuildRest(m.rest)
 }
 
-// treeBlock hands on the records of a block that answer the leaf.
+// treeBlock forwards the selected records of a block.
 func (w *worker) treeBlock(b scan.Block) error {
 	end := b.From + uint32(b.N)
 	if !w.sp.All() {
@@ -285,7 +281,7 @@ func (w *worker) treeBlock(b scan.Block) error {
 	return nil
 }
 
-// treeFilter applies what walking the tree has left of the filter.
+// treeFilter applies the residual filter.
 func (w *worker) treeFilter(b scan.Block) error {
 	sel := w.sel[:column.Words(b.N)]
 	clear(sel)
@@ -322,8 +318,7 @@ func (sp *segPlan) morselBlocks() int {
 	return morselBlocks
 }
 
-// trace describes the conditions: those that the walk down the tree has
-// settled, then those that were applied to its records.
+// trace describes the traversal predicates, then the residual ones.
 func (t *treeScan) trace(sp *segPlan) []stats.Filter {
 	var out []stats.Filter
 	for _, p := range t.sets {

@@ -104,8 +104,7 @@ func BenchmarkSSBStarTree(b *testing.B) {
 	}
 }
 
-// TestSSBStarTrees guards that the benchmark's config answers every query from
-// a tree, with the answers of the rows.
+// TestSSBStarTrees checks that every SSB query uses a star-tree and matches the result of a scan.
 func TestSSBStarTrees(t *testing.T) {
 	testutil.Slow(t)
 	path := filepath.Join(t.TempDir(), "seg")

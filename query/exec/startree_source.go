@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/startree"
 )
 
-// source finds the metrics that answer an aggregation.
+// source finds the metrics from which c can be computed.
 func (m *treeMatch) source(c *group.Call) (treeSource, bool) {
 	spec, cols := c.Call.Spec, m.q.Leaf.Cols
 	key, ok := startree.Key(c.Call, cols)
@@ -44,7 +44,7 @@ func allStates(metric, n int) treeMetricTerm {
 	return t
 }
 
-// metric returns the place of an aggregation without parameters, -1 for none.
+// metric returns the metric index of a parameterless aggregate, or -1.
 func (m *treeMatch) metric(name string, arg plan.Expr) int {
 	key, ok := startree.ArgKey(name, arg, m.q.Leaf.Cols)
 	if !ok {
@@ -53,7 +53,7 @@ func (m *treeMatch) metric(name string, arg plan.Expr) int {
 	return m.meta.Metric(key)
 }
 
-// countSource answers count(x): by the number of rows where no x is NULL.
+// countSource derives count(x) from count(*) if x has no NULLs.
 func (m *treeMatch) countSource(arg plan.Expr) (treeSource, bool) {
 	at := m.meta.Metric(startree.CountKey)
 	if at < 0 || !m.neverNull(arg) {
@@ -62,7 +62,7 @@ func (m *treeMatch) countSource(arg plan.Expr) (treeSource, bool) {
 	return oneTerm(allStates(at, 1)), true
 }
 
-// avgSource answers avg(x) by sum(x) and count(x).
+// avgSource derives avg(x) from sum(x) and count(x).
 func (m *treeMatch) avgSource(arg plan.Expr) (treeSource, bool) {
 	sum, count := m.metric("sum", arg), m.metric("count", arg)
 	if count < 0 && m.neverNull(arg) {
@@ -74,8 +74,8 @@ func (m *treeMatch) avgSource(arg plan.Expr) (treeSource, bool) {
 	return oneTerm(treeMetricTerm{ms: []int{sum, count}, ks: []int{0, 0}}), true
 }
 
-// sumSource answers sum(x) by avg(x), and the sum of a sum or difference of
-// whole numbers by the sums of its parts.
+// sumSource derives sum(x) from the state of avg(x), or an integer sum(a ± b) from sum(a) and
+// sum(b).
 func (m *treeMatch) sumSource(arg plan.Expr) (treeSource, bool) {
 	if at := m.metric("avg", arg); at >= 0 {
 		return oneTerm(treeMetricTerm{ms: []int{at}, ks: []int{0}}), true
@@ -107,9 +107,8 @@ func (m *treeMatch) neverNull(e plan.Expr) bool {
 	return c.Const == nil && c.Source != nil && !c.HasNulls()
 }
 
-// sumsApart reports whether the sum over a + b or a - b is that over a and that
-// over b: neither is ever NULL, they are whole numbers of the same type, and no
-// row can overflow it, which would be an error.
+// sumDistributes reports whether sum(a ± b) equals sum(a) ± sum(b): both are non-NULL integers of
+// the same type, and no row can raise an overflow error.
 func (m *treeMatch) sumsApart(call *plan.Call) bool {
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	switch {
@@ -133,6 +132,6 @@ func (m *treeMatch) sumsApart(call *plan.Call) bool {
 	if call.Fn.Name == "-" {
 		least[1], most[1] = -most[1], -least[1]
 	}
-	// Half the range leaves room for what float64 rounds.
+	// Half the range leaves a margin for float64 rounding.
 	return least[0]+least[1] > float64(lo)/2 && most[0]+most[1] < float64(hi)/2
 }

@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// treeDims are the columns from which random trees take their dimensions: such
-// that have few values, NULLs among them.
+// treeDims are the candidate dimensions: nullable low-cardinality columns.
 var treeDims = []int{colInt, colText, colBool, colTime, colMoney, colDate, colReal, colFloat}
 
 // treeFuncs are the aggregations of random trees.
@@ -61,8 +60,7 @@ func typeOf(name string) schema.Type {
 	return schema.Int64
 }
 
-// treeLeaf returns a random aggregation that mostly keeps to a tree's
-// dimensions and metrics.
+// treeLeaf returns a random aggregation that usually uses only a tree's dimensions and metrics.
 func (g *gen) treeLeaf(table *schema.Table) *plan.Leaf {
 	trees := table.Config.Indexing.StarTrees
 	t := trees[g.r.IntN(len(trees))]
@@ -124,8 +122,7 @@ func (g *gen) treeAggregation(t schema.StarTreeConfig, has func(plan.Expr) bool)
 	return out
 }
 
-// TestStarTreeMetamorphic compares answers from random star-trees with those
-// from rows and with the naive evaluator's.
+// TestStarTreeMetamorphic compares results from random star-trees with the reference evaluator.
 func TestStarTreeMetamorphic(t *testing.T) {
 	used := 0
 	for seed := range 2 * seedCount() {
@@ -158,7 +155,7 @@ func TestStarTreeMetamorphic(t *testing.T) {
 	}
 }
 
-// treesUsed returns the number of segments that a star-tree answered.
+// treesUsed returns the number of segments served by a star-tree.
 func treesUsed(t *testing.T, e *Engine, leaf *plan.Leaf, seg segment.Segment, settings map[string]string) int {
 	t.Helper()
 	_, st, err := runLeaf(t, e, leaf, []segment.Segment{seg}, Options{Trace: true, Settings: settings})

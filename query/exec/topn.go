@@ -16,10 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// topN keeps the first Limit rows by ORDER BY. Only the keys are read of the
-// rows that pass; once a worker holds Limit rows, a comparison of the first key
-// with the worst of them drops nearly all others. The output is read at the
-// end, for the rows that stay.
+// topN implements ORDER BY with LIMIT using one heap per worker. The scan reads only the sort keys;
+// once a heap is full, a threshold on the first key rejects most rows. Output columns are
+// materialized at the end.
 type topN struct {
 	q     *query
 	out   []int
@@ -46,8 +45,8 @@ func (op *topN) NewSink(r *scan.Reader) (scan.Sink, error) {
 	return &topSink{op: op, r: r}, nil
 }
 
-// orderMorsels puts the blocks that hold the best values of the first key
-// first, where zone maps tell, so that the others can be skipped.
+// orderMorsels uses zone maps to scan the most promising morsels first, so that later ones can be
+// skipped.
 func (op *topN) orderMorsels(m []morsel) {
 	desc := op.order[0].Desc
 	slices.SortStableFunc(m, func(a, b morsel) int {
@@ -95,9 +94,8 @@ func (op *topN) best(m *morsel) (int64, bool) {
 	return best, ok
 }
 
-// zone returns the bounds of expression i in a block, when it is a column of
-// whole numbers without NULLs whose bounds are known. A dictionary column's
-// bounds are ids and are turned into values.
+// zone returns the zone map bounds of expression i in b, if it is an integer column without NULLs.
+// Dictionary IDs are decoded to values.
 func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 	s := sp.Exprs[i]
 	if s.Mode != scan.ModeColumn {
@@ -123,13 +121,12 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 
 func isWhole(k schema.Kind) bool { return k == schema.KindInt32 || k == schema.KindInt64 }
 
-// topRow is a row that may be among the first: its key in comparable bytes and
-// where it is.
+// topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
 	key []byte
 	sp  *scan.Segment
 	doc uint32
-	// partners are those in the build sides that the leaf is joined with.
+	// buildRows holds the matching row of each join's build side.
 	partners []uint32
 }
 
@@ -142,8 +139,7 @@ type topSink struct {
 	key  []byte
 	pos  []uint32
 	vecs []*column.Vector
-	// worst is the first key of the worst row when the heap is full and the
-	// key is a whole number.
+	// worst is the first key of the worst row, if the heap is full and the key is an integer.
 	worst      int64
 	worstKnown bool
 	text       textBound
@@ -170,8 +166,7 @@ func (s *topSink) Bytes() int64 { return s.mem + int64(cap(s.rows))*topRowBytes 
 
 func (s *topSink) full() bool { return len(s.rows) >= s.op.limit }
 
-// SkipBlock tells from the zone map that a block has only rows worse than all
-// that are held.
+// SkipBlock reports whether the zone map proves that no row of b can enter the heap.
 func (s *topSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	if !s.worstKnown {
 		return false
@@ -186,7 +181,7 @@ func (s *topSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	return s.beats(lo)
 }
 
-// beats tells that all rows held are better than one whose first key is best.
+// beats reports whether a row whose first key is best cannot enter the heap.
 func (s *topSink) beats(best int64) bool {
 	switch {
 	case !s.worstKnown:
@@ -233,8 +228,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 	return nil
 }
 
-// reserve announces the growth of the heap by at most n rows, and counts the
-// keys that it has.
+// reserve reserves memory for the current heap plus n more rows.
 func (s *topSink) reserve(n int) error {
 	if s.full() || s.Bytes() < pool.MinReserve {
 		return nil
@@ -245,7 +239,7 @@ func (s *topSink) reserve(n int) error {
 // topRowBytes is the size of a topRow without its key.
 const topRowBytes = 72
 
-// allocSlack is about what a small allocation takes beyond its length.
+// allocSlack is the approximate rounding overhead of a small allocation.
 const allocSlack = 8
 
 // survivors lists the rows whose first key is not worse than the worst held.
@@ -280,7 +274,7 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 	return pos
 }
 
-// offer takes row i of the chunk if it belongs to the first Limit so far.
+// offer adds row i of c to the heap if it is in the top N so far.
 func (s *topSink) offer(c *scan.Chunk, i int) {
 	s.key = s.key[:0]
 	for k, v := range s.vecs {
@@ -340,7 +334,7 @@ func orderedWord(key []byte, k schema.Kind, desc bool) (x int64, ok bool) {
 	return int64(u ^ 1<<63), true
 }
 
-// Finish sorts the rows of all workers and reads the output of the first.
+// Finish merges the heaps and materializes the top N rows.
 func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
 	total := 0
 	for _, s := range sinks {
@@ -371,8 +365,8 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 	return nil
 }
 
-// fetch reads the output of rows, segment by segment with ascending documents,
-// and puts it into their order.
+// fetch materializes rows. It reads in segment and document order and then restores the order of
+// rows.
 func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 	found := &column.Batch{N: len(rows)}
 	for _, i := range op.out {
@@ -412,11 +406,11 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 	return out, nil
 }
 
-// rowsOfSegment lists those of some rows that lie in one segment, by ascending documents.
+// rowsOfSegment holds the indexes of the candidates from one segment, in document order.
 type rowsOfSegment struct {
 	sp *scan.Segment
 	at []int
-	// remote is set when they have to be fetched, as the stretch of that number.
+	// remote is set if the rows must be fetched; fetchGroup then indexes readAhead.groups.
 	remote  segment.Remote
 	stretch int
 }

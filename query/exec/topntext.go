@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// textBound drops rows by the ids of their first key where that is a text: those of a
-// sorted dictionary ascend with the values, and few rows are as good as those that are held.
+// stringBound is the top-N threshold for a string key. IDs of a sorted dictionary preserve order,
+// so rows can be rejected without decoding.
 type textBound struct {
 	worst []byte // the first key of the worst row that is held; nil: none or unknown
 	// from and to bound the ids, in the open segment, that may be better.
@@ -34,7 +34,7 @@ func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
 	return c
 }
 
-// note finds the worst row anew.
+// update recomputes the threshold from the top of the heap.
 func (b *textBound) note(s *topSink) {
 	row := &s.rows[0]
 	c := s.textKey(row.sp)
@@ -53,8 +53,7 @@ func (b *textBound) note(s *topSink) {
 	}
 }
 
-// open turns to another segment. A row as good as the worst is no better if there is no
-// other key.
+// open translates the threshold to IDs of sp. Ties are rejected if there is only one sort key.
 func (b *textBound) open(s *topSink, sp *scan.Segment) {
 	b.known = false
 	if b.worst == nil {
@@ -81,7 +80,7 @@ func (b *textBound) open(s *topSink, sp *scan.Segment) {
 	}
 }
 
-// only returns the rows that survive as a chunk, so that no other texts are read.
+// only returns the surviving rows as a chunk, so that only their strings are decoded.
 func (b *textBound) only(s *topSink, c *scan.Chunk) *scan.Chunk {
 	if len(s.pos) == c.N {
 		return c
@@ -99,7 +98,7 @@ func (b *textBound) only(s *topSink, c *scan.Chunk) *scan.Chunk {
 	return &b.sub
 }
 
-// survivors lists the rows whose id may be better. That of NULL is above all others.
+// survivors appends the rows whose ID is within the bound. NULL has the highest ID.
 func (b *textBound) survivors(ids, pos []uint32) []uint32 {
 	for i, id := range ids {
 		if id-b.from < b.to-b.from {

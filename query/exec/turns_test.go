@@ -13,9 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestLongLeavesTakeTurns has another one in the only place: a leaf that has computed
-// for long waits for it, but not when its time is over, and does not keep it while its
-// client reads.
+// TestLongLeavesYieldCPU occupies the only CPU slot. A long-running leaf must wait for the slot
+// unless canceled, and must release it while emitting.
 func TestLongLeavesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := resource.NewTurns(1)
@@ -53,7 +52,7 @@ func TestLongLeavesTakeTurns(t *testing.T) {
 			t.Error(err)
 		}
 		_, result = run(t.Context(), &plan.Leaf{Output: []plan.Expr{refA}}, func(*column.Batch) error {
-			other.Begin() // it would wait for ever
+			other.Begin() // deadlocks if the leaf still holds the slot
 			other.Leave()
 			return nil
 		})

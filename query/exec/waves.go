@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// waveSegment is a segment that waits for its turn.
+// waveSegment is a segment that has not been scanned yet.
 type waveSegment struct {
 	seg segment.Segment
 	// best is the value of the first key that sorts first in the segment, if
@@ -18,11 +18,9 @@ type waveSegment struct {
 	known bool
 }
 
-// runWaves plans and reads the segments with the best values of the first key
-// first: one, then twice as many each time, without those that have no row
-// as good as what is held. So the latest rows of a table of many segments
-// are found in the latest of them, and a leaf that has to read all soon works on
-// many at once.
+// runWaves scans segments in order of their best first key, in batches (waves) of doubling size,
+// and prunes segments that cannot enter the top N. A query for the latest rows thus reads few
+// segments, while a full scan soon reaches full parallelism.
 func (op *topN) runWaves(segs []segment.Segment) error {
 	left := op.inOrder(segs)
 	for n := 1; len(left) > 0; n = min(2*n, len(segs)) {
@@ -40,7 +38,7 @@ func (op *topN) runWaves(segs []segment.Segment) error {
 	return nil
 }
 
-// inOrder sorts the segments by their best values, those of unknown ones first.
+// inOrder sorts segments by their best value, unknown values first.
 func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	out := make([]waveSegment, len(segs))
 	for i, s := range segs {
@@ -60,8 +58,8 @@ func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	return out
 }
 
-// bestOf returns the best value of the first key in a segment, when the key is a
-// column of whole numbers without NULLs.
+// bestOf returns the first key's best value in a segment, if the key is an integer column without
+// NULLs.
 func (op *topN) bestOf(m *segment.Metadata) (int64, bool) {
 	ref, ok := op.order[0].Expr.(*plan.ColRef)
 	if !ok {
@@ -81,8 +79,7 @@ func (op *topN) bestOf(m *segment.Metadata) (int64, bool) {
 	return cm.Min.I, true
 }
 
-// dropBeaten counts and removes the segments whose best value is worse than
-// all that some worker holds.
+// dropBeaten prunes the segments that cannot improve on some worker's full heap.
 func (op *topN) dropBeaten(left []waveSegment) []waveSegment {
 	return slices.DeleteFunc(left, func(w waveSegment) bool {
 		if !w.known || !op.beaten(w.best) {

@@ -26,7 +26,7 @@ type morsel struct {
 	blocks []scan.Block
 	// Only documents from..to-1 are read; all if to is 0.
 	from, to uint32
-	// ahead, nil for a local segment, fetches the rows as its stretch of that number.
+	// ahead is nil for a local segment; fetchGroup indexes ahead.groups.
 	ahead   *readAhead
 	stretch int
 }
@@ -40,21 +40,20 @@ type worker struct {
 	run     *filter.Run
 	sp      *segPlan
 	sel     column.Bitmap
-	docs    []uint32 // rows that passed and wait for a full chunk
+	docs    []uint32 // matching rows buffered until a chunk is full
 	chunk   scan.Chunk
 	mem     pool.Share
 	passed  int64
-	joins   *probe.Run // nil: none
-	joining scan.Chunk // what is being joined
+	joins   *probe.Run // nil without joins
+	joining scan.Chunk // current probe input
 	// late holds rows of a remote segment that were fetched for the last chunk.
 	late segment.Fetching
-	// joined is the number of rows that joins gave since others were let go first.
+	// joined counts join output rows since the last yield point.
 	joined int
-	// step is the number of rows that the sink gets at a time, fewer than a
-	// chunk while texts that are computed for them are large.
+	// step is the number of rows per Consume call. It shrinks when computed strings are large.
 	step     int
 	computes bool
-	// turn lets other queries go first.
+	// turn is the worker's handle in the CPU scheduler.
 	turn resource.Worker
 }
 
@@ -87,7 +86,7 @@ func (w *worker) do(m *morsel) error {
 	return w.read(m)
 }
 
-// read filters the blocks of a morsel and hands on their rows.
+// read filters the blocks of a morsel and forwards the matching rows.
 func (w *worker) read(m *morsel) error {
 	if w.sp != m.sp {
 		w.sp = m.sp
@@ -121,7 +120,7 @@ func (w *worker) read(m *morsel) error {
 	return w.joins.Flush()
 }
 
-// within filters the documents of a block that a morsel has.
+// within filters the part of b inside the morsel's document range.
 func (w *worker) within(m *morsel, b scan.Block) error {
 	from, to := max(m.from, b.From), min(m.to, b.From+uint32(b.N))
 	if m.to == 0 || int(to-from) == b.N {
@@ -141,12 +140,12 @@ func (w *worker) within(m *morsel, b scan.Block) error {
 	return w.filtered(b, sel)
 }
 
-// block filters one block and hands on its rows.
+// block filters one block and forwards the matching rows.
 func (w *worker) block(b scan.Block) error {
 	if s, ok := w.sink.(skipper); ok && s.SkipBlock(w.sp.Segment, b) {
 		return nil
 	}
-	// Rows that wait must ascend: an operator may want later blocks first.
+	// Buffered documents must ascend, but an operator may have reordered the blocks.
 	if n := len(w.docs); n > 0 && w.docs[n-1] >= b.From {
 		if err := w.flush(); err != nil {
 			return err
@@ -172,7 +171,7 @@ func (w *worker) block(b scan.Block) error {
 	return w.filtered(b, sel)
 }
 
-// filtered applies the filter to the rows of sel and hands on what is left.
+// filtered applies the filter to sel and forwards the matching rows.
 func (w *worker) filtered(b scan.Block, sel column.Bitmap) error {
 	if err := w.sp.Apply(w.run, b, sel); err != nil {
 		return err
@@ -180,7 +179,7 @@ func (w *worker) filtered(b scan.Block, sel column.Bitmap) error {
 	return w.selected(b, sel)
 }
 
-// selected hands on the rows of sel, which it does not change.
+// selected forwards the rows of sel without modifying sel.
 func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 	if w.counted(b, sel) {
 		return nil
@@ -193,8 +192,8 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// part hands on the selected rows from..to-1 of a block: as a range when all
-// are selected, else through the list of waiting rows.
+// part forwards the selected rows in [from, to) of a block: as a range if all are selected,
+// otherwise through the buffer.
 func (w *worker) part(b scan.Block, sel column.Bitmap, from, to int) error {
 	words := sel[from>>6 : column.Words(to)]
 	n := words.Count()
@@ -214,7 +213,7 @@ func (w *worker) part(b scan.Block, sel column.Bitmap, from, to int) error {
 	return w.flushSome(scan.ChunkRows)
 }
 
-// wholeRange hands on consecutive rows that all pass.
+// wholeRange forwards n consecutive rows.
 func (w *worker) wholeRange(from uint32, n int) error {
 	for n > 0 {
 		k := min(n, scan.ChunkRows)
@@ -228,7 +227,7 @@ func (w *worker) wholeRange(from uint32, n int) error {
 	return nil
 }
 
-// flush hands on all waiting rows.
+// flush forwards all buffered rows.
 func (w *worker) flush() error {
 	for len(w.docs) > 0 {
 		if err := w.flushSome(min(len(w.docs), scan.ChunkRows)); err != nil {
@@ -246,7 +245,7 @@ func (w *worker) flushSome(n int) error {
 	return err
 }
 
-// give hands on a chunk: to the joins, if there are any, or to the sink.
+// forward passes the current chunk to the joins, if any need probing, or to the sink.
 func (w *worker) give() error {
 	w.passed += int64(w.chunk.N)
 	w.sp.matched.Add(int64(w.chunk.N))
@@ -262,8 +261,8 @@ func (w *worker) give() error {
 	return w.consume()
 }
 
-// takeJoined hands joined rows to the sink. They may be many more than those that were
-// read.
+// takeJoined passes join output to the sink. Joins can multiply rows, so it has its own
+// cancellation and memory checks.
 func (w *worker) takeJoined(c *scan.Chunk) error {
 	w.chunk = *c
 	if w.joined += c.N; w.joined >= segment.BlockRows {
@@ -279,7 +278,7 @@ func (w *worker) takeJoined(c *scan.Chunk) error {
 	return w.consume()
 }
 
-// consume gives the chunk to the sink: in parts if its rows are wide.
+// consume passes the chunk to the sink, step rows at a time.
 func (w *worker) consume() error {
 	for rest := w.chunk; rest.N > 0; {
 		if w.sink.Done() {
@@ -301,14 +300,13 @@ func (w *worker) consume() error {
 }
 
 const (
-	// firstStep is the number of rows for which texts of unknown size are
-	// computed at first.
+	// firstStep is the initial step when computed strings have unknown size.
 	firstStep = 8
-	// stepBytes is what the texts of a part may take.
+	// stepBytes is the target size of the computed strings of one step.
 	stepBytes = 4 << 20
 )
 
-// adapt chooses the number of rows of the next part by the width of n rows.
+// adapt adjusts step to the size of the last n rows.
 func (w *worker) adapt(n int) error {
 	width := w.reader.Width()
 	if width < stepBytes/2 {
@@ -326,7 +324,7 @@ func (w *worker) adapt(n int) error {
 	return w.mem.Set(w.sink.Bytes())
 }
 
-// listed hands on listed documents, which need no bitmap.
+// listed forwards an explicit document list.
 func (w *worker) listed(docs []uint32) error {
 	for len(docs) > 0 {
 		n := min(len(docs), 2*scan.ChunkRows-len(w.docs))
@@ -342,10 +340,10 @@ func (w *worker) listed(docs []uint32) error {
 	return nil
 }
 
-// blockCounter is a sink that may take the selected rows of a block as they are.
+// blockCounter is a sink that can count rows directly from a selection bitmap.
 type blockCounter interface {
-	// CountBlock takes the rows of sel, nil for all of the block, and returns
-	// their number; false means that it must be given the rows.
+	// CountBlock aggregates the rows of sel (nil means all) and returns their count. If it returns
+	// false, the caller must use Consume.
 	CountBlock(b scan.Block, sel column.Bitmap) (int, bool)
 }
 

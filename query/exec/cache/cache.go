@@ -1,21 +1,22 @@
-// Package cache bounds what leaves keep for those to come: answers, parts of
-// answers, numbers of values, and which values pass conditions. It knows the sizes
-// of these things and when they were used; what they are, and how they are found,
-// their owners know.
+// Package cache provides one memory budget and eviction policy for data cached across queries, such
+// as results, global dictionaries and predicate matches. It tracks only sizes and recency; each
+// owner stores and indexes its own entries.
+//
+// Lock order: an owner's lock before Cache.mu. Eviction callbacks run without Cache.mu.
 package cache
 
 import "sync"
 
-// Kind is what an item is, for the figures.
+// Kind classifies items for statistics.
 type Kind uint8
 
 // The kinds of items.
 const (
-	Answers Kind = iota // batches that leaves emitted
-	Parts               // groups of some segments, with states
-	Numbers             // numbers of a column's values
-	Matches             // values of dictionaries that pass a condition
-	Events              // keys of the events of a temporal table, and what is true of them
+	Answers Kind = iota // full leaf results
+	Parts               // partial aggregation results
+	Numbers             // global dictionaries
+	Matches             // dictionary IDs or documents that match a predicate
+	Events              // event keys and derived state of a temporal table
 	kinds
 )
 
@@ -23,10 +24,10 @@ func (k Kind) String() string {
 	return [...]string{Answers: "answers", Parts: "parts", Numbers: "numbers", Matches: "matches", Events: "events"}[k]
 }
 
-// DefaultBytes is the room of a Cache for which none is given.
+// DefaultBytes is the default capacity of a Cache.
 const DefaultBytes = 512 << 20
 
-// Stats are counters of one kind since the cache was made, and what is held now.
+// Stats holds the cumulative counters and current size of one kind.
 type Stats struct {
 	Kind           Kind
 	Hits, Misses   int64
@@ -34,10 +35,10 @@ type Stats struct {
 	Entries, Bytes int64
 }
 
-// Cache shares one room among items of all kinds. Items are ordered by use in two
-// lists: new ones begin in the first, a use moves them to the second, which has
-// most of the room and whose oldest fall back to the first. So what was never used
-// again goes before what was. It is safe for concurrent use.
+// Cache is a segmented LRU (Karedla et al., "Caching Strategies to Improve Disk System
+// Performance", 1994). New items enter a probationary list, and a hit promotes them to a protected
+// list, whose overflow is demoted again. Items that were never reused are thus evicted first. It is
+// safe for concurrent use.
 type Cache struct {
 	mu               sync.Mutex
 	limit, bytes     int64
@@ -45,8 +46,7 @@ type Cache struct {
 	stats            [kinds]Stats
 }
 
-// New returns a cache of at most limit bytes; zero means DefaultBytes, negative
-// one that keeps nothing.
+// New returns a cache of limit bytes. Zero means DefaultBytes; negative disables caching.
 func New(limit int64) *Cache {
 	if limit == 0 {
 		limit = DefaultBytes
@@ -54,19 +54,18 @@ func New(limit int64) *Cache {
 	return &Cache{limit: max(limit, 0)}
 }
 
-// Room returns the bytes of the whole cache.
+// Capacity returns the cache's limit in bytes.
 func (c *Cache) Room() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.limit
 }
 
-// protectedTenths is how many tenths of the room the second list has.
+// protectedTenths is the protected list's share of the capacity, in tenths.
 const protectedTenths = 8
 
-// Put takes an item in, or notes that its size has changed, and evicts others
-// until everything has room. An item that was removed or evicted stays out. The
-// owners of evicted items are told on this goroutine, after the cache is unlocked.
+// Put inserts x or updates its size in bytes, evicting items as needed. It ignores an item that was
+// removed or evicted. Eviction callbacks run on the calling goroutine after the cache is unlocked.
 func (c *Cache) Put(x *Item, size int64) {
 	for _, old := range c.put(x, size) {
 		old.evicted()
@@ -91,8 +90,7 @@ func (c *Cache) put(x *Item, size int64) []*Item {
 	return c.shrink(x)
 }
 
-// SetRoom changes the bytes of the whole cache and evicts what has no room any
-// more.
+// SetCapacity changes the limit in bytes, evicting items as needed.
 func (c *Cache) SetRoom(limit int64) {
 	c.mu.Lock()
 	c.limit = max(limit, 0)
@@ -103,8 +101,7 @@ func (c *Cache) SetRoom(limit int64) {
 	}
 }
 
-// shrink evicts items other than keep until there is no more than room for all;
-// the caller holds mu.
+// shrink evicts items other than keep until the cache is within its limit. The caller holds mu.
 func (c *Cache) shrink(keep *Item) (out []*Item) {
 	for _, l := range []*list{&c.fresh, &c.protected} {
 		for x := l.back; x != nil && c.bytes > c.limit; {
@@ -132,7 +129,7 @@ func (c *Cache) resize(x *Item, size int64) {
 	c.stats[x.kind].Bytes += grown
 }
 
-// drop takes an item out for good; the caller holds mu.
+// drop removes x permanently. The caller holds mu.
 func (c *Cache) drop(x *Item) {
 	c.resize(x, 0)
 	x.list.drop(x)
@@ -140,7 +137,7 @@ func (c *Cache) drop(x *Item) {
 	c.stats[x.kind].Entries--
 }
 
-// Remove takes an item out that its owner has no use for.
+// Remove removes x permanently without calling its eviction callback.
 func (c *Cache) Remove(x *Item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +147,7 @@ func (c *Cache) Remove(x *Item) {
 	x.gone = true
 }
 
-// Hit notes a use of an item.
+// Hit records a cache hit and promotes x.
 func (c *Cache) Hit(x *Item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,14 +164,14 @@ func (c *Cache) Hit(x *Item) {
 	}
 }
 
-// Miss notes that something was looked for in vain.
+// Miss records a cache miss.
 func (c *Cache) Miss(k Kind) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats[k].Misses++
 }
 
-// Stats returns the figures of all kinds.
+// Stats returns statistics indexed by Kind.
 func (c *Cache) Stats() []Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

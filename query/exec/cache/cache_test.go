@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// shelf is an owner of items by name.
+// testOwner indexes cache items by name.
 type shelf struct {
 	c     *Cache
 	mu    sync.Mutex
@@ -54,7 +54,7 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 	f("[a c d]") // b is older than c, a was used
 	s.c.Put(s.items["d"], 60)
 	f("[a d]")
-	s.put("e", Answers, 101) // too large for all
+	s.put("e", Answers, 101) // exceeds the capacity
 	f("[a d]")
 	s.c.SetRoom(50)
 	f("[a]") // d is larger, and was never used
@@ -77,7 +77,7 @@ func TestRemovedItemsStayOut(t *testing.T) {
 	}
 }
 
-// TestCacheConcurrently has owners that hold locks of their own while others evict.
+// TestCacheConcurrently evicts items while owners hold their own locks.
 func TestCacheConcurrently(t *testing.T) {
 	s := &shelf{c: New(1000), items: map[string]*Item{}}
 	var wg sync.WaitGroup

@@ -1,19 +1,18 @@
 package cache
 
-// Item is the place of one thing in a Cache, which its owner keeps with it.
+// Item is the handle of a cached entry. The owner stores it with the entry.
 type Item struct {
 	kind    Kind
 	size    int64
 	evicted func()
-	// gone tells that the item was in the cache, or should not get there.
+	// removed prevents reinsertion.
 	gone       bool
-	list       *list // nil: in none
+	list       *list // nil if not cached
 	prev, next *Item
 }
 
-// NewItem returns an item that is in no cache yet. evicted is called when it had
-// to go: it must forget the thing, may come late, and must not wait for a lock
-// under which Put is called.
+// NewItem returns an item that is not yet cached. The evicted callback must drop the owner's entry.
+// It may run after the entry was replaced, and must not take a lock that is held while calling Put.
 func NewItem(k Kind, evicted func()) *Item { return &Item{kind: k, evicted: evicted} }
 
 // list has the latest item at the front.

@@ -1,4 +1,6 @@
-// Package domain numbers the values of dictionaries over all segments, so that
-// groups and sets of values are found by numbers which mean the same everywhere.
-// Numberings of columns are kept between queries.
+// Package domain builds global dictionaries. Dictionary IDs are local to a segment; a global
+// dictionary maps them to codes that are valid across segments, so that GROUP BY and DISTINCT can
+// work on integers. A column's global dictionary (its domain) is cached across queries.
+//
+// Lock order: domain.mu before Cache.mu and the mutex of cache.Cache.
 package domain

@@ -11,52 +11,51 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Key names a column as leaves see it.
+// Key identifies a column and the type as which it is read.
 type Key struct {
 	Table, Column uint32
 	Type          schema.Type
 }
 
-// Cache keeps, for dictionary columns that queries group or count by, one
-// numbering of the values of all segments. Without it each query would look up
-// the values of each segment's dictionary anew, which for a hundred thousand of
-// them takes longer than the scan. It is safe for concurrent use.
+// Cache holds one global dictionary per column. Without it, each query would rehash every segment
+// dictionary, which for large dictionaries takes longer than the scan. It is safe for concurrent
+// use.
 type Cache struct {
 	room  *cache.Cache
 	mu    sync.Mutex
 	byKey map[Key]*domain
 }
 
-// New returns numberings that share room with other things.
+// New returns a Cache that charges its entries to the shared cache.
 func New(room *cache.Cache) *Cache { return &Cache{room: room, byKey: map[Key]*domain{}} }
 
-// bound is the memory that one numbering may take.
+// bound returns the maximum bytes of one global dictionary.
 func (ds *Cache) bound() int64 { return ds.room.Room() / 4 }
 
-// domain numbers the values of one column. Numbers are only ever added, so that
-// a reader's copy of the dictionary's header stays true.
+// domain is the global dictionary of one column. The dictionary is append-only, so snapshots of its
+// header stay valid.
 type domain struct {
 	mu     sync.Mutex
 	dict   *Dict
 	tables map[*segment.Identity]*Codes
-	shares uint64 // calls of share so far
-	sorted int    // the first values, which ascend
-	// merged numbers dictionaries of which dict would take too much memory;
-	// refused is the number of values of dictionaries that proved to, 0 for none.
+	shares uint64 // number of Share calls, used as a logical clock
+	sorted int    // length of the sorted prefix of values
+	// merged is the fallback when copying the values to dict takes too much memory. tooLarge is the
+	// value count at which that last happened, or 0.
 	merged  *dictUnion
 	refused int
 	item    *cache.Item
 }
 
-// Codes is the code of each dictionary id of one segment, with that of NULL
-// rows last. It is read-only.
+// Codes maps one segment's dictionary IDs to global codes, followed by the code of NULL. It is
+// read-only.
 type Codes struct {
 	ByID []uint32
-	// ascends tells that the code of every id is one more than the id.
+	// Ascends is true if every code equals its ID plus one.
 	Ascends bool
 	used    uint64 // domain.shares at the last use
-	// open tells that the code of NULL is left out, for a Source without any. Those of further ids can then be appended
-	// while others read these.
+	// open is true if the trailing NULL code is omitted, so that codes can be appended while
+	// readers use the prefix.
 	open bool
 }
 
@@ -68,7 +67,7 @@ func (t *Codes) ids() []uint32 {
 	return slices.Clip(t.ByID[:len(t.ByID)-1])
 }
 
-// NewCodes makes a table of the code of each id and, last, that of NULL.
+// NewCodes wraps codes, which holds one code per ID followed by the code of NULL.
 func NewCodes(codes []uint32) *Codes {
 	t := &Codes{ByID: codes, Ascends: true}
 	for id, c := range codes[:len(codes)-1] {
@@ -80,7 +79,7 @@ func NewCodes(codes []uint32) *Codes {
 	return t
 }
 
-// Source is the dictionary of one segment for a domain.
+// Source is one segment's dictionary.
 type Source struct {
 	Identity *segment.Identity
 	Values   *segment.Values
@@ -88,11 +87,9 @@ type Source struct {
 	NoNulls  bool // no row is NULL, and the code of NULL may be left out
 }
 
-// Share returns a dictionary of at least the values of all dicts and the codes
-// of their ids. Codes that are not known yet are looked up only if build is
-// set. It returns nil when they are not, when a dictionary has no identity, when
-// the domain would take too much memory, or when stop, which is asked now and
-// then, says so.
+// Share returns a read-only global dictionary that covers dicts, and the codes of each. Missing
+// codes are added only if build is set. It returns nil if codes remain missing, a dictionary has no
+// identity, the domain would be too large, or the periodically polled stop returns true.
 func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*Dict, []*Codes) {
 	total := 0
 	for i := range dicts {
@@ -127,8 +124,7 @@ func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*
 	return d.snapshot(), tables
 }
 
-// estimatedBytes is the least that the codes and values of dictionaries may take
-// while they are numbered.
+// estimatedBytes returns a low estimate of the peak memory needed to encode dicts.
 func estimatedBytes(dicts []Source) int64 {
 	var values, codes int64
 	for i := range dicts {
@@ -138,7 +134,7 @@ func estimatedBytes(dicts []Source) int64 {
 	return 2*values + codes
 }
 
-// domain returns the domain of a column, a new one at first.
+// domain returns a column's domain, creating it if needed.
 func (ds *Cache) domain(key Key) *domain {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -151,9 +147,8 @@ func (ds *Cache) domain(key Key) *domain {
 	return d
 }
 
-// account notes the memory of d, which the caller has locked. Where that is too
-// much, what was not used for longest is dropped; leaves that use it keep what they
-// hold.
+// account updates the size of d in the shared cache. The caller holds d.mu. Eviction does not
+// invalidate snapshots in use.
 func (ds *Cache) account(d *domain) {
 	held := d.bytes()
 	if d.merged != nil {
@@ -170,13 +165,13 @@ func (ds *Cache) drop(key Key, d *domain) {
 	}
 }
 
-// Dictionaries is the number of dictionaries that are numbered.
+// Dictionaries returns the number of segment dictionaries with cached codes.
 func (ds *Cache) Dictionaries() int {
 	ds.mu.Lock()
 	all := slices.Collect(maps.Values(ds.byKey))
 	ds.mu.Unlock()
 	n := 0
-	for _, d := range all { // whose locks come before that of all
+	for _, d := range all { // the lock order forbids holding ds.mu here
 		d.mu.Lock()
 		n += len(d.tables)
 		d.mu.Unlock()
@@ -184,7 +179,7 @@ func (ds *Cache) Dictionaries() int {
 	return n
 }
 
-// knows reports whether the codes of all dictionaries are there.
+// covers reports whether all values of dicts have codes.
 func (d *domain) knows(dicts []Source) bool {
 	for i := range dicts {
 		t := d.tables[dicts[i].Identity]
@@ -195,12 +190,11 @@ func (d *domain) knows(dicts []Source) bool {
 	return true
 }
 
-// staleFactor is how many times more values a domain may have than the
-// segments in use before it is begun anew.
+// staleFactor is the ratio of cached to live values above which a domain is rebuilt.
 const staleFactor = 4
 
-// forget begins anew when most values seem to be those of segments that are
-// gone; total is the number of values of all dictionaries in use.
+// resetIfStale clears the domain if most values appear to belong to dropped segments. total is the
+// number of values in the queried dictionaries.
 func (d *domain) forget(total int) {
 	if d.dict.Values.N > 4096 && d.dict.Values.N > staleFactor*total {
 		d.clear()
@@ -218,7 +212,7 @@ func (d *domain) table(of *Source) *Codes {
 	switch {
 	case t == nil:
 		t = NewCodes(append(d.lookUp(make([]uint32, 0, n+1), of.Values), 0))
-	case len(t.ids()) < n: // the dictionary has grown, as that of a consuming segment does between any two queries
+	case len(t.ids()) < n: // a consuming segment's dictionary has grown
 		t = &Codes{ByID: d.lookUp(t.ids(), of.Values), open: true}
 	}
 	t.used = d.shares
@@ -243,8 +237,7 @@ func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 	return codes
 }
 
-// expire drops the codes of segments that seem to be gone, when there are many
-// more than are in use.
+// expire drops long-unused code tables once there are many more tables than queried segments.
 func (d *domain) expire(inUse int) {
 	n := len(d.tables)
 	if n <= 4*inUse+64 {

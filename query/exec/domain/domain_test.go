@@ -20,7 +20,7 @@ func wordsOf(from, to int) *column.Vector {
 	return v
 }
 
-// checkCodes demands that every id's code stands for its value.
+// checkCodes checks that every ID's code decodes to its value.
 func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 	t.Helper()
 	if len(table.ByID) != vals.N+1 || table.ByID[vals.N] != 0 {
@@ -35,7 +35,8 @@ func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 	}
 }
 
-// TestDomainOfCanceledQuery keeps what was numbered, and refuses nothing later.
+// TestDomainOfCanceledQuery checks that cancellation neither clears a domain nor marks it as too
+// large.
 func TestDomainOfCanceledQuery(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		ds := New(cache.New(2 << 20))
@@ -72,7 +73,7 @@ func TestDomainNumbersAreShared(t *testing.T) {
 	if !tables[0].Ascends || tables[1].Ascends {
 		t.Errorf("ascends: %v, %v", tables[0].Ascends, tables[1].Ascends)
 	}
-	checkCodes(t, first, tables[0], a.Values) // an older copy of the dictionary stays true
+	checkCodes(t, first, tables[0], a.Values) // older snapshots stay valid
 	if dict, _ := ds.Share(key, []Source{b}, false, never); dict == nil || dict.Size() != 1001 {
 		t.Error("the domain was not kept")
 	}
@@ -151,7 +152,8 @@ func TestDomainConcurrently(t *testing.T) {
 	wg.Wait()
 }
 
-// TestGrowingDictionary asks for newer and older views of one dictionary, with and without NULLs, and looks at what it got only in the end.
+// TestGrowingDictionary checks that codes for views of one dictionary, with and without NULLs, stay
+// valid after later calls.
 func TestGrowingDictionary(t *testing.T) {
 	ds, identity := New(cache.New(2<<20)), new(segment.Identity)
 	var checks []func()

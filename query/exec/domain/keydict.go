@@ -10,26 +10,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Dict numbers the distinct values of a group key over all segments: code 0
-// is NULL, code i is row i-1 of vals. It is an open-addressing hash table from
-// values to codes.
+// Dict assigns dense codes to distinct values using an open-addressing hash table. Code 0 is NULL,
+// and code i is row i-1 of Values. Code and Borrow are not safe for concurrent use.
 type Dict struct {
 	Values *column.Vector
-	// borrowed tells that vals is the dictionary of a segment, that the rest is
-	// empty, and that code i is its id i-1. Values are copied and indexed when a
-	// first other one must be looked up.
+	// borrowed is true if Values has no hash index yet. The first call to Code copies and indexes
+	// it.
 	borrowed bool
-	// held tells that borrowed values are a copy of the dictionary's own.
+	// held is true if the borrowed values count as this Dict's memory.
 	held bool
-	// Ascends tells that the codes ascend with the values, bytewise.
+	// Ascends is true if code order equals bytewise value order.
 	Ascends bool
-	// merged has the values instead, where the segments keep them; such a
-	// dictionary is only read.
+	// merged, if set, resolves codes through the segment dictionaries. The Dict is then read-only.
 	merged *dictUnion
 	slots  []uint32 // codes, 0 for a free slot
 	mask   uint32
-	// word tells that values are compared by kernel.WordKey, in words; the
-	// others by bytes: those of vals, or for wide kinds the keys in enc.
+	// Word is true if values are compared by kernel.WordKey, stored in words. Otherwise they are
+	// compared by their bytes in enc.
 	Word   bool
 	words  []uint64
 	enc    *column.Vector
@@ -52,8 +49,7 @@ func NewDict(t schema.Type) *Dict {
 	return d
 }
 
-// Numbered returns a dictionary of things that are known by numbers alone: it has a size
-// and no values.
+// Numbered returns a dictionary with n non-NULL codes and no values.
 func Numbered(n int) *Dict {
 	return &Dict{Values: &column.Vector{Type: schema.Int32, N: n}, borrowed: true}
 }
@@ -66,7 +62,7 @@ func (d *Dict) Size() int {
 	return d.Values.N + 1
 }
 
-// Bytes is the memory that the dictionary holds itself.
+// Bytes returns the memory owned by the dictionary.
 func (d *Dict) Bytes() int64 {
 	if d.borrowed && !d.held {
 		return 0
@@ -78,8 +74,8 @@ func (d *Dict) Bytes() int64 {
 	return n
 }
 
-// Borrow makes an empty d number the values of a segment's dictionary, which
-// are distinct, and returns the code per id and, last, that of NULL.
+// Borrow initializes an empty d from the distinct values v without copying them. It returns one
+// code per ID, followed by the code of NULL.
 func (d *Dict) Borrow(v *column.Vector) []uint32 {
 	d.Values, d.borrowed = v, true
 	out := make([]uint32, v.N+1)
@@ -101,8 +97,7 @@ func (d *Dict) own() {
 	}
 }
 
-// Code returns the code of row i of v, which it gives a new one at its first
-// appearance.
+// Code returns the code of row i of v, assigning one if the value is new.
 func (d *Dict) Code(v *column.Vector, i int) uint32 {
 	if d.borrowed {
 		d.own()
@@ -198,7 +193,7 @@ func (d *Dict) AppendValue(dst *column.Vector, code uint32) {
 	}
 }
 
-// Gather sets dst to some values, those of the codes that are one more than ids.
+// Gather sets dst to the values of the codes ids[i]+1.
 func (d *Dict) Gather(ids []uint32, dst *column.Vector) {
 	if d.merged == nil {
 		kernel.Gather(d.Values, ids, dst)
@@ -210,7 +205,7 @@ func (d *Dict) Gather(ids []uint32, dst *column.Vector) {
 	}
 }
 
-// Copied estimates the bytes that so many of the values take.
+// Copied estimates the bytes needed to copy the given number of values.
 func (d *Dict) Copied(values int) int64 {
 	if d.merged != nil {
 		return d.merged.bytes
@@ -218,7 +213,7 @@ func (d *Dict) Copied(values int) int64 {
 	return d.Values.MemoryBytes() / int64(max(d.Values.N, 1)) * int64(values)
 }
 
-// Growth bounds what the dictionary allocates for so many more values.
+// Growth returns an upper bound on the bytes allocated by adding the given number of values.
 func (d *Dict) Growth(values int) int64 {
 	n := kernel.VectorGrowth(d.Values, values) +
 		kernel.AppendGrowth(len(d.words), cap(d.words), values, 8) +

@@ -11,22 +11,21 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// dictUnion numbers the values of several dictionaries of bytes in ascending
-// order, from 1 on. It holds no value: each stays in the dictionary that it was
-// first met in. So ten million values take eight bytes each, and no hash table.
-// It is read-only.
+// dictUnion is an order-preserving global dictionary that references strings in the segment
+// dictionaries instead of copying them. It needs about eight bytes per value and no hash table.
+// Codes start at 1. It is read-only.
 type dictUnion struct {
 	identities []*segment.Identity
 	vals       []*segment.Values // nil for a dictionary that the query does not read
 	tables     []*Codes
-	starts     []uint32 // the place of each dictionary's id 0
-	at         []uint32 // per code-1: the place of the value
+	starts     []uint32 // offset of each dictionary in their concatenation
+	at         []uint32 // by code-1: position in the concatenation
 	bytes      int64    // of all values together
-	// ordered tells that the ids of all dictionaries ascend with the values.
+	// ordered is true if all source dictionaries are sorted.
 	ordered bool
 }
 
-// held is the memory that the numbering takes.
+// held returns the size of m in bytes.
 func (m *dictUnion) held() int64 {
 	n := int64(cap(m.at)) * 4
 	for _, t := range m.tables {
@@ -54,8 +53,7 @@ func (m *dictUnion) value(code uint32) []byte {
 	return nil
 }
 
-// view returns the numbering for dictionaries that it knows all of, and their
-// codes; nil when it does not know one.
+// view binds m to dicts and returns their codes, or nil if m does not cover all of them.
 func (m *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
 	if m == nil {
 		return nil, nil
@@ -73,7 +71,7 @@ func (m *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
 	return v.dict(dicts[0].Values), tables
 }
 
-// dict returns the numbering as a dictionary of values like those of v.
+// dict wraps m as a Dict of v's type.
 func (m *dictUnion) dict(v *segment.Values) *Dict {
 	return &Dict{Values: column.New(v.Type, 0), borrowed: true, Ascends: true, merged: m}
 }
@@ -100,7 +98,7 @@ type valueStream struct {
 	cur    []byte
 }
 
-// next turns to the next value; false at the end.
+// next advances to the next value. It returns false at the end.
 func (s *valueStream) next() bool {
 	if s.n == s.vals.N {
 		return false
@@ -160,8 +158,7 @@ func sortIDs(v *segment.Values) []uint32 {
 	return out
 }
 
-// dictMerge merges streams; heap has those that are not at their end, the one
-// with the least value first.
+// dictMerge is a k-way merge with a min-heap of the unfinished streams.
 type dictMerge struct {
 	heap []*valueStream
 	out  *dictUnion
@@ -180,9 +177,8 @@ func mergeBytes(dicts []Source) int64 {
 	return n
 }
 
-// mergeDictionaries numbers the values of dictionaries of bytes. It returns nil
-// when stop, which is asked now and then, says so, when there are too many
-// values, or when a dictionary is not in the order that it claims.
+// mergeDictionaries merges string dictionaries. It returns nil if stop returns true, the codes
+// would overflow, or a dictionary marked as ordered is not.
 func mergeDictionaries(dicts []Source, stop func() bool) *dictUnion {
 	total := uint64(0)
 	for i := range dicts {
@@ -213,7 +209,7 @@ func mergeDictionaries(dicts []Source, stop func() bool) *dictUnion {
 	return m.out
 }
 
-// numberAsIs takes the ids of an ordered dictionary for its numbers, which needs no look at a value.
+// identityUnion uses the IDs of one sorted dictionary as codes, without reading values.
 func numberAsIs(d *Source) *dictUnion {
 	n := d.Values.N
 	at, codes := make([]uint32, n), make([]uint32, n+1)
@@ -243,7 +239,7 @@ func (m *dictMerge) add(d *Source) {
 	}
 }
 
-// run takes all values in ascending order.
+// run assigns codes in ascending value order.
 func (m *dictMerge) run() bool {
 	var last []byte
 	lastPrefix, code := uint64(0), uint32(0)
@@ -269,7 +265,7 @@ func (m *dictMerge) run() bool {
 	return true
 }
 
-// advance turns the first stream to its next value.
+// advance advances the stream at the top of the heap.
 func (m *dictMerge) advance() {
 	if !m.heap[0].next() {
 		last := len(m.heap) - 1

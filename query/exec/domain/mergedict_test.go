@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// randomDict returns a dictionary of up to n texts, which are often those of
-// other dictionaries too.
+// randomDict returns up to n strings that often overlap with those of other calls.
 func randomDict(r *rand.Rand, n int, ordered bool) Source {
 	seen := map[string]bool{}
 	for range r.IntN(n + 1) {
@@ -34,8 +33,7 @@ func randomDict(r *rand.Rand, n int, ordered bool) Source {
 
 func never() bool { return false }
 
-// checkUnion demands that codes stand for the values, in their order and
-// without gaps.
+// checkUnion checks that codes are correct, dense and order-preserving.
 func checkUnion(t *testing.T, m *dictUnion, dicts []Source) {
 	t.Helper()
 	all := map[string]bool{}
@@ -88,9 +86,8 @@ func TestMergeRefuses(t *testing.T) {
 	}
 }
 
-// TestDomainsStayWithinTheirBound demands that a numbering of many dictionaries
-// without common values is given up before it is too large, and kept without its
-// values where these alone are too much.
+// TestDomainsStayWithinTheirBound checks that Share rejects an oversized domain and that Merge
+// caches it without its values.
 func TestDomainsStayWithinTheirBound(t *testing.T) {
 	var dicts []Source
 	for i := range 40 {

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 )
 
-// build numbers the values of dictionaries. It reports false when stop says so,
-// and forgets everything when that takes more than limit bytes.
+// build encodes dicts. It returns false if stopped, or if the domain exceeds limit bytes, in which
+// case it also clears the domain.
 func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	ok := d.begin(dicts, limit, stop)
 	for i := range dicts {
@@ -22,9 +22,8 @@ func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	return ok
 }
 
-// begin makes the numbering of an empty domain from all dictionaries whose
-// values ascend, by merging them: that is faster than looking values up, and
-// codes ascend with the values.
+// seed initializes an empty domain by merging the sorted dictionaries, which is faster than hashing
+// and preserves order.
 func (d *domain) begin(dicts []Source, limit int64, stop func() bool) bool {
 	if d.dict.Size() > 1 || d.dict.Values.Kind() != schema.KindBytes {
 		return true
@@ -58,7 +57,7 @@ func (d *domain) begin(dicts []Source, limit int64, stop func() bool) bool {
 	return true
 }
 
-// bytes is the memory that the numbering with its own values holds.
+// bytes returns the size of dict and the code tables.
 func (d *domain) bytes() int64 {
 	held := d.dict.Bytes()
 	for _, t := range d.tables {
@@ -67,10 +66,9 @@ func (d *domain) bytes() int64 {
 	return held
 }
 
-// Merge numbers the values of dictionaries without copying them, for the caller
-// alone or, when all of them are sealed and there is room, for those to come
-// too. It returns nil when that is not possible within mem, which what it
-// returns counts against, or when stop says so.
+// Merge builds a global dictionary of strings without copying the values. The result is cached if
+// all dicts are sorted and it fits, and is charged to mem otherwise. Merge returns nil for other
+// types, if mem is insufficient, or if stop returns true.
 func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bool) (*Dict, []*Codes) {
 	if dicts[0].Values.Kind() != schema.KindBytes {
 		return nil, nil
@@ -95,7 +93,7 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 	return m.dict(dicts[0].Values), m.tables
 }
 
-// mergeWithin is mergeDictionaries within mem.
+// mergeWithin calls mergeDictionaries and charges the memory to mem.
 func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion {
 	need := mergeBytes(dicts)
 	if mem.Take(need) != nil {

@@ -40,7 +40,7 @@ func hasBlooms(t *scan.Task, m *segment.Metadata) bool {
 	})
 }
 
-// bloomRanges adds to the bounds of columns what their filters know.
+// bloomRanges augments min/max ranges with Bloom filter membership tests.
 func bloomRanges(t *scan.Task, m *segment.Metadata, filters []segment.BloomFilter) plan.RangeFunc {
 	ranges := plan.MetadataRanges(m)
 	return func(c *plan.LeafCol) plan.Range {

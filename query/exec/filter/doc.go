@@ -1,4 +1,6 @@
-// Package filter finds the rows of a segment that pass a leaf's condition: it
-// turns the condition into predicates, estimates what they let through, and
-// applies each in the cheapest way that the segment's indexes offer.
+// Package filter evaluates a leaf's WHERE clause on one segment. It translates the clause into
+// predicates, estimates their selectivity, and chooses the cheapest access path for each: an index,
+// a scan of dictionary IDs or raw values, or expression evaluation.
+//
+// Lock order: MatchCache.mu before the mutex of cache.Cache.
 package filter

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// filterNode is a predicate with the way in which it is applied to one segment.
-// It is shared by the workers; what a worker needs besides is in Run.
+// filterNode is a predicate with its access path in one segment. Workers share it and keep mutable
+// state in Run.
 type filterNode interface {
 	// apply clears the rows of the block that do not pass from sel.
 	apply(run *Run, b scan.Block, sel column.Bitmap) error
@@ -22,26 +22,25 @@ type filterNode interface {
 	trace(sp *Filter, dst []stats.Filter) []stats.Filter
 }
 
-// Run is one worker's state for filtering: scratch bitmaps, and a reader
-// for the rows that expressions look at.
+// Run holds one worker's scratch bitmaps and column reader. It is not safe for concurrent use.
 type Run struct {
 	r       *scan.Reader
 	exprs   []exprFilterRun // by exprNode.index
 	scratch []column.Bitmap
 	pos     []uint32
 	chunk   scan.Chunk
-	part    column.Bitmap // the rows of the chunk that count, nil for all
+	part    column.Bitmap // selected rows of the chunk; nil means all
 	hit     column.Bitmap // of a chunk
-	read    int64         // values looked at
+	read    int64         // values scanned
 }
 
-// NewRun returns the state of one more worker.
+// NewRun returns the filter state for a worker.
 func NewRun(t *scan.Task) *Run { return &Run{r: scan.NewReader(t, nil)} }
 
-// Entries is the number of values that the worker has looked at.
+// Entries returns the number of values scanned.
 func (f *Run) Entries() int64 { return f.read }
 
-// Open turns to another segment.
+// Open switches to another segment.
 func (f *Run) Open(sp *Filter) {
 	if readsColumns(sp.filter) {
 		f.r.Open(sp.Segment)
@@ -88,7 +87,7 @@ func (x *andNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return dst
 }
 
-// orNode passes what any part passes; later parts look only at what is left.
+// orNode is a disjunction. Each part evaluates only the rows not yet matched.
 type orNode struct{ parts []filterNode }
 
 func (x *orNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
@@ -122,15 +121,14 @@ func (x *orNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return dst
 }
 
-// candidate is a predicate that waits for its place in a conjunction.
+// candidate is a conjunct with the estimates used for ordering.
 type candidate struct {
 	p     predicate
 	share float64
 	cost  float64 // per row
 }
 
-// build chooses how a predicate is applied when about rows rows are still in
-// play.
+// build chooses the access path of p, given the estimated number of input rows.
 func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 	switch p := p.(type) {
 	case *IDs:
@@ -158,7 +156,8 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 	return nil, errUnknownPredicate
 }
 
-// buildAnd orders the parts by how much they remove for their cost.
+// buildAnd orders the conjuncts by rank, (selectivity - 1) / cost (Hellerstein and Stonebraker,
+// "Predicate Migration", SIGMOD 1993).
 func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 	cands := make([]candidate, len(parts))
 	for i, p := range parts {
@@ -192,8 +191,8 @@ func (b *filterBuilder) buildOr(parts predOr, rows float64) (filterNode, error) 
 	return x, nil
 }
 
-// cost estimates the nanoseconds per row of the segment of applying p to rows
-// rows.
+// cost estimates the time to apply p to the given number of rows, in nanoseconds divided by the
+// segment's row count.
 func (b *filterBuilder) cost(p predicate, rows float64) float64 {
 	share := rows / max(float64(b.sp.Docs), 1)
 	switch p := p.(type) {

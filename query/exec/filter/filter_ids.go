@@ -23,8 +23,8 @@ type filterBuilder struct {
 	exprs int // expression nodes so far
 }
 
-// scanCost is the nanoseconds of comparing the ids of rows rows, spread over
-// the segment: those of the stretches that they are in, or their own.
+// scanCost estimates the nanoseconds to test the IDs of uniformly spread rows, by scanning their
+// miniblocks or gathering them, whichever is cheaper.
 func (b *filterBuilder) scanCost(p *IDs, rows float64) float64 {
 	perID := costScanID
 	if p.set.bits == nil && kernel.Wide() {
@@ -35,8 +35,8 @@ func (b *filterBuilder) scanCost(p *IDs, rows float64) float64 {
 	return min(docs*touched*perID, rows*costGatherID)
 }
 
-// indexCost is the nanoseconds of finding the documents of a set of ids by an
-// index; infinite without one.
+// indexCost estimates the nanoseconds of a sorted or inverted index lookup. It is effectively
+// infinite without an index.
 func (b *filterBuilder) indexCost(p *IDs) float64 {
 	c := b.sp.Cols[p.Col]
 	if c.Source.Ranges() != nil {
@@ -51,8 +51,7 @@ func (b *filterBuilder) indexCost(p *IDs) float64 {
 	return min(sparse, dense) + float64(p.set.n)*200
 }
 
-// buildIDs uses the sorted ranges, the inverted index or a scan of the ids,
-// whichever is estimated to be the cheapest for the rows still in play.
+// buildIDs chooses among cached documents, the range, sorted and inverted indexes, and an ID scan.
 func (b *filterBuilder) buildIDs(p *IDs, rows float64) (filterNode, error) {
 	c := b.sp.Cols[p.Col]
 	share := b.sp.selectivity(p)
@@ -93,8 +92,8 @@ func (b *filterBuilder) buildSorted(p *IDs, share float64) filterNode {
 	return x
 }
 
-// buildInverted unites the postings of the ids. A single sparse one becomes a
-// list, all else goes straight into one dense bitmap.
+// buildInverted unions the posting lists of the IDs into a dense bitmap. A single sparse posting
+// list stays a list.
 func (b *filterBuilder) buildInverted(p *IDs, share float64) (filterNode, error) {
 	c := b.sp.Cols[p.Col]
 	inv := c.Source.Inverted()
@@ -119,7 +118,7 @@ func (b *filterBuilder) buildInverted(p *IDs, share float64) (filterNode, error)
 	return x, b.unite(c, &p.set, x.dense)
 }
 
-// unite sets the documents of some ids by the inverted index.
+// unite ORs the posting lists of set into dst.
 func (b *filterBuilder) unite(c *scan.Column, set *idSet, dst column.Bitmap) (err error) {
 	inv := c.Source.Inverted()
 	set.each(func(id uint32) bool {
@@ -132,7 +131,7 @@ func (b *filterBuilder) unite(c *scan.Column, set *idSet, dst column.Bitmap) (er
 // maxList is the number of documents that are listed without a bitmap.
 const maxList = 1024
 
-// list returns the documents of an id where the index lists them.
+// list returns the posting list of id if the index can list it within limit.
 func (b *filterBuilder) list(inv segment.InvertedIndex, id uint32, limit int) (docs []uint32, ok bool, err error) {
 	lister, ok := inv.(segment.DocLister)
 	if !ok {
@@ -237,15 +236,15 @@ func (x *docRangesNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "sorted", Selectivity: x.share})
 }
 
-// idNode scans dictionary ids: the stretches of the block in which many rows
-// are still in play, or only those rows when they are few.
+// idNode tests dictionary IDs. It scans whole miniblocks for a dense selection and gathers rows for
+// a sparse one.
 type idNode struct {
 	pred  *IDs
 	set   segment.IDSet
 	share float64
 }
 
-// The number of rows per stretch below which ids are fetched one by one.
+// IDs are gathered individually below these numbers of selected rows per miniblock.
 const (
 	gatherBelow     = 32
 	gatherBelowWide = 8 // ranges with vector instructions
@@ -293,7 +292,7 @@ func (x *idNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// zone asks the zone map whether some, or all, ids of the block are in the set.
+// zone uses the zone map to report whether any IDs of b may match, and whether all do.
 func (x *idNode) zone(c *scan.Column, b scan.Block) (any, within bool) {
 	z := c.Source.Zones()
 	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) || !c.Dict.Sorted() {
@@ -328,7 +327,7 @@ func (x *idNode) onlyNulls(c *scan.Column, b scan.Block, sel column.Bitmap, run 
 	kernel.And(sel, nulls)
 }
 
-// fixNulls gives NULL rows, whose ids mean nothing, their own answer.
+// fixNulls overrides the result for NULL rows, whose IDs are arbitrary.
 func (x *idNode) fixNulls(nulls, hit column.Bitmap) {
 	if x.pred.Nulls {
 		kernel.Or(hit, nulls)
@@ -337,7 +336,7 @@ func (x *idNode) fixNulls(nulls, hit column.Bitmap) {
 	}
 }
 
-// gather looks at the rows of sel only.
+// gather reads and tests only the rows of sel.
 func (x *idNode) gather(run *Run, b scan.Block, sel column.Bitmap) {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)

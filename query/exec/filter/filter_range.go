@@ -13,9 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// rangeIndexNode finds the documents of a range of values, or of dictionary
-// ids, by the range index: those of whole buckets as they are, those of cut
-// buckets by looking at them.
+// rangeIndexNode evaluates a value or ID range with the range index. Fully covered buckets match
+// outright; documents in boundary buckets are rechecked.
 type rangeIndexNode struct {
 	col   int
 	r     segment.ValueRange
@@ -54,8 +53,7 @@ func (x *rangeIndexNode) apply(run *Run, b scan.Block, sel column.Bitmap) error 
 	return nil
 }
 
-// look sets the bits of the documents of a cut bucket that lie in the range, as
-// far as they are in sel.
+// recheck sets hit for the selected documents of a boundary bucket that are in range.
 func (x *rangeIndexNode) look(run *Run, b scan.Block, offsets []uint16, sel, hit column.Bitmap) error {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)
@@ -123,8 +121,8 @@ func (x *rangeIndexNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.src, x.neg), Method: "range index", Selectivity: x.share})
 }
 
-// rangeIndexCost is the nanoseconds of finding the documents of a range by the
-// range index; infinite without one.
+// rangeIndexCost estimates the nanoseconds of a range index lookup. It is effectively infinite
+// without an index.
 func rangeIndexCost(c *scan.Column, r segment.ValueRange, docs uint32) float64 {
 	if c.Ranges == nil {
 		return 1e300
@@ -135,16 +133,15 @@ func rangeIndexCost(c *scan.Column, r segment.ValueRange, docs uint32) float64 {
 	return full*costBucketDoc + cut*costCutDoc + float64(scan.BlockCount(docs))*costBucketBlock
 }
 
-// indexedShare estimates the share of documents in a range by the range index,
-// taking half of cut buckets.
+// indexedShare estimates selectivity from the range index, counting half of each boundary bucket.
 func indexedShare(x segment.RangeIndex, r segment.ValueRange, docs uint32) float64 {
 	s := x.Span(r)
 	n := float64(x.Count(s.First, s.End)+x.Count(s.FullFirst, s.FullEnd)) / 2
 	return min(1, n/float64(max(docs, 1)))
 }
 
-// rangeScanCost is the nanoseconds of comparing the raw values of rows rows,
-// spread over the blocks that zone maps cannot decide.
+// rangeScanCost estimates the nanoseconds to scan raw values in the blocks that zone maps cannot
+// decide.
 func (b *filterBuilder) rangeScanCost(p *predRange, rows float64) float64 {
 	perValue := costScanValue
 	if kernel.Wide() {
@@ -155,8 +152,7 @@ func (b *filterBuilder) rangeScanCost(p *predRange, rows float64) float64 {
 	return docs * touched * perValue * b.undecided(p)
 }
 
-// undecided is the share of blocks for which the zone map does not tell whether
-// all rows or none lie in the range.
+// undecided returns the fraction of blocks that the zone map cannot fully accept or reject.
 func (b *filterBuilder) undecided(p *predRange) float64 {
 	c, x := b.sp.Cols[p.col], rangeNode{pred: p}
 	blocks, open := scan.BlockCount(b.sp.Docs), 0
@@ -168,7 +164,7 @@ func (b *filterBuilder) undecided(p *predRange) float64 {
 	return float64(open) / float64(max(blocks, 1))
 }
 
-// rangeCost is the nanoseconds of the cheaper way.
+// rangeCost returns the lower of the scan and index costs.
 func (b *filterBuilder) rangeCost(p *predRange, rows float64) float64 {
 	return min(b.rangeScanCost(p, rows), rangeIndexCost(b.sp.Cols[p.col], p.r, b.sp.Docs))
 }
@@ -188,8 +184,8 @@ func (b *filterBuilder) buildRange(p *predRange, rows float64) filterNode {
 // idSpan is a run of ids as a range.
 func idSpan(s *idSet) segment.ValueRange { return intRange(int64(s.lo), int64(s.hi)) }
 
-// idRangeCost is the nanoseconds of finding the documents of a run of ids by
-// the range index; infinite for other sets and without one.
+// idRangeCost is rangeIndexCost for an ID set. It is effectively infinite unless the set is
+// contiguous.
 func (b *filterBuilder) idRangeCost(p *IDs) float64 {
 	if p.set.bits != nil || p.set.n == 0 {
 		return 1e300

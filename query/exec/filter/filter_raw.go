@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// rangeNode compares a raw column of fixed width with a range, by the column's
-// own fast way where it has one.
+// rangeNode scans a fixed-width raw column for a range, using the encoding's fast path if there is
+// one.
 type rangeNode struct {
 	pred  *predRange
 	share float64
@@ -50,8 +50,7 @@ func (x *rangeNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// zone asks the zone map whether some, or all, values of the block are in the
-// range.
+// zone uses the zone map to report whether any values of b may match, and whether all do.
 func (x *rangeNode) zone(c *scan.Column, b scan.Block) (any, within bool) {
 	z := c.Source.Zones()
 	r := &x.pred.r
@@ -130,13 +129,13 @@ func (x *nullNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "null bitmap", Selectivity: sp.selectivity(x.pred)})
 }
 
-// exprNode evaluates a condition for the rows still in play.
+// exprNode evaluates a general expression on the selected rows.
 type exprNode struct {
 	pred  *predExpr
 	index int
 }
 
-// exprFilterRun is what a worker keeps for an exprNode of the open segment.
+// exprFilterRun is the per-worker state of an exprNode.
 type exprFilterRun struct {
 	node *exprNode
 	prog *eval.Program
@@ -156,7 +155,7 @@ func (x *exprNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 		return err
 	}
 	test := func(run *Run) (column.Bitmap, error) { return x.filter(run, e) }
-	// Most of a block is read faster as a whole than row by row.
+	// For a dense selection, a sequential read is faster than a gather.
 	if 2*sel.Count() > b.N {
 		return run.lookThrough(b.From, b.N, sel, test)
 	}

@@ -117,7 +117,6 @@ func (s *idSet) overlaps(lo, hi uint32) (any, within bool) {
 	return n > 0, n == int(hi-lo)+1
 }
 
-// segmentSet returns the set as segments take it.
 func (s *idSet) segmentSet() segment.IDSet {
 	return segment.IDSet{Lo: s.lo, Hi: s.hi, Bits: s.bits}
 }

@@ -4,8 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// imply adds conditions that follow from joins to a predicate, so that indexes, zone
-// maps and the order of conditions serve them too.
+// addRuntimeFilters ANDs runtime join filters to p, so that they also benefit from indexes, zone
+// maps and predicate ordering.
 func imply(sp *Filter, p predicate, list []scan.Implied) predicate {
 	var out []predicate
 	switch c, isConst := p.(predConst); {

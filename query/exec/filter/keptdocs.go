@@ -10,46 +10,44 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A condition on many ids of a column – those with a partner in a join, or that contain a
-// text – costs a look at each row, or at each id's documents, however few pass. Queries
-// over the same dimensions ask for the same ids again and again, so the documents of such
-// a set are kept, for segments that never change, once finding them anew has cost as much
-// as finding all of them.
+// A predicate on many dictionary IDs, as from a join or LIKE, needs a full ID scan or many posting
+// lists, however few rows match. Such ID sets recur across queries, so their document bitmaps are
+// cached for immutable segments. A set is admitted once its cumulative evaluation cost reaches the
+// cost of building the full bitmap.
 
-// docsKey names the documents of a set of ids. Different sets may have the same hash.
+// docsKey is the cache key of an ID set. Hashes can collide, so lookups also compare the sets.
 type docsKey struct {
 	segment *segment.Identity
 	column  uint32
 	nulls   bool
-	joined  bool // hash is that of the values, not of their ids
+	joined  bool // hash covers join key values instead of IDs
 	hash    uint64
 }
 
-// keptDocs is the documents of some ids. It is read-only.
+// cachedDocs is the document bitmap of an ID set. It is read-only.
 type keptDocs struct {
 	ids     column.Bitmap
 	numbers *scan.NumberSet // instead of ids where key.joined is set
 	docs    column.Bitmap
-	share   float64 // of the segment's documents
+	share   float64 // selectivity
 	item    *cache.Item
 }
 
 const (
-	// minKeptIDs is the number of ids from which their documents are kept.
+	// minCachedIDs is the smallest ID set whose documents are cached.
 	minKeptIDs = 64
-	// maxSpent is the number of sets whose costs are remembered.
+	// maxSpent limits the number of sets tracked for admission.
 	maxSpent = 4096
 )
 
-// docsKey returns the key of a set of ids; ok is false for those whose documents are not
-// kept.
+// docsKey returns the cache key of p. ok is false if p is not cacheable.
 func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 	seg, sealed := sp.Source.(segment.Identified)
 	if sp.matches == nil || !sealed || p.set.bits == nil || p.set.n < minKeptIDs || sp.Stored != nil || sp.Cols[p.Col].Source.Ranges() != nil {
 		return key, false
 	}
 	id := seg.Identity()
-	if id == nil { // a mask that was made for one leaf
+	if id == nil { // a per-query mask
 		return key, false
 	}
 	if p.numbers != nil {
@@ -62,14 +60,14 @@ func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 	return docsKey{segment: id, column: sp.Cols[p.Col].Meta.ID, nulls: p.Nulls, hash: h}, true
 }
 
-// findKept looks for the documents of a set of ids.
+// findCachedDocs returns the cached documents of p, or nil. It sets p.key if p is cacheable.
 func (sp *Filter) findKept(p *IDs) *keptDocs {
 	key, ok := sp.docsKey(p)
 	if !ok {
 		return nil
 	}
 	p.key = &key
-	if p.numbers != nil { // Joined was asked
+	if p.numbers != nil { // already looked up by JoinDocs
 		return nil
 	}
 	return sp.matches.docs(key, p.set.bits)
@@ -79,9 +77,8 @@ func joinedKey(id *segment.Identity, column uint32, set *scan.NumberSet) docsKey
 	return docsKey{segment: id, column: column, joined: true, hash: set.Hash()}
 }
 
-// Joined returns the documents of a segment that have one of some numbers in a column, and
-// their share, if they are kept. So a join with the same keys as before costs neither a look at
-// the values of the column's dictionary nor one at its ids.
+// JoinDocs returns the cached, read-only bitmap and selectivity of the documents whose value in col
+// is in set, or nil. A hit spares a repeated join from reading the dictionary and the IDs.
 func (c *MatchCache) Joined(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, float64) {
 	seg, sealed := sp.Source.(segment.Identified)
 	if c == nil || !sealed || seg.Identity() == nil {
@@ -96,7 +93,8 @@ func (c *MatchCache) Joined(sp *scan.Segment, col int, set *scan.NumberSet) (col
 	return e.docs, e.share
 }
 
-// keptFor returns what is kept under a key. Sets are compared without the lock: they may be large.
+// docsEntry returns the entry for key. Callers compare the sets outside the lock because they may
+// be large.
 func (c *MatchCache) keptFor(key docsKey) *keptDocs {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,8 +111,8 @@ func (c *MatchCache) docs(key docsKey, ids column.Bitmap) *keptDocs {
 	return e
 }
 
-// spend notes what finding some of the documents of a set costs, and reports whether that
-// is now as much as finding all.
+// spend adds cost to the total of key. It reports whether key was seen before and the total has
+// reached all, the cost of a full bitmap.
 func (c *MatchCache) spend(key docsKey, cost, all float64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,15 +151,15 @@ func (c *MatchCache) dropDocs(key docsKey, e *keptDocs) {
 	}
 }
 
-// predKept is TRUE for the documents that are kept for a join's keys.
+// predCached is TRUE for the cached documents of a join's key set.
 type predKept struct {
 	col   int
 	docs  column.Bitmap
 	share float64
 }
 
-// keep finds all documents of a set of ids and keeps them if that is due; else it returns
-// nil. cost is what finding them for the rows in play costs.
+// maybeCacheDocs builds and caches the document bitmap of p if it qualifies for admission, and
+// returns nil otherwise. cost is the cost of evaluating p for this query.
 func (b *filterBuilder) keep(p *IDs, cost float64) (*keptDocs, error) {
 	sp, docs := b.sp, int(b.sp.Docs)
 	if p.key == nil || !sp.matches.spend(*p.key, cost, min(b.indexCost(p), float64(docs)*costScanID)) {

@@ -8,14 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// listOf returns the documents of a segment when an index listed all that pass
-// the filter.
+// listOf returns the root node if the whole filter reduces to a document list.
 func (sp *Filter) listOf() (*bitmapNode, bool) {
 	x, ok := sp.filter.(*bitmapNode)
 	return x, ok && x.dense == nil
 }
 
-// Listed returns the documents of a block that pass, when an index listed them.
+// Listed returns the matching documents of b if the filter reduces to a document list.
 func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
 	x, ok := sp.listOf()
 	if !ok {
@@ -24,8 +23,8 @@ func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
 	return x.part(b), true
 }
 
-// Selected returns the rows of a whole block that pass, read-only, when an index
-// has a bit for each row.
+// Selected returns the read-only match bitmap of a full block if the filter reduces to a dense
+// bitmap.
 func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
 	x, ok := sp.filter.(*bitmapNode)
 	from, to := int(b.From>>6), int(b.From>>6)+segment.BlockRows/64
@@ -35,8 +34,8 @@ func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
 	return x.dense[from:to], true
 }
 
-// ListedBlocks returns the blocks that have documents, when an index listed
-// them. With joined a few documents come as one block, whatever lies between them.
+// ListedBlocks returns the blocks with matches if the filter reduces to a document list. If joined
+// is set, a short list yields one block that covers the whole segment.
 func (sp *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
 	x, ok := sp.listOf()
 	if !ok {
@@ -61,7 +60,7 @@ func (x *bitmapNode) blocks(docs uint32) []scan.Block {
 	return out
 }
 
-// The nanoseconds per document of a segment that applying a filter takes.
+// Estimated filter costs, in nanoseconds per document of the segment.
 const (
 	workOfBitmap = 0.02
 	workOfScan   = 0.3
@@ -85,7 +84,7 @@ func nodeWork(f filterNode) float64 {
 		}
 		return workOfBitmap
 	case *andNode:
-		if nodeWork(f.parts[0]) == 0 { // the others see few rows
+		if nodeWork(f.parts[0]) == 0 { // later conjuncts see few rows
 			return workOfBitmap
 		}
 	}

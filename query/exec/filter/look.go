@@ -8,11 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// test returns which rows of the run's chunk pass. What it returns is valid until the next
-// call.
+// chunkPredicate returns the matching rows of run.chunk. The result is valid until the next call.
 type test func(run *Run) (column.Bitmap, error)
 
-// look clears the rows of a block that do not pass from sel, looking at those of sel only.
+// filterSparse gathers the rows of sel and clears those that do not match.
 func (f *Run) look(b scan.Block, sel column.Bitmap, passes test) error {
 	f.pos, f.part = kernel.Positions(sel, b.From, f.pos[:0]), nil
 	for from := 0; from < len(f.pos); from += scan.ChunkRows {
@@ -37,7 +36,7 @@ func (f *Run) look(b scan.Block, sel column.Bitmap, passes test) error {
 	return nil
 }
 
-// lookThrough is look for n consecutive documents, of which all are looked at. sel begins with the
+// filterDense is like filterSparse but reads n consecutive documents. Bit 0 of sel is document
 // first.
 func (f *Run) lookThrough(first uint32, n int, sel column.Bitmap, passes test) error {
 	for from := 0; from < n; from += scan.ChunkRows {

@@ -15,29 +15,27 @@ import (
 // matchKey names a condition over the values of one dictionary.
 type matchKey struct {
 	dict *segment.Identity
-	typ  schema.Type // as which the values are seen
+	typ  schema.Type // type as which the values are read
 	// cond is the dialect, the session's zone and the canonical condition.
 	cond string
 }
 
-// matches is what a condition decided for the values of a dictionary, as many
-// as set.size. It is read-only.
+// matches is the result of a predicate for the first set.size values of a dictionary. It is
+// read-only.
 type matches struct {
 	set   idSet
 	nulls bool // NULL passes
 }
 
-// MatchCache keeps, between queries, which values of dictionaries pass a
-// condition: to evaluate one such as LIKE '%x%' for hundreds of thousands of
-// values takes longer than the scan of their ids. A dictionary that has grown
-// is decided from where it was, because its ids stay true. A nil cache keeps
-// nothing. It is safe for concurrent use.
+// MatchCache caches which dictionary values match a predicate, because evaluating LIKE '%x%' on a
+// large dictionary takes longer than scanning the IDs. IDs are stable, so the entry of a growing
+// dictionary is extended incrementally. It also caches document bitmaps (doc_cache.go). A nil
+// MatchCache caches nothing. It is safe for concurrent use.
 type MatchCache struct {
 	room  *cache.Cache
 	mu    sync.Mutex
 	byKey map[matchKey]*matchEntry
-	// byDocs has the documents of sets of ids, spent what it cost to find those that
-	// are not kept.
+	// byDocs holds document bitmaps; spent holds the cumulative cost of sets not yet admitted.
 	byDocs map[docsKey]*keptDocs
 	spent  map[docsKey]float64
 }
@@ -47,17 +45,17 @@ type matchEntry struct {
 	item *cache.Item
 }
 
-// matchOverhead is about what an entry takes beside its texts and bits.
+// matchOverhead is the approximate fixed size of an entry in bytes.
 const matchOverhead = 256
 
 func (m *matches) bytes(key *matchKey) int64 {
 	return matchOverhead + int64(len(key.cond)) + 8*int64(len(m.set.bits))
 }
 
-// matchShare is the part of the room that one entry may take.
+// One entry may use at most 1/matchShare of the cache.
 const matchShare = 32
 
-// NewMatchCache returns a cache that shares room with others.
+// NewMatchCache returns a MatchCache that charges its entries to the shared cache.
 func NewMatchCache(room *cache.Cache) *MatchCache {
 	return &MatchCache{room: room, byKey: map[matchKey]*matchEntry{}, byDocs: map[docsKey]*keptDocs{}, spent: map[docsKey]float64{}}
 }
@@ -74,7 +72,7 @@ func (c *MatchCache) get(key matchKey) (matches, bool) {
 	return e.m, true
 }
 
-// put keeps m, unless more values are decided already or it is too large.
+// put caches m unless it is too large or the existing entry covers at least as many values.
 func (c *MatchCache) put(key matchKey, m matches) {
 	size := m.bytes(&key)
 	if size > c.room.Room()/matchShare {
@@ -85,7 +83,8 @@ func (c *MatchCache) put(key matchKey, m matches) {
 	}
 }
 
-// replace returns the entry of m, nil when more values are decided already.
+// replace installs an entry for m, or returns nil if the existing one covers at least as many
+// values.
 func (c *MatchCache) replace(key matchKey, m matches) *matchEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,12 +108,10 @@ func (c *MatchCache) drop(key matchKey, e *matchEntry) {
 	}
 }
 
-// minKeptMatches is the number of values from which it is worth keeping which
-// of them pass.
+// minCachedMatches is the smallest dictionary whose matches are cached.
 const minKeptMatches = 1024
 
-// matchKey returns the key of a condition over dictionary column c; ok is false
-// for what is not kept.
+// matchKey returns the cache key of predicate e on column c. ok is false if e is not cacheable.
 func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key matchKey, ok bool) {
 	if sp.matches == nil || c.Dict == nil || c.Values.N < minKeptMatches || !scan.Steady(e) {
 		return key, false
@@ -128,7 +125,7 @@ func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key ma
 	return key, err == nil
 }
 
-// first returns what was decided for the first n values.
+// first restricts m to the first n values.
 func (m *matches) first(n int) matches {
 	if int(m.set.size) == n {
 		return *m
@@ -147,8 +144,7 @@ func (m *matches) first(n int) matches {
 	return matches{bitSet(uint32(n), b), m.nulls}
 }
 
-// grown returns the members of a set as a bitmap for n ids, which are as many
-// or more.
+// grown returns the set as a bitmap of n >= s.size bits.
 func (s *idSet) grown(n int) column.Bitmap {
 	b := column.NewBitmap(n)
 	copy(b, s.bitmap())

@@ -18,8 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// grownDict is a dictionary of the texts of vals, of which a column sees the
-// first ones.
+// grownDict is a stub dictionary with a fixed identity.
 type grownDict struct {
 	segment.Dictionary
 	id *segment.Identity
@@ -56,8 +55,8 @@ func textCondition(t *testing.T, op, pattern string) plan.Expr {
 	return &plan.Call{Fn: f, Args: []plan.Expr{&plan.ColRef{Typ: schema.Text}, &plan.Const{Value: column.TextValue(pattern)}}, Typ: schema.Bool}
 }
 
-// TestMatchesOfGrowingDictionaries decides conditions for ever longer and
-// shorter views of a dictionary, with and without the cache.
+// TestMatchesOfGrowingDictionaries compares cached and uncached matches on prefixes of one
+// dictionary.
 func TestMatchesOfGrowingDictionaries(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	vals := randomTexts(r, 9000)

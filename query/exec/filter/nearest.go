@@ -18,11 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Which rows are nearest to a vector depends on which there are. So these conditions come last: all others are
-// applied to the whole segment while it is planned, and the rows that are found among those that pass take
-// their place.
+// Nearest-neighbor search uses pre-filtering, because the k nearest rows depend on the candidate
+// set. All other predicates are applied to the whole segment during planning, and the neighbors
+// found among the matches replace the filter.
 
-// apartFromSimilar takes the calls of VECTOR_SIMILARITY out of a conjunction.
+// splitSimilarity separates the VECTOR_SIMILARITY conjuncts from the rest of e.
 func apartFromSimilar(e plan.Expr) (rest plan.Expr, similar []plan.Expr) {
 	and, ok := e.(*plan.And)
 	switch {
@@ -42,7 +42,8 @@ func apartFromSimilar(e plan.Expr) (rest plan.Expr, similar []plan.Expr) {
 	return others, similar
 }
 
-// narrow leaves the rows that fulfil some calls of VECTOR_SIMILARITY, each among those that pass the filter.
+// applySimilarity replaces the filter with the intersection of the searches, each run on the rows
+// that pass the filter.
 func (sp *Filter) narrow(similar []plan.Expr) error {
 	among, err := sp.passing()
 	if err != nil {
@@ -64,8 +65,9 @@ func (sp *Filter) narrow(similar []plan.Expr) error {
 	return nil
 }
 
-// narrowToFirst leaves the rows that may be the first by their distance, if an index tells them. Rows that it has no
-// place for stay, so that they are ordered, or raise their errors, as they would without it.
+// applyNearestTopN restricts a top-N by distance to the candidates from the vector index, if there
+// is one. Unindexed rows are retained, so that they sort or raise errors as they would without the
+// index.
 func (sp *Filter) narrowToFirst(n *plan.Nearest) error {
 	x, err := sp.vectorIndex(n)
 	if x == nil {
@@ -92,7 +94,7 @@ func (sp *Filter) narrowToFirst(n *plan.Nearest) error {
 	return nil
 }
 
-// replace puts a predicate in the place of those that were applied.
+// replace makes p the filter and saves the trace of the previous one.
 func (sp *Filter) replace(p predicate) {
 	if sp.filter != nil {
 		sp.applied = sp.Trace()
@@ -123,7 +125,7 @@ func (sp *Filter) passing() (column.Bitmap, error) {
 	return all, nil
 }
 
-// similarPredicate is VECTOR_SIMILARITY below OR or NOT: the nearest of all rows that can be seen.
+// similarPredicate plans VECTOR_SIMILARITY under OR or NOT, where it searches all visible rows.
 func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
 	var among column.Bitmap
 	if visible := segment.VisibleDocs(sp.Source); visible != nil {
@@ -137,7 +139,7 @@ func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
 	return p, err
 }
 
-// similar finds the rows of a VECTOR_SIMILARITY among some, nil for all.
+// similar evaluates VECTOR_SIMILARITY on the rows of among (nil means all).
 func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	n, err := plan.Similarity(e)
 	if err != nil {
@@ -147,7 +149,7 @@ func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	switch c := sp.Cols[n.Col]; {
 	case c.Cast:
 		return nil, fn.MisplacedSimilarity()
-	case c.Source == nil: // it was added later
+	case c.Source == nil: // the segment predates the column
 		return p, nil
 	}
 	x, err := sp.vectorIndex(&n)
@@ -166,7 +168,7 @@ func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	return p, err
 }
 
-// vectorIndex returns the index that may answer a search, nil for none.
+// vectorIndex returns the usable index for n, or nil.
 func (sp *Filter) vectorIndex(n *plan.Nearest) (segment.VectorIndex, error) {
 	c := sp.Cols[n.Col]
 	indexed, ok := c.Source.(segment.VectorIndexed)
@@ -184,7 +186,7 @@ func (sp *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSe
 	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: sp.vectors.Breadth, Docs: sp.Docs, Among: among}
 }
 
-// candidates lists, ascending, what an index found and the rows of among that it does not cover.
+// candidates returns the index results plus the unindexed rows of among, in ascending order.
 func (sp *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
 	docs := append(found.Near, found.Odd...)
 	slices.Sort(docs)
@@ -206,7 +208,8 @@ type neighbour struct {
 	doc      uint32
 }
 
-// nearestOf returns the nearest of some documents by their exact distances. It passes over those that have none.
+// nearestOf returns the K nearest of docs by exact distance, skipping documents without a finite
+// distance. It overwrites docs.
 func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 	const batch = 64 // vectors are wide
 	var (
@@ -238,7 +241,7 @@ func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 			worst = best[n.K-1].distance
 		}
 	}
-	if n.Dimensions == 0 && fits == 0 && other > 0 { // then it is the query's vector that is wrong
+	if n.Dimensions == 0 && fits == 0 && other > 0 { // no row has the query vector's dimension
 		return nil, fn.DimensionsDiffer(other, len(n.Vector))
 	}
 	docs = docs[:0]

@@ -31,15 +31,13 @@ type (
 		Nulls bool
 		src   plan.Expr
 		neg   bool
-		// share is the share of rows that pass in the segment of sharePlan,
-		// once it was estimated there.
+		// share caches the selectivity in the segment of sharePlan.
 		share     float64
 		sharePlan *Filter
-		// kept has the documents of the ids, if they are kept; key is under what they
-		// may be.
+		// cached is the cached document bitmap, if any; key is set if the predicate is cacheable.
 		kept *keptDocs
 		key  *docsKey
-		// numbers has the values where these are the keys of a join.
+		// joinKeys holds the key values if the predicate is a runtime filter.
 		numbers *scan.NumberSet
 	}
 	// predRange is TRUE for the rows of a raw column with a value in r; never
@@ -90,8 +88,8 @@ func (sp *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate,
 	return sp.leafPredicate(ctx, e, neg)
 }
 
-// truthCompared recognises condition = TRUE and the like, where the condition is
-// no column: the condition is looked at, negated unless is.
+// truthCompared matches a boolean call compared with TRUE or FALSE. e equals cond if is is true,
+// and NOT cond otherwise.
 func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 	if len(e.Args) != 2 || e.Fn.Name != "=" && e.Fn.Name != "<>" {
 		return nil, false, false
@@ -149,8 +147,7 @@ func connect(args []predicate, and bool) predicate {
 	return predOr(args)
 }
 
-// cheapFirst puts the conditions that look values up before those that may have
-// to be evaluated for a whole dictionary.
+// cheapFirst orders dictionary lookups before predicates that may scan a whole dictionary.
 func cheapFirst(args []plan.Expr) []plan.Expr {
 	out := slices.Clone(args)
 	slices.SortStableFunc(out, func(a, b plan.Expr) int { return cmp.Compare(evalCost(a), evalCost(b)) })
@@ -171,7 +168,7 @@ func evalCost(e plan.Expr) int {
 	return 1
 }
 
-// simplifyAnd is FALSE when an argument became so.
+// simplifyAnd returns the conjunction of args, or FALSE if one of them is FALSE.
 func simplifyAnd(args []predicate) predicate {
 	for _, p := range args {
 		if c, ok := p.(predConst); ok && !bool(c) {
@@ -181,8 +178,8 @@ func simplifyAnd(args []predicate) predicate {
 	return And(args)
 }
 
-// dropSettled removes arguments that merging made TRUE in an AND or FALSE in an
-// OR, and keeps the one that decides the whole.
+// dropConstants removes neutral constants from an AND or OR. If a constant decides the result, it
+// returns only that constant.
 func dropSettled(args []predicate, and bool) []predicate {
 	var out []predicate
 	for _, p := range args {
@@ -197,8 +194,8 @@ func dropSettled(args []predicate, and bool) []predicate {
 	return out
 }
 
-// settle turns a predicate that no row or every row passes into a constant. A
-// full set of ids is only a constant when NULL rows pass too.
+// foldConstant replaces an always-true or always-false predicate with a constant. A full ID set is
+// always true only if NULL matches too.
 func settle(p predicate) predicate {
 	if ids, ok := p.(*IDs); ok {
 		if ids.set.n == 0 && !ids.Nulls {
@@ -270,7 +267,7 @@ func mergeIDs(a, b *IDs, and bool) predicate {
 
 // both is the source of a merged predicate, for the trace.
 func both(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
-	switch { // joins have no expression
+	switch { // runtime filters have no source expression
 	case a == nil:
 		return negated(b, bn)
 	case b == nil:
@@ -340,7 +337,7 @@ func comparedColumn(e plan.Expr) int {
 	return ref.Index
 }
 
-// constPredicate decides a condition over columns with one value each.
+// constPredicate evaluates a condition on columns that are constant in the segment.
 func (sp *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, error) {
 	v, err := sp.EvalConst(ctx, x.Expr)
 	if err != nil {
@@ -375,7 +372,7 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 
 func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
 	c := sp.Cols[i]
-	want := n.Negated == neg // rows that are NULL are wanted
+	want := n.Negated == neg // true for IS NULL
 	switch {
 	case !c.HasNulls():
 		return predConst(!want)
@@ -389,8 +386,8 @@ func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
 	return &predNull{col: i, negated: !want, src: n, neg: neg}
 }
 
-// withoutOthers leaves out ranges in which a column of whole numbers has nothing. all tells that
-// every row is in the others.
+// pruneRanges drops the ranges outside an integer column's min/max. all is true if one range covers
+// every row.
 func withoutOthers(c *scan.Column, rs []segment.ValueRange) (out []segment.ValueRange, all bool) {
 	m := c.Meta
 	if k := c.Type.Kind(); m == nil || !m.HasRange || k != schema.KindInt32 && k != schema.KindInt64 {

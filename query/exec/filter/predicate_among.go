@@ -9,20 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// predAmong is TRUE for the rows of a raw column of whole numbers that have one of many:
-// those with a partner in a join. It is never TRUE for NULL.
+// predKeyBitmap is a runtime filter that is TRUE if a raw integer column's value is a build-side
+// key. It is never TRUE for NULL.
 type predAmong struct {
 	col   int
 	set   *scan.NumberSet
 	share float64
 }
 
-// amongNode applies a predAmong.
+// keyBitmapNode applies a predKeyBitmap.
 type amongNode struct{ pred *predAmong }
 
 func (x *amongNode) skips(b scan.Block) bool { return false }
 
-// none tells that no number within the bounds of a block is in the set.
+// none reports whether no key is within the zone map bounds of b.
 func (x *amongNode) none(c *scan.Column, b scan.Block) bool {
 	z := c.Source.Zones()
 	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) {

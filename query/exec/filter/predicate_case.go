@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// onlyIf recognises CASE WHEN first THEN then ELSE FALSE END. It is TRUE for the same rows as
-// first AND then, but the errors of then count only for rows that pass first. Planners put what can
-// fail behind a policy in this way.
+// onlyIf matches CASE WHEN first THEN then ELSE FALSE END. It selects the same rows as first AND
+// then, but then may raise errors only on rows that satisfy first. The planner uses this form as a
+// security barrier for row-level security.
 func onlyIf(e plan.Expr) (first, then plan.Expr, ok bool) {
 	c, ok := e.(*plan.Case)
 	if !ok || len(c.Whens) != 1 || hasSimilarity(c) {
@@ -20,19 +20,20 @@ func onlyIf(e plan.Expr) (first, then plan.Expr, ok bool) {
 	return c.Whens[0].Cond, c.Whens[0].Then, ok && (k.Value.Null || k.Value.I == 0)
 }
 
-// hasSimilarity tells that a condition has a VECTOR_SIMILARITY, of which it matters among which rows it looks.
+// hasSimilarity reports whether e contains VECTOR_SIMILARITY, whose result depends on its input
+// rows.
 func hasSimilarity(e plan.Expr) bool {
 	found := plan.IsSimilarity(e)
 	plan.EachChild(e, func(c plan.Expr) { found = found || hasSimilarity(c) })
 	return found
 }
 
-// onlyIfPredicate makes the predicate of what onlyIf has recognised. What dictionaries and indexes
-// have answered of then cannot fail any more, and takes its place in the conjunction by its cost. What
-// is left to compute for rows meets only those that pass first.
+// onlyIfPredicate plans an onlyIf expression as a conjunction. Conjuncts of then that were resolved
+// by dictionaries or indexes can no longer fail and are ordered by cost. The others run only on
+// rows that satisfy first.
 func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
 	given := sp.given
-	sp.given = nil // first is needed whole
+	sp.given = nil // the guard must not omit any conjunct
 	guard, err := sp.predicates(ctx, first, false)
 	sp.given = given
 	if err != nil || guard == predicate(predConst(false)) {
@@ -44,7 +45,7 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 	}
 	for _, c := range plan.Conjuncts(then) {
 		p, err := sp.predicates(ctx, c, false)
-		if err != nil { // it comes again if a row passes first
+		if err != nil { // deferred: raised again if a row satisfies first
 			p = &predExpr{x: scan.NewExpr(c), src: c}
 		}
 		putBehind(p, guard)
@@ -53,12 +54,12 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 	return connect(out, true), nil
 }
 
-// notGiven tells that rows are not known to be held to a condition anyway.
+// notGiven reports whether the enclosing conjunction lacks e.
 func (sp *Filter) notGiven(e plan.Expr) bool {
 	return !slices.ContainsFunc(sp.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
 }
 
-// putBehind lets all that p computes for rows wait for a guard.
+// addGuard makes every per-row expression in p run after guard.
 func putBehind(p, guard predicate) {
 	if guard == predicate(predConst(true)) {
 		return

@@ -12,19 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// lazyDictRows is the number of dictionary values up to which a condition is
-// computed for the whole dictionary without asking how many rows need it.
+// lazyDictRows is the dictionary size up to which a predicate is always evaluated per value.
 const lazyDictRows = 4096
 
-// keptDictRows is how many values per row that needs it a condition is computed for where what
-// comes out is kept.
+// cachedDictRows is the maximum ratio of dictionary values to input rows for per-value evaluation
+// if the result is cached.
 const keptDictRows = 4
 
-// matchDict finds the dictionary ids whose value makes the condition TRUE and
-// whether NULL does. Comparisons and IN look values up; anything else is
-// evaluated once per value, and what comes out is kept for later queries. ok is
-// false when that raised an error, which may only count for rows that other
-// conditions let through, or is not worth it.
+// matchDict returns the dictionary IDs that satisfy a predicate and whether NULL does. Comparisons
+// and IN use lookups; other predicates are evaluated per value and cached. ok is false if that is
+// too expensive or raises an error. The caller must then evaluate per row, because the failing
+// value may be filtered out.
 func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr) (set idSet, nulls, ok bool) {
 	if set, ok := lookupDict(c, i, e, neg); ok {
 		return set, false, true
@@ -39,7 +37,7 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 		}
 	}
 	limit := max(lazyDictRows, sp.rowsHint)
-	if keep { // other queries need it too
+	if keep { // later queries amortize the cost
 		limit = max(limit, keptDictRows*sp.rowsHint)
 	}
 	m, seen, ok := sp.decide(ctx, c, i, e, neg, x, &known, limit)
@@ -49,8 +47,8 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 	return m.set, m.nulls, ok
 }
 
-// decide evaluates a condition for the values that are not known yet, if they are no more than
-// limit; seen is the number of values looked at.
+// evalNewValues evaluates a predicate on the values that known does not cover, unless there are
+// more than limit. seen is the number evaluated.
 func (sp *Filter) decide(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
 	set, inverse, seen, ok := testTexts(ctx, c, i, e, from, limit)
@@ -77,8 +75,8 @@ func (sp *Filter) decide(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, ne
 	return matches{set: set}, seen, true
 }
 
-// with adds what a condition gave for the values from a position on, and in the
-// last row for NULL.
+// with extends m with the results v for IDs starting at from. The last row of v is the result for
+// NULL.
 func (m *matches) with(v *column.Vector, from int) matches {
 	t := column.NewBitmap(v.N)
 	kernel.PackBools(v.Bools[:v.N], t)
@@ -126,8 +124,9 @@ func lookupDict(c *scan.Column, i int, e plan.Expr, neg bool) (idSet, bool) {
 	return orderedSet(c, cmp, size), true
 }
 
-// unorderedSet is the ids of a range comparison in a dictionary of whole numbers, such as the times of a consuming segment.
-// Comparing all is so quick that nothing is kept: the bound of "the last minutes" never comes again.
+// unorderedSet evaluates a range comparison on an unsorted integer dictionary, such as a consuming
+// segment's timestamps. The result is not cached: the scan is fast, and sliding time bounds do not
+// recur.
 func unorderedSet(values *segment.Values, cmp comparison) (idSet, bool) {
 	kind := values.Kind()
 	if kind != schema.KindInt32 && kind != schema.KindInt64 {

@@ -12,36 +12,33 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// predDocs is TRUE for the documents that an index of whole values (JSON, text,
-// geo, vector) found.
+// predDocs is TRUE for an explicit document set, such as the result of a JSON, text, geo or vector
+// index.
 type predDocs struct {
 	docs   *roaring.Bitmap
 	method string // the index, for the trace
-	about  string // describes it where src is nil
+	about  string // trace text if src is nil
 	src    plan.Expr
 	neg    bool
 }
 
-// found is the answer of an index to a condition.
+// indexResult is the result of an index lookup.
 type found struct {
 	docs *roaring.Bitmap
-	// exact tells that the condition is TRUE for all of docs; otherwise it
-	// needs a look at each.
+	// exact is false if docs must be rechecked.
 	exact bool
-	// maybe are further documents of which only the condition tells, whether
-	// exact or not; nil for none.
+	// maybe holds additional candidates that always need a recheck. It may be nil.
 	maybe  *roaring.Bitmap
 	method string
 }
 
-// finders ask the indexes of a column; nil when an index does not exist, cannot
-// tell, or costs more than evaluating the condition.
+// finders are the index lookups to try. Each returns nil if its index is missing, inapplicable or
+// more expensive than evaluating the predicate.
 var finders = []func(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, error){
 	findJSONMatch, findJSONValue, findTextMatch, findElements, findGeo,
 }
 
-// indexPredicate makes the predicate of a condition over one column that an
-// index answers, nil if none does.
+// indexPredicate resolves a single-column condition with an index, or returns nil.
 func (sp *Filter) indexPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) (predicate, error) {
 	col := x.Cols[0]
 	c := sp.Cols[col]
@@ -86,7 +83,7 @@ func (sp *Filter) foundPredicate(f *found, c *scan.Column, e plan.Expr, neg bool
 	return out
 }
 
-// part is the predicate of some of the documents found.
+// part returns the predicate for docs, with a recheck unless exact is set.
 func (f *found) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	p := &predDocs{docs: docs, method: f.method, src: e, neg: neg}
 	if exact {

@@ -14,10 +14,8 @@ const (
 	costGeoRow  = 150.0 // evaluate a condition for one point
 )
 
-// findGeo answers conditions on where the points of a column are: their
-// distance from a constant point compared with a number, and whether a constant
-// polygon contains them. Documents of cells that lie on the edge are left to
-// the condition.
+// findGeo uses the geo index for distance comparisons and point-in-polygon tests against constants.
+// Documents in boundary cells are rechecked.
 func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	c, ok := sp.Cols[col].Source.(segment.GeoIndexed)
 	if !ok {
@@ -38,8 +36,7 @@ func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	return &found{docs: sure, maybe: maybe, exact: true, method: "geo index"}, nil
 }
 
-// geoRegion returns the region that a condition asks for, nil when it is no
-// such condition.
+// geoRegion returns the region that e selects, or nil if e is not a supported spatial predicate.
 func geoRegion(col int, e plan.Expr) *geo.Region {
 	call, ok := e.(*plan.Call)
 	if !ok || len(call.Args) != 2 {
@@ -73,8 +70,8 @@ func geoRegion(col int, e plan.Expr) *geo.Region {
 	return geo.Near(p, geography, radius, op[0] == '>')
 }
 
-// withinRegion is the region of a constant polygon, nil when it is none or the
-// other argument is not the column.
+// withinRegion returns the region of polygon, or nil unless point is the column and polygon a valid
+// constant.
 func withinRegion(col int, point, polygon plan.Expr) *geo.Region {
 	b, ok := columnAndConst(col, point, polygon)
 	if !ok {
@@ -82,7 +79,7 @@ func withinRegion(col int, point, polygon plan.Expr) *geo.Region {
 	}
 	g, err := geo.ParseBytes(b)
 	if err != nil {
-		return nil // the condition itself tells
+		return nil // evaluation reports the error
 	}
 	return geo.Within(g)
 }

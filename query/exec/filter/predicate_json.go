@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	costJSONTerm = 30.0  // look at one value of a path in an index
+	costJSONTerm = 30.0  // scan one indexed value of a path
 	costJSONRow  = 500.0 // evaluate a condition for one document
 )
 
@@ -25,7 +25,7 @@ func (sp *Filter) jsonIndex(col int) segment.JSONIndex {
 	return nil
 }
 
-// findJSONMatch answers JSON_MATCH(column, condition).
+// findJSONMatch uses the JSON index for JSON_MATCH(column, condition).
 func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	text, ok := columnCall(e, "json_match", col)
 	if !ok {
@@ -53,10 +53,9 @@ func (sp *Filter) askJSON(x segment.JSONIndex, cond *jsonmatch.Cond) (*found, er
 	return &found{docs: docs, exact: exact, method: "json index"}, nil
 }
 
-// findJSONValue answers the comparison of an extracted scalar with texts:
-// JSONEXTRACTSCALAR(column, '$.a', 'STRING') = 'x', column->'a'->>'b' IN (…).
-// The index tells candidates: what casts and defaults do is left to the
-// expression.
+// findJSONValue uses the JSON index for comparisons such as JSONEXTRACTSCALAR(column, '$.a',
+// 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
+// casts and defaults.
 func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	arg, values, ok := textsCompared(e)
 	if !ok {
@@ -77,8 +76,8 @@ func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	return f, err
 }
 
-// textsCompared recognises arg = constant and arg IN (constants) of texts that
-// are the text of no object or array.
+// stringsCompared matches arg = constant and arg IN (constants) for strings that do not look like
+// JSON objects or arrays.
 func textsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok bool) {
 	values = map[string]bool{}
 	add := func(v column.Value) bool {
@@ -172,8 +171,8 @@ func appendStep(p jsonmatch.Path, v column.Value) (jsonmatch.Path, bool) {
 	return nil, false
 }
 
-// memberPath makes a path of keys. A number may be a key or a position, so that
-// a path with one is not looked up.
+// memberPath builds a path of object keys. It rejects numeric steps, which could be keys or array
+// indexes.
 func memberPath(steps []string) (jsonmatch.Path, bool) {
 	var p jsonmatch.Path
 	for _, s := range steps {

@@ -12,18 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// textTest is a LIKE or a regular expression, taken apart as far as that saves
-// looking at values.
+// patternMatcher is a LIKE pattern or regular expression with its extracted literals.
 type textTest struct {
-	prefix     []byte // how every match begins
-	prefixOnly bool   // and nothing else is asked
-	needle     []byte // not empty: the matches are the texts that contain it
+	prefix     []byte // required prefix
+	prefixOnly bool   // the prefix is also sufficient
+	needle     []byte // if not empty, the pattern is a search for this substring
 	match      func(text []byte, stop func() error) (bool, error)
 	neg        bool
 }
 
-// asTextTest recognises LIKE, ~ and REGEXP_LIKE of column i with a constant
-// pattern, and their negations.
+// asPatternMatcher recognizes LIKE, ~, REGEXP_LIKE and their negations on column i with a constant
+// pattern.
 func asTextTest(e plan.Expr, i int) (t textTest, ok bool) {
 	for _, op := range []struct {
 		name    string
@@ -68,11 +67,10 @@ func regexpTest(pattern string) (t textTest, err error) {
 	return textTest{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
 }
 
-// testTexts finds the values, from the one at position from on, that a test on
-// texts passes; seen is the number that was looked at. In a sorted dictionary
-// only the range of those that begin as matches do is looked at, and not even
-// that when the test asks for nothing else. ok is false when e is no such test
-// or more than limit values would be looked at.
+// matchPattern returns the IDs >= from whose values match a pattern, and the number of values
+// scanned. In a sorted dictionary it scans only the range of the pattern's prefix, or nothing for a
+// pure prefix match. ok is false if e is not a pattern match or more than limit values would be
+// scanned.
 func testTexts(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
 	if !c.CanLookup() || !c.Type.IsText() || !plainOrder(c.Type) {
 		return set, false, 0, false
@@ -103,8 +101,7 @@ func testTexts(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, li
 	return bitSet(size, b), t.neg, int(hi - lo), true
 }
 
-// scanStep is the number of values between looks at whether the query was
-// cancelled.
+// scanStep is the number of values between cancellation checks.
 const scanStep = 1 << 14
 
 // scan sets the bits of the values lo..hi-1 that match; false when the query
@@ -148,8 +145,8 @@ func (t *textTest) test(v *column.Vector, first int, b column.Bitmap, stop func(
 	return nil
 }
 
-// scanNeedle sets the bits of the values that contain needle. It looks through
-// the bytes of all of them at once: most values are never looked at.
+// scanNeedle sets the bits of the values that contain needle. It searches their concatenated bytes
+// to avoid per-value overhead.
 func scanNeedle(v *column.Vector, first int, needle []byte, b column.Bitmap) {
 	id, pos, end := 0, int(v.Offsets[0]), int(v.Offsets[v.N])
 	for {
@@ -165,7 +162,7 @@ func scanNeedle(v *column.Vector, first int, needle []byte, b column.Bitmap) {
 			b.Set(first + id)
 			pos = next
 		} else {
-			pos++ // it runs on into the next value
+			pos++ // the match crosses a value boundary
 		}
 	}
 }

@@ -15,19 +15,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Conditions on lists are evaluated on the dictionary of their elements: once
-// per distinct element, and then an index tells the documents of the elements
-// that fulfil them, or a scan of the elements' ids.
+// List predicates are evaluated once per distinct element. The matching element IDs are then mapped
+// to documents by the inverted index or an ID scan.
 
 const (
 	costListRow     = 250.0 // evaluate a condition on one list
-	costListElement = 1.5   // look at the id of one element
+	costListElement = 1.5   // test one element ID
 	costListPosting = 2.0   // merge one document of a posting list
 )
 
-// findElements answers conditions on one list column whose elements have a
-// dictionary: constant op ANY (column), constant op ALL (column), BETWEEN and
-// LIKE of Pinot's multi-value columns, column && constant, column @> constant.
+// findElements resolves predicates on a dictionary-encoded list column: constant op ANY (column),
+// constant op ALL (column), Pinot's multi-value BETWEEN and LIKE, column && constant, and column @>
+// constant.
 func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, error) {
 	c := sp.Cols[col]
 	mv, ok := c.Source.(segment.MultiValued)
@@ -49,8 +48,8 @@ func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, er
 	return s.search(ctx, call, col)
 }
 
-// aboutElements reports whether a call of constants and the column is decided
-// by each element alone.
+// isElementwise reports whether call has only the column and constants as arguments and can be
+// evaluated per element.
 func aboutElements(call *plan.Call, col int) bool {
 	column := 0
 	for _, a := range call.Args {
@@ -91,7 +90,7 @@ func (s *listSearch) elementNulls() bool {
 	return n != nil && !n.IsEmpty()
 }
 
-// search answers a condition by the elements that fulfil it.
+// search resolves an ANY, ALL or && predicate.
 func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*found, error) {
 	all := strings.HasPrefix(call.Fn.Name, plan.AllPrefix)
 	quantified := call.Fn.Name != "&&"
@@ -102,7 +101,7 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*found, 
 	if !ok {
 		return nil, nil
 	}
-	if all { // no element that does not fulfil it
+	if all { // ALL(p) is NOT ANY(NOT p)
 		ids = ids.complement()
 	}
 	docs, method, err := s.documents(ids)
@@ -132,7 +131,7 @@ func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet,
 	}
 	v, err := s.evalSingles(ctx, call, col)
 	if err != nil {
-		return idSet{}, false // it counts only for rows that other conditions let through
+		return idSet{}, false // evaluate per row: the failing value may be filtered out
 	}
 	t := column.NewBitmap(n)
 	kernel.PackBools(v.Bools[:n], t)
@@ -169,8 +168,7 @@ func (s *listSearch) evalSingles(ctx *fn.Context, call *plan.Call, col int) (*co
 	return out, nil
 }
 
-// lookup handles comparisons with = and ranges, and &&, of kinds that are found
-// by their values.
+// lookup resolves comparisons, BETWEEN and && by dictionary lookup, if the element type allows.
 func (s *listSearch) lookup(call *plan.Call) (idSet, bool) {
 	typ := s.c.Type.Elem()
 	if !kernel.EqualImpliesIdentical(typ) || !plainOrder(typ) {
@@ -196,7 +194,7 @@ func (s *listSearch) lookup(call *plan.Call) (idSet, bool) {
 	return s.compare(mirrored[op], constOf(call))
 }
 
-// compare returns the ids whose value stands in a relation to a constant.
+// compare returns the IDs for which value op k holds.
 func (s *listSearch) compare(op string, k column.Value) (idSet, bool) {
 	if k.Type.List || !scan.SameValues(k.Type, s.c.Type.Elem()) {
 		return idSet{}, false
@@ -259,7 +257,7 @@ func (s *listSearch) lookupAll(list *column.Vector) idSet {
 	return bitSet(uint32(s.dict.Len()), b)
 }
 
-// containing answers column @> constant: the lists that hold all elements.
+// containing resolves column @> constant.
 func (s *listSearch) containing(call *plan.Call) (*found, error) {
 	k, typ := constOf(call), s.c.Type.Elem()
 	if !kernel.EqualImpliesIdentical(typ) || !plainOrder(typ) || !scan.SameValues(k.Type.Elem(), typ) || k.List.N == 0 {
@@ -291,8 +289,8 @@ func (s *listSearch) containing(call *plan.Call) (*found, error) {
 	return &found{docs: all, exact: true, method: used}, nil
 }
 
-// documents returns the documents whose list holds one of ids, nil if looking
-// at the rows that other conditions leave is cheaper. The caller owns them.
+// documents returns the documents whose list contains one of ids, or nil if per-row evaluation is
+// cheaper. The caller owns the result.
 func (s *listSearch) documents(ids idSet) (docs *roaring.Bitmap, method string, err error) {
 	if ids.n == 0 {
 		return roaring.New(), "elements", nil
@@ -328,7 +326,7 @@ func postingRows(x segment.InvertedIndex, ids *idSet) int {
 	return n
 }
 
-// unionPostings returns the documents of ids as a bitmap of the caller's.
+// unionPostings returns the union of the posting lists. The caller owns it.
 func unionPostings(x segment.InvertedIndex, ids *idSet) (*roaring.Bitmap, error) {
 	var maps []*roaring.Bitmap
 	var err error
@@ -368,7 +366,7 @@ func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 		if column.Words(count) > len(hits) {
 			hits = column.NewBitmap(count)
 		}
-		hits[column.Words(count)-1] = 0 // MatchIDs leaves the bits behind count
+		hits[column.Words(count)-1] = 0 // MatchIDs does not clear bits past count
 		s.elem.MatchIDs(uint32(first), count, set, hits)
 		s.clearNulls(hits, first, count)
 		docs = appendLists(docs, part, hits[:column.Words(count)], from)
@@ -394,8 +392,8 @@ func (s *listSearch) clearNulls(hits column.Bitmap, first int64, count int) {
 	}
 }
 
-// appendLists appends the documents whose list has a hit; starts are those of
-// documents from, from+1, …, hits begin at the first of them.
+// appendLists appends the documents whose list has a hit. starts holds the element offsets of
+// documents from, from+1, …; bit 0 of hits is element starts[0].
 func appendLists(docs []uint32, starts []int64, hits column.Bitmap, from uint32) []uint32 {
 	list, first := 0, starts[0]
 	for at := kernel.FirstSet(hits, 0); at >= 0; at = kernel.FirstSet(hits, int(starts[list]-first)) {

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// scaledRanges turns a comparison of a NUMERIC(p,s) column with a constant into ranges of the
-// whole numbers that the column is stored as. Comparisons are defined over numeric without a
-// scale, so the column is cast to that.
+// scaledRanges converts a comparison between a NUMERIC(p,s) column and a constant into ranges of
+// the stored integers. Comparisons are defined on unconstrained numeric, so the column appears
+// inside a cast.
 func scaledRanges(typ schema.Type, e plan.Expr, neg bool) ([]segment.ValueRange, bool) {
 	call, ok := e.(*plan.Call)
 	if !ok || len(call.Args) != 2 || mirrored[call.Fn.Name] == "" {
@@ -51,8 +51,7 @@ func scaledRanges(typ schema.Type, e plan.Expr, neg bool) ([]segment.ValueRange,
 	return intRanges(comparison{op: op, v: column.IntValue(typ, least)}, math.MinInt64, math.MaxInt64), true
 }
 
-// scaledFloor returns the greatest whole number that is at most d × 10^scale, and whether it
-// equals that.
+// scaledFloor returns floor(d × 10^scale) and whether it is exact.
 func scaledFloor(d column.Decimal, scale uint8) (least int64, exact, ok bool) {
 	if d.IsSpecial() || d.IsWide() {
 		return 0, false, false

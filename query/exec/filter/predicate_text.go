@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	costTextTerm = 150.0  // look at one word of an index
-	costTextRow  = 1000.0 // cut one text into words
+	costTextTerm = 150.0  // scan one index term
+	costTextRow  = 1000.0 // tokenize one value
 )
 
-// findTextMatch answers TEXT_MATCH(column, query), unless more words would be
-// looked at than it takes to read the texts of the rows that are left.
+// findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining
+// rows is cheaper.
 func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	text, ok := columnCall(e, "text_match", col)
 	if !ok {

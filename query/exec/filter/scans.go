@@ -2,9 +2,8 @@ package filter
 
 import "github.com/alluviumdb/alluvium/query/exec/scan"
 
-// Scans tells beforehand what applying the filter to a block may read: it appends these columns
-// of the segment to dst. It returns false, and no column, when indexes or zone maps show that
-// no row of the block passes.
+// Scans appends the columns that filtering b may read to dst, for prefetching. It returns false and
+// appends nothing if indexes or zone maps exclude the block.
 func (sp *Filter) Scans(b scan.Block, dst []int) ([]int, bool) { return sp.scans(sp.filter, b, dst) }
 
 func (sp *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {

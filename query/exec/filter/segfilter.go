@@ -13,21 +13,20 @@ import (
 // Filter is the filter of a leaf in one segment.
 type Filter struct {
 	*scan.Segment
-	// matches keeps which values of dictionaries pass conditions, nil for none.
+	// matches may be nil.
 	matches *MatchCache
-	// pred is the filter as predicates, nil when all rows pass; none tells that
-	// no row does.
+	// pred is nil if the filter is constant; None is set if no row matches.
 	pred predicate
 	None bool
-	// filter is how pred is applied, once it is built.
+	// filter is the executable form of pred, set by Build.
 	filter filterNode
-	// share is the estimated share of rows that pass, rowsHint the rows that
-	// conditions planned so far let through.
+	// share is the estimated selectivity. rowsHint estimates the rows that pass the conjuncts
+	// planned so far.
 	share, rowsHint float64
-	// given are conditions that rows are held to beside the one that is being planned.
+	// given holds the conjunction that encloses the condition being planned.
 	given   []plan.Expr
 	vectors *plan.Vectors
-	// applied describes the predicates among whose rows the nearest were chosen.
+	// applied is the trace of the pre-filter of a nearest-neighbor search.
 	applied []stats.Filter
 }
 
@@ -39,14 +38,14 @@ func (sp *Filter) Rows() float64 {
 	return sp.share * float64(sp.Docs)
 }
 
-// Plan plans the leaf's filter in a segment. sp is a zero Filter, as for
-// scan.Segment.Open; matches may be nil. joined is what joins imply.
+// Plan plans the leaf's filter and the runtime filters in joined for one segment. sp must be a zero
+// Filter; matches may be nil.
 func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.Implied, vectors *plan.Vectors) error {
 	sp.Segment, sp.matches, sp.share, sp.rowsHint = view, matches, 1, float64(view.Docs)
 	sp.vectors = vectors
 	rest, similar := apartFromSimilar(sp.FilterExpr())
 	if len(similar) > 0 {
-		joined = nil // joins get the nearest rows, and do not decide which these are
+		joined = nil // joins must not influence which rows are nearest
 	}
 	switch err := sp.plan(rest, joined); {
 	case err != nil || sp.None:
@@ -59,8 +58,7 @@ func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.Im
 	return nil
 }
 
-// None is for a segment of which rows documents will be read, whatever they
-// hold.
+// None returns a Filter without predicates whose row estimate is rows.
 func None(view *scan.Segment, rows int) *Filter {
 	return &Filter{Segment: view, share: float64(rows) / float64(max(view.Docs, 1)), rowsHint: float64(rows)}
 }
@@ -89,7 +87,7 @@ func (sp *Filter) plan(e plan.Expr, joined []scan.Implied) error {
 	return nil
 }
 
-// Build chooses how the predicates are applied, for which it may read indexes.
+// Build chooses the access paths. It may read indexes.
 func (sp *Filter) Build() error {
 	if sp.pred == nil {
 		return nil
@@ -100,7 +98,7 @@ func (sp *Filter) Build() error {
 	return err
 }
 
-// BuildRest applies only some of the predicates, those that split left.
+// BuildRest builds a filter from the residual predicates returned by Split.
 func (sp *Filter) BuildRest(rest And) error {
 	if len(rest) == 0 {
 		return nil
@@ -131,10 +129,10 @@ func (sp *Filter) Trace() []stats.Filter {
 	return sp.filter.trace(sp, slices.Clone(sp.applied))
 }
 
-// TraceSet describes a predicate that was applied in another way.
+// TraceSet describes a predicate that the caller applied with the given method.
 func (sp *Filter) TraceSet(p *IDs, method string) stats.Filter {
 	return stats.Filter{Predicate: describe(p.src, p.neg), Method: method, Selectivity: sp.selectivity(p)}
 }
 
-// DictIDs returns the ids that pass, as segments take them.
+// DictIDs returns the matching dictionary IDs.
 func (p *IDs) DictIDs() segment.IDSet { return p.set.segmentSet() }

@@ -7,26 +7,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// The costs that decide how a predicate is applied, in nanoseconds. They are
-// rough: they only have to tell an index of a few bitmaps from a scan of
-// millions of ids.
+// Cost model, in nanoseconds. The values are rough: they only need to distinguish reading a few
+// bitmaps from scanning millions of IDs.
 const (
 	costScanID        = 1.0  // compare one packed id, in order
 	costScanWide      = 0.15 // the same for a range, with vector instructions
-	costGatherID      = 6.0  // read and compare one id, here and there
+	costGatherID      = 6.0  // read and compare one ID by random access
 	costScanValue     = 1.0  // compare one raw value
 	costScanValueWide = 0.3  // the same with vector instructions
 	costBucketDoc     = 1.5  // set the bit of a document of a range index
-	costCutDoc        = 25   // look at one of a cut bucket
+	costCutDoc        = 25   // recheck one document of a boundary bucket
 	costBucketBlock   = 150  // a block of a range index
-	costKept          = 0.01 // look at one bit of the documents that are kept
-	costAmong         = 1.5  // read one raw value and look for it in a set
+	costKept          = 0.01 // test one bit of a cached bitmap
+	costAmong         = 1.5  // read one raw value and test it in a key bitmap
 	costExpr          = 30.0 // evaluate an expression for one row
 	costPosting       = 2.0  // add one document of a sparse posting list
 	costContainer     = 1000 // combine one dense container of 65,536 documents
 	sparseFraction    = 64   // documents per posting from which a list is sparse
-	// unknownShare is the share of rows that an expression of which nothing is
-	// known is taken to pass.
+	// unknownShare is the default selectivity.
 	unknownShare = 0.25
 )
 
@@ -78,11 +76,10 @@ func (sp *Filter) nullShare(col int) float64 {
 	return float64(c.Source.Nulls().GetCardinality()) / float64(sp.Docs)
 }
 
-// countedIDs is the number of ids up to which an inverted index is asked for
-// each one's documents.
+// countedIDs is the largest ID set whose documents are counted exactly from an index.
 const countedIDs = 4096
 
-// idsShare is the share of rows that pass, which is estimated once.
+// idsShare returns the memoized selectivity of p.
 func (sp *Filter) idsShare(p *IDs) float64 {
 	if p.sharePlan != sp {
 		p.sharePlan, p.key = sp, nil
@@ -95,8 +92,7 @@ func (sp *Filter) idsShare(p *IDs) float64 {
 	return p.share
 }
 
-// estimateIDs counts documents by the index where there is one, else takes ids
-// to be equally frequent.
+// estimateIDs uses index counts if available, and assumes a uniform distribution otherwise.
 func (sp *Filter) estimateIDs(p *IDs) float64 {
 	c := sp.Cols[p.Col]
 	nulls := 0.0
@@ -163,8 +159,8 @@ func eachRun(s *idSet, f func(lo, hi uint32)) {
 	}
 }
 
-// rangeShare asks the range index, or takes raw values to be spread evenly
-// between the column's bounds.
+// rangeShare estimates selectivity from the range index, or assumes a uniform distribution between
+// min and max.
 func (sp *Filter) rangeShare(p *predRange) float64 {
 	c := sp.Cols[p.col]
 	m := c.Meta
@@ -191,7 +187,7 @@ func (sp *Filter) rangeShare(p *predRange) float64 {
 	case math.IsInf(hi-lo, 0): // Interpolation would divide infinity by infinity.
 		return unknownShare
 	}
-	whole := 1.0 // whole numbers: a range of one value is not empty
+	whole := 1.0 // integer ranges include both bounds
 	if c.Type.Kind() == schema.KindFloat32 || c.Type.Kind() == schema.KindFloat64 {
 		whole = 0
 	}

@@ -2,10 +2,9 @@ package filter
 
 import "slices"
 
-// Split divides the filter for records that hold only some of the columns, as
-// dictionaries: into sets of ids, one per column for which isDim is true, and
-// the rest. need is told the columns that the rest reads; ok is false when it
-// refuses one, or when the filter looks at raw values.
+// Split splits the filter for a star-tree into one ID set per dimension and residual predicates. It
+// calls need with the columns that the residual reads. ok is false if need rejects them or a
+// predicate requires the original rows.
 func (sp *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
 	parts := And{sp.pred}
 	switch p := sp.pred.(type) {

@@ -5,14 +5,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// stretchWords is the number of bitmap words of a stretch: 512 rows, which
-// sealed columns pack together, so that scanning part of a stretch costs as
-// much as all of it.
+// miniblockWords is the number of bitmap words per miniblock. Sealed columns pack 512 rows
+// together, so scanning part of a miniblock costs as much as scanning all of it.
 const stretchWords = 8
 
-// nextStretch returns the words lo..hi-1 of the next run of stretches that have
-// a row in sel, from word from on, which begins a stretch. lo is hi when there
-// is none.
+// nextMiniblocks returns the word range [lo, hi) of the next run of non-empty miniblocks in sel, or
+// lo == hi if there is none. from must be aligned to a miniblock.
 func nextStretch(sel column.Bitmap, from int) (lo, hi int) {
 	for lo = from; lo < len(sel) && !anyInStretch(sel, lo); {
 		lo += stretchWords
@@ -27,20 +25,20 @@ func anyInStretch(sel column.Bitmap, at int) bool {
 	return sel[at:min(at+stretchWords, len(sel))].Any()
 }
 
-// isSparse tells whether the stretches of sel that have rows have fewer than below of them on average.
+// isSparse reports whether the non-empty miniblocks of sel average fewer than below rows.
 func isSparse(sel column.Bitmap, below int) bool {
 	spare := 0 // rows beyond that average
 	for at := 0; at < len(sel); at += stretchWords {
 		if n := sel[at:min(at+stretchWords, len(sel))].Count(); n > 0 {
 			if spare += n - below; spare >= (len(sel)-at)/stretchWords*below {
-				return false // whatever the other stretches have
+				return false // the remaining miniblocks cannot change the result
 			}
 		}
 	}
 	return spare < 0
 }
 
-// stretchRange returns the rows, relative to the block, of words lo..hi-1.
+// miniblockRows converts the word range [lo, hi) to block-relative rows.
 func stretchRange(b scan.Block, lo, hi int) (from, n int) {
 	return lo * 64, min(hi*64, b.N) - lo*64
 }

@@ -2,9 +2,8 @@ package filter
 
 import "github.com/alluviumdb/alluvium/segment"
 
-// seen adds to a predicate that the row is to be seen (segment.Mask). It is a predicate
-// like others, so that whatever relies on every row passing – answers from metadata,
-// star-trees – finds that some do not.
+// withVisibility ANDs the segment's visibility mask (segment.Mask) to p. As an ordinary predicate,
+// it disables optimizations that need every row, such as metadata aggregation and star-trees.
 func (sp *Filter) seen(p predicate) predicate {
 	visible := segment.VisibleDocs(sp.Source)
 	if visible == nil {

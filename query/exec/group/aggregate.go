@@ -15,69 +15,65 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Operator groups the rows that pass and folds them into aggregations. Each
-// worker has its own groups over all segments that it visits; the workers'
-// groups are merged at the end. Groups are numbered by codes of their keys
-// that mean the same in every segment, so that nothing is merged per segment
-// and values are decoded only for the groups that are returned.
+// Operator implements GROUP BY and aggregation. Each worker has one group table for all segments
+// that it scans, and the tables are merged at the end. Keys are encoded as codes that are valid
+// across segments, so there is no per-segment merge and only returned groups are decoded.
 type Operator struct {
 	q     *input
-	Found int // groups, before it is told which are wanted
+	Found int // number of groups before HAVING and top-N
 	Keys  []*Key
-	keyOf map[int]int // keys that are columns, by the column
+	keyOf map[int]int // column index to key index
 	sides sideKeys
 	Outs  []Column
 	Calls []Call
 	plan  *tablePlan
-	any   int // any so many groups will do; 0: all are wanted
-	// divideAt is the number of groups of a worker from which on they are divided, if
-	// divisible is set.
+	any   int // LIMIT without ORDER BY, or 0
+	// partitionThreshold is the per-worker group count that triggers radix partitioning, if
+	// partitionable is set.
 	divideAt  int
 	divisible bool
 	divided   bool
-	// spans tells that the workers give groups away as they go, of which there were spanned.
+	// streaming is true if groups are emitted span by span; streamed counts them.
 	spans   bool
 	spanned atomic.Int64
-	rows    float64 // that the filter is expected to pass
-	// emit takes groups while rows are read, one goroutine at a time.
+	rows    float64 // estimated input rows
+	// emit receives groups during the scan, serialized by emitMu.
 	emit   func(*column.Batch) error
 	giving sync.Mutex
 	sinks  atomic.Int64 // the number of workers that have started
-	// front knows the first groups of the parts that are finished, nil for none.
+	// threshold is shared by partitions or spans. It may be nil.
 	front *frontier
-	// counts is the aggregation of which the result is the number of groups, nil for
-	// none.
+	// counts is the count(DISTINCT) that countGroups rewrote, or nil.
 	counts *Call
-	// known holds what metadata answered for whole segments, nil if nothing.
+	// known holds the states derived from segment metadata, or nil.
 	known []agg.Accumulator
 }
 
-// input is what the groups are made of.
+// input is the operator's segments and execution context.
 type input struct {
 	*scan.Task
 	segs    []*filter.Filter
-	want    *plan.Wanted // nil: states of all groups
+	want    *plan.Wanted // nil for partial aggregation
 	domains *domain.Cache
-	// force has all values of bytes numbered by merging dictionaries, and gives
-	// the groups of a single key an array.
+	// force always encodes strings by merging dictionaries and uses an array for single-key groups.
+	// For tests.
 	force bool
 }
 
-// Call is one aggregation of the leaf with its expressions by index.
+// Call is an aggregate call. Args and Filter index scan.Task.Exprs.
 type Call struct {
 	Call   *plan.AggCall
 	index  int // in the leaf
 	Args   []int
 	Filter int // -1: none
-	// space numbers the argument's values over all segments where only their
-	// occurrence matters, nil where there is no such numbering.
+	// space encodes the argument of a duplicate-insensitive aggregate. It is nil if no global
+	// encoding exists.
 	space *codeSpace
 }
 
-// New groups what a leaf reads. want is nil where states of all groups are
-// wanted.
-// A worker divides its groups from divideAt on. emit gets states before the end where
-// memory is short.
+// New returns the aggregation operator of a leaf. A nil want requests the partial states of all
+// groups. Workers may switch to radix partitioning at partitionThreshold groups; 0 disables it.
+// emit receives the batches that are flushed or streamed before Finish.
 func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, divideAt int, emit func(*column.Batch) error) *Operator {
 	q := &input{Task: t, want: want, domains: numbers, force: force}
 	op := &Operator{q: q, divideAt: divideAt, emit: emit}
@@ -95,7 +91,7 @@ func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, div
 	return op
 }
 
-// Method names how groups are found.
+// Method names the grouping algorithm for the trace.
 func (op *Operator) Method() string {
 	switch {
 	case op.divided:
@@ -106,7 +102,7 @@ func (op *Operator) Method() string {
 	return op.plan.kind.String()
 }
 
-// Prepare decides how groups are found in the given segments.
+// Prepare chooses the key encodings and table layout for segs.
 func (op *Operator) Prepare(segs []*filter.Filter) error {
 	q := op.q
 	q.segs = segs
@@ -142,8 +138,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	return op.answerFromMetadata()
 }
 
-// rowSource returns an aggregation that counts the rows of groups beside what it
-// is for, -1 if there is none.
+// rowSource returns the index of an aggregate that already counts rows per group, or -1.
 func (op *Operator) rowSource() int {
 	for i := range op.Calls {
 		c := &op.Calls[i]
@@ -170,8 +165,8 @@ func (q *input) neverNull(i int) bool {
 	return true
 }
 
-// countable reports whether every row read is one row of the table, and they
-// are few enough to be counted in 32 bits.
+// countable reports whether every input row is a distinct table row and their count fits in 32
+// bits.
 func (q *input) countable() bool {
 	if q.Multiplies() {
 		return false
@@ -186,7 +181,7 @@ func (q *input) countable() bool {
 	return docs <= math.MaxUint32
 }
 
-// NewSink returns the groups of one more worker, which reads through r.
+// NewSink returns the sink for a worker that reads through r.
 func (op *Operator) NewSink(r *scan.Reader) (scan.Sink, error) {
 	if err := r.Mem.Set(op.planBytes()); err != nil {
 		return nil, err
@@ -246,7 +241,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	return base.emit(emit)
 }
 
-// dividedSinks returns the sinks and whether one has divided its groups.
+// partitionedSinks converts sinks and reports whether any is partitioned.
 func dividedSinks(sinks []scan.Sink) (all []*Sink, divided bool) {
 	for _, s := range sinks {
 		s := s.(*Sink)
@@ -255,7 +250,7 @@ func dividedSinks(sinks []scan.Sink) (all []*Sink, divided bool) {
 	return all, divided
 }
 
-// Sink is one worker's groups.
+// Sink holds one worker's groups. It is not safe for concurrent use.
 type Sink struct {
 	op    *Operator
 	r     *scan.Reader
@@ -264,13 +259,13 @@ type Sink struct {
 	mem   *pool.Share
 	sp    *scan.Segment
 	runs  *runCounter // of the open segment, nil when rows must be read
-	grown int         // groups for which the accumulators have room
-	// division has the groups once there are many, nil before. A part of one knows
-	// the whole of which it counts as memory.
+	grown int         // group capacity of the accumulators
+	// partitioner is nil until the sink switches to radix partitioning. The sink of a partition
+	// charges its memory to parent.
 	division *division
 	whole    *Sink
-	rows     int    // that came to the table
-	sieve    *sieve // nil while groups are made
+	rows     int    // added to the table
+	sieve    *sieve // nil until the table is frozen
 	helper   bool
 	turn     *resource.Worker // while rows are read
 }
@@ -307,7 +302,7 @@ func (s *Sink) Open(sp *scan.Segment) error {
 	return nil
 }
 
-// leave folds in what is kept per segment.
+// closeSegment folds per-segment state into the accumulators.
 func (s *Sink) leave() error {
 	if s.sp == nil {
 		return nil
@@ -355,7 +350,7 @@ func (s *Sink) Consume(c *scan.Chunk) error {
 	return s.divide(c.N)
 }
 
-// find returns the groups of a chunk's rows, for which the aggregations have room.
+// find returns the group of each row and grows the accumulators as needed.
 func (s *Sink) find(c *scan.Chunk) ([]uint32, error) {
 	if err := s.reserve(s.table.growth(c.N)); err != nil {
 		return nil, err
@@ -373,7 +368,7 @@ func (s *Sink) find(c *scan.Chunk) ([]uint32, error) {
 	return groups, s.reserve(s.growth(c.N))
 }
 
-// grow makes room for new groups, generously, so that it is rare.
+// grow grows the accumulators geometrically to cover all groups.
 func (s *Sink) grow() error {
 	if s.table.n <= s.grown {
 		return nil
@@ -382,7 +377,7 @@ func (s *Sink) grow() error {
 	if s.table.p.kind != tableSingle && s.table.p.kind != tableSlots {
 		n = max(2*n, firstGroups)
 	}
-	if s.grown == 0 && n > firstGroups { // so that the size of states is known
+	if s.grown == 0 && n > firstGroups { // allocate a few first to measure the state size
 		s.growTo(firstGroups)
 	}
 	if err := s.reserve(s.groupGrowth(n)); err != nil {
@@ -392,7 +387,7 @@ func (s *Sink) grow() error {
 	return nil
 }
 
-// firstGroups is the number of groups that accumulators have room for at first.
+// firstGroups is the initial group capacity of the accumulators.
 const firstGroups = 64
 
 func (s *Sink) growTo(n int) {
@@ -405,8 +400,7 @@ func (s *Sink) growTo(n int) {
 	}
 }
 
-// settleRows gives the rows that the table has counted to the aggregations that
-// count rows.
+// applyRowCounts adds the table's per-group row counts to the count(*) aggregates.
 func (s *Sink) settleRows() {
 	if from := s.op.plan.rowsFrom; from >= 0 {
 		s.aggs[from].acc.(agg.RowSource).Rows(s.table.rows)
@@ -418,7 +412,7 @@ func (s *Sink) settleRows() {
 	}
 }
 
-// merge takes over another worker's groups.
+// merge merges o into s and frees o.
 func (s *Sink) merge(o *Sink) error {
 	if err := o.leave(); err != nil {
 		return err
@@ -454,7 +448,7 @@ func (s *Sink) merge(o *Sink) error {
 // emitGroups is the number of groups after which a batch is emitted.
 const emitGroups = 1 << 16
 
-// emit hands out all groups: keys, then states.
+// emit emits the keys and partial states of all groups.
 func (s *Sink) emit(emit func(*column.Batch) error) error {
 	for _, a := range s.aggs {
 		if err := a.settle(); err != nil {

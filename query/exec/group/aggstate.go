@@ -15,25 +15,24 @@ import (
 type aggState struct {
 	q    *input
 	call *Call
-	// reserve announces what is about to be allocated.
+	// reserve reserves memory before an allocation.
 	reserve func(bytes int64) error
 	acc     agg.Accumulator
 	vecs    []*column.Vector
-	// distinct collects dictionary ids in place of values while the open
-	// segment allows it, nil where it does not.
+	// distinct, if not nil, collects the current segment's dictionary IDs instead of values.
 	distinct *idCollector
 	spare    *idCollector
-	// tree tells how the open segment's star-tree answers the aggregation, nil
-	// for folding values; states are the vectors that its states are read to.
+	// tree describes the current segment's pre-aggregated states, or is nil. states are their read
+	// buffers.
 	tree   *scan.Stored
 	states []*column.Vector
-	// codes collects numbers of the argument's values over all segments instead,
-	// nil where they have none; folded tells that acc holds something besides.
+	// codes, if not nil, collects global codes instead of values. folded is true if acc also holds
+	// data.
 	codes  *codeCollector
 	folded bool
-	// fromTable tells that the table counts the rows for the aggregation.
+	// fromTable is true if the group table counts rows for this aggregate.
 	fromTable bool
-	scaled    bool // numerics may come as whole numbers
+	scaled    bool // accepts numerics as scaled integers
 
 	// An aggregation with a FILTER reads its arguments for the rows that pass
 	// it only, through a reader of its own.
@@ -64,7 +63,7 @@ func (a *aggState) bytes() int64 {
 	return n
 }
 
-// open turns to another segment.
+// open switches to another segment.
 func (a *aggState) open(sp *scan.Segment, p *tablePlan) {
 	if a.call.Filter >= 0 {
 		if a.filtered == nil {
@@ -91,9 +90,8 @@ func (a *aggState) open(sp *scan.Segment, p *tablePlan) {
 	a.distinct.open(&a.q.Buf, sp.DictValues(a.call.Args[0]).N, p)
 }
 
-// onlyValues reports whether the aggregation only needs to know which values
-// occur per group, so that ids may be collected for them. (The least and the
-// greatest number are found as fast by the values themselves.)
+// collectsDistinct reports whether the aggregate should collect distinct IDs per group instead of
+// values. Numeric min and max are excluded because they are just as fast on values.
 func (c *Call) onlyValues() bool {
 	spec := c.Call.Spec
 	if len(c.Args) != 1 || spec.OrderSensitive() || !spec.DistinctInput() {
@@ -102,7 +100,7 @@ func (c *Call) onlyValues() bool {
 	return spec.Distinct || spec.Args[0].Kind() == schema.KindBytes
 }
 
-// extreme is -1 for the least text, 1 for the greatest, 0 for another aggregation.
+// extreme returns -1 for min, 1 for max and 0 otherwise.
 func (c *Call) extreme() int {
 	switch c.Call.Spec.Name {
 	case "min":
@@ -113,7 +111,7 @@ func (c *Call) extreme() int {
 	return 0
 }
 
-// leave folds the values of the collected ids.
+// closeSegment folds in the IDs collected from sp.
 func (a *aggState) leave(sp *scan.Segment) error {
 	if a.codes != nil {
 		a.codes.leave()
@@ -126,7 +124,7 @@ func (a *aggState) leave(sp *scan.Segment) error {
 	return a.distinct.drain(sp.DictValues(i), a)
 }
 
-// merge folds another worker's groups, which have the given numbers here.
+// merge merges o. groups maps the group indexes of o to those of a.
 func (a *aggState) merge(o *aggState, groups []uint32) error {
 	if a.codes != nil {
 		a.codes.absorb(o.codes, groups)
@@ -138,7 +136,7 @@ func (a *aggState) merge(o *aggState, groups []uint32) error {
 	return agg.Fold(a.acc, o.acc, a.call.Call.Spec, groups)
 }
 
-// settle folds what was collected for all groups, before states are read.
+// drainCodes folds the collected codes into acc. It must run before states are read.
 func (a *aggState) settle() error {
 	if a.codes == nil {
 		return nil
@@ -163,10 +161,10 @@ func (a *aggState) final(n int, dst *column.Vector) error {
 	return a.acc.Final(0, n, dst)
 }
 
-// finalTasks is the number of parts in which slow results are made.
+// finalTasks is the maximum number of tasks for parallel finalization.
 const finalTasks = 16
 
-// finalParallel is final with parts of the groups made at the same time.
+// finalParallel finalizes ranges of groups in parallel.
 func (a *aggState) finalParallel(n int, dst *column.Vector) error {
 	tasks := min(n, finalTasks)
 	parts := make([]*column.Vector, tasks)
@@ -204,7 +202,7 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	return a.fold(a.filtered, groups, &a.sub)
 }
 
-// pass makes a chunk of the rows for which FILTER is TRUE, to be read through filtered.
+// pass sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
 func (a *aggState) pass(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	v, err := r.Vector(a.call.Filter, c)
 	if err != nil {
@@ -218,7 +216,7 @@ func (a *aggState) pass(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	return nil
 }
 
-// passing lists those of n rows, and their groups, for which FILTER, with values v, is TRUE.
+// passing stores the positions and groups of the rows where v is TRUE.
 func (a *aggState) passing(v *column.Vector, groups []uint32, n int) {
 	a.pos, a.groups = a.pos[:0], a.groups[:0]
 	for i := range n {
@@ -262,7 +260,7 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	return a.acc.Update(groups, c.N, a.vecs)
 }
 
-// collect notes the values of a chunk.
+// collect adds a chunk to the code collector.
 func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	i := a.call.Args[0]
 	if a.codes.dict != nil {
@@ -349,7 +347,7 @@ type idFolder struct {
 	vals        *segment.Values
 	dict        *domain.Dict // instead of vals, nil for none
 	a           *aggState
-	fresh       bool // no group has a value twice
+	fresh       bool // the pairs are distinct
 	pos, groups []uint32
 	buf         column.Vector
 	err         error
@@ -374,7 +372,8 @@ func (f *idFolder) flush() error {
 	return f.err
 }
 
-// foldValues folds values that were collected. fresh tells that no group has one twice.
+// foldValues aggregates collected values. fresh declares that the (group, value) pairs are
+// distinct.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
 	if err := a.reserve(agg.Growth(a.acc, 0, 0, v.N)); err != nil {
 		return err

@@ -1,12 +1,11 @@
 package group
 
-// anyLimit bounds the LIMIT without ORDER BY for which the groups that come
-// first are the only ones that are kept.
+// maxGroupLimit is the largest LIMIT for which planGroupLimit applies.
 const anyLimit = 10_000
 
-// findAny decides whether the answer may be any groups, so many of them, that a
-// worker may stop making groups once it has enough. Rows of other groups are
-// then folded into one that is thrown away.
+// planGroupLimit detects LIMIT without ORDER BY or HAVING, where any groups are a valid result. A
+// worker then freezes its table once it has enough groups and sends other rows to a discarded
+// overflow group.
 func (op *Operator) findAny() {
 	w := op.q.want
 	if w == nil || w.Having != nil || len(w.OrderBy) > 0 || w.Limit < 1 || w.Limit > anyLimit {
@@ -25,20 +24,20 @@ func (op *Operator) findAny() {
 	op.any = int(w.Limit)
 }
 
-// AnyGroups tells that workers may stop making groups.
+// HasGroupLimit reports whether workers may stop creating groups.
 func (op *Operator) AnyGroups() bool { return op.any > 0 }
 
-// Enough tells that the sink makes no more groups.
+// Frozen reports whether the sink has stopped creating groups.
 func (s *Sink) Enough() bool { return s.table.frozen }
 
-// Follow has the sink keep to the groups of another that has enough.
+// Follow copies the group keys of the frozen sink base and freezes s.
 func (s *Sink) Follow(base *Sink) error {
 	_, err := s.table.absorb(base.table, func(int) error { return nil })
 	s.freeze()
 	return err
 }
 
-// freeze has no more groups made; the group beyond the last takes other rows.
+// freeze stops group creation and allocates the overflow group.
 func (s *Sink) freeze() {
 	s.table.frozen = true
 	if n := s.table.n + 1; n > s.grown {

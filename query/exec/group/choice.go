@@ -12,19 +12,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// choice gives the codes of a CASE that makes a text of columns and constants. Only the number of
-// the branch is computed for each row: values of columns with dictionaries are numbered once, and
-// texts are not copied.
+// caseKey encodes a string CASE whose branches are dictionary columns or constants. It evaluates
+// only the branch index per row and encodes each dictionary value once, which avoids copying
+// strings.
 type choice struct {
 	branches []plan.Expr // *plan.ColRef or *plan.Const
 	number   *eval.Program
-	cols     []int // that number needs
-	// tables has the codes by the dictionary ids of each branch's column in the open segment, with
-	// that of NULL last, and one code for a constant.
+	cols     []int // read by the conditions
+	// tables maps each branch's dictionary IDs to codes, with NULL last. A constant has one entry.
 	tables [][]uint32
 }
 
-// newChoice returns one without branches for other expressions.
+// newCaseKey returns a caseKey without branches if x is not a supported CASE.
 func newChoice(x *scan.Expr) *choice {
 	e, ok := x.Expr.(*plan.Case)
 	if !ok || x.Volatile || e.Typ.Kind() != schema.KindBytes {
@@ -47,7 +46,7 @@ func newChoice(x *scan.Expr) *choice {
 	c.tables, c.cols = make([][]uint32, len(c.branches)), scan.ColumnsOf(number)
 	var err error
 	if c.number, err = eval.Compile(number, nil); err != nil {
-		return &choice{} // whoever evaluates the CASE gets the error
+		return &choice{} // regular evaluation reports the error
 	}
 	return c
 }
@@ -97,7 +96,7 @@ func (c *choice) openBytes(sp *scan.Segment) (n int64) {
 	return n
 }
 
-// forget drops all codes.
+// resetCodes marks all codes as unset.
 func (c *choice) forget() {
 	for _, t := range c.tables {
 		for i := range t {

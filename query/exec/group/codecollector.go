@@ -11,20 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// codeSpace gives values of an expression numbers that mean the same in all
-// segments: 0 is NULL.
+// codeSpace encodes an expression's values consistently across segments. Code 0 is NULL.
 type codeSpace struct {
-	size int // numbers, that of NULL included
-	// dict and tables are those of a domain. Without one, whole numbers of a
-	// known range are numbered from 1 on, beginning with base.
+	size int // number of codes, including NULL
+	// dict and tables are the global dictionary. Without one, integer x has code x - base + 1.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
 	base   int64
 	typ    schema.Type
 }
 
-// codeSpace returns the numbering of expression i, nil if there is none. build
-// tells that it is worth making one.
+// codeSpace returns the encoding of expression i, or nil. build allows building a global
+// dictionary.
 func (q *input) codeSpace(i int, build bool) *codeSpace {
 	if dict, tables := q.domain(i, build); dict != nil {
 		return &codeSpace{size: dict.Size(), dict: dict, tables: tables}
@@ -36,25 +34,23 @@ func (q *input) codeSpace(i int, build bool) *codeSpace {
 	return &codeSpace{size: int(hi-lo) + 2, base: lo, typ: q.Exprs[i].Expr.Type()}
 }
 
-// value returns the whole number of a code other than 0.
+// value decodes a non-zero code to its integer.
 func (s *codeSpace) value(code uint32) column.Value {
 	return column.IntValue(s.typ, s.base+int64(code)-1)
 }
 
-// codeCollector is the set of (group, value) pairs that one worker meets in all
-// segments, with numbers for values. So a value is folded once, not once per
-// segment, and counting values folds none.
+// codeCollector is one worker's set of (group, code) pairs across all segments. Each distinct value
+// is aggregated only once, and count(DISTINCT) decodes no values.
 type codeCollector struct {
 	*codeSpace
-	// With a single group, ids has the ids met in the open segment; they are
-	// few enough for the caches, and turned into codes when it is left.
+	// With a single group, ids collects the current segment's IDs, which is more cache-friendly.
+	// closeSegment translates them to codes.
 	ids   column.Bitmap
 	table []uint32
 	// bits has bit group·width + code while that is small, else pairs is used.
 	bits  column.Bitmap
 	pairs kernel.PairSet
-	// best has the least or the greatest code of each group, 0 for none, where no other
-	// matters; sign is -1 or 1 then.
+	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.
 	best []uint32
 	sign int
 	mode collectorMode
@@ -89,7 +85,7 @@ func (c *codeCollector) bytes() int64 {
 	return int64(cap(c.bits)+cap(c.ids))*8 + int64(cap(c.best))*4 + c.pairs.Bytes()
 }
 
-// open turns to another segment.
+// open switches to another segment.
 func (c *codeCollector) open(buf *pool.Buffers, sp *scan.Segment) {
 	if c.dict == nil {
 		return
@@ -105,7 +101,7 @@ func (c *codeCollector) open(buf *pool.Buffers, sp *scan.Segment) {
 	clear(c.ids)
 }
 
-// leave folds in what is kept per segment.
+// closeSegment translates the collected IDs to codes.
 func (c *codeCollector) leave() {
 	if c.mode != collectSingle || c.dict == nil {
 		return
@@ -119,7 +115,7 @@ func (c *codeCollector) leave() {
 	clear(c.ids)
 }
 
-// add takes the ids of a chunk; that of NULL, if a row is, is the last of the table.
+// add adds the IDs of a chunk. NULL rows use the last ID of the table.
 func (c *codeCollector) add(groups, ids []uint32) {
 	switch c.mode {
 	case collectSingle:
@@ -140,7 +136,7 @@ func (c *codeCollector) add(groups, ids []uint32) {
 	}
 }
 
-// addValues takes the values of a chunk of n rows where there is no domain.
+// addValues adds n integers when there is no global dictionary.
 func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
 	if v.HasNulls() || v.Const || c.mode == collectPairs {
 		c.addSome(groups, n, v)
@@ -198,14 +194,14 @@ func (c *codeCollector) set(g, code uint32) {
 	c.bits[at>>6] |= 1 << (at & 63)
 }
 
-// grow makes room for n groups.
+// grow ensures capacity for n groups.
 func (c *codeCollector) grow(n int) {
 	if c.mode == collectBest && n > len(c.best) {
 		c.best = append(c.best, make([]uint32, n-len(c.best))...)
 	}
 }
 
-// take keeps a code if it is the best of a group so far.
+// take updates the minimum or maximum of group g.
 func (c *codeCollector) take(g, code uint32) {
 	best := &c.best[g]
 	if code != 0 && (*best == 0 || c.sign < 0 && code < *best || c.sign > 0 && code > *best) {
@@ -213,8 +209,7 @@ func (c *codeCollector) take(g, code uint32) {
 	}
 }
 
-// absorb takes over the pairs of another worker, whose groups have the given
-// numbers here.
+// absorb merges o. groups maps the group indexes of o to those of c.
 func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
 	if c.mode == collectSingle {
 		kernel.Or(c.bits, o.bits)
@@ -276,7 +271,7 @@ func (c *codeCollector) drain(a *aggState) error {
 	return f.flush()
 }
 
-// drainInts is drain for numbers without a domain.
+// drainInts is drain for offset-encoded integers.
 func (c *codeCollector) drainInts(a *aggState) (err error) {
 	groups := make([]uint32, 0, scan.ChunkRows)
 	vals := column.New(c.typ, scan.ChunkRows)

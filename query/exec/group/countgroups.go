@@ -4,9 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// countGroups turns count(DISTINCT x), where it is all that is asked for and the values
-// of x have no numbers, into the number of groups by x, which workers can divide. It
-// returns false where that does not apply.
+// countGroups rewrites a lone count(DISTINCT x) without a global encoding as the number of groups
+// of GROUP BY x, which can be partitioned. It reports whether the rewrite applied.
 func (op *Operator) countGroups(rows float64) bool {
 	q := op.q
 	if q.want == nil || len(op.Calls) != 1 || !q.countable() {
@@ -34,7 +33,7 @@ func (op *Operator) emitCount(n int, emit func(*column.Batch) error) error {
 	return emit(&column.Batch{N: 1, Cols: []*column.Vector{v.Flatten()}})
 }
 
-// countValues returns the number of groups of a table with one key, without that of NULL.
+// countValues returns the number of non-NULL groups of a single-key table.
 func (t *groupTable) countValues() int {
 	null := make([]uint64, t.p.width)
 	switch k := t.keys[0].k; {

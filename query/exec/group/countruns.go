@@ -7,13 +7,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxCountedIDs is the number of ids in a block from which on its rows are
-// counted one by one.
+// maxCountedIDs limits the distinct IDs per block for counting by runs.
 const maxCountedIDs = segment.BlockRows / 32
 
-// runCounter counts the rows per value of a sorted column without looking at
-// them: the rows of a value are a range of documents, of which the set bits of
-// the filter are counted.
+// runCounter computes count(*) per value of a sorted column without reading rows. Each value is a
+// document range, so its count is a population count of the selection bitmap.
 type runCounter struct {
 	col    segment.Column
 	sorted segment.SortedIndex
@@ -21,8 +19,7 @@ type runCounter struct {
 	rows   []uint32
 }
 
-// openRuns returns a counter for the open segment, nil where rows must be read:
-// when anything but rows is aggregated, or the one key is not sorted.
+// openRuns returns a runCounter for sp, or nil unless the query only counts rows by one sorted key.
 func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
 	t := s.table
 	if s.op.q.HasSides() || t.p.kind != tableSlots || len(t.keys) != 1 || t.p.rowsFrom >= 0 || sp.Stored != nil || t.keys[0].isConst() {
@@ -44,8 +41,8 @@ func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
 	return &runCounter{col: c.Source, sorted: c.Source.Ranges(), step: &t.steps[0], rows: t.rows}
 }
 
-// CountBlock counts the rows of a block that are in sel, nil for all. It returns
-// false, and counts nothing, where the values are too many.
+// CountBlock counts the rows of sel (nil means all) by runs. It returns false and counts nothing if
+// that is inapplicable or b has too many values.
 func (s *Sink) CountBlock(b scan.Block, sel column.Bitmap) (n int, ok bool) {
 	if s.runs == nil {
 		return 0, false
@@ -77,7 +74,7 @@ func (r *runCounter) count(b scan.Block, sel column.Bitmap) (n int, ok bool) {
 	return n, true
 }
 
-// at returns the part of an id in the index.
+// at returns the contribution of id to the dense index.
 func (s *denseStep) at(id uint32) uint32 {
 	if s.linear {
 		return (id + 1) * s.stride

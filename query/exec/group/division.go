@@ -6,77 +6,75 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// divisionParts is the number of parts into which the hashes of keys divide groups.
+// The top partitionBits of the key hash select one of numPartitions partitions.
 const (
 	divisionParts = 1 << divisionBits
 	divisionBits  = 6
 )
 
-// Rows that wait take waitingBytes in all workers at most, or a quarter of what the
-// statement may have; with less than leastWaiting for a worker nothing is divided. lookRows
-// is the number of rows after which the memory is looked at.
+// Buffered rows of all workers use at most maxBufferedBytes or a quarter of the memory limit.
+// Partitioning is disabled if that leaves a worker less than minBufferBytes. Usage is checked every
+// memoryCheckRows rows.
 const (
 	waitingBytes = 256 << 20
 	leastWaiting = 2 << 20
 	lookRows     = 1 << 16
 )
 
-// division divides the groups of a worker by the hash of their keys. With millions of
-// groups nearly every row misses the caches, at its group and at each aggregation. So
-// rows wait, in columns, until there are many for each part, whose table and aggregations
-// the caches hold while these are folded. And since the same part of all workers has the
-// same keys, parts are finished at the same time as others, and the groups of the whole
-// leaf are never in one table.
+// partitioner implements radix-partitioned aggregation for one worker. With millions of groups,
+// nearly every row causes cache misses in the table and in each accumulator. Rows are therefore
+// buffered by key hash and aggregated one cache-sized partition at a time. A key has the same
+// partition in every worker, so partitions are merged and finalized in parallel and no table ever
+// holds all groups.
 //
-// What is not divided, such as records of star-trees, goes to the table of the sink,
-// whose groups are moved to the parts in the end.
+// Pre-aggregated input, such as star-tree records, goes to the sink's own table, which is moved to
+// the partitions at the end.
 type division struct {
 	s       *Sink
 	parts   [divisionParts]part
 	waiting int // rows
-	look    int // the number of them at which their memory is looked at
+	look    int // row count at which memory is checked next
 	room    int64
-	// expected is about how many rows will wait for a part.
+	// expected estimates the buffered rows per partition.
 	expected int
 	cols     []waitingColumn
-	lazy     []int // the keys that are values among cols, from values on
+	lazy     []int // keys buffered by value, in cols[values:]
 	values   int
 	use      []divisionUse // by aggregation
-	filtered []*aggState   // those that compute columns for the rows of their FILTER
+	filtered []*aggState   // aggregates with computed arguments and a FILTER
 
 	hashes []uint64
-	order  []uint32 // the rows of a chunk, part by part
+	order  []uint32 // chunk rows in partition order
 	starts [divisionParts + 1]uint32
 	spread [divisionParts]uint32 // scratch
 }
 
-// waitingColumn is an expression of which rows that wait keep the values.
+// bufferedColumn is an expression whose values are buffered with each row.
 type waitingColumn struct {
 	expr   int
 	scaled bool
-	// of is the aggregation with a FILTER for whose rows alone it may be computed, nil
-	// for all rows.
+	// of, if not nil, restricts evaluation to the rows that satisfy this aggregate's FILTER.
 	of  *aggState
 	vec *column.Vector // of the chunk
 	buf column.Vector
 }
 
-// divisionUse tells which columns an aggregation reads; filter is -1 for none.
+// aggColumns lists the buffered columns that an aggregate reads. filter is -1 without FILTER.
 type divisionUse struct {
 	args   []int
 	filter int
 }
 
-// part has the groups of some hashes, and n rows that wait for them.
+// partition holds the groups of one hash range and n buffered rows.
 type part struct {
 	sink  *Sink // nil until there is a group
 	n     int
-	words []uint64 // of the rows' keys, without those that are values
+	words []uint64 // packed keys, excluding keys buffered by value
 	cols  []column.Vector
 }
 
-// divides reports whether the groups of an operator can be divided, and may be worth it: they
-// are found by hashing, there are rows enough, and aggregations only read values.
+// canPartition reports whether partitioning is possible and may pay off: keys are hashed, the input
+// is large, and no aggregate collects distinct IDs or depends on row order.
 func (op *Operator) divides() bool {
 	hashed := op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect && op.Keys[0].kind == keyLazy
 	if op.divideAt == 0 || !hashed || op.any > 0 || op.rows < float64(divideShare*op.divideAt) || op.waitingRoom() < leastWaiting {
@@ -90,15 +88,15 @@ func (op *Operator) divides() bool {
 	return true
 }
 
-// DivideAt is the number of groups of a worker from which on they are divided, if it
-// has met fewer than divideShare rows for each: then there will be many more. A quarter of
-// them do if nearly every row had a new one.
+// PartitionThreshold is the default group count at which a worker starts partitioning, provided it
+// has seen at most maxRowsPerGroup rows per group, which predicts many more groups. A quarter of
+// the threshold suffices if nearly all keys were distinct.
 const (
 	DivideAt    = 1 << 16
 	divideShare = 4
 )
 
-// divide begins to divide the groups once there are many.
+// maybePartition switches to partitioning once there are many groups.
 func (s *Sink) divide(rows int) error {
 	s.rows += rows
 	if !s.op.divisible || !manyGroups(s.table.n, s.rows, s.op.divideAt) {
@@ -108,12 +106,12 @@ func (s *Sink) divide(rows int) error {
 	return s.division.takeGroups()
 }
 
-// manyGroups tells by the groups that some rows have whether all have more than most.
+// manyGroups predicts from the rows so far whether the input has well over most groups.
 func manyGroups(groups, rows, most int) bool {
 	if groups >= most {
 		return rows <= divideShare*groups
 	}
-	// Of N groups that come equally often, r rows repeat r²/2N.
+	// With N equally likely groups, r rows contain about r²/2N duplicates (birthday bound).
 	return groups >= most/4 && rows*rows/2 >= 2*most*(rows-groups)
 }
 
@@ -150,7 +148,7 @@ func newDivision(s *Sink) *division {
 	return d
 }
 
-// waitingRoom is the memory of a worker's rows that wait.
+// bufferBudget returns the bytes available to each worker for buffered rows.
 func (op *Operator) waitingRoom() int64 {
 	room := int64(waitingBytes)
 	for _, limit := range []int64{op.q.Mem.Limit, op.q.Mem.Account.Limit()} {
@@ -161,7 +159,7 @@ func (op *Operator) waitingRoom() int64 {
 	return room / int64(op.q.maxWorkers())
 }
 
-// column returns the place of a column, which several aggregations may share.
+// column returns the index of c, reusing an identical column.
 func (d *division) column(c waitingColumn) int {
 	for i := range d.cols {
 		if o := &d.cols[i]; o.expr == c.expr && o.scaled == c.scaled && o.of == c.of {
@@ -172,7 +170,7 @@ func (d *division) column(c waitingColumn) int {
 	return len(d.cols) - 1
 }
 
-// add takes the rows of a chunk.
+// add buffers a chunk and aggregates all buffers once they reach the budget.
 func (d *division) add(c *scan.Chunk) error {
 	words, err := d.read(c)
 	if err != nil {
@@ -196,7 +194,7 @@ func (d *division) add(c *scan.Chunk) error {
 	return d.foldAll()
 }
 
-// read reads the words and columns of a chunk.
+// read reads the buffered columns of a chunk and returns its packed keys.
 func (d *division) read(c *scan.Chunk) ([]uint64, error) {
 	t := d.s.table
 	for _, k := range t.keys {
@@ -219,8 +217,7 @@ func (d *division) read(c *scan.Chunk) ([]uint64, error) {
 	return t.fill(c.N), nil
 }
 
-// read sets vec to the values of a chunk. Where they are computed for some rows only,
-// those of the others are any.
+// read sets vec to the chunk's values. Rows excluded by FILTER get arbitrary values.
 func (w *waitingColumn) read(r *scan.Reader, c *scan.Chunk) error {
 	read, rows := (*scan.Reader).Vector, c
 	if w.scaled {
@@ -250,7 +247,7 @@ func (w *waitingColumn) read(r *scan.Reader, c *scan.Chunk) error {
 	return nil
 }
 
-// sort lists n rows with these words part by part.
+// sort fills order and starts with a counting sort of n rows by partition.
 func (d *division) sort(words []uint64, n int) {
 	hashes := d.hashes[:n]
 	hashWords(words, d.s.table.p.width, hashes)

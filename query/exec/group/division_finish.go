@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 )
 
-// finishParts merges the workers' parts, each with its like, and emits their groups.
+// finishPartitions merges each partition across workers and emits its groups.
 func (op *Operator) finishParts(sinks []*Sink, emit func(*column.Batch) error) error {
 	q := op.q
 	op.divided = true
@@ -60,8 +60,7 @@ func (op *Operator) finishParts(sinks []*Sink, emit func(*column.Batch) error) e
 	return err
 }
 
-// partWorker finishes parts one after the other, in a table whose memory serves for all.
-// What it takes beyond the workers' own count is counted by a share of its own.
+// partitionWorker finalizes partitions one at a time in a reused table, with its own memory share.
 type partWorker struct {
 	sink *Sink
 	mem  pool.Share
@@ -72,8 +71,7 @@ func (w *partWorker) open(s *Sink) {
 	w.sink = &Sink{op: s.op, r: s.r, mem: &w.mem, table: s.table.like()}
 }
 
-// gather returns the groups of part i of all sinks, with all rows that wait for them. The
-// sinks forget them.
+// gather removes partition i from all sinks and merges its groups and buffered rows.
 func (w *partWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 	base := w.empty()
 	rows := 0
@@ -85,7 +83,7 @@ func (w *partWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 		s.division.parts[i] = part{}
 		if p.sink != nil {
 			p.sink.whole = nil
-			if base.table.n == 0 && p.sink.table.n > rows/2 { // not worth moving
+			if base.table.n == 0 && p.sink.table.n > rows/2 { // adopt a large table instead of copying it
 				p.sink.mem = &w.mem
 				p.sink.table.borrow(w.sink.table)
 				base = p.sink
@@ -103,8 +101,7 @@ func (w *partWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 	return base, nil
 }
 
-// empty returns the worker's sink without groups, but with room for as many as the part
-// before had.
+// empty clears the worker's sink and presizes it from the previous partition.
 func (w *partWorker) empty() *Sink {
 	s := w.sink
 	last := s.table.n
@@ -122,7 +119,7 @@ func (w *partWorker) empty() *Sink {
 	return s
 }
 
-// reset has the aggregations forget their groups, if all can.
+// reset resets the accumulators if all of them support it.
 func (s *Sink) reset() bool {
 	for _, a := range s.aggs {
 		if _, ok := a.acc.(agg.Resetter); !ok {
@@ -135,14 +132,14 @@ func (s *Sink) reset() bool {
 	return len(s.aggs) == len(s.op.Calls)
 }
 
-// orderly gives batches of several goroutines one at a time.
+// serialEmitter serializes emit calls from several goroutines.
 type orderly struct {
 	mu      sync.Mutex
 	emit    func(*column.Batch) error
 	helpers *pool.Helpers
 }
 
-// give hands a batch out. A helper lets others work while it waits for the receiver.
+// send emits b. A helper releases its pool token while it waits.
 func (o *orderly) give(worker int, b *column.Batch) error {
 	f := func() error {
 		o.mu.Lock()

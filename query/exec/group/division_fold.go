@@ -6,9 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// How the rows and groups of a division get to its parts.
-
-// open returns a sink for the groups of a part.
+// open returns a sink for one partition.
 func (d *division) open() *Sink {
 	s := &Sink{op: d.s.op, r: d.s.r, whole: d.s, table: d.s.table.like()}
 	for i := range d.s.op.Calls {
@@ -33,7 +31,7 @@ func (d *division) foldAll() error {
 	return nil
 }
 
-// fold folds the rows that wait for a part into its groups.
+// fold aggregates the buffered rows of p into its own sink.
 func (d *division) fold(p *part) error {
 	if p.n == 0 {
 		return nil
@@ -44,7 +42,7 @@ func (d *division) fold(p *part) error {
 	return d.foldInto(p.sink, p)
 }
 
-// foldInto folds the rows that wait for a part into s.
+// foldInto aggregates the buffered rows of p into s.
 func (d *division) foldInto(s *Sink, p *part) error {
 	width := s.table.p.width
 	vecs := make([]*column.Vector, len(d.cols))
@@ -70,8 +68,8 @@ func (d *division) foldInto(s *Sink, p *part) error {
 	return nil
 }
 
-// findWaiting returns the groups of rows that wait, at most a chunk, by their words and the
-// values of keys that have none there.
+// findBuffered returns the groups of up to one chunk of buffered rows, given their packed keys and
+// the values of their lazy keys.
 func (s *Sink) findWaiting(d *division, words []uint64, values []*column.Vector) ([]uint32, error) {
 	t := s.table
 	n := len(words) / t.p.width
@@ -92,7 +90,7 @@ func (s *Sink) findWaiting(d *division, words []uint64, values []*column.Vector)
 	return t.gids[:n], s.grow()
 }
 
-// foldWaiting folds rows that waited with their groups.
+// foldBuffered aggregates buffered rows.
 func (a *aggState) foldWaiting(u *divisionUse, groups []uint32, vecs []*column.Vector) error {
 	for k, at := range u.args {
 		a.vecs[k] = vecs[at]
@@ -110,7 +108,7 @@ func (a *aggState) foldWaiting(u *divisionUse, groups []uint32, vecs []*column.V
 	return a.acc.Update(a.groups, len(a.pos), a.vecs)
 }
 
-// takeGroups moves the groups of the sink's own table to the parts.
+// takeGroups moves the groups of the sink's own table to the partitions.
 func (d *division) takeGroups() error {
 	s := d.s
 	t := s.table
@@ -126,7 +124,7 @@ func (d *division) takeGroups() error {
 		words := t.words[from*t.p.width : (from+n)*t.p.width]
 		for i, k := range d.lazy {
 			d.cols[d.values+i].vec = t.keyValues(k, groupRange(from, from+n))
-			t.p.fields[k].clear(words, t.p.width) // the table is about to forget them
+			t.p.fields[k].clear(words, t.p.width) // these codes are local to the table
 		}
 		d.sort(words, n)
 		for i := range d.parts {
@@ -143,7 +141,7 @@ func (d *division) takeGroups() error {
 	return s.settle()
 }
 
-// mergeGroups folds the states of some groups with these words into a part.
+// mergeGroups merges the states of the given rows into p.
 func (d *division) mergeGroups(p *part, words []uint64, rows []uint32, states [][]*column.Vector) error {
 	if len(rows) == 0 {
 		return nil

@@ -7,9 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// The rows that wait for their part.
-
-// wait adds some rows of a chunk to those that wait for a part.
+// buffer appends the given chunk rows to the buffer of p.
 func (d *division) wait(p *part, words []uint64, rows []uint32) error {
 	if p.words == nil {
 		p.words = d.s.r.Buf.Uint64s(d.expected * d.s.table.p.width)[:0]
@@ -55,8 +53,8 @@ func appendWords(dst, words []uint64, width int, rows []uint32) []uint64 {
 	return dst
 }
 
-// retyped reports whether a column has another type than in the rows that wait:
-// numerics may be whole numbers of one scale or another.
+// retyped reports whether a column's type differs from that of the buffer. The scale of scaled
+// numerics can change between chunks.
 func (d *division) retyped(p *part) bool {
 	for i := range d.cols {
 		if d.cols[i].vec.Type != p.cols[i].Type {
@@ -66,10 +64,9 @@ func (d *division) retyped(p *part) bool {
 	return false
 }
 
-// done forgets the rows that wait and keeps their memory.
+// done empties the buffer and retains its capacity.
 func (p *part) done() { p.n, p.words = 0, p.words[:0] }
 
-// waitingBytes is the memory of all rows that wait.
 func (d *division) waitingBytes() int64 {
 	n := int64(0)
 	for i := range d.parts {

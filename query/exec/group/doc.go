@@ -1,4 +1,6 @@
-// Package group groups the rows of a leaf and folds them into aggregations.
-// Rows come in chunks, keys become numbers, and values are read only for groups
-// that are returned.
+// Package group implements GROUP BY and aggregation for the leaf executor. It encodes keys as
+// integers, finds groups with a dense array or a hash table, and decodes only the groups it
+// returns. High-cardinality inputs use radix partitioning or, if sorted, streaming aggregation.
+//
+// Each worker owns a Sink; Operator.Finish merges the sinks after the scan.
 package group

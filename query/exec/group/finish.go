@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// finisher turns the groups of a sink into finished ones and gives those that
-// are wanted. Keys, which may be text, are decoded for these only, and earlier
-// only where an expression reads them.
+// finalizer computes final aggregate values and applies pushed-down HAVING and top-N. Keys are
+// decoded only for surviving groups, unless these clauses read them.
 type finisher struct {
 	s    *Sink
 	want *plan.Wanted
@@ -20,9 +19,8 @@ type finisher struct {
 	in   column.Batch // keys and results of all groups; nil where not needed yet
 }
 
-// finishGroups emits the wanted groups: keys, then results. The one group
-// without keys is always given, since the receiver would take none for an empty
-// table.
+// finishGroups emits the keys and final values of the groups selected by want. A scalar aggregate's
+// row is always emitted, because the receiver would treat its absence as empty input.
 func (s *Sink) finishGroups(want *plan.Wanted, emit func(*column.Batch) error) error {
 	f := &finisher{s: s, want: want, n: s.table.n}
 	f.in = column.Batch{N: f.n, Cols: make([]*column.Vector, len(s.op.Outs)+len(s.aggs))}
@@ -39,7 +37,7 @@ func (s *Sink) finishGroups(want *plan.Wanted, emit func(*column.Batch) error) e
 	return f.emitRows(rows, emit)
 }
 
-// wanted returns the groups that may be wanted, ascending; nil means all.
+// selectGroups returns the candidates after HAVING and top-N, in ascending order. nil means all.
 func (f *finisher) wanted() ([]uint32, error) {
 	rows, err := f.having(f.s.table.live())
 	if err != nil {
@@ -92,9 +90,8 @@ func (f *finisher) having(live []uint32) ([]uint32, error) {
 	return sel.Positions(0, []uint32{}), nil
 }
 
-// first returns at least the groups that are the first by the order, of those
-// in rows, which it changes: all that are not behind the last of them by the
-// first key.
+// topN reduces rows, in place, to a superset of the top N groups, comparing only the first sort
+// key.
 func (f *finisher) first(rows []uint32) ([]uint32, error) {
 	key := &f.want.OrderBy[0]
 	p, err := eval.Compile(key.Expr, nil)
@@ -124,7 +121,7 @@ func (f *finisher) first(rows []uint32) ([]uint32, error) {
 			}
 			return f.exactly(rows, words), nil
 		}
-		front = nil // which knows words
+		front = nil // the threshold holds order words, not prefixes
 	}
 	rows, prefix := front.among(rows, kernel.OrderPrefixes(nil, v, rows, key.Desc, key.NullsFirst), true)
 	if int64(len(rows)) <= f.want.Limit {
@@ -142,22 +139,21 @@ func (f *finisher) first(rows []uint32) ([]uint32, error) {
 	return out, nil
 }
 
-// exactOrder reports whether groups are ordered by one whole number alone, of which words
-// tell the order. Of equal groups any will do then: often all are, as when rows are
-// counted by a key.
+// exactOrder reports whether the order is a single integer key, which order words represent
+// exactly. Ties, which are common for counts, can then be dropped arbitrarily.
 func exactOrder(want *plan.Wanted) bool {
 	k := want.OrderBy[0].Expr.Type().Kind()
 	return len(want.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
 }
 
-// exactly returns as many groups as are wanted: those with the least words.
+// exactTopN returns up to Limit groups with the smallest order words.
 func (f *finisher) exactly(rows []uint32, words []uint64) []uint32 {
 	front := f.s.op.front
 	rows, words = front.among(rows, words, false)
 	limit := int(f.want.Limit)
 	if len(rows) > limit {
 		last := kernel.SelectUint64([][]uint64{words}, limit-1)
-		equal := limit // of the last
+		equal := limit // ties with last to keep
 		for _, w := range words {
 			if w < last {
 				equal--
@@ -179,7 +175,7 @@ func (f *finisher) exactly(rows []uint32, words []uint64) []uint32 {
 	return rows
 }
 
-// need makes the columns of all groups that an expression reads.
+// need materializes the columns that e reads.
 func (f *finisher) need(e plan.Expr) error {
 	for _, i := range scan.ColumnsOf(e) {
 		if err := f.makeColumn(i); err != nil {
@@ -189,7 +185,7 @@ func (f *finisher) need(e plan.Expr) error {
 	return nil
 }
 
-// makeColumn makes column i of all groups: a key, or a result.
+// makeColumn materializes key or result column i for all groups.
 func (f *finisher) makeColumn(i int) (err error) {
 	if f.in.Cols[i] != nil {
 		return nil
@@ -209,7 +205,7 @@ func (f *finisher) makeColumn(i int) (err error) {
 	return err
 }
 
-// reserve announces n bytes beside the groups and what the finisher has.
+// reserve reserves n bytes in addition to the groups and materialized columns.
 func (f *finisher) reserve(n int64) error {
 	for _, v := range f.in.Cols {
 		if v != nil {
@@ -219,7 +215,7 @@ func (f *finisher) reserve(n int64) error {
 	return f.s.reserve(n)
 }
 
-// emitAll gives all groups, a batch at a time.
+// emitAll emits all groups in batches.
 func (f *finisher) emitAll(emit func(*column.Batch) error) error {
 	if f.n == 0 {
 		return nil
@@ -242,11 +238,10 @@ func (f *finisher) emitAll(emit func(*column.Batch) error) error {
 	return nil
 }
 
-// fewRows is the number of groups up to which their results are made one by
-// one, rather than those of all groups.
+// fewRows is the largest selection that is finalized group by group instead of in bulk.
 const fewRows = 1024
 
-// emitRows gives some groups.
+// emitRows emits the given groups.
 func (f *finisher) emitRows(rows []uint32, emit func(*column.Batch) error) error {
 	if len(rows) > fewRows {
 		for i := len(f.s.op.Outs); i < len(f.in.Cols); i++ {

@@ -7,20 +7,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// Who asks for states merges the groups of all workers and servers, and does not mind a group
-// that comes several times. So a worker that is short of memory hands out the groups that it
-// has and begins anew: a leaf needs memory for some of its groups only.
+// The consumer of partial states merges them anyway, so a group may be emitted more than once.
+// Under memory pressure, a worker therefore flushes its groups and starts with an empty table.
 
-// flushes reports whether groups may be handed out before all rows are read.
+// flushes reports whether groups may be emitted before the scan ends.
 func (op *Operator) flushes() bool {
 	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
-// Lend tells the sink who works with it while rows are read.
+// SetWorker records the CPU scheduler handle of the sink's worker and whether it is a helper, so
+// that the sink can yield while emitting. turn is nil after the scan.
 func (s *Sink) Lend(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
-// relieve flushes the groups before a chunk of rows is added if the worker would outgrow its quota,
-// or if the leaf is short of memory and the worker holds a large part of it.
+// maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
+// is under memory pressure and the worker holds a large share.
 func (s *Sink) relieve(rows int) error {
 	if !s.op.flushes() {
 		return nil
@@ -59,7 +59,8 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	return s.table.n > 0 && need > quota-quota/8
 }
 
-// makeRoom hands out the groups where memory for more was refused.
+// flushOnOOM recovers from an out-of-memory error by flushing, if possible. Otherwise it returns
+// the error.
 func (s *Sink) makeRoom(refused error) error {
 	if refused == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(refused) != sqlerr.OutOfMemory {
 		return refused
@@ -67,7 +68,7 @@ func (s *Sink) makeRoom(refused error) error {
 	return s.flush()
 }
 
-// flushAll hands out what the workers have in the end, one after the other.
+// flushAll flushes the sinks one by one without merging them.
 func flushAll(sinks []scan.Sink) error {
 	for _, s := range sinks {
 		if err := s.(*Sink).flush(); err != nil {
@@ -79,7 +80,7 @@ func flushAll(sinks []scan.Sink) error {
 
 func (s *Sink) flush() error {
 	sp := s.sp
-	s.table.n = min(s.table.n, s.grown) // the others were refused, and come again
+	s.table.n = min(s.table.n, s.grown) // drop groups without accumulators; their chunk is retried
 	if err := s.leave(); err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (s *Sink) flush() error {
 	return s.Open(sp)
 }
 
-// give hands out a batch. Others have the worker's place while it waits for the receiver.
+// send emits b, yielding the CPU slot and pool token while it waits.
 func (s *Sink) give(b *column.Batch) error {
 	op := s.op
 	send := func() error {

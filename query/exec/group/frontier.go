@@ -9,21 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// frontier is what the parts of a division, which are finished one by one, know together
-// of the first groups by an order: a group behind all of them need not be given. Groups are
-// known by numbers in their order, of kernel.OrderWords or else kernel.OrderPrefixes.
+// topNThreshold tracks the Nth best sort key across independently finalized partitions or spans, so
+// that worse groups need not be emitted. Keys come from kernel.OrderWords or kernel.OrderPrefixes.
+// It is safe for concurrent use.
 type frontier struct {
 	limit int
-	last  atomic.Uint64 // no group with a greater number is wanted
+	last  atomic.Uint64 // groups with a greater key are dropped
 
 	mu    sync.Mutex
 	first []uint64 // ascending
 }
 
-// maxFrontier is the number of wanted groups up to which parts look at each other's.
+// maxThresholdLimit is the largest LIMIT that uses a shared threshold.
 const maxFrontier = 1 << 16
 
-// newFrontier returns nil where nothing is to be known.
+// newTopNThreshold returns nil unless want is a small enough top-N.
 func newFrontier(want *plan.Wanted) *frontier {
 	if want == nil || want.Limit < 1 || want.Limit > maxFrontier || len(want.OrderBy) == 0 {
 		return nil
@@ -33,8 +33,7 @@ func newFrontier(want *plan.Wanted) *frontier {
 	return f
 }
 
-// among keeps the groups, and their numbers, that may be wanted: with the number of the last
-// one only if equal is set.
+// filter retains, in place, the groups below the threshold, and ties if equal is set.
 func (f *frontier) among(rows []uint32, numbers []uint64, equal bool) ([]uint32, []uint64) {
 	if f == nil {
 		return rows, numbers
@@ -55,7 +54,7 @@ func (f *frontier) among(rows []uint32, numbers []uint64, equal bool) ([]uint32,
 	return rows[:n], numbers[:n]
 }
 
-// add takes the numbers of the first groups of a part, in any order.
+// add merges the sort keys of a partition's top groups, given in any order.
 func (f *frontier) add(numbers []uint64) {
 	if f == nil || len(numbers) == 0 {
 		return

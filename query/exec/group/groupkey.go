@@ -9,20 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// keyKind says how a group key becomes a number.
+// keyKind is the method of encoding a group key as an integer.
 type keyKind uint8
 
 const (
-	// keyShared: all segments have dictionaries, small enough to be merged
-	// before the scan into one that all workers share, read-only.
+	// keyShared uses a read-only global dictionary built before the scan.
 	keyShared keyKind = iota
-	// keyLazy: variable-length or wide values; each table of groups has a
-	// dictionary of the values in it.
+	// keyLazy uses a per-table dictionary filled during the scan, for variable-length or wide
+	// values.
 	keyLazy
-	// keyNumber: numbers of a known range that leaves a code over; the code is the
-	// number less the least, plus one, and 0 is NULL.
+	// keyNumber encodes x in a known range as x - min + 1, and NULL as 0.
 	keyNumber
-	// keyWord: 64 bits; the code is the value, NULL is told apart.
+	// keyWord uses the 64-bit value itself, with a separate NULL bit.
 	keyWord
 )
 
@@ -35,23 +33,23 @@ type Key struct {
 	// id, with that of NULL rows last.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
-	// side is one more than the join whose partner is the key, of sideRows rows; 0 for
-	// an expression.
+	// side is the 1-based join whose build row index is the key, or 0 for an expression. sideRows
+	// is the size of that build side.
 	side, sideRows int
-	// classes has the codes of partners where several are one group, nil where each is one.
+	// classes maps build rows to codes if several rows form one group, and is nil otherwise.
 	classes []uint32
 	// keyNumber: the range, and the scale of numerics.
 	numbers numberRange
-	// marked: keyWord that may be NULL, for which groups have a bit.
+	// nullable is set for a keyWord that needs a NULL bit.
 	marked bool
 }
 
-// mergedValues bounds the dictionary values that are merged before each scan;
-// more of them are kept numbered between queries.
+// mergedValues is the total dictionary size up to which dictionaries are merged per query instead
+// of cached.
 const mergedValues = 1 << 12
 
-// numberedAsIs is how many times more values than rows a dictionary may have whose ids serve as codes:
-// making them costs eight bytes a value and no look at any.
+// identityCodesRatio is the maximum ratio of values to rows at which one sorted dictionary's IDs
+// serve as codes. That costs eight bytes per value and reads no values.
 const numberedAsIs = 32
 
 // plan chooses the kind of the key.

@@ -11,9 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Column is a group column of the result: a key of the table, or an
-// expression over columns that are keys, which is the same for all rows of a
-// group and need not be grouped by.
+// Column is an output group column: either a table key or an expression that is functionally
+// dependent on the keys.
 type Column struct {
 	typ  schema.Type
 	Key  int       // -1: derived
@@ -21,8 +20,7 @@ type Column struct {
 	cols []int     // derived: the columns that it reads, ascending
 }
 
-// splitKeys divides the group expressions of a leaf into keys and what follows
-// from them.
+// splitKeys separates the GROUP BY expressions into keys and functionally dependent columns.
 func (op *Operator) splitKeys(groupBy []plan.Expr) {
 	op.keyOf = map[int]int{}
 	op.findSideKeys(groupBy)
@@ -37,7 +35,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
 		c, isCol := e.(*plan.ColRef)
 		switch {
-		case isCol && op.sides.has(c.Index): // follows from a partner
+		case isCol && op.sides.has(c.Index): // determined by a build row
 		case isCol && kernel.EqualImpliesIdentical(c.Typ):
 			out.Key = op.keyOf[c.Index]
 		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:
@@ -58,8 +56,8 @@ func (op *Operator) addKey(e plan.Expr) int {
 	return len(op.Keys) - 1
 }
 
-// keyVector returns group column k of some groups, which rows gives. What
-// follows from other keys is only made for groups that have rows.
+// keyVector returns group column k for the given groups. Dependent columns are evaluated only for
+// non-empty groups.
 func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	out := &s.op.Outs[k]
 	if out.Key >= 0 {
@@ -87,8 +85,8 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	return v.Flatten(), nil
 }
 
-// haveRows returns which of some groups have rows, nil for all. Of the others
-// the keys may be a combination for which an expression fails.
+// haveRows returns the non-empty groups, or nil for all. An empty slot's key combination could make
+// an expression fail spuriously.
 func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
 	if t.p.kind != tableSlots {
 		return nil

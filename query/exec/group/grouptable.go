@@ -14,11 +14,10 @@ const (
 	tableSingle tableKind = iota
 	// tableDense: an array over all combinations of codes (mixed radix).
 	tableDense
-	// tableSlots: the same with so many rows that every combination is made a
-	// group beforehand, whose number is its place; those of no row are left out
-	// in the end.
+	// tableSlots is like tableDense, but every slot is a preallocated group. Empty groups are
+	// dropped on output.
 	tableSlots
-	// tableDirect: one lazy key; its code is the place in an array that grows.
+	// tableDirect indexes a growing array by the code of a single key.
 	tableDirect
 	// tablePacked: a hash table on codes that fit one word.
 	tablePacked
@@ -42,15 +41,14 @@ type tablePlan struct {
 	// rowsFrom is the aggregation that counts the rows of tableSlots, -1 for the
 	// table itself.
 	rowsFrom int
-	// The words of a group have the codes of the keys in fields, and in marks which of
-	// those that are marked are NULL. order is that in which they are filled.
+	// A packed key has width words. fields locates each key's code and marks its NULL bit; order is
+	// the order in which they are written.
 	width         int
 	fields, marks []field
 	order         []int
 }
 
-// The bounds of tableSlots: its size, and the rows per slot from which on most
-// are taken to be used.
+// tableSlots is used for at most maxSlots slots with at least rowsPerSlot expected rows each.
 const (
 	maxSlots    = 1 << 17
 	rowsPerSlot = 4
@@ -97,17 +95,17 @@ func (p *tablePlan) planDense(rows float64) bool {
 	return true
 }
 
-// groupTable numbers the groups that one worker meets.
+// groupTable maps keys to dense group indexes for one worker.
 type groupTable struct {
 	p    *tablePlan
 	keys []*keyReader
 	n    int // groups
 	gids []uint32
-	// frozen tells that no group is made any more; n stands for all others.
+	// frozen stops group creation; unknown keys map to the overflow group n.
 	frozen bool
-	// runs tells that rows of a group come one after the other, so that none is looked for.
+	// runs is true if each group's rows are consecutive, so no lookup is needed.
 	runs bool
-	// words are those of the groups, one after the other.
+	// words holds the packed keys of all groups.
 	words []uint64
 
 	rows   []uint32 // slots: rows per group
@@ -120,14 +118,14 @@ type groupTable struct {
 	steps  []denseStep // dense: how each key adds to the index
 }
 
-// denseStep turns the dictionary ids of one key in the open segment into its
-// part of the index: by a table of its codes with the stride multiplied in, or
-// without looking anything up where codes ascend with the ids.
+// denseStep maps one key's dictionary IDs to its term of the dense index. It uses a table of code
+// × stride, or arithmetic if every code is its ID plus one.
 type denseStep struct {
 	table  []uint32
 	linear bool
 	stride uint32
-	// cold tells that the table was not read yet; touched keeps loads whose values nobody needs.
+	// cold is true until the table is prefetched. touched keeps the prefetch loads from being
+	// optimized away.
 	cold    bool
 	touched uint32
 }
@@ -171,7 +169,7 @@ func (t *groupTable) bytes() int64 {
 	return n
 }
 
-// open turns to another segment.
+// open switches to another segment.
 func (t *groupTable) open(sp *scan.Segment) {
 	for i, k := range t.keys {
 		k.open(sp)
@@ -197,9 +195,10 @@ func (s *denseStep) open(k *keyReader, stride uint32) {
 	}
 }
 
-// apply puts the parts of the ids into the index, or adds them to it.
+// apply stores the terms of ids in index if first is set, and adds them otherwise.
 func (s *denseStep) apply(index, ids []uint32, first bool) {
-	// Where rows are about to hit most cache lines of a table, reading it in order first is several times as quick as to wait for each.
+	// If the rows will touch most cache lines, a sequential prefetch is several times faster than
+	// random misses.
 	const line = 16
 	if s.cold && len(ids)*line*2 >= len(s.table) {
 		s.cold = false
@@ -243,7 +242,7 @@ func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
 	return t.gids[:c.N], nil
 }
 
-// denseIndex returns the place of each row among all combinations.
+// denseIndex returns the mixed-radix slot of each row.
 func (t *groupTable) denseIndex(c *scan.Chunk) []uint32 {
 	index := t.index[:c.N]
 	for i, k := range t.keys {
@@ -283,16 +282,15 @@ func (t *groupTable) addDense(at uint32) uint32 {
 	return t.slots[at]
 }
 
-// add makes a new group of its words.
+// add creates a group with the given packed key.
 func (t *groupTable) add(row ...uint64) uint32 {
 	t.words = push(t.words, row...)
 	t.n++
 	return uint32(t.n - 1)
 }
 
-// absorb finds the groups of another worker's table in this one, making those
-// that are missing, and returns their numbers. reserve is asked before so many
-// groups are made.
+// absorb inserts the keys of o and returns their group indexes in t. It calls reserve before each
+// batch of insertions.
 func (t *groupTable) absorb(o *groupTable, reserve func(groups int) error) ([]uint32, error) {
 	out := make([]uint32, 0, o.n)
 	switch t.p.kind {
@@ -324,8 +322,8 @@ func (t *groupTable) absorb(o *groupTable, reserve func(groups int) error) ([]ui
 	return out, nil
 }
 
-// translated returns the words of another table's groups as this one has them. maps are
-// the codes of the keys, nil for those that mean the same to both.
+// translated re-encodes another table's packed keys. maps holds one code translation per key, or
+// nil if none is needed.
 func (t *groupTable) translated(rows []uint64, maps [][]uint32) []uint64 {
 	own := rows
 	for k, m := range maps {
@@ -344,8 +342,7 @@ func (t *groupTable) translated(rows []uint64, maps [][]uint32) []uint64 {
 	return own
 }
 
-// translate returns the code in kr's dictionary of each code of another
-// worker's, nil when codes mean the same to both.
+// translate maps the codes of o to those of kr. It returns nil if they share an encoding.
 func (kr *keyReader) translate(o *keyReader, reserve func(values int) error) ([]uint32, error) {
 	if kr.k.kind != keyLazy {
 		return nil, nil
@@ -385,8 +382,7 @@ func (t *groupTable) live() []uint32 {
 	return out
 }
 
-// onlyLive returns the groups of b, which are the table's from number from on,
-// that have rows.
+// onlyLive removes the empty groups from b, whose first row is group from.
 func (t *groupTable) onlyLive(b *column.Batch, from int) *column.Batch {
 	if t.p.kind != tableSlots {
 		return b

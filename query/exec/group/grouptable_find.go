@@ -4,9 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// The ways from the words of rows to groups, by the kind of the table.
-
-// find fills gids for rows with these words.
+// find fills gids with the groups of the packed keys in rows, creating missing groups.
 func (t *groupTable) find(rows []uint64) {
 	if t.runs {
 		t.findRuns(rows)
@@ -54,8 +52,7 @@ func (t *groupTable) findDirect(rows []uint64) {
 	}
 }
 
-// findPacked looks at the first places of all rows at once; only rows whose group is not
-// there are looked for one by one.
+// findPacked probes the home slots of all rows in one pass and then resolves misses individually.
 func (t *groupTable) findPacked(rows []uint64) {
 	gids := t.gids[:len(rows)]
 	t.hash.probe(rows, gids)
@@ -79,7 +76,7 @@ func (t *groupTable) findPacked(rows []uint64) {
 	}
 }
 
-// findWide does the same with the hashes of rows.
+// findWide is findPacked for multi-word keys.
 func (t *groupTable) findWide(rows []uint64) {
 	width := t.p.width
 	gids := t.gids[:len(rows)/width]
@@ -105,7 +102,7 @@ func (t *groupTable) findWide(rows []uint64) {
 	}
 }
 
-// has reports whether a group has these words.
+// has reports whether the table contains a packed key.
 func (t *groupTable) has(row []uint64) bool {
 	switch t.p.kind {
 	case tableDense, tableDirect:
@@ -119,8 +116,7 @@ func (t *groupTable) has(row []uint64) bool {
 	return g != 0
 }
 
-// like returns an empty table with the same keys, which uses the scratch memory of
-// this one.
+// cloneEmpty returns an empty table with the same layout that shares t's scratch buffers.
 func (t *groupTable) like() *groupTable {
 	n := &groupTable{p: t.p}
 	for _, k := range t.keys {
@@ -131,8 +127,7 @@ func (t *groupTable) like() *groupTable {
 	return n
 }
 
-// borrow has the table use the scratch memory of another, at the same time as which it
-// must not be used then.
+// borrow makes t share o's scratch buffers. The tables must not be used concurrently.
 func (t *groupTable) borrow(o *groupTable) {
 	o.scratch(scan.ChunkRows)
 	t.gids, t.packed, t.hashes = o.gids, o.packed, o.hashes
@@ -141,7 +136,7 @@ func (t *groupTable) borrow(o *groupTable) {
 	}
 }
 
-// clear drops all groups of a table that hashes and keeps their memory.
+// clear empties a hashed table and retains its capacity.
 func (t *groupTable) clear() {
 	t.n, t.words = 0, t.words[:0]
 	for _, k := range t.keys {
@@ -153,7 +148,7 @@ func (t *groupTable) clear() {
 	t.hash.n, t.wide.n = 0, 0
 }
 
-// reset drops all groups of a table that hashes.
+// reset empties a hashed table and frees its memory.
 func (t *groupTable) reset() {
 	t.n, t.words, t.slots = 0, nil, nil
 	for _, k := range t.keys {

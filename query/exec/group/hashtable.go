@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// growth returns by how much a table of n places grows: in larger steps once it
-// is large, since each moves every entry to a place far away.
+// growth returns the growth factor for n slots. Large tables grow faster because rehashing them
+// misses the cache.
 func growth(n int) int {
 	if n >= 1<<14 {
 		return 4
@@ -15,7 +15,7 @@ func growth(n int) int {
 	return 2
 }
 
-// push appends x, doubling the room where there is none.
+// push appends x, doubling the capacity if needed.
 func push[T any](s []T, x ...T) []T {
 	if len(s)+len(x) > cap(s) {
 		s = slices.Grow(s, max(len(s), len(x)))
@@ -31,8 +31,7 @@ type wordTable struct {
 	n     int
 }
 
-// wordSlot is one place of a wordTable; gid is 1 + the group, 0 for a free
-// place.
+// wordSlot is a slot of a wordTable. gid is the group plus one, or 0 if empty.
 type wordSlot struct {
 	key uint64
 	gid uint32
@@ -45,7 +44,7 @@ func (t *wordTable) init() {
 
 func (t *wordTable) bytes() int64 { return int64(len(t.slots)) * 16 }
 
-// slot returns the place of a key, or the free place where it belongs.
+// slot returns the slot of key, or the empty slot for inserting it.
 func (t *wordTable) slot(key uint64) *wordSlot {
 	at := kernel.HashWord(key) & t.mask
 	for {
@@ -57,7 +56,7 @@ func (t *wordTable) slot(key uint64) *wordSlot {
 	}
 }
 
-// insert puts a key at the free place that slot gave.
+// insert stores key in the empty slot s.
 func (t *wordTable) insert(s *wordSlot, key uint64, gid uint32) {
 	s.key, s.gid = key, gid+1
 	if t.n++; t.n*2 >= len(t.slots) {
@@ -76,8 +75,8 @@ func (t *wordTable) grow() {
 	}
 }
 
-// probe sets first[i] to 1 + the group of words[i] if that is in the first place where it
-// belongs, else to 0. Reads of memory overlap, since none waits for another.
+// probe sets first[i] to the group plus one if words[i] is in its home slot, and to 0 otherwise.
+// The loads are independent, so cache misses overlap.
 func (t *wordTable) probe(words []uint64, first []uint32) {
 	slots, mask := t.slots, t.mask
 	first = first[:len(words)]
@@ -91,10 +90,9 @@ func (t *wordTable) probe(words []uint64, first []uint32) {
 	}
 }
 
-// wideTable maps keys of several words to groups, of which the caller has the keys.
+// wideTable maps multi-word keys to groups. The caller stores the keys.
 type wideTable struct {
-	// slots holds the upper half of the hash, which gives the place, beside 1 +
-	// the group; 0 is a free place.
+	// Each slot holds the upper 32 hash bits and the group plus one, or 0 if empty.
 	slots []uint64
 	mask  uint64
 	n     int
@@ -129,8 +127,8 @@ func hashWords(rows []uint64, width int, hashes []uint64) {
 	}
 }
 
-// probe sets first[i] to 1 + the group whose hash is in the first place of hashes[i]
-// and may be its own, 0 for none.
+// probe sets first[i] to the group plus one if the home slot's hash matches, and to 0 otherwise.
+// The caller must compare keys.
 func (t *wideTable) probe(hashes []uint64, first []uint32) {
 	slots, mask := t.slots, t.mask
 	for i, h := range hashes {
@@ -142,8 +140,8 @@ func (t *wideTable) probe(hashes []uint64, first []uint32) {
 	}
 }
 
-// find returns 1 + the group of a row with its hash, where keys has those of all groups;
-// or 0 and the place where it belongs.
+// find returns the group of row plus one, or 0 and the slot for inserting it. keys holds the keys
+// of all groups.
 func (t *wideTable) find(row []uint64, h uint64, keys []uint64) (group uint32, at uint64) {
 	at = h >> 32 & t.mask
 	for ; t.slots[at] != 0; at = (at + 1) & t.mask {
@@ -166,7 +164,7 @@ func sameWords(keys, row []uint64) bool {
 	return true
 }
 
-// insert puts a group at the place that find gave.
+// insert stores a group in the slot returned by find.
 func (t *wideTable) insert(at, h uint64, group uint32) {
 	t.slots[at] = h>>32<<32 | uint64(group)
 	if t.n++; t.n*2 >= len(t.slots) {

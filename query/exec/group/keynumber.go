@@ -12,17 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// numberRange bounds whole numbers. Numerics of one scale are whole numbers × 10^-scale,
-// floats of 32 bits their bits.
+// numberRange is an inclusive integer range. Numerics are represented as scaled integers and
+// float32 values by their bits.
 type numberRange struct {
 	least, most int64
 	scale       uint8
 }
 
-// bits returns how many bits hold a number of the range, or that there is none.
+// bits returns the width of a code, including the code for NULL.
 func (r numberRange) bits() int { return bits.Len64(uint64(r.most) - uint64(r.least) + 1) }
 
-// planNumber makes codes of numbers where their range is known and leaves one over.
+// planNumber selects keyNumber if the range is known and leaves a code for NULL.
 func (k *Key) planNumber(q *input) bool {
 	r, ok := numberRange{}, true
 	switch k.Type.Kind() {
@@ -48,8 +48,8 @@ func (k *Key) planNumber(q *input) bool {
 	return true
 }
 
-// bounds returns the least and the greatest value of expression i, which must be a column
-// of whole numbers that every segment has bounds for.
+// bounds returns the min and max of expression i, if it is an integer column with bounds in every
+// segment.
 func (q *input) bounds(i int) (lo, hi int64, ok bool) {
 	lo, hi = math.MaxInt64, math.MinInt64
 	if k := q.Exprs[i].Expr.Type().Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
@@ -83,7 +83,7 @@ func fieldRange(e plan.Expr) (numberRange, bool) {
 	return numberRange{least, most, scale}, ok
 }
 
-// numberCodes makes codes of numbers.
+// numberCodes encodes v for keyNumber.
 func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 	r := kr.k.numbers
 	before := uint64(r.least) - 1
@@ -115,7 +115,7 @@ func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 		}
 	default:
 		for i, x := range v.Decimals[:len(codes)] {
-			x, _ = x.Rescale(r.scale) // it has this scale, or is a NULL row's
+			x, _ = x.Rescale(r.scale) // exact, except in NULL rows
 			codes[i] = x.Coef.Lo - before
 		}
 	}

@@ -18,10 +18,10 @@ type keyReader struct {
 	// table maps dictionary ids of the open segment to codes; for keyLazy it is
 	// filled as ids appear, domain.UnsetCode marking those that did not.
 	table  []uint32
-	ascend bool // as domain.Codes.ascends
+	ascend bool // see domain.Codes.Ascends
 	codes  []uint64
 	nulls  column.Bitmap // keyWord: NULL rows of the chunk, nil for none
-	// choice, for keyLazy, is what the key is where chosen is set.
+	// caseKey encodes a keyLazy key while useCase is set.
 	choice *choice
 	chosen bool
 }
@@ -32,7 +32,7 @@ func newKeyReader(k *Key, r *scan.Reader) *keyReader {
 	return kr
 }
 
-// forget drops the values that the table has met.
+// resetCodes clears the dictionary of a lazy key.
 func (kr *keyReader) forget() {
 	if kr.k.kind != keyLazy {
 		return
@@ -46,7 +46,7 @@ func (kr *keyReader) forget() {
 	}
 }
 
-// open turns to another segment.
+// open switches to another segment.
 func (kr *keyReader) open(sp *scan.Segment) {
 	switch kr.k.kind {
 	case keyShared:
@@ -101,7 +101,8 @@ func (kr *keyReader) isConst() bool {
 	return s.Mode == scan.ModeConst || s.Mode == scan.ModeColumn && kr.r.Segment.Cols[s.Col].Const != nil
 }
 
-// buffer returns codes with room for n rows; dense tables never need it.
+// buffer returns the code buffer for n rows. It is allocated lazily because dense tables do not use
+// it.
 func (kr *keyReader) buffer(n int) []uint64 {
 	if kr.codes == nil {
 		kr.codes = kr.r.Buf.Uint64s(scan.ChunkRows)
@@ -138,7 +139,7 @@ func (kr *keyReader) read(c *scan.Chunk) error {
 	return nil
 }
 
-// values returns the values of a chunk: numerics that are numbers as whole ones.
+// values reads the key's values, with numerics as scaled integers for keyNumber.
 func (kr *keyReader) values(c *scan.Chunk) (*column.Vector, error) {
 	if kr.k.kind == keyNumber {
 		return kr.r.Number(kr.k.Expr, c)
@@ -253,7 +254,7 @@ func (kr *keyReader) tableBytes() int64 {
 	return n
 }
 
-// chooses tells that choice gives the codes in a segment.
+// canUseCase reports whether caseKey can encode the key in sp.
 func (kr *keyReader) chooses(sp *scan.Segment) bool {
 	if !sp.Evaluates(kr.k.Expr) {
 		return false

@@ -13,8 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Keys whose values the dictionaries of all segments have.
-
 // share merges the dictionaries of all segments. It gives up, and returns false, when they
 // have more than most different values.
 func (k *Key) share(q *input, most int) bool {
@@ -48,8 +46,8 @@ func (k *Key) computed(q *input) bool {
 	return !slices.ContainsFunc(q.segs, func(sp *filter.Filter) bool { return !sp.None && sp.Exprs[k.Expr].Mode != scan.ModeDict })
 }
 
-// shareDomain takes the numbering that is kept between queries, which is
-// extended if build is set. It reports whether there is one.
+// shareDomain uses the cached global dictionary, extending it if build is set. It reports whether
+// one is available.
 func (k *Key) shareDomain(q *input, build bool) bool {
 	dict, tables := q.domain(k.Expr, build)
 	if dict == nil {
@@ -60,9 +58,8 @@ func (k *Key) shareDomain(q *input, build bool) bool {
 	return true
 }
 
-// domain returns the numbering kept for expression i, which must be a column
-// with a dictionary in every segment, and the codes per segment; nil if there
-// is none.
+// domain returns the global dictionary and per-segment codes of expression i, or nil. The
+// expression must be a dictionary column in every segment.
 func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*domain.Codes) {
 	var dicts []domain.Source
 	var key domain.Key
@@ -104,8 +101,8 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 	return dict, tables
 }
 
-// ordered reports whether all texts of expression i are in one dictionary, in order: then its ids
-// number them.
+// ordered reports whether expression i reads a single sorted string dictionary, whose IDs can serve
+// as codes.
 func (q *input) ordered(i int) bool {
 	var only *scan.Column
 	for _, sp := range q.segs {
@@ -152,10 +149,8 @@ func distinctValues(sp *scan.Segment, i int) bool {
 	return false
 }
 
-// codes returns the code per row of a dictionary's values and, last, the one
-// of NULL. For an expression computed per value the row of NULL is there
-// already, and the further entry is never used. It returns nil when there are more than
-// most values.
+// codes encodes v and appends the code of NULL, which is unused for computed values because they
+// already end with a NULL row. It returns nil above most distinct values.
 func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	n := v.N
 	if v.Const {
@@ -164,7 +159,7 @@ func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	out := make([]uint32, n+1)
 	text := v.Kind() == schema.KindBytes && !v.HasNulls()
 	for i := range n {
-		// What is computed for neighbours in a dictionary is often the same.
+		// Adjacent dictionary values often yield the same result.
 		if text && i > 0 && bytes.Equal(v.Bytes(i), v.Bytes(i-1)) {
 			out[i] = out[i-1]
 			continue
@@ -176,9 +171,8 @@ func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	return out
 }
 
-// sameDictionary reports whether two segments have the same dictionary of text
-// or whole numbers, as they often do: then its codes need not be looked up
-// again.
+// sameDictionary reports whether two string or integer dictionaries are identical, so that they can
+// share codes.
 func sameDictionary(x, y *segment.Values) bool {
 	if x == nil || x.Packed() || y.Packed() {
 		return false

@@ -7,16 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// The rows and workers per value from which on a single key of many values
-// gets a place for each.
+// Maximum array slots, summed over workers, per input row for tableSlots and tableDirect.
 const (
 	largeSlotsPerRow  = 2
 	largeDirectPerRow = 8
 )
 
-// planLarge chooses how the groups of a single key with a numbering of many
-// values are found: by an array of all values instead of by hashing, unless few
-// rows would use it.
+// planLarge replaces hashing with an array for a single high-cardinality dictionary key, unless the
+// array would be too sparse.
 func (p *tablePlan) planLarge(rows, workers float64, force bool) {
 	if len(p.keys) != 1 || p.keys[0].kind != keyShared || p.kind != tablePacked && !force {
 		return
@@ -30,12 +28,11 @@ func (p *tablePlan) planLarge(rows, workers float64, force bool) {
 	}
 }
 
-// valueNanos is about what computing an expression for one value takes.
+// valueNanos is the estimated cost of evaluating an expression on one value.
 const valueNanos = 100
 
-// computeValues computes what is computed once per value of a dictionary, where that
-// is much: for several segments at the same time. Otherwise who needs it first would,
-// and the others wait.
+// computeValues precomputes expensive per-dictionary expressions in parallel. Lazy evaluation would
+// run on one worker and block the others.
 func (q *input) computeValues() error {
 	type task struct {
 		sp   *scan.Segment

@@ -9,11 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// A group is known by as few words as hold the codes of its keys side by side, so that
-// tables, and rows that wait for their group, are small. (An array over all combinations
-// knows it by its place.)
+// The codes of a group's keys are bit-packed into as few 64-bit words as possible, which keeps
+// tables and buffered rows small. Dense tables use the slot index instead.
 
-// field is where the code of a key is in the words of a group.
+// field is the position of a code in a packed key.
 type field struct {
 	word  int
 	shift uint
@@ -22,8 +21,8 @@ type field struct {
 
 func (f field) of(row []uint64) uint64 { return row[f.word] >> f.shift & f.mask }
 
-// set puts codes into their place in rows, of width words each. The first field of a
-// word clears the others of it.
+// set writes codes into packed keys of width words. Writing the first field of a word clears the
+// rest of the word.
 func (f field) set(rows []uint64, width int, codes []uint64) {
 	rows = rows[f.word:]
 	switch {
@@ -45,7 +44,7 @@ func (f field) set(rows []uint64, width int, codes []uint64) {
 	}
 }
 
-// add puts codes where there are none yet.
+// add writes codes into a field that is currently zero.
 func (f field) add(rows []uint64, width int, codes []uint64) {
 	rows = rows[f.word:]
 	for i, c := range codes {
@@ -53,7 +52,7 @@ func (f field) add(rows []uint64, width int, codes []uint64) {
 	}
 }
 
-// planFields gives the keys their places.
+// planFields packs the keys into words using first-fit decreasing.
 func (p *tablePlan) planFields() {
 	p.fields, p.marks = make([]field, len(p.keys)), make([]field, len(p.keys))
 	var free []int // bits of each word
@@ -81,7 +80,7 @@ func (p *tablePlan) planFields() {
 	p.width = len(free)
 }
 
-// fill lays the codes that the keys have read for n rows side by side.
+// fill packs the codes last read for n rows.
 func (t *groupTable) fill(n int) []uint64 {
 	p := t.p
 	if p.width == 1 && len(t.keys) == 1 {
@@ -111,7 +110,7 @@ func (f field) mark(rows []uint64, width int, kr *keyReader) {
 	}
 }
 
-// scratch returns room for the words of n rows.
+// scratch returns a buffer for n packed keys.
 func (t *groupTable) scratch(n int) []uint64 {
 	if need := n * t.p.width; len(t.packed) < need {
 		t.packed = t.keys[0].r.Buf.Uint64s(max(need, scan.ChunkRows*t.p.width))
@@ -126,7 +125,7 @@ func (f field) clear(rows []uint64, width int) {
 	}
 }
 
-// code returns the code of key k in a group, and whether it is NULL by a mark.
+// code returns the code and NULL bit of key k in group g.
 func (t *groupTable) code(k, g int) (code uint64, null bool) {
 	p := t.p
 	switch p.kind {
@@ -141,7 +140,7 @@ func (t *groupTable) code(k, g int) (code uint64, null bool) {
 	return p.fields[k].of(row), p.keys[k].marked && p.marks[k].of(row) != 0
 }
 
-// digit returns the code of key k at a place of all combinations.
+// digit extracts the code of key k from a mixed-radix slot index.
 func (p *tablePlan) digit(k int, at uint64) uint64 {
 	if k+1 < len(p.strides) {
 		at %= p.strides[k+1]

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// answerFromMetadata takes count, min and max of segments in which all rows
-// pass from what the segment knows about itself.
+// aggregateFromMetadata computes count, min and max from the metadata of sealed segments in which
+// all rows match.
 func (op *Operator) answerFromMetadata() error {
 	for _, sp := range op.q.segs {
 		if !sp.All() || sp.Stored != nil || sp.Meta.Consuming || len(op.Calls) == 0 {
@@ -33,7 +33,7 @@ func (op *Operator) answerFromMetadata() error {
 	return nil
 }
 
-// KnownFromMetadata reports whether the segment's metadata answers the leaf.
+// KnownFromMetadata reports whether all aggregates can be computed from the segment's metadata.
 func (op *Operator) KnownFromMetadata(sp *filter.Filter) bool {
 	if !sp.All() || len(op.Keys) > 0 || len(op.Calls) == 0 {
 		return false
@@ -101,8 +101,8 @@ func nullCount(sp *filter.Filter, c *scan.Column) int64 {
 	return int64(c.Source.Nulls().GetCardinality())
 }
 
-// extreme returns the least or the greatest value of the column: the first or
-// last of a sorted dictionary, or the bounds of whole numbers, which are exact.
+// extreme returns a column's min or max from its sorted dictionary or its integer bounds, which are
+// exact.
 func extreme(c *scan.Column, spec *agg.Spec, greatest bool) (column.Value, bool) {
 	switch {
 	case c.Const != nil:

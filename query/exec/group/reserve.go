@@ -7,11 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Tables double when they are full. What they hold is counted block by block,
-// but a doubling is announced before it happens, so that a query fails at its
-// limit and not after it took a multiple.
+// Memory usage is updated after each block, but tables grow geometrically. Growth is therefore
+// reserved in advance, so that a query fails at its limit instead of at a multiple of it.
 
-// reserve announces that n bytes are about to be allocated.
+// reserve reserves n bytes before they are allocated.
 func (s *Sink) reserve(n int64) error {
 	if n < pool.MinReserve {
 		return nil
@@ -22,17 +21,16 @@ func (s *Sink) reserve(n int64) error {
 	return s.mem.Set(s.Bytes() + n)
 }
 
-// settle counts what the sink holds now.
+// updateMemory sets the reservation to the sink's current size.
 func (s *Sink) settle() error { return s.mem.Set(s.Bytes()) }
 
-// newState makes an aggregation of the sink.
 func (s *Sink) newState(call *Call) *aggState {
 	a := newAggState(s.op.q, call, s.op.plan)
 	a.reserve = s.reserve
 	return a
 }
 
-// growth bounds what the aggregations allocate for rows more rows.
+// growth bounds the bytes that the aggregates allocate for the given number of new rows.
 func (s *Sink) growth(rows int) int64 {
 	n := int64(0)
 	for _, a := range s.aggs {
@@ -41,7 +39,7 @@ func (s *Sink) growth(rows int) int64 {
 	return n
 }
 
-// groupGrowth bounds what they allocate for room for so many groups.
+// groupGrowth bounds the bytes allocated by growing the accumulators to the given capacity.
 func (s *Sink) groupGrowth(groups int) int64 {
 	n := int64(0)
 	for _, a := range s.aggs {
@@ -83,8 +81,7 @@ func (d *idCollector) growth(rows int) int64 {
 	return d.pairs.Growth(rows)
 }
 
-// growth bounds what the table allocates for so many rows, if each is a new
-// group.
+// growth bounds the bytes allocated if every one of rows creates a group.
 func (t *groupTable) growth(rows int) int64 {
 	n := int64(0)
 	switch t.p.kind {
@@ -116,8 +113,7 @@ func (t *groupTable) openBytes(sp *scan.Segment) int64 {
 	return n
 }
 
-// absorbBytes is what the translation of the table's groups and values into
-// those of another takes.
+// absorbBytes returns the size of the mappings needed to merge t into another table.
 func (t *groupTable) absorbBytes() int64 {
 	n := 4 * int64(t.n)
 	for _, k := range t.keys {
@@ -128,8 +124,7 @@ func (t *groupTable) absorbBytes() int64 {
 	return n
 }
 
-// newValues is how many values so many rows may add to the dictionary of a
-// single key.
+// newValues bounds the values that rows can add to the dictionary of a single key.
 func (t *groupTable) newValues(rows int) int {
 	if t.keys[0].k.kind == keyLazy {
 		return rows
@@ -141,8 +136,7 @@ func (t *wordTable) growth(keys int) int64 { return halfFull(t.n+keys, len(t.slo
 
 func (t *wideTable) growth(keys int) int64 { return halfFull(t.n+keys, len(t.slots)) * 8 }
 
-// halfFull returns the size that a table of some size has for so many keys when
-// half of its places may be used, 0 if it need not grow.
+// halfFull returns the slot count that keeps the load factor below 50%, or 0 if size suffices.
 func halfFull(keys, size int) int64 {
 	grown := size
 	for keys*2 >= grown {
@@ -162,7 +156,7 @@ func pushGrowth(length, capacity, more int) int64 {
 	return int64(max(2*capacity, length+more))
 }
 
-// planBytes is what the groups of one worker take from the beginning.
+// planBytes returns the initial memory of a sink.
 func (op *Operator) planBytes() int64 {
 	n := int64(0)
 	if op.plan.kind != tableDirect {
@@ -176,7 +170,7 @@ func (op *Operator) planBytes() int64 {
 	return n
 }
 
-// planBytes is what a collector takes from the beginning.
+// planBytes returns the initial memory of a collector.
 func (s *codeSpace) planBytes(p *tablePlan) int64 {
 	if p.kind == tableSingle {
 		return int64(s.size) / 8
@@ -187,7 +181,7 @@ func (s *codeSpace) planBytes(p *tablePlan) int64 {
 	return 0
 }
 
-// columnBytes estimates column i, a group column or a result, of all groups.
+// columnBytes estimates the size of output column i for all groups.
 func (s *Sink) columnBytes(i int) int64 {
 	if i >= len(s.op.Outs) {
 		return s.resultBytes(s.aggs[i-len(s.op.Outs)])
@@ -207,7 +201,7 @@ func (s *Sink) columnBytes(i int) int64 {
 	return n
 }
 
-// resultBytes estimates the results of an aggregation.
+// resultBytes estimates the size of an aggregate's final values.
 func (s *Sink) resultBytes(a *aggState) int64 {
 	t := a.call.Call.Spec.ResultType()
 	n := kernel.ValueBytes(t) * int64(s.table.n)
@@ -220,7 +214,7 @@ func (s *Sink) resultBytes(a *aggState) int64 {
 	return n
 }
 
-// keyBytes estimates the values of key i of all groups, with their numbers.
+// keyBytes estimates the size of decoded key i and the group indexes.
 func (s *Sink) keyBytes(i int) int64 {
 	k := s.table.keys[i]
 	n := (kernel.ValueBytes(s.op.Keys[i].Type) + 4) * int64(s.table.n)
@@ -233,8 +227,8 @@ func (s *Sink) keyBytes(i int) int64 {
 // stateBytes bounds the states in one emitted batch.
 const stateBytes = 16 << 20
 
-// statesPerBatch is the number of groups whose states are emitted together, and
-// about what they take, with what making them takes.
+// statesPerBatch returns the number of groups per state batch and the estimated bytes needed to
+// build one.
 func (s *Sink) statesPerBatch() (groups int, size int64) {
 	for _, a := range s.aggs {
 		size += 2 * a.acc.Bytes()

@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// maxAlike is up to how many rows of a build side are compared with each other.
+// maxDependencyRows is the largest build side that is checked for functional dependencies.
 const maxAlike = 1 << 18
 
-// findAlike looks for columns of a build side that are grouped by and follow from one of them, as
-// name and address do from a customer's number in a build side of orders. Rows that agree in them
-// are then one group by the number of the first, and no text is looked up.
+// findDependencies detects grouped build-side columns that functionally depend on a grouped integer
+// column, such as name and address on the customer ID in a build side of orders. They are replaced
+// by one key, the first build row with that ID, which avoids hashing strings.
 func (s *sideKeys) findAlike(j int, groupBy []plan.Expr) {
 	t := s.op.q.Leaf.Joins[j].Table
 	var cols []int // of the leaf
@@ -32,7 +32,7 @@ func (s *sideKeys) findAlike(j int, groupBy []plan.Expr) {
 	for _, c := range cols {
 		v := of(c)
 		if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 || v.HasNulls() {
-			continue // with a NULL it would be like a row without a partner
+			continue // NULL would have to be grouped with unmatched rows
 		}
 		first := make([]uint32, rows.N)
 		join.Build(&column.Batch{N: rows.N, Cols: []*column.Vector{v}}, []int{0}).First([]*column.Vector{v}, first)
@@ -53,7 +53,7 @@ func (s *sideKeys) findAlike(j int, groupBy []plan.Expr) {
 	}
 }
 
-// sameAsFirst reports whether each row has the value of the row that first names.
+// sameAsFirst reports whether v[i] equals v[first[i]] for all i.
 func sameAsFirst(v *column.Vector, first []uint32) bool {
 	text := v.Kind() == schema.KindBytes && !v.HasNulls() && !v.Const
 	for i, r := range first {
@@ -70,7 +70,7 @@ func sameAsFirst(v *column.Vector, first []uint32) bool {
 	return true
 }
 
-// classesOf returns the code of each partner, and last that of rows without one.
+// classesOf returns the code of each build row, followed by the code for unmatched rows.
 func classesOf(first []uint32) []uint32 {
 	out := make([]uint32, len(first)+1)
 	for i, r := range first {

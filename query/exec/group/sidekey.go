@@ -10,22 +10,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Rows that are joined with a build side in which no key comes twice are grouped by their
-// partner's number where its key is among the GROUP BY expressions: one small number in
-// place of all columns that follow from it. These are read for the groups that are
-// returned.
+// If GROUP BY includes the unique key of a build side, rows are grouped by the index of their
+// matching build row. This one small integer replaces all dependent columns, which are read only
+// for returned groups.
 
-// sideKeys is what follows from partners that are keys.
+// buildRowKeys tracks the build rows used as group keys and the columns that they determine.
 type sideKeys struct {
 	op    *Operator
-	keyOf map[int]int  // the key that is the partner in a build side, by join
-	known map[int]bool // the joins whose partner is a key or follows from one
-	// alike has the columns of the leaf that are the same for all partners of a group, whose
-	// key is the first of them.
+	keyOf map[int]int  // join index to key index
+	known map[int]bool // joins whose build row is determined by the keys
+	// dependent holds the leaf columns found by findDependencies.
 	alike map[int]bool
 }
 
-// findSideKeys makes keys of partners where that serves the GROUP BY expressions.
+// findBuildRowKeys replaces GROUP BY columns with build row indexes where possible.
 func (op *Operator) findSideKeys(groupBy []plan.Expr) {
 	s := &op.sides
 	s.op, s.keyOf, s.known, s.alike = op, map[int]int{}, map[int]bool{}, map[int]bool{}
@@ -47,7 +45,7 @@ func (op *Operator) findSideKeys(groupBy []plan.Expr) {
 	}
 }
 
-// identified reports whether the GROUP BY expressions have the key of a build side.
+// identified reports whether groupBy includes the whole key of build side j.
 func (s *sideKeys) identified(j int, groupBy []plan.Expr) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	for i, k := range x.Keys {
@@ -62,7 +60,7 @@ func (s *sideKeys) identified(j int, groupBy []plan.Expr) bool {
 	return true
 }
 
-// groups reports whether a column for which is holds is grouped by.
+// groups reports whether any grouped column satisfies is.
 func (s *sideKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol) bool) bool {
 	for _, e := range groupBy {
 		if c, ok := e.(*plan.ColRef); ok && is(c.Index, &s.op.q.Leaf.Cols[c.Index]) {
@@ -72,7 +70,7 @@ func (s *sideKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol)
 	return false
 }
 
-// follows reports whether the partner in a build side follows from what is known.
+// follows reports whether the existing keys determine the build row of join j.
 func (s *sideKeys) follows(j int) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
@@ -86,7 +84,7 @@ func (s *sideKeys) follows(j int) bool {
 	return true
 }
 
-// has reports whether a column of the leaf follows from keys that are partners.
+// has reports whether the build row keys determine leaf column c.
 func (s *sideKeys) has(c int) bool {
 	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
 		return s.known[int(col.Join)-1] || s.alike[c]
@@ -95,7 +93,7 @@ func (s *sideKeys) has(c int) bool {
 	return ok
 }
 
-// equal returns the column of a build side that equals one of the table's.
+// equal returns the build column that an inner join equates with column c.
 func (s *sideKeys) equal(c int) (j, buildCol int, ok bool) {
 	joins := s.op.q.Leaf.Joins
 	for j := range joins {
@@ -112,7 +110,7 @@ func (s *sideKeys) equal(c int) (j, buildCol int, ok bool) {
 	return 0, 0, false
 }
 
-// column returns a column of the leaf, for which has is true, of some groups.
+// column returns leaf column c for the given groups. has(c) must be true.
 func (s *sideKeys) column(t *groupTable, c int, groups []uint32) *column.Vector {
 	j, at, typ := 0, 0, s.op.q.Leaf.Cols[c].Type
 	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
@@ -139,7 +137,7 @@ func (s *sideKeys) column(t *groupTable, c int, groups []uint32) *column.Vector 
 	return out
 }
 
-// bytes estimates a value of a column for which has is true, with its number.
+// bytes estimates the size of one value of column c and its row index.
 func (s *sideKeys) bytes(c int) int64 {
 	col := &s.op.q.Leaf.Cols[c]
 	if col.Join == 0 {
@@ -149,7 +147,7 @@ func (s *sideKeys) bytes(c int) int64 {
 	return rows.Cols[col.BuildCol].MemoryBytes()/int64(max(rows.N, 1)) + 4
 }
 
-// partners returns the groups' partners in a build side.
+// buildRows returns each group's row in build side j.
 func (s *sideKeys) partners(t *groupTable, j int, groups []uint32) []uint32 {
 	out := make([]uint32, len(groups))
 	if k, ok := s.keyOf[j]; ok {
@@ -165,11 +163,11 @@ func (s *sideKeys) partners(t *groupTable, j int, groups []uint32) []uint32 {
 		keys[i] = s.column(t, k.(*plan.ColRef).Index, groups)
 	}
 	x.Table.First(keys, out)
-	return out // none is beyond all rows
+	return out // join.None exceeds every row index
 }
 
-// planSide makes a partner's number the key's code, less one.
+// planSide encodes the key as the build row index plus one.
 func (k *Key) planSide() {
-	// One number more is that of rows without a partner.
+	// The extra code is for unmatched rows.
 	k.kind, k.dict = keyShared, domain.Numbered(k.sideRows+1)
 }

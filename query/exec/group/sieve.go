@@ -5,10 +5,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// sieve drops rows that belong to no group once the few groups that are wanted are there:
-// by one key, without a look at the others. What it leaves may still belong to none.
+// keyFilter is a one-hash Bloom filter on one key of a frozen table. It drops most rows of other
+// groups before their remaining keys are read.
 type sieve struct {
-	key  int // the one of which there are most values
+	key  int // the key with the widest codes
 	bits []uint64
 	mask uint64
 	pos  []uint32
@@ -16,10 +16,10 @@ type sieve struct {
 	sub  scan.Chunk
 }
 
-// sieveBits is the number of bits for each group.
+// keyFilterBits is the minimum number of bits per group.
 const sieveBits = 64
 
-// newSieve returns nil where no key has codes that mean the same in all segments.
+// newKeyFilter returns nil if all keys are lazy.
 func (s *Sink) newSieve() *sieve {
 	f := &sieve{key: -1}
 	for k, kr := range s.table.keys {

@@ -7,20 +7,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// Where all segments are sorted by a key, the rows of a span of its values are a range of
-// documents in each. A worker that has read them has all rows of their groups: it gives the
-// groups away and begins anew, with a table that the caches hold, and nothing is merged in the
-// end.
+// Streaming aggregation applies if all segments are sorted by a group key. A range of key values (a
+// span) is then one document range per segment and contains all rows of its groups. A worker emits
+// the groups after each span, so its table stays in cache and no final merge is needed.
 
-// SpanRows returns by which key of the leaf, an expression, and by how many rows at a time groups
-// are best made, 0 rows for another way.
+// SpanRows returns the sorted key expression and the target rows per span. rows is 0 if streaming
+// aggregation does not apply.
 func (op *Operator) SpanRows() (expr, rows int) {
 	if !op.divisible || op.plan.kind == tableDirect {
 		return 0, 0
 	}
 	expr = -1
 	for _, k := range op.Keys {
-		if k.kind == keyLazy { // whose numbers would be looked up again for each span
+		if k.kind == keyLazy { // its dictionary would be rebuilt for each span
 			return 0, 0
 		}
 		if expr < 0 && k.side == 0 && op.q.sorted(k.Expr) {
@@ -46,19 +45,18 @@ func (q *input) sorted(i int) bool {
 	return true
 }
 
-// BySpans tells that groups are made span by span.
+// EnableStreaming switches to streaming aggregation. It must be called before the scan.
 func (op *Operator) BySpans() {
 	op.spans, op.divisible = true, false
 	op.front = newFrontier(op.q.want)
 }
 
-// BeginSpan begins with a span. alone tells that all its rows are in one segment, in whose
-// order they come.
+// BeginSpan starts a span. alone declares that it covers one segment, so rows arrive sorted.
 func (s *Sink) BeginSpan(alone bool) {
 	s.table.runs = alone && len(s.table.keys) == 1 && !s.op.q.HasSides()
 }
 
-// EndSpan gives the groups of a span away.
+// EndSpan emits the span's groups and resets the sink.
 func (s *Sink) EndSpan() error {
 	op, n := s.op, s.table.n
 	if n == 0 {
@@ -86,7 +84,7 @@ func (s *Sink) EndSpan() error {
 	return err
 }
 
-// findRuns fills gids for rows of which those with the same word come one after the other.
+// findRuns fills gids for input in which equal keys are consecutive.
 func (t *groupTable) findRuns(rows []uint64) {
 	words, gids := slices.Grow(t.words, len(rows)+1), t.gids[:len(rows)]
 	words = words[:len(t.words)+len(rows)+1]

@@ -26,6 +26,6 @@ func TestWhatFollowsIsNoKey(t *testing.T) {
 	f(1, over(text), text)
 	f(1, over(text))
 	f(1, text, text)
-	// Equal floats need not be the same.
+	// Equal floats can differ, as 0 and -0 do.
 	f(2, double, over(double, double))
 }

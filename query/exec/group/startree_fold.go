@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// stored returns the states that answer the aggregation in the open segment, nil
-// when values are folded.
+// stored returns the aggregate's precomputed states in sp, or nil.
 func (a *aggState) stored(sp *scan.Segment) *scan.Stored {
 	if sp.Stored == nil || len(sp.Stored[a.call.index].Terms) == 0 {
 		return nil
@@ -44,7 +43,7 @@ func (a *aggState) foldStates(groups []uint32, c *scan.Chunk) error {
 	return nil
 }
 
-// negateSums changes the sign of sums of whole numbers.
+// negateSums negates integer sums.
 func negateSums(v *column.Vector) {
 	switch v.Kind() {
 	case schema.KindInt64:

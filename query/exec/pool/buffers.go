@@ -7,16 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// BufferPool keeps memory of leaves that have ended for those to come, by
-// powers of two of its length.
+// BufferPool recycles buffers across leaves in power-of-two size classes. It is safe for concurrent
+// use.
 type BufferPool struct {
 	words [32]sync.Pool // of *[]uint64
 	ids   [32]sync.Pool // of *[]uint32
 }
 
-// Buffers is the memory that one leaf has borrowed. Nothing that leaves the
-// leaf may share it. The zero value borrows from nowhere and is good for tests
-// of parts. It is safe for concurrent use.
+// Buffers tracks the buffers that one leaf has borrowed. Emitted data must not alias them. The zero
+// value allocates without pooling. It is safe for concurrent use.
 type Buffers struct {
 	Pool *BufferPool
 
@@ -25,8 +24,8 @@ type Buffers struct {
 	ids   []*[]uint32
 }
 
-// maxPooled is the number of elements beyond which memory is not kept: such
-// pieces are rare, and a power of two is too much of them.
+// maxPooled is the largest pooled length. Larger buffers are rare, and rounding them up wastes too
+// much memory.
 const maxPooled = 1 << 22
 
 // sizeClass returns the power of two that holds n elements, n > 0.
@@ -75,7 +74,7 @@ func (b *Buffers) Uint32s(n int) []uint32 {
 	return (*p)[:n]
 }
 
-// Release gives everything back. What was borrowed must not be used any more.
+// Release returns all buffers to the pool. They must not be used afterwards.
 func (b *Buffers) Release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

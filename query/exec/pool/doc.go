@@ -1,4 +1,3 @@
-// Package pool holds what the leaves of a server share while they run: the
-// goroutines that help them, memory for buffers, and the account of what each
-// leaf takes.
+// Package pool manages the resources of running leaves: helper goroutines, reusable buffers and
+// memory accounting.
 package pool

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// TestAsideGivesTheTokenBack lets others work while a helper waits for a client
-// that does not read.
+// TestBlockedHelperReleasesToken checks that a helper blocked on a client frees its token.
 func TestAsideGivesTheTokenBack(t *testing.T) {
 	h := NewHelpers(1)
 	var both sync.WaitGroup
@@ -40,8 +39,8 @@ func TestAsideGivesTheTokenBack(t *testing.T) {
 	}
 }
 
-// TestMemoryBelongsToTheStatement counts what a leaf holds in the statement's
-// account, and gives back what it took after a failure.
+// TestMemoryBelongsToTheStatement checks that usage is charged to the statement's account and does
+// not leak after failures.
 func TestMemoryBelongsToTheStatement(t *testing.T) {
 	m := Memory{Account: resource.NewAccount(1000)}
 	a, b := m.Share(), m.Share()

@@ -8,45 +8,44 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Memory accounts for what the workers of one leaf hold. Each worker reports
-// its total now and then; the limit is on the sum.
+// Memory enforces a byte limit on the total usage that a leaf's workers report. It is safe for
+// concurrent use.
 type Memory struct {
 	Limit int64 // 0: none
-	// Account is the statement's, from which the sum is taken.
+	// Account is the statement's account, which is also charged.
 	Account *resource.Account
 	used    atomic.Int64
 	peak    atomic.Int64
 	taken   atomic.Int64 // from Account
 }
 
-// MinReserve is the number of bytes below which an allocation need not be
-// announced.
+// MinReserve is the size in bytes below which an allocation needs no advance reservation.
 const MinReserve = 64 << 10
 
-// Share is one worker's part.
+// Share is one worker's reservation. It is not safe for concurrent use.
 type Share struct {
 	m    *Memory
 	last int64
-	// taken is what the account knows of; it is less than last after a failure.
+	// taken is the amount charged to the account. It can be less than last after a failure.
 	taken int64
 }
 
-// Share returns a part for one more worker.
+// Share returns an empty reservation.
 func (m *Memory) Share() Share { return Share{m: m} }
 
-// Used is what the workers hold together.
+// Used returns the total bytes in use.
 func (m *Memory) Used() int64 { return m.used.Load() }
 
-// Pressed tells that they hold more than half of what they may: who can do with less gives
-// back.
+// UnderPressure reports whether usage exceeds half the limit or the statement's account is under
+// pressure. Operators that can flush should then do so.
 func (m *Memory) Pressed() bool {
 	return m.Limit > 0 && m.used.Load() > m.Limit/2 || m.Account.Pressed(0)
 }
 
-// Peak is the most that they held.
+// Peak returns the highest usage in bytes.
 func (m *Memory) Peak() int64 { return m.peak.Load() }
 
-// Take counts n more bytes, or fails and counts none; fewer if n is negative.
+// Reserve reserves n bytes, or releases them if n is negative. On error, nothing is reserved.
 func (m *Memory) Take(n int64) error {
 	s := Share{m: m}
 	err := s.Set(n)
@@ -57,13 +56,13 @@ func (m *Memory) Take(n int64) error {
 	return err
 }
 
-// GiveBack returns to the account all that the leaf has taken, when it has ended.
+// ReleaseAll returns all of a finished leaf's memory to the statement's account.
 func (m *Memory) GiveBack() { m.Account.Give(m.taken.Swap(0)) }
 
-// Held is the worker's part.
+// Held returns the worker's usage in bytes.
 func (s *Share) Held() int64 { return s.last }
 
-// Set replaces the worker's part by n bytes and fails when the sum passes the
+// Set sets the worker's usage to n bytes. It fails with SQLSTATE 53200 if the total exceeds the
 // limit.
 func (s *Share) Set(n int64) error {
 	if s == nil {

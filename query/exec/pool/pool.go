@@ -11,26 +11,24 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// defaultInlineWork is a tenth of what it costs to notice that a second core
-// helped.
+// defaultInlineWork is the default for Helpers.Inline, in nanoseconds.
 const defaultInlineWork = 200_000
 
-// Helpers bounds the goroutines that work beside the callers of leaves, for all
-// leaves together. It has none while no leaf runs.
+// Helpers limits the extra goroutines of all leaves. Goroutines are started on demand. It is safe
+// for concurrent use.
 type Helpers struct {
-	// tokens holds one token for each goroutine that may be started.
+	// tokens is a semaphore with one element per running helper.
 	tokens chan struct{}
-	// inline is the estimated nanoseconds of work below which none is.
+	// Inline is the estimated work, in nanoseconds, up to which no helper is started.
 	Inline float64
 }
 
-// NewHelpers returns at most n helpers.
+// NewHelpers returns a pool that runs at most n helpers at a time.
 func NewHelpers(n int) *Helpers {
 	return &Helpers{tokens: make(chan struct{}, max(n, 0)), Inline: defaultInlineWork}
 }
 
-// Workers is the number of goroutines that so many nanoseconds of work may have,
-// the caller's included.
+// Workers returns the maximum parallelism, including the caller, for the given nanoseconds of work.
 func (h *Helpers) Workers(work float64) int {
 	if work <= h.Inline {
 		return 1
@@ -38,10 +36,9 @@ func (h *Helpers) Workers(work float64) int {
 	return cap(h.tokens) + 1
 }
 
-// Parallel calls work(worker, task) for tasks 0..n-1, each once, from the
-// calling goroutine (worker 0) and from up to maxWorkers-1 helpers for which the
-// there are tokens. Tasks are taken in ascending order. The first error stops
-// the rest.
+// Parallel calls work for tasks 0..n-1 on the calling goroutine (worker 0) and on up to
+// maxWorkers-1 helpers, if tokens are free. Tasks are claimed in ascending order. The first error
+// stops new tasks and is returned; panics become errors.
 func (h *Helpers) Parallel(n, maxWorkers int, work func(worker, task int) error) error {
 	return h.ParallelThen(n, maxWorkers, work, func(int) {})
 }
@@ -87,7 +84,7 @@ func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) er
 	return nil
 }
 
-// alone does all tasks on the calling goroutine.
+// runInline runs all tasks on the calling goroutine.
 func alone(n int, work func(worker, task int) error) error {
 	return Guard(func() error {
 		for task := range n {
@@ -110,8 +107,8 @@ func (h *Helpers) acquire() bool {
 
 func (h *Helpers) release() { <-h.tokens }
 
-// Aside runs f, which may wait for a client, without the token of the helper that
-// calls it: others work in the meantime.
+// WithoutToken releases the calling helper's token while it runs f, which may block on a client.
+// Only helpers may call it.
 func (h *Helpers) Aside(f func() error) error {
 	h.release()
 	defer func() { h.tokens <- struct{}{} }()

@@ -1,5 +1,4 @@
-// Package probe joins the rows of a leaf that pass its filter with the build sides of
-// its joins, a chunk at a time. It knows tables of build sides and the leaf's
-// expressions; it knows nothing of filters, of what rows are wanted for, or of who made
-// the tables.
+// Package probe implements the probe side of the hash joins in a leaf. It joins filtered rows with
+// prebuilt hash tables (package join), one chunk at a time, and derives runtime filters that
+// package filter applies during the scan.
 package probe

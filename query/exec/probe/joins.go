@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Joins is the joins of a leaf, as all its workers share them.
+// Joins is the join pipeline of a leaf, shared by its workers.
 type Joins struct {
 	task  *scan.Task
 	steps []step
@@ -22,14 +22,14 @@ type step struct {
 	keys     []int // expressions of the task
 	residual int   // -1: none
 	none     uint32
-	// repeats tells that a row may have come several times after this step.
+	// repeats is true if a document can occur more than once after this step.
 	repeats bool
-	// leads tells that a later join looks for a column of this build side.
+	// leads is true if a later join uses a column of this build side as its key.
 	leads bool
 	side  *sideLook
 }
 
-// Check refuses joins that no leaf runs.
+// Check returns an internal error if the joins of l are malformed or unsupported.
 func Check(l *plan.Leaf) error {
 	for i := range l.Joins {
 		j := &l.Joins[i]
@@ -62,7 +62,7 @@ func hasColumn(l *plan.Leaf, c *plan.LeafCol) bool {
 	return int(c.BuildCol) < len(cols) && cols[c.BuildCol].Kind() == c.Type.Kind()
 }
 
-// sameKinds reports whether a table finds keys of an expression's kind.
+// sameKinds reports whether the probe and build key kinds are compatible.
 func sameKinds(j *plan.LeafJoin) bool {
 	for i, k := range j.Keys {
 		have, want := k.Type().Kind(), j.Table.Rows().Cols[j.Table.Keys()[i]].Kind()
@@ -103,7 +103,8 @@ func New(t *scan.Task) *Joins {
 	return j
 }
 
-// Nothing tells that no row has a partner in some build side that it needs one in.
+// Empty reports whether an inner or semi join has no build keys, so that no row can match. j may be
+// nil.
 func (j *Joins) Nothing() bool {
 	return j != nil && slices.ContainsFunc(j.steps, func(s step) bool { return s.needsPartner() && s.Table.Distinct() == 0 })
 }

@@ -14,22 +14,19 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Keys that are whole numbers are looked for in a set of those that the build side has, one
-// bit each: a set of millions fits the caches, where a table of rows does not. For a raw
-// column it is asked before anything else is read of a row, since finding the few rows with a
-// partner costs less than any other condition that looks at each. For a column with a large
-// dictionary it spares the partners of values of which no row passes.
+// Integer build keys are summarized in a bitmap, which fits in the CPU caches when the hash table
+// does not. On a raw column, the bitmap is a cheap runtime filter. On a large dictionary, it avoids
+// probing values whose rows are filtered out anyway.
 
 const (
-	// maxSpread is how many times more numbers than rows may lie between the least and the
-	// greatest of a set.
+	// maxSpread is the maximum ratio of key range to build rows for a key bitmap.
 	maxSpread = 4096
-	// maxNumbers bounds the bits of a set.
+	// maxBitmapBits limits the size of a key bitmap.
 	maxNumbers = 1 << 27
 )
 
-// numberSets returns the values of each column of the key; those that are no numbers, or too
-// far apart, have no bits, nor do those for which memory is too short: joins do without.
+// keyBitmaps returns one bitmap per key column. Bits is nil if the keys are not integers, are too
+// sparse, or do not fit in memory.
 func (st *step) numberSets(sp *scan.Segment) []scan.NumberSet {
 	s := st.side
 	s.numbering.Do(func() {
@@ -65,9 +62,8 @@ func isWhole(t schema.Type) bool {
 	return t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64
 }
 
-// numbers returns the condition that a raw whole number is one of the build side's, nil if
-// there is no such set, or most rows pass and it is no more than that. Where always is set,
-// it is more.
+// bitmapFilter returns a key bitmap filter for raw integer key k. It returns nil if there is no
+// bitmap, or if the filter is unselective and always is false.
 func (st *step) numbers(sp *scan.Segment, k int, always bool) (*scan.Implied, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsPartner() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !isWhole(sp.Cols[at].Type) {
@@ -84,7 +80,7 @@ func (st *step) numbers(sp *scan.Segment, k int, always bool) (*scan.Implied, er
 	return &scan.Implied{Col: at, Numbers: &sets[k], Share: share}, nil
 }
 
-// decidesAlone tells that a condition on the key is all that a join asks of a row.
+// filterSuffices reports whether an exact runtime filter fully implements the join.
 func (st *step) decidesAlone() bool {
 	return st.Kind == plan.JoinSemi && st.oneEach() && len(st.Keys) == 1
 }
@@ -92,12 +88,12 @@ func (st *step) decidesAlone() bool {
 const (
 	samples    = 16
 	sampleRows = 64
-	// remoteShare is assumed where each sample would cost a request.
+	// remoteShare is the assumed selectivity for remote segments, where each sample would cost a
+	// request.
 	remoteShare = 0.1
 )
 
-// shareOf estimates the share of a segment's rows that have one of the numbers, by some of
-// them.
+// sampleSelectivity estimates the fraction of rows whose value in col is in s.
 func shareOf(s *scan.NumberSet, sp *scan.Segment, col int) (float64, error) {
 	if segment.RemoteOf(sp.Source) != nil {
 		return remoteShare, nil
@@ -113,16 +109,15 @@ func shareOf(s *scan.NumberSet, sp *scan.Segment, col int) (float64, error) {
 		s.Match(&v, hit[:])
 		rows, hits = rows+v.N, hits+column.Bitmap(hit[:]).Count()
 	}
-	// Rows with a number may lie between those that were looked at.
+	// Smooth the estimate, because unsampled rows may match.
 	return (float64(hits) + 0.5) / (float64(rows) + 1), nil
 }
 
-// manyValues is the size of a dictionary from which on partners are not looked up for all of
-// its values.
+// manyValues is the dictionary size from which values are no longer probed in advance.
 const manyValues = 1 << 12
 
-// settleLarge settles a join whose key is a column with a large dictionary of whole numbers.
-// It returns false for others.
+// resolveLarge resolves a join on a large integer dictionary using the key bitmap. It returns false
+// if inapplicable.
 func (st *step) settleLarge(sp *scan.Segment, i int, known Known) (*scan.Implied, bool) {
 	if len(st.Keys) != 1 || !st.needsPartner() || !st.oneEach() || st.leads {
 		return nil, false
@@ -155,10 +150,10 @@ func (st *step) settleLarge(sp *scan.Segment, i int, known Known) (*scan.Implied
 	return x, true
 }
 
-// valuesPerSearch is about how many values are looked at in the time of searching for one.
+// valuesPerSearch is the cost of one search, in sequentially scanned values.
 const valuesPerSearch = 32
 
-// findNumbers sets the bits of the values that are in a set. The values ascend.
+// findNumbers sets the bits of the sorted vals that are in set, using galloping search.
 func findNumbers(vals *column.Vector, set *scan.NumberSet, dst column.Bitmap) {
 	if vals.Kind() == schema.KindInt32 {
 		searchNumbers(vals.Int32s[:vals.N], set, dst)
@@ -171,7 +166,7 @@ func searchNumbers[T int32 | int64](vals []T, set *scan.NumberSet, dst column.Bi
 	from := 0
 	for i := kernel.FirstSet(set.Bits, 0); i >= 0 && from < len(vals); i = kernel.FirstSet(set.Bits, i+1) {
 		x := set.Least + int64(i)
-		step := 1 // of the stretch in which the next number is searched for
+		step := 1 // galloping distance
 		for from+step < len(vals) && int64(vals[from+step]) < x {
 			step *= 2
 		}

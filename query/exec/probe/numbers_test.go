@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// TestFindNumbers searches for the numbers of a set among ascending values, as looking at each value
-// does.
+// TestFindNumbers compares galloping search with a linear scan.
 func TestFindNumbers(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 200 {

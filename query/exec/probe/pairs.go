@@ -6,21 +6,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// pairs are rows of a chunk with partners whose keys are equal and for which a further
-// condition must hold. They are looked at a chunk at a time, in the order of the rows.
+// pairs buffers key matches, in probe row order, for vectorized evaluation of the residual
+// predicate.
 type pairs struct {
 	n         int
-	pos, with []uint32 // the row of the chunk and its partner, by pair
+	pos, with []uint32 // probe row and build row of each pair
 	rows      scan.Rows
 	chunk     scan.Chunk
 	good      []uint32 // the pairs for which the condition is true
-	// next is the first row of the chunk of which not all pairs have been looked at;
-	// hit tells that one of its pairs was good.
+	// next is the first probe row that may have unevaluated pairs; hit is true if it already has a
+	// match.
 	next uint32
 	hit  bool
 }
 
-// pairUp joins the rows of a chunk under a further condition.
+// joinResidual joins a chunk under a residual predicate.
 func (p *Run) pairUp(st *stage, c *scan.Chunk) error {
 	x := &st.pairs
 	if x.pos == nil {
@@ -36,7 +36,7 @@ func (p *Run) pairUp(st *stage, c *scan.Chunk) error {
 				}
 			}
 			if x.hit && x.next == uint32(i) && !st.HasColumns() {
-				break // one good pair is enough
+				break // semi and anti joins need only one match
 			}
 			x.pos[x.n], x.with[x.n] = uint32(i), r
 			x.n++
@@ -48,7 +48,7 @@ func (p *Run) pairUp(st *stage, c *scan.Chunk) error {
 	return p.settle(st, c, uint32(c.N))
 }
 
-// judge looks at the pairs collected so far.
+// evalResidual evaluates the buffered pairs and outputs the matches.
 func (p *Run) judge(st *stage, c *scan.Chunk) error {
 	x := &st.pairs
 	n := x.n
@@ -78,10 +78,11 @@ func (p *Run) judge(st *stage, c *scan.Chunk) error {
 		}
 		x.hit = true
 	}
-	return p.settle(st, c, x.pos[n-1]) // which may have further pairs
+	return p.settle(st, c, x.pos[n-1]) // the last row may have more pairs
 }
 
-// settle decides the rows before a row: those without a good pair.
+// emitUnmatched completes the probe rows before until and outputs the unmatched ones for left and
+// anti joins.
 func (p *Run) settle(st *stage, c *scan.Chunk, until uint32) error {
 	x := &st.pairs
 	for ; x.next < until; x.next, x.hit = x.next+1, false {

@@ -7,9 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Run is one worker's joins. Each step collects the rows that come out of it and hands
-// them to the next one when they fill a chunk, so that selective joins do not leave the
-// steps behind them with a few rows at a time.
+// Run is one worker's join pipeline. Each stage buffers a full chunk of output, so that a selective
+// join does not pass tiny chunks downstream. It is not safe for concurrent use.
 type Run struct {
 	joins  *Joins
 	r      *scan.Reader
@@ -17,23 +16,23 @@ type Run struct {
 	emit   func(*scan.Chunk) error
 }
 
-// stage is what a worker holds of a step.
+// stage is the per-worker state of a step.
 type stage struct {
 	*step
 	index   int
 	settled bool     // in the open segment
-	byID    []uint32 // the first partner by id of the key in the open segment, nil for none
-	first   []uint32 // the first partner of each row of the chunk
+	byID    []uint32 // first matching build row by dictionary ID, or nil
+	first   []uint32 // first matching build row of each probe row
 	keys    []*column.Vector
-	// pos has the rows of the chunk that go on, with their partners.
+	// pos and with hold the output probe rows and their build rows.
 	pos, with []uint32
 	out       scan.Rows
-	chunk     scan.Chunk // what the next stage works on
+	chunk     scan.Chunk // input of the next stage
 	pairs     pairs
 }
 
-// NewRun returns the joins of one more worker, which reads through r. emit gets the
-// joined rows; it may use r.
+// NewRun returns the pipeline for a worker that reads through r. emit receives the joined rows and
+// may use r.
 func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error) *Run {
 	p := &Run{joins: j, r: r, emit: emit, stages: make([]stage, len(j.steps)+1)}
 	for i := range p.stages {
@@ -50,13 +49,13 @@ func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error) *Run {
 	return p
 }
 
-// Open turns to the segment that the reader has open.
+// Open switches to s, which the reader must already have open.
 func (p *Run) Open(s *Segment) { p.openStages(s) }
 
 // Push joins the rows of a chunk, in the segment that the reader has open.
 func (p *Run) Push(c *scan.Chunk) error { return p.push(0, c) }
 
-// Flush hands on all rows that wait, before the reader turns to another segment.
+// Flush forwards all buffered rows. It must be called before the reader switches segments.
 func (p *Run) Flush() error {
 	for i := range p.stages {
 		if err := p.forward(&p.stages[i]); err != nil {
@@ -74,7 +73,7 @@ func (p *Run) push(i int, c *scan.Chunk) error {
 		return p.last(c)
 	}
 	st := &p.stages[i]
-	// Rows that wait must ascend.
+	// Buffered documents must ascend.
 	if st.out.N > 0 && st.out.Last() > c.Doc(0) {
 		if err := p.forward(st); err != nil {
 			return err
@@ -95,8 +94,7 @@ func (p *Run) push(i int, c *scan.Chunk) error {
 	return p.keep(st, c, st.selected(c.N), nil)
 }
 
-// selected returns the rows that a semi- or anti-join without a further condition lets
-// through.
+// selected returns the output rows of a semi or anti join without a residual predicate.
 func (st *stage) selected(n int) []uint32 {
 	pos := st.pos[:0]
 	if st.Kind == plan.JoinSemi {
@@ -118,7 +116,7 @@ func (st *stage) selected(n int) []uint32 {
 	return pos
 }
 
-// notIn is selected for NOT IN a list that has rows.
+// notIn implements the null-aware anti join for a non-empty build side.
 func (st *stage) notIn(n int) []uint32 {
 	pos := st.pos[:0]
 	if st.Table.HasNull() {
@@ -132,7 +130,7 @@ func (st *stage) notIn(n int) []uint32 {
 	return pos
 }
 
-// keep hands on rows of the chunk, with a partner each where the join has columns.
+// output buffers the probe rows pos and, if the join has output columns, their build rows.
 func (p *Run) keep(st *stage, c *scan.Chunk, pos, partners []uint32) error {
 	for len(pos) > 0 {
 		if st.out.Room() == 0 {
@@ -151,7 +149,7 @@ func (p *Run) keep(st *stage, c *scan.Chunk, pos, partners []uint32) error {
 	return nil
 }
 
-// single joins rows that have one partner at most.
+// joinUnique joins with a build side whose keys are unique.
 func (p *Run) single(st *stage, c *scan.Chunk) error {
 	pos, with := st.pos[:0], st.with[:0]
 	for i, r := range st.first[:c.N] {
@@ -166,7 +164,7 @@ func (p *Run) single(st *stage, c *scan.Chunk) error {
 	return p.keep(st, c, pos, with)
 }
 
-// multiply joins rows that may have several partners.
+// joinMany joins with a build side that has duplicate keys.
 func (p *Run) multiply(st *stage, c *scan.Chunk) error {
 	pos, with := st.pos[:0], st.with[:0]
 	for i, r := range st.first[:c.N] {
@@ -193,7 +191,7 @@ func (p *Run) multiply(st *stage, c *scan.Chunk) error {
 	return p.keep(st, c, pos, with)
 }
 
-// forward gives what a stage holds to the next.
+// forward passes a stage's buffered rows downstream.
 func (p *Run) forward(st *stage) error {
 	if st.out.N == 0 {
 		return nil
@@ -209,7 +207,7 @@ func (p *Run) forward(st *stage) error {
 	return p.push(st.index+1, &st.chunk)
 }
 
-// last applies the condition over the joined rows.
+// postFilter applies Leaf.After to the joined rows.
 func (p *Run) last(c *scan.Chunk) error {
 	if p.joins.after < 0 {
 		return p.emit(c)

@@ -13,34 +13,32 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A key that is one column with a dictionary is looked up once per value, not once per
-// row: the values' partners are an array by id. What has no partner becomes a condition
-// on the column, which the leaf's filter applies before any row is read. Where no row has
-// several partners, nothing is left to do for such a join: it is settled, and partners are
-// read like the column itself (scan.Partners).
+// A single dictionary-encoded key is probed once per value, which yields an array from ID to build
+// row. IDs without a match become a runtime filter. If no row can have several matches, the join is
+// then resolved: rows bypass its probe stage, and build columns are read through the array
+// (scan.JoinIndex).
 
-// Segment is what joins know of one segment. It is read-only.
+// Segment is the join plan for one segment. It is read-only.
 type Segment struct {
-	// first has, by step, the first partner of each id of the key's dictionary, and None
-	// last for NULL rows; nil where keys are looked up by row.
+	// first maps, per step, dictionary IDs to their first matching build row, followed by None for
+	// NULL. It is nil for steps that probe per row.
 	first   [][]uint32
 	settled []bool // by step
-	all     bool   // all are settled, and no condition comes after them
+	all     bool   // all steps are resolved and there is no post-join filter
 }
 
-// Settled tells that rows which pass the filter need not go through the joins.
+// Resolved reports whether filtered rows can bypass the join pipeline.
 func (s *Segment) Settled() bool { return s.all }
 
-// passShare is the share of a dictionary's values above which those without a partner
-// are not worth a condition of their own.
+// passShare is the selectivity above which an optional runtime filter is omitted.
 const passShare = 0.8
 
-// Known tells which documents of a segment have one of some numbers in a column, and their
-// share, if that was found out before.
+// DocsLookup returns the cached bitmap and selectivity of the documents whose value in col is in
+// set, or nil.
 type Known func(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, float64)
 
-// Open looks at the keys of a segment and returns what follows from the joins for its
-// columns.
+// Open plans the joins for a segment and returns their runtime filters, which the caller must
+// apply.
 func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, error) {
 	s := &Segment{first: make([][]uint32, len(j.steps)), settled: make([]bool, len(j.steps)), all: j.after < 0}
 	sp.Partners = make([]scan.Partners, len(j.steps))
@@ -67,7 +65,7 @@ func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, e
 		}
 		if first != nil && st.ownColumn(sp, 0) >= 0 && !st.NullAware {
 			s.first[i], s.all = first, false
-			if !st.needsPartner() { // a further condition decides
+			if !st.needsPartner() { // left and anti joins keep unmatched rows
 				continue
 			}
 			if x := st.passing(sp, at, first, passShare); x != nil {
@@ -90,8 +88,7 @@ func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, e
 	return s, out, nil
 }
 
-// impliedBy returns the condition that follows for a column of the key; have are those of
-// earlier joins.
+// runtimeFilter returns a filter for key column k, or nil. have holds the filters derived so far.
 func (st *step) impliedBy(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
 	x, err := st.among(sp, k, have)
 	if x == nil && err == nil {
@@ -106,7 +103,7 @@ func (st *step) impliedBy(sp *scan.Segment, k int, have []scan.Implied) (*scan.I
 	return x, err
 }
 
-// ownColumn returns the column of a key that is one of the table's, -1 for others.
+// ownColumn returns the column index of key k if it is a stored column of the scanned table, or -1.
 func (st *step) ownColumn(sp *scan.Segment, k int) int {
 	c, ok := st.Keys[k].(*plan.ColRef)
 	if !ok || sp.Cols[c.Index].IsSide() || sp.Cols[c.Index].Source == nil {
@@ -115,18 +112,18 @@ func (st *step) ownColumn(sp *scan.Segment, k int) int {
 	return c.Index
 }
 
-// byValue tells that partners may be known by the ids of the one key: NOT IN must tell
-// NULLs from values without a partner.
+// byValue reports whether the join can be probed by ID. NOT IN cannot, because it must distinguish
+// NULL from unmatched values.
 func (st *step) byValue() bool { return len(st.Keys) == 1 && !st.NullAware }
 
-// oneEach tells that the key alone decides about a row, and that it stays one row.
+// resolvable reports whether the key alone decides a match and no row is duplicated.
 func (st *step) oneEach() bool {
 	return st.Residual == nil && (!st.HasColumns() || st.Table.Unique()) && (!st.NullAware || !st.Table.HasNull())
 }
 
-// lookUp finds the partners of the values of a dictionary of the table, on which the one
-// key depends, and None last: for rows that are NULL. at is the column. first is nil if
-// there is no dictionary, or one of more values than there are rows.
+// lookUp probes every value of the dictionary column at, which determines the single join key.
+// first holds each ID's first build row, followed by None for NULL. It is nil if there is no
+// dictionary or it has more values than the segment has rows.
 func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	if len(st.Keys) != 1 {
 		return -1, nil, nil
@@ -149,8 +146,8 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	return at, first, nil
 }
 
-// lookUpThrough is lookUp for a key that is a column of an earlier build side, whose
-// partners are known in the same way.
+// lookUpThrough is lookUp for a key from the build side of an earlier resolved join, as in a
+// snowflake schema.
 func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err error) {
 	c, ok := st.Keys[0].(*plan.ColRef)
 	if !ok || !sp.Cols[c.Index].IsSide() || !st.oneEach() || st.NullAware {
@@ -174,7 +171,7 @@ func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err err
 	return from.Col, first, nil
 }
 
-// partnersOf returns the first partner of each value, and None last.
+// firstMatches returns the first matching build row of each value, followed by None.
 func partnersOf(t *join.Table, vals *segment.Values) []uint32 {
 	out := make([]uint32, vals.N+1)
 	findPartners(t, vals, out)
@@ -182,7 +179,7 @@ func partnersOf(t *join.Table, vals *segment.Values) []uint32 {
 	return out
 }
 
-// findPartners fills out with the first partner of each value.
+// probeValues fills out with the first matching build row of each value.
 func findPartners(t *join.Table, vals *segment.Values, out []uint32) {
 	_ = vals.Each(0, vals.N, func(first int, v *column.Vector) error { // never fails
 		t.First([]*column.Vector{v}, out[first:first+v.N])
@@ -190,11 +187,11 @@ func findPartners(t *join.Table, vals *segment.Values, out []uint32) {
 	})
 }
 
-// needsPartner tells that rows without a partner are dropped.
+// needsMatch reports whether the join drops unmatched rows.
 func (st *step) needsPartner() bool { return st.Kind == plan.JoinInner || st.Kind == plan.JoinSemi }
 
-// settle leaves nothing of a join but what the segment's partners and the condition that
-// is returned say; nil if all rows pass.
+// resolve replaces the join with a join index and the returned filter, which is nil if all rows
+// pass.
 func (st *step) settle(sp *scan.Segment, i, at int, first []uint32) *scan.Implied {
 	if st.HasColumns() {
 		sp.Partners[i] = scan.Partners{Col: at, Rows: first}
@@ -208,8 +205,8 @@ func (st *step) settle(sp *scan.Segment, i, at int, first []uint32) *scan.Implie
 	return st.passing(sp, at, first, 1)
 }
 
-// passing returns the condition that a value passes the join, nil if more than a share of
-// them do.
+// idFilter returns a filter for the IDs that pass the join, or nil if it is redundant or passes
+// more than share of them.
 func (st *step) passing(sp *scan.Segment, at int, first []uint32, share float64) *scan.Implied {
 	vals := first[:len(first)-1]
 	ids := sp.Task.Buf.Bitmap(len(vals))
@@ -225,20 +222,20 @@ func (st *step) passing(sp *scan.Segment, at int, first []uint32, share float64)
 	return &scan.Implied{Col: at, IDs: ids, Nulls: nulls}
 }
 
-// withPartner sets the bits of the rows that have one.
+// markMatched sets bit i of dst if first[i] is not None.
 func withPartner(first []uint32, dst column.Bitmap) {
 	for w := range dst {
 		part := first[w*64 : min(w*64+64, len(first))]
 		var none uint64
-		for _, r := range part { // None is the one number that overflows
+		for _, r := range part { // only None + 1 overflows 32 bits
 			none = none>>1 | (uint64(r)+1)>>32<<63
 		}
 		dst[w] = ^none >> (64 - uint(len(part)))
 	}
 }
 
-// among returns the condition that a value is that of some row of the build side in one
-// column of several keys, nil if most are, or earlier joins ask for some of the values.
+// compositeKeyFilter returns an ID filter for column k of a composite key. It returns nil if the
+// filter is unselective or the column already has one.
 func (st *step) among(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || len(st.Keys) == 1 || !st.needsPartner() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
@@ -264,12 +261,12 @@ func (st *step) among(sp *scan.Segment, k int, have []scan.Implied) (*scan.Impli
 	return st.passing(sp, at, first, passShare), nil
 }
 
-// manyRows is how many rows a value of a key has in a build side from which on nearly all
-// values are taken to be there.
+// manyRows is the number of build rows per dictionary value above which nearly all values are
+// assumed to match.
 const manyRows = 8
 
-// within returns the condition that a raw whole number lies between the least and the
-// greatest of the build side, nil if all of the segment do.
+// rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
+// within the range.
 func (st *step) within(sp *scan.Segment, k int) *scan.Implied {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsPartner() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
@@ -286,25 +283,25 @@ func (st *step) within(sp *scan.Segment, k int) *scan.Implied {
 	return &scan.Implied{Col: at, Lo: lo, Hi: hi}
 }
 
-// sideLook is the partners, in the build side of a step, of the rows of an earlier one:
-// of a key that is one of its columns. It is made once for all segments.
+// buildSummary holds structures derived lazily from a build side and shared by all segments. first
+// maps the rows of an earlier build side to their first match in this one.
 type sideLook struct {
 	once  sync.Once
 	first []uint32
-	// keys has a table for each column of several keys, see among.
+	// keys holds one hash table per key column, for compositeKeyFilter.
 	byKey sync.Once
 	keys  []*join.Table
 	err   error
-	// values has those of each column of the key, see found.
+	// values holds the sorted distinct values per key column, for sortedFilter.
 	sorting sync.Once
 	values  [][]int64
-	// sets has them as bits, see numberSets.
+	// sets holds the result of keyBitmaps.
 	numbering sync.Once
 	sets      []scan.NumberSet
 }
 
-// byPartner returns the partners of the rows of an earlier build side, nil where the key
-// is no column of one, or that has more rows than the segment.
+// byBuildRow maps the rows of an earlier build side to their first match. It returns nil if the key
+// is not a build column or that build side is larger than the segment.
 func (st *step) byPartner(sp *scan.Segment) []uint32 {
 	c, ok := st.Keys[0].(*plan.ColRef)
 	if !ok || !st.byValue() || !sp.Cols[c.Index].IsSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
@@ -314,7 +311,7 @@ func (st *step) byPartner(sp *scan.Segment) []uint32 {
 	return st.side.first
 }
 
-// openStages turns a worker's stages to a segment.
+// openStages switches a worker's stages to s.
 func (p *Run) openStages(s *Segment) {
 	for i := range p.joins.steps {
 		st := &p.stages[i]
@@ -327,7 +324,7 @@ func (p *Run) openStages(s *Segment) {
 	}
 }
 
-// look finds the first partner of each row.
+// probe finds the first matching build row of each row.
 func (p *Run) look(st *stage, c *scan.Chunk) error {
 	if st.byID != nil {
 		kernel.SetTable(st.first[:c.N], p.r.IDs(st.step.keys[0], c), st.byID)

@@ -12,13 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// docsPerSearch is about how many rows are joined in the time of searching a sorted column for one
-// value.
+// docsPerSearch is the cost of one search in a sorted column, in probed rows.
 const docsPerSearch = 1000
 
-// found returns the documents that have a value of the build side, for a column by which the
-// segment is sorted: it is searched for each of them, if they are few enough. Else it returns
-// nil.
+// sortedFilter searches a sorted raw column for each build key and returns the matching documents.
+// It returns nil if inapplicable or there are too many keys.
 func (st *step) found(sp *scan.Segment, k int) (*scan.Implied, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsPartner() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !sp.Cols[at].Meta.Sorted || st.Table.Distinct() > int(sp.Docs)/docsPerSearch {
@@ -33,7 +31,7 @@ func (st *step) found(sp *scan.Segment, k int) (*scan.Implied, error) {
 		}
 	})
 	if st.side.values == nil {
-		return nil, nil // there is no memory for them: joins do without
+		return nil, nil // out of memory; the filter is optional
 	}
 	docs, s := roaring.New(), searcher{c: sp.Cols[at], docs: int(sp.Docs)}
 	from := 0
@@ -52,7 +50,7 @@ func (st *step) found(sp *scan.Segment, k int) (*scan.Implied, error) {
 	return &scan.Implied{Col: at, Docs: docs}, nil
 }
 
-// sortValues lists the values of the whole numbers of the key, each once.
+// sortValues collects the sorted distinct integers of each key column.
 func (st *step) sortValues() {
 	rows := st.Table.Rows()
 	for _, col := range st.Table.Keys() {
@@ -68,8 +66,8 @@ func (st *step) sortValues() {
 	}
 }
 
-// searcher finds values in a sorted column of whole numbers. Values often lie evenly, so it guesses
-// where one is, and reads some around it: the next ones are often among them.
+// searcher searches a sorted integer column, alternating interpolation and bisection. It retains
+// the last window read, which often contains the next key.
 type searcher struct {
 	c     *scan.Column
 	docs  int
@@ -79,17 +77,17 @@ type searcher struct {
 	err   error
 }
 
-// searched is how many values are read together; segments have them packed in such blocks.
+// searchWindow is the number of values per read. It matches the packing unit of sealed columns.
 const searched = 512
 
-// find returns the first document from one on whose value is not below x.
+// find returns the first document >= from whose value is >= x.
 func (s *searcher) find(from int, x int64) int {
 	m := s.c.Meta
 	if m.HasRange && x > m.Max.I {
 		return s.docs
 	}
-	// All documents before lo have values below x, those from hi on have not. lowest and highest
-	// bound the values between.
+	// Invariant: values before lo are < x, and values from hi on are >= x. lowest and highest bound
+	// the values in between.
 	lo, hi, lowest, highest := from, s.docs, m.Min.I, m.Max.I
 	for halve := !m.HasRange; lo < hi && s.err == nil; halve = !halve {
 		if n := len(s.vals); n > 0 && s.first < hi && s.first+n > lo {

@@ -9,13 +9,13 @@ type Block struct {
 	N     int
 }
 
-// BlockOf returns the block of that number in a segment of so many documents.
+// BlockOf returns block index of a segment with docs documents.
 func BlockOf(index int, docs uint32) Block {
 	from := uint32(index) * segment.BlockRows
 	return Block{Index: index, From: from, N: int(min(docs-from, segment.BlockRows))}
 }
 
-// BlockCount returns the number of blocks that so many documents have.
+// BlockCount returns the number of blocks in a segment with docs documents.
 func BlockCount(docs uint32) int {
 	return int((uint64(docs) + segment.BlockRows - 1) / segment.BlockRows)
 }

@@ -13,19 +13,17 @@ import (
 // first-level caches.
 const ChunkRows = 4096
 
-// Chunk is a set of at most ChunkRows rows of one segment: documents from..from+n-1
-// when docs is nil, else the n documents docs, which ascend. A document comes several
-// times where it has several partners in a join.
+// Chunk is a set of at most ChunkRows rows of one segment: the documents [From, From+N) if Docs is
+// nil, and the ascending Docs otherwise. A document repeats if it has several join matches.
 type Chunk struct {
 	From uint32
 	N    int
 	Docs []uint32
-	// sides has the rows' partners in the build sides that they are joined with so
-	// far, by join and from place at on: the rows of join.Table, and their number for
-	// a row that has none.
+	// sides[j][at+i] is the build row of row i in join j. For an unmatched row it is the build
+	// side's row count.
 	sides [][]uint32
 	at    int
-	// gen changes with every chunk, so that readers know what they have read.
+	// gen is a generation number that invalidates the readers' cached vectors.
 	gen uint64
 	r   *Reader // which reads the chunk
 }
@@ -43,8 +41,8 @@ func (c *Chunk) First(n int) Chunk {
 	return out
 }
 
-// Partners returns the rows' partners in the build side of a join. They are valid until
-// the next chunk.
+// BuildRows returns each row's matching build row in the given join. The result is valid until the
+// next chunk.
 func (c *Chunk) Partners(join int) []uint32 {
 	if c.r != nil && c.r.follow(join) {
 		return c.r.partnersOf(join, c)
@@ -52,10 +50,10 @@ func (c *Chunk) Partners(join int) []uint32 {
 	return c.sides[join][c.at:][:c.N]
 }
 
-// AppendPartners appends those of row i in all build sides.
+// AppendBuildRows appends the build rows of row i, one per join.
 func (c *Chunk) AppendPartners(dst []uint32, i int) []uint32 {
 	for _, s := range c.sides {
-		if s == nil { // it has none, or Segment.Partners tells it
+		if s == nil { // no output columns, or resolved by a JoinIndex
 			dst = append(dst, 0)
 			continue
 		}

@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ColumnReader reads one column for one worker, a chunk at a time. It remembers
-// what it has read of the current chunk, so that the expressions of a query
-// share the work. Its buffers are kept from segment to segment.
+// ColumnReader reads one column for one worker. It caches the current chunk's data for all
+// expressions and reuses its buffers across segments.
 type ColumnReader struct {
 	c    *Column
 	docs uint32 // of the segment
@@ -48,7 +47,7 @@ func (r *ColumnReader) ReadNulls(c *Chunk) column.Bitmap {
 	return r.nulls
 }
 
-// ReadIDs returns the dictionary ids of the chunk; NULL rows have some id.
+// ReadIDs returns the chunk's dictionary IDs. NULL rows have arbitrary IDs.
 func (r *ColumnReader) ReadIDs(c *Chunk) []uint32 {
 	if r.c.IsSide() {
 		return c.Partners(r.c.Side - 1)
@@ -70,8 +69,8 @@ func (r *ColumnReader) ReadIDs(c *Chunk) []uint32 {
 	return ids
 }
 
-// readNullIDs is readIDs with the number of values in place of the id of NULL
-// rows, so that a table of one entry more serves them too.
+// readNullIDs is like ReadIDs but gives NULL rows the ID Values.N, so that a lookup table with one
+// extra entry handles them.
 func (r *ColumnReader) readNullIDs(c *Chunk) []uint32 {
 	ids := r.ReadIDs(c)
 	if r.c.IsSide() {
@@ -132,7 +131,7 @@ func (r *ColumnReader) readConst(c *Chunk) *column.Vector {
 	return &r.konst
 }
 
-// readSeq reads the numbers of the rows.
+// readSeq reads the row sequence numbers.
 func (r *ColumnReader) readSeq(c *Chunk) error {
 	r.buf.Reset(r.c.Type)
 	if r.c.seqs != nil {

@@ -9,21 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Truncating a time to a day gives the same whether it was truncated to the day,
-// or to the hour, before. So in segments that hold a column's times truncated
-// already, the column inside of date_trunc is replaced by that hidden column,
-// which has a small dictionary: what is computed from it is computed once per
-// day instead of once per row. Segments without it, such as consuming ones,
-// compute from the column itself.
+// A timestamp index stores truncated copies of a column as hidden columns. Truncating to a day
+// gives the same result if the input was already truncated to a day or an hour, so the argument of
+// date_trunc can be replaced by a hidden column. Its dictionary is small, and the expression is
+// then evaluated per value instead of per row. Segments without the index, such as consuming ones,
+// use the original column.
 
-// truncSlot is a column of the leaf that is truncated to a unit. It has a place
-// behind the leaf's columns in every segment.
+// truncSlot is a (column, unit) pair used in date_trunc. Slots follow the leaf's columns in
+// Segment.Cols.
 type truncSlot struct {
 	col  int
 	unit schema.Granularity
 }
 
-// FindTruncs collects the slots of the leaf's expressions.
+// FindTruncs fills Truncs from the leaf's filter and registered expressions.
 func (q *Task) FindTruncs() {
 	find := func(e plan.Expr) {
 		walk(e, func(e plan.Expr) {
@@ -56,7 +55,7 @@ func (q *Task) slotIndex(s truncSlot) int {
 	return -1
 }
 
-// openTruncs opens the hidden columns of the slots, behind the leaf's columns.
+// openTruncs appends the hidden column of each slot, or a placeholder, to Cols.
 func (sp *Segment) openTruncs() error {
 	q := sp.Task
 	for _, s := range q.Truncs {
@@ -97,8 +96,8 @@ func storedGranularity(m *segment.Metadata, lc *plan.LeafCol, unit schema.Granul
 	})
 }
 
-// coarsest returns the coarsest granularity that nests in unit and of which has knows the
-// hidden column.
+// coarsest returns the coarsest granularity that nests in unit and whose hidden column satisfies
+// has.
 func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) (schema.Granularity, bool) {
 	for g := unit; g >= schema.GranularityMillisecond; g-- {
 		if id, ok := segment.TruncatedColumnID(column, g); ok && g.Nests(unit) && has(id) {
@@ -108,8 +107,8 @@ func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) 
 	return 0, false
 }
 
-// TruncatedIn returns the place among ids of the hidden column from which column c, which
-// stands behind the leaf's columns, can be told; -1 if there is none.
+// TruncatedIn returns the index in ids of a hidden column from which truncated column c can be
+// derived, or -1.
 func (q *Task) TruncatedIn(c int, ids []uint32) int {
 	s := q.Truncs[c-len(q.Leaf.Cols)]
 	lc := &q.Leaf.Cols[s.col]
@@ -129,8 +128,7 @@ func (sp *Segment) Reads(x *Expr) []int {
 	return x.Cols
 }
 
-// truncated returns e with hidden columns in place of those that it truncates,
-// e itself when the segment has none for it.
+// truncated rewrites date_trunc arguments to hidden columns. It returns e itself if none applies.
 func (sp *Segment) truncated(e plan.Expr) plan.Expr {
 	if !sp.hasTruncs || e == nil {
 		return e
@@ -153,8 +151,8 @@ func (sp *Segment) truncated(e plan.Expr) plan.Expr {
 	})
 }
 
-// chooseTruncated plans an expression over hidden columns; false when the segment has
-// none for it or they do not make it cheaper. Records have nothing else to compute it from.
+// chooseTruncated plans x on hidden columns. It returns false if there are none or they save
+// nothing. Star-tree records always use them, because they lack the original column.
 func (s *ExprPlan) chooseTruncated(sp *Segment, x *Expr, rows float64) bool {
 	e := sp.truncated(x.Expr)
 	if e == x.Expr {

@@ -1,5 +1,4 @@
-// Package scan reads the columns and expressions of a leaf, segment by segment
-// and chunk by chunk. A Task is the leaf as all parts of it know it, a Segment
-// what it has in one segment, shared by all workers, and a Reader what one worker
-// reads with.
+// Package scan reads the columns and evaluates the expressions of a leaf, one chunk at a time. A
+// Task holds the state of the whole leaf, a Segment the shared state for one segment, and a Reader
+// the buffers of one worker. Filters, joins and aggregation all read through it.
 package scan

@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Expr is an expression of the leaf with what does not depend on the
-// segment.
+// Expr is a leaf expression with its segment-independent properties.
 type Expr struct {
 	Expr plan.Expr
 	Cols []int // columns it refers to, ascending
@@ -32,7 +31,7 @@ func NewExpr(e plan.Expr) *Expr {
 	return &Expr{Expr: e, col: -1, Volatile: isVolatile(e), Cols: ColumnsOf(e)}
 }
 
-// IsColumn reports whether the expression is a column as it is.
+// IsColumn reports whether the expression is a bare column reference.
 func (x *Expr) IsColumn() bool { return x.col >= 0 }
 
 // Mode says how an expression is computed in a segment.
@@ -40,7 +39,7 @@ type Mode uint8
 
 // The modes of an expression.
 const (
-	ModeEval   Mode = iota // by its program over the rows
+	ModeEval   Mode = iota // evaluated per row
 	ModeColumn             // it is a column
 	ModeDict               // of one dictionary column: computed once per value
 	ModeConst              // the same for all rows of the segment
@@ -50,18 +49,17 @@ const (
 type ExprPlan struct {
 	Mode Mode
 	Col  int // ModeColumn and ModeDict
-	// x is what is computed in this segment instead of the leaf's expression,
-	// nil for that itself.
+	// x is the expression rewritten for this segment, or nil.
 	x *Expr
 
 	once, scaled sync.Once
-	// vals has the value per dictionary id and, last, that of a NULL row; for
-	// ModeConst the one value. failed tells that computing it raised an error,
-	// which only counts for rows that are wanted: then the rows are evaluated.
+	// vals holds the result per dictionary ID followed by the result for NULL, or the single result
+	// for ModeConst. failed is set if evaluation raised an error; readers then evaluate per row,
+	// because the failing value may be filtered out.
 	vals   *column.Vector
-	shown  *segment.Values // vals as those of a dictionary
+	shown  *segment.Values // vals as dictionary values
 	failed bool
-	whole  *column.Vector // vals as scaled numbers if they are, else vals
+	whole  *column.Vector // vals as scaled integers if possible, else vals
 }
 
 // choose decides how x is computed over about rows rows of a segment.
@@ -91,7 +89,7 @@ func (sp *Segment) AllConst(cols []int) bool {
 	return true
 }
 
-// values returns the value per dictionary id, or nil when it cannot be had.
+// values returns the result per dictionary ID, or nil if evaluation failed.
 func (s *ExprPlan) values(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector {
 	if s.x != nil {
 		x = s.x
@@ -123,7 +121,7 @@ func (s *ExprPlan) numbers(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector
 	return s.whole
 }
 
-// EvalConst computes an expression over columns with one value each.
+// EvalConst evaluates an expression on columns that are constant in the segment.
 func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, error) {
 	in := column.Batch{N: 1, Cols: make([]*column.Vector, len(sp.Cols))}
 	for i, c := range sp.Cols {
@@ -140,8 +138,7 @@ func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, erro
 	return column.NewConst(v.Value(0), 1), nil
 }
 
-// evalHeld is evalDict for values that are kept while the query runs, and count
-// against its memory.
+// evalHeld is like EvalDict but charges the result to the leaf's memory.
 func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
 	held := kernel.ValueBytes(e.Type()) * int64(sp.Cols[col].Values.N)
 	if err := sp.Task.Mem.Take(held); err != nil {
@@ -168,9 +165,8 @@ func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vect
 	return v, err
 }
 
-// EvalDict computes an expression over dictionary column col: one row per
-// value from a position on, and a last one for NULL. grow, if not nil, is asked
-// before rows are appended.
+// EvalDict evaluates e for the values of dictionary column col starting at ID first, and then for
+// NULL. grow, if not nil, is called before each append and may fail it.
 func (sp *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow func(dst, rows *column.Vector) error) (*column.Vector, error) {
 	p, err := eval.Compile(e, nil)
 	if err != nil {

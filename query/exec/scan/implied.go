@@ -11,30 +11,29 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Implied is a condition over one column of the table that follows from a join: rows
-// that do not fulfil it have no partner.
+// RuntimeFilter is a single-column predicate derived from a join's build side. Rows that fail it
+// cannot appear in the join's output.
 type Implied struct {
 	Col int
-	// IDs are the values of a dictionary column that pass. Without them the values of a
-	// raw column pass that lie within Lo and Hi.
+	// IDs holds the matching dictionary IDs. If no set is given, the filter is the inclusive range
+	// [Lo, Hi] on a raw column.
 	IDs    column.Bitmap
 	Nulls  bool // with IDs: NULL passes too
 	Lo, Hi int64
-	// Docs, if it is set, are the documents that pass.
+	// Docs, if set, holds the matching documents.
 	Docs *roaring.Bitmap
-	// Numbers, if it is set, are the values that pass, as IDs tells where that is set too.
+	// Keys, if set, holds the matching values. IDs, if also set, is equivalent.
 	Numbers *NumberSet
-	// Kept, if it is set, are the documents with one of Numbers, by a bit each.
+	// CachedDocs, if set, is the cached bitmap of the documents that match Keys.
 	Kept column.Bitmap
-	// Share is the share of the documents that Kept has, or that Numbers are expected to let
-	// through in a raw column.
+	// Share is the selectivity of CachedDocs, or the estimate for Keys on a raw column.
 	Share float64
 }
 
-// NumberSet is a set of whole numbers. It is read-only.
+// IntSet is a read-only bitmap set of integers.
 type NumberSet struct {
 	Least int64
-	// Bits has the number Least + i as bit i. Its last bit is not set.
+	// Bit i of Bits represents Least + i. The last bit is never set.
 	Bits column.Bitmap
 
 	hashing sync.Once
@@ -53,13 +52,12 @@ func (s *NumberSet) Hash() uint64 {
 	return s.hash
 }
 
-// Equal reports whether two sets have the same numbers, counted from the same one.
+// Equal reports whether both sets have the same base and bits.
 func (s *NumberSet) Equal(o *NumberSet) bool {
 	return s == o || s.Least == o.Least && slices.Equal(s.Bits, o.Bits)
 }
 
-// Match sets the bits of the values that are in the set, and clears the others; those of
-// NULLs are any.
+// Match sets bit i of dst to whether row i of v is in the set. Bits of NULL rows are undefined.
 func (s *NumberSet) Match(v *column.Vector, dst column.Bitmap) {
 	if v = v.Flatten(); v.Kind() == schema.KindInt32 {
 		kernel.MatchNumbers(v.Int32s[:v.N], s.Least, s.Bits, dst)

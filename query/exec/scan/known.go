@@ -2,9 +2,8 @@ package scan
 
 import "github.com/alluviumdb/alluvium/segment"
 
-// OpenKnown is Open for leaves that come again: the second time the columns are left
-// with the segment, and the leaf finds them from then on. Leaves are the same if they
-// share their columns, as all executions of a plan do.
+// OpenCached is like Open but caches the opened columns on the segment from a plan's second
+// execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
 func (sp *Segment) OpenKnown(t *Task, seg segment.Segment) error {
 	s, ok := seg.(segment.Shelved)
 	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil {
@@ -31,11 +30,11 @@ func (sp *Segment) OpenKnown(t *Task, seg segment.Segment) error {
 	return sp.Open(t, seg)
 }
 
-// seenOnce tells that a leaf was there once.
+// seenOnce marks a plan that has executed once.
 type seenOnce struct{}
 
-// lasting reports whether columns have nothing that belongs to a leaf: the bits of NULLs
-// are in its buffers, and casts depend on its session.
+// reusable reports whether cols can outlive the execution. NULL bitmaps use its buffers, and casts
+// depend on its session.
 func lasting(cols []*Column) bool {
 	for _, c := range cols {
 		if c.Cast || c.Source != nil && c.HasNulls() {

@@ -45,7 +45,7 @@ func mapCalls(e plan.Expr, f func(*plan.Call) *plan.Call) plan.Expr {
 			return &c
 		}
 	}
-	return e // the rest, CASE and arrays, is computed from the columns
+	return e // CASE and arrays are not rewritten
 }
 
 func mapArgs(args []plan.Expr, f func(*plan.Call) *plan.Call) (out []plan.Expr, changed bool) {

@@ -5,32 +5,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Partners is a join in one segment that neither drops nor multiplies a row that passes
-// the filter: its partner follows from the id that the row has in a column of the table.
-// So it is looked up where it is asked for, and no rows are moved for the join.
+// JoinIndex maps a dictionary column of one segment to build rows. It represents a join that
+// neither drops nor duplicates filtered rows, so build rows can be looked up on demand without a
+// probe stage.
 type Partners struct {
 	Col int
-	// Rows has the partner of each id, and last that of NULL. Where that would be more than
-	// the rows are worth, Table finds partners by the column's values. Without both they come
-	// with the chunk.
+	// Rows holds the build row of each ID, with NULL last. For large dictionaries, Table is probed
+	// by value instead. If both are nil, chunks carry their build rows.
 	Rows  []uint32
 	Table Finder
 }
 
-// Finder is a table of a build side, see join.Table.First.
+// Finder is the hash table of a build side; see join.Table.First.
 type Finder interface {
 	First(keys []*column.Vector, dst []uint32)
 }
 
-// partnerReader holds the partners of a chunk.
+// buildRowReader caches the build rows of the current chunk.
 type partnerReader struct {
 	gen  uint64
 	rows []uint32
-	key  [1]*column.Vector // for Partners.Table
+	key  [1]*column.Vector // for JoinIndex.Table
 }
 
-// follow reports whether the partners in a build side follow from a column of the open
-// segment.
+// hasJoinIndex reports whether the current segment has a JoinIndex for join.
 func (r *Reader) follow(join int) bool {
 	if join >= len(r.Segment.Partners) {
 		return false
@@ -39,7 +37,7 @@ func (r *Reader) follow(join int) bool {
 	return p.Rows != nil || p.Table != nil
 }
 
-// partnersOf returns the partners of a chunk where follow is true.
+// lookupBuildRows returns a chunk's build rows using the JoinIndex.
 func (r *Reader) partnersOf(join int, c *Chunk) []uint32 {
 	for len(r.partners) <= join {
 		r.partners = append(r.partners, partnerReader{})
@@ -52,7 +50,7 @@ func (r *Reader) partnersOf(join int, c *Chunk) []uint32 {
 		p.gen = c.gen
 		from := &r.Segment.Partners[join]
 		if from.Table != nil {
-			p.key[0], _ = r.Cols[from.Col].Read(r.Ctx, c) // a dictionary's never fails
+			p.key[0], _ = r.Cols[from.Col].Read(r.Ctx, c) // dictionary reads never fail
 			from.Table.First(p.key[:], p.rows[:c.N])
 		} else {
 			kernel.SetTable(p.rows[:c.N], r.Cols[from.Col].readNullIDs(c), from.Rows)

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Reader gives one worker the columns and expressions of a leaf, chunk by
-// chunk, in whichever segment it works on.
+// Reader reads a leaf's columns and expressions for one worker, one chunk at a time. It is not safe
+// for concurrent use.
 type Reader struct {
 	Ctx     *fn.Context
 	Buf     *pool.Buffers
@@ -24,7 +24,7 @@ type Reader struct {
 	exprs   []exprReader
 	in      column.Batch
 	gen     uint64
-	// partners are those of the chunk, by join.
+	// buildRows is indexed by join.
 	partners []partnerReader
 }
 
@@ -33,7 +33,7 @@ type exprReader struct {
 	x    *Expr
 	s    *ExprPlan
 	prog *eval.Program
-	// own is what is computed in place of x in the records of a star-tree.
+	// own replaces x on star-tree records.
 	own     *Expr
 	ownProg *eval.Program
 
@@ -46,14 +46,14 @@ type exprReader struct {
 	numberBuf lookup
 }
 
-// lookup holds the values of a chunk that were taken from known ones.
+// lookup holds a chunk's values gathered from precomputed results.
 type lookup struct {
 	buf column.Vector
 	// konst shares the memory of a constant and is never written to.
 	konst column.Vector
 }
 
-// NewReader returns a reader of a leaf and of some expressions, for one worker.
+// NewReader returns a reader for exprs. It is valid until q.Release.
 func NewReader(q *Task, exprs []*Expr) *Reader {
 	r := q.take()
 	r.Ctx, r.Buf, r.width, r.exprs = q.Ctx, &q.Buf, q.Width(), sized(r.exprs, len(exprs))
@@ -81,7 +81,7 @@ func (r *Reader) Open(sp *Segment) {
 	}
 }
 
-// makeCols makes the readers of the columns, once there is something to read.
+// makeCols creates the column readers on first use.
 func (r *Reader) makeCols() {
 	if r.opened {
 		return
@@ -92,7 +92,7 @@ func (r *Reader) makeCols() {
 	}
 }
 
-// OpenBare makes r serve a segment of which no column is read.
+// OpenBare switches to sp without opening any columns.
 func (r *Reader) OpenBare(sp *Segment) { r.Segment = sp }
 
 // Next starts a chunk.
@@ -101,7 +101,7 @@ func (r *Reader) Next(c *Chunk) {
 	c.gen, c.r = r.gen, r
 }
 
-// Width returns the bytes of what was computed for the current chunk.
+// Width returns the bytes of variable-length values computed for the current chunk.
 func (r *Reader) Width() int {
 	n := 0
 	for i := range r.exprs {
@@ -118,8 +118,8 @@ func (r *Reader) Width() int {
 	return n
 }
 
-// Computes tells that an expression makes texts or lists, whose size is known
-// only once they are there.
+// Computes reports whether any expression computes strings or lists, whose size is unknown in
+// advance.
 func (r *Reader) Computes() bool {
 	for i := range r.exprs {
 		e := r.exprs[i].x.Expr
@@ -157,8 +157,7 @@ func (r *Reader) Vector(i int, c *Chunk) (*column.Vector, error) {
 	return v, nil
 }
 
-// Number is Vector for who also takes numerics as whole numbers of one scale, in a
-// vector of type schema.ScaledNumeric.
+// Number is like Vector but may return numerics as scaled integers (schema.ScaledNumeric).
 func (r *Reader) Number(i int, c *Chunk) (*column.Vector, error) {
 	x := &r.exprs[i]
 	if x.s.Mode == ModeColumn || x.x.Expr.Type().Kind() != schema.KindDecimal {
@@ -221,7 +220,7 @@ func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch,
 	return *prog, in, err
 }
 
-// take returns the values of an expression by those of its dictionary.
+// take gathers the chunk's results from the per-ID results in vals.
 func (l *lookup) take(r *Reader, x *exprReader, vals *column.Vector, c *Chunk) *column.Vector {
 	if x.s.Mode == ModeConst {
 		l.konst = *vals
@@ -246,9 +245,8 @@ func (r *Reader) Input(cols []int, c *Chunk) (*column.Batch, error) {
 	return &r.in, nil
 }
 
-// DictValues returns the distinct values of expression i in the segment (value
-// per id, and for what is computed a last one for NULL rows), nil when the
-// expression has no dictionary there.
+// DictValues returns the value of expression i per dictionary ID, or nil if it has no dictionary in
+// this segment. Computed expressions have an extra last entry for NULL and may contain duplicates.
 func (sp *Segment) DictValues(i int) *segment.Values {
 	s := sp.Exprs[i]
 	switch s.Mode {
@@ -262,7 +260,7 @@ func (sp *Segment) DictValues(i int) *segment.Values {
 	return nil
 }
 
-// dictValues is values as those of a dictionary.
+// dictValues returns the precomputed results as dictionary values.
 func (s *ExprPlan) dictValues(sp *Segment, i int) *segment.Values {
 	if s.values(sp.Task.Ctx, sp, sp.Task.Exprs[i]) == nil {
 		return nil
@@ -270,7 +268,7 @@ func (s *ExprPlan) dictValues(sp *Segment, i int) *segment.Values {
 	return s.shown
 }
 
-// KeyValues is dictValues with constants taken for dictionaries of one value.
+// KeyValues is like DictValues but treats a constant as a one-value dictionary.
 func (sp *Segment) KeyValues(i int) *segment.Values {
 	switch s := sp.Exprs[i]; {
 	case s.Mode == ModeColumn && sp.Cols[s.Col].Const != nil:
@@ -281,8 +279,8 @@ func (sp *Segment) KeyValues(i int) *segment.Values {
 	return sp.DictValues(i)
 }
 
-// IDs returns the dictionary ids of expression i for the chunk, for which
-// dictValues is not nil. A NULL row has the number of the column's values.
+// IDs returns the chunk's dictionary IDs for expression i, whose DictValues must not be nil. The ID
+// of NULL is the size of the column's dictionary.
 func (r *Reader) IDs(i int, c *Chunk) []uint32 {
 	return r.Cols[r.exprs[i].s.Col].readNullIDs(c)
 }

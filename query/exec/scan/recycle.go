@@ -7,14 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// used keeps readers between leaves with the memory that their vectors have: making it
-// anew is a good part of what a leaf of few rows takes.
+// readerPool recycles readers and their vectors, whose allocation is a large part of the cost of a
+// small query.
 var used = sync.Pool{New: func() any { return &Reader{} }}
 
-// maxUsedCols bounds the columns of a reader that is kept.
+// maxPooledCols limits the columns and expressions of a pooled reader.
 const maxUsedCols = 64
 
-// take returns a reader for the task, which has it back at its end.
+// acquireReader returns a pooled reader that Release recycles.
 func (t *Task) take() *Reader {
 	r := used.Get().(*Reader)
 	t.mu.Lock()
@@ -23,7 +23,8 @@ func (t *Task) take() *Reader {
 	return r
 }
 
-// Release gives back buffers and readers. Nothing that came of them is used any more.
+// Release recycles the task's buffers and readers. Data obtained from them must not be used
+// afterwards.
 func (t *Task) Release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -36,8 +37,7 @@ func (t *Task) Release() {
 	t.Buf.Release()
 }
 
-// forget drops all but the memory of vectors. It returns false for a reader that is not
-// worth keeping.
+// reset clears r except for vector capacity. It returns false if r is too large to pool.
 func (r *Reader) forget() bool {
 	cols, exprs, in := r.Cols, r.exprs, r.in.Cols
 	if len(cols) > maxUsedCols || len(exprs) > maxUsedCols {
@@ -57,8 +57,8 @@ func (r *Reader) forget() bool {
 	return true
 }
 
-// memoryOf returns an empty vector with the memory of v where that is for numbers, of
-// which a chunk never has much.
+// memoryOf returns an empty vector that reuses v's numeric storage, whose size is bounded by
+// ChunkRows.
 func memoryOf(v column.Vector) (out column.Vector) {
 	switch v.Type.Kind() {
 	case schema.KindInt32:
@@ -71,7 +71,7 @@ func memoryOf(v column.Vector) (out column.Vector) {
 	return out
 }
 
-// sized returns a list of n elements, of which those that s has room for are as they were.
+// sized reslices s to length n without clearing it, or allocates if s is too small.
 func sized[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]

@@ -4,15 +4,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Rows collects rows of one segment with their partners in the leaf's build sides.
-// The zero value has room for none.
+// Rows buffers documents of one segment with their matching build rows. The zero value has no
+// capacity.
 type Rows struct {
 	N     int
 	docs  []uint32
-	sides [][]uint32 // by join; nil where no row has a partner
+	sides [][]uint32 // build rows by join; nil for joins without output columns
 }
 
-// Init gives r room for ChunkRows rows with partners in the first so many build sides.
+// Init allocates ChunkRows rows, with build rows for the first sides joins.
 func (r *Rows) Init(t *Task, sides int) {
 	r.docs = t.Buf.Uint32s(ChunkRows)
 	r.sides = make([][]uint32, sides)
@@ -23,8 +23,7 @@ func (r *Rows) Init(t *Task, sides int) {
 	}
 }
 
-// InitPairs is Init for pairs of rows, which have a partner in the last build side
-// whatever the kind of its join.
+// InitPairs is like Init but always stores the last join's build rows, for its residual predicate.
 func (r *Rows) InitPairs(t *Task, sides int) {
 	r.Init(t, sides)
 	if r.sides[sides-1] == nil {
@@ -32,16 +31,16 @@ func (r *Rows) InitPairs(t *Task, sides int) {
 	}
 }
 
-// Room is the number of rows that may still be added.
+// Available returns the remaining capacity in rows.
 func (r *Rows) Room() int { return len(r.docs) - r.N }
 
-// Last returns the document of the last row, of which there is one.
+// Last returns the last document. r must not be empty.
 func (r *Rows) Last() uint32 { return r.docs[r.N-1] }
 
-// Side returns the partners in a build side, to be set for rows that were added.
+// Side returns the writable build rows of a join.
 func (r *Rows) Side(join int) []uint32 { return r.sides[join] }
 
-// Add adds rows of a chunk, with the partners that they have there.
+// Add appends the rows pos of c with their build rows.
 func (r *Rows) Add(c *Chunk, pos []uint32) {
 	to := r.docs[r.N:][:len(pos)]
 	if c.Docs != nil {
@@ -59,7 +58,7 @@ func (r *Rows) Add(c *Chunk, pos []uint32) {
 	r.N += len(pos)
 }
 
-// AddRow adds one row with its partners.
+// AddRow appends one document with its build rows.
 func (r *Rows) AddRow(doc uint32, partners []uint32) {
 	r.docs[r.N] = doc
 	for j, p := range partners {

@@ -21,24 +21,24 @@ type Column struct {
 	Type       schema.Type
 	Source     segment.Column // nil for constants and _seq
 	Const      *column.Vector // the value of a constant column
-	first      int64          // what is added to them, or the number of document 0
-	Seq        bool           // the column has the numbers of the rows; see openSeq
+	first      int64          // offset added to the stored sequence number or document ID
+	Seq        bool           // the column is _seq or _row; see openSeq
 	seqs       segment.Column // _seq where the rows were reordered, else nil
 	Cast       bool           // stored with another type
 	StoredType schema.Type    // the stored type
 	Meta       *segment.ColumnMeta
 	Dict       segment.Dictionary // nil without one
 	Ranges     segment.RangeIndex // nil without one
-	Values     *segment.Values    // of the dictionary, in the wanted type
-	// Side is one more than the number of the join whose build side has the column, 0
-	// for the table's own. outer tells that rows may lack a partner there.
+	Values     *segment.Values    // of the dictionary, cast to Type
+	// Side is the 1-based join whose build side has the column, or 0 for a table column. outer is
+	// true if rows may be unmatched.
 	Side  int
 	outer bool
-	// ordered tells that vals ascend with the id.
+	// Ordered is true if Values ascend with the ID.
 	Ordered bool
 
 	once  sync.Once
-	nulls column.Bitmap // dense, nil without NULLs; made by nullBits
+	nulls column.Bitmap // dense, nil without NULLs; built by NullBits
 }
 
 // The pseudo columns that a leaf can ask for.
@@ -93,8 +93,8 @@ func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
 	return nil
 }
 
-// openSeq opens the numbers of the rows, _seq or, counted from the first of the segment,
-// _row. They are stored where the rows were reordered, else they count on.
+// openSeq opens _seq or its segment-relative form _row. Sequence numbers are stored if the rows
+// were reordered, and are consecutive otherwise.
 func (c *Column) openSeq(seg segment.Segment, lc *plan.LeafCol) (err error) {
 	m := seg.Metadata()
 	if c.seqs, err = seg.Column(segment.SeqColumnID); err != nil {
@@ -141,14 +141,14 @@ func (c *Column) openDict(ctx *fn.Context) error {
 	return nil
 }
 
-// castDict hides the look-ups of a dictionary whose values were cast: they
-// take values of the stored type.
+// castDict marks a dictionary whose values were cast. Its lookups still expect the stored type; see
+// CanLookup.
 type castDict struct{ segment.Dictionary }
 
-// IsDict reports whether rows have ids of values.
+// IsDict reports whether the column is read by ID, as dictionary and build-side columns are.
 func (c *Column) IsDict() bool { return c.Dict != nil || c.IsSide() }
 
-// CanLookup reports whether the dictionary finds values of the wanted type.
+// CanLookup reports whether the dictionary supports lookups with values of c.Type.
 func (c *Column) CanLookup() bool { return c.Dict != nil && !c.Cast }
 
 // HasNulls reports whether some document is NULL.
@@ -187,7 +187,7 @@ func (c *Column) openRangeIndex() error {
 	return err
 }
 
-// StoredID returns the id of the segment's column that is read for this one; false if none is.
+// StoredID returns the ID of the underlying segment column, if there is one.
 func (c *Column) StoredID() (uint32, bool) {
 	switch {
 	case c.seqs != nil:

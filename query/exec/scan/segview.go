@@ -13,22 +13,21 @@ type Segment struct {
 	Meta   *segment.Metadata
 	Docs   uint32
 	Cols   []*Column // the leaf's, then those of Task.Truncs
-	// hasTruncs tells that a slot of Task.Truncs has a hidden column here.
+	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
 	hasTruncs bool
-	// records tells that documents are the records of a star-tree, which have no columns but
-	// its dimensions.
+	// records is true if the documents are star-tree records, whose only columns are dimensions.
 	records  bool
 	Exprs    []*ExprPlan // by Task.Exprs
 	Partners []Partners  // by join; nil without any
-	// Stored is set, by aggregation of the leaf, when documents are no rows but
-	// records of states.
+	// Stored has one entry per aggregate if the documents are pre-aggregated records, and is nil
+	// otherwise.
 	Stored []Stored
-	// Answered tells that metadata gave the answer and no row is read.
+	// FromMetadata is true if the result came from metadata and no rows are read.
 	Answered bool
 }
 
-// Open opens the columns of the leaf in a segment. sp is a zero Segment, which lies
-// where its owner wants it: small leaves notice each piece of memory.
+// Open opens the leaf's columns in seg. sp must be a zero Segment; the caller provides it to save
+// an allocation.
 func (sp *Segment) Open(t *Task, seg segment.Segment) error {
 	sp.Task, sp.Source, sp.Meta, sp.Docs = t, seg, seg.Metadata(), seg.NumDocs()
 	sp.Cols = make([]*Column, 0, t.Width())
@@ -46,8 +45,8 @@ func (sp *Segment) Open(t *Task, seg segment.Segment) error {
 	return sp.openTruncs()
 }
 
-// OpenRecords opens the records that a star-tree has in place of the rows of a
-// segment. Columns that only metrics are made of are NULL there and never read.
+// OpenRecords opens the records of a star-tree as a segment. Columns used only by metrics are NULL
+// and never read.
 func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 	t := rows.Task
 	sp := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), records: true}
@@ -75,7 +74,7 @@ func (sp *Segment) PlanExprs(rows float64) {
 	}
 }
 
-// Computed returns what is computed in the segment for expression i of the leaf.
+// Computed returns expression i as rewritten for this segment.
 func (sp *Segment) Computed(i int) *Expr {
 	if x := sp.Exprs[i].x; x != nil {
 		return x
@@ -83,5 +82,5 @@ func (sp *Segment) Computed(i int) *Expr {
 	return sp.Task.Exprs[i]
 }
 
-// FilterExpr is the leaf's filter as it is computed in the segment.
+// FilterExpr returns the leaf's filter as rewritten for this segment.
 func (sp *Segment) FilterExpr() plan.Expr { return sp.truncated(sp.Task.Leaf.Filter) }

@@ -7,12 +7,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A column of a build side, with whose rows the leaf's are joined, is read like one
-// with a dictionary: its values are the rows of the build side, the id of a row is
-// that of its partner. All segments share it, so that what is computed from it once
-// per value is computed once per query.
+// A build-side column is read like a dictionary column: the build rows are the values, and a row's
+// ID is the index of its matching build row. All segments share the column, so per-value
+// expressions are evaluated once per query.
 
-// OpenSides opens the columns of the leaf's build sides, before any segment is opened.
+// OpenBuildSides opens the build-side columns. It must be called before any segment is opened.
 func (t *Task) OpenSides() {
 	if !t.HasSides() {
 		return
@@ -24,17 +23,17 @@ func (t *Task) OpenSides() {
 			v := *j.Table.Rows().Cols[lc.BuildCol].Flatten()
 			v.Type = lc.Type
 			if !v.HasNulls() {
-				v.Nulls = nil // so that nobody looks again
+				v.Nulls = nil // avoids rescanning the bitmap
 			}
 			t.sides[i] = &Column{Type: lc.Type, Side: int(lc.Join), outer: j.Kind == plan.JoinLeft, Values: segment.ValuesOf(&v)}
 		}
 	}
 }
 
-// IsSide reports whether the column is one of a build side.
+// IsBuildSide reports whether the column belongs to a join's build side.
 func (c *Column) IsSide() bool { return c.Side > 0 }
 
-// readSide reads a column of a build side by the chunk's partners.
+// readSide gathers a build-side column for the chunk.
 func (r *ColumnReader) readSide(c *Chunk) {
 	rows := c.Partners(r.c.Side - 1)
 	missing := r.missing(c)
@@ -63,7 +62,7 @@ func (r *ColumnReader) readSide(c *Chunk) {
 	kernel.Or(r.buf.Nulls, missing)
 }
 
-// missing returns the rows that have no partner, nil when there is none.
+// missing returns the unmatched rows of an outer join, or nil.
 func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 	if !r.c.outer {
 		return nil
@@ -97,10 +96,10 @@ func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
 	return shared
 }
 
-// HasSides reports whether the leaf's rows are joined with others.
+// HasJoins reports whether the leaf has joins.
 func (t *Task) HasSides() bool { return len(t.Leaf.Joins) > 0 }
 
-// Multiplies reports whether a row of the table may become several by a join.
+// Multiplies reports whether a join can duplicate table rows.
 func (t *Task) Multiplies() bool {
 	for i := range t.Leaf.Joins {
 		if j := &t.Leaf.Joins[i]; (j.Kind == plan.JoinInner || j.Kind == plan.JoinLeft) && !j.Table.Unique() {

@@ -2,8 +2,7 @@ package scan
 
 // Sink takes the rows that pass the filter, chunk by chunk. Each worker has one.
 type Sink interface {
-	// Open turns to another segment; it is called before its first chunk and
-	// may be called again for a segment that was left.
+	// Open switches to sp before its chunks are consumed. A segment may be opened more than once.
 	Open(sp *Segment) error
 	// Consume takes a chunk of the open segment.
 	Consume(c *Chunk) error

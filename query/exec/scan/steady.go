@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Steady reports whether an expression depends on its columns, the session's
-// zone and the dialect alone.
+// Cacheable reports whether e depends only on its columns, the session time zone and the dialect.
 func Steady(e plan.Expr) bool {
 	ok := true
 	walk(e, func(x plan.Expr) {
@@ -34,7 +33,7 @@ func zoneOnly(c *plan.Call) bool {
 	return false
 }
 
-// readsClock reports whether a cast may read words such as 'today'.
+// readsClock reports whether a cast may parse clock-dependent strings such as 'today'.
 func readsClock(c *plan.Cast) bool {
 	to := leafType(c.Typ)
 	return maybeText(c.Arg.Type()) && (to.IsTime() || to.ID == schema.TypeTime)

@@ -2,18 +2,17 @@ package scan
 
 import "github.com/alluviumdb/alluvium/segment"
 
-// Stored says how states that were computed before, such as those of a
-// star-tree, answer one aggregation. Without terms it folds values as ever.
+// Stored describes how to compute an aggregate from pre-aggregated states, such as those of a
+// star-tree. Without Terms, the aggregate reads its arguments as usual.
 type Stored struct {
 	Terms []Term
-	// Filtered tells that they are states of the rows that pass the
-	// aggregation's FILTER already.
+	// Filtered is true if the states already reflect the aggregate's FILTER.
 	Filtered bool
 }
 
-// Term is columns with the states of an aggregation, one per record.
+// Term holds the state columns of an aggregate, with one row per record.
 type Term struct {
 	Cols []segment.Column
-	// Negate has them subtracted.
+	// Negate subtracts the term.
 	Negate bool
 }

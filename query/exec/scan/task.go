@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Task is a running leaf as its parts share it: what is asked, the memory that
-// it may take, and the expressions that are read per row.
+// Task is the state shared by all operators and workers of a running leaf: its plan, resources and
+// per-row expressions.
 type Task struct {
 	Ctx     *fn.Context
 	Leaf    *plan.Leaf
@@ -17,18 +17,17 @@ type Task struct {
 	Mem     pool.Memory
 	Buf     pool.Buffers
 	Exprs   []*Expr
-	// truncs are the columns that the leaf truncates to units of time.
+	// Truncs lists the leaf's uses of date_trunc on columns.
 	Truncs []truncSlot
 	sides  []*Column // by the leaf's columns, nil for the table's own
-	// extra is the number of columns that segments have besides, for states
-	// that were computed before.
+	// Extra is the number of additional columns for cached partial results.
 	Extra int
 
 	mu      sync.Mutex
-	readers []*Reader // to be given back, see Release
+	readers []*Reader // recycled by Release
 }
 
-// NewTask returns a leaf that is about to run; memoryLimit 0 means none.
+// NewTask returns a Task, which the caller must Release. memoryLimit is in bytes; 0 means no limit.
 func NewTask(ctx *fn.Context, leaf *plan.Leaf, h *pool.Helpers, pool *pool.BufferPool, memoryLimit int64) *Task {
 	t := &Task{Ctx: ctx, Leaf: leaf, Helpers: h}
 	t.Mem.Limit, t.Buf.Pool = memoryLimit, pool

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Col is a column and how it pretends to be stored.
+// Col describes a column and its simulated encoding.
 type Col struct {
 	ID   uint32
 	Name string
@@ -26,7 +26,7 @@ type Col struct {
 	// Inverted gives a dictionary column an inverted index. Ranges gives it a
 	// sorted index if its rows happen to be in order without NULLs.
 	Inverted, Ranges bool
-	// Zones gives zone maps, FastRange an answer to MatchRange.
+	// Zones enables zone maps; FastRange enables MatchRange.
 	Zones, FastRange bool
 }
 

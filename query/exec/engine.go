@@ -68,14 +68,14 @@ type Engine struct {
 	// groups. For tests.
 	forceMerges bool
 	// partitionThreshold is the group count at which workers switch to radix partitioning.
-	divideAt int
-	buffers  pool.BufferPool
-	room     *cache.Cache // shared by the caches below
-	domains  *domain.Cache
-	results  *resultCache       // nil if disabled
-	matches  *filter.MatchCache // nil if disabled
-	flights  flights
-	seed     maphash.Seed // for hashing cache keys
+	partitionThreshold int
+	buffers            pool.BufferPool
+	cache              *cache.Cache // shared by the caches below
+	domains            *domain.Cache
+	results            *resultCache       // nil if disabled
+	matches            *filter.MatchCache // nil if disabled
+	flights            flightGroup
+	seed               maphash.Seed // for hashing cache keys
 }
 
 // New returns an engine.
@@ -84,24 +84,24 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Turns, room: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), divideAt: group.DivideAt}
+	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Turns, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.DivideAt}
 	e.flights.init()
 	if e.turns == nil {
 		e.turns = resource.NewTurns(resource.Cores())
 	}
-	e.domains = domain.New(e.room)
+	e.domains = domain.New(e.cache)
 	if cfg.CacheBytes < 0 {
 		return e
 	}
-	e.matches = filter.NewMatchCache(e.room)
+	e.matches = filter.NewMatchCache(e.cache)
 	if !cfg.NoResults {
-		e.results = newResultCache(e.room, cfg.ResultCacheTime, e.seed)
+		e.results = newResultCache(e.cache, cfg.ResultCacheTime, e.seed)
 	}
 	return e
 }
 
 // CacheStats returns statistics for each kind of cache entry.
-func (e *Engine) CacheStats() []cache.Stats { return e.room.Stats() }
+func (e *Engine) CacheStats() []cache.Stats { return e.cache.Stats() }
 
 // RunLeaf executes leaf on segs, which the caller must retain until it returns. emit is never
 // called concurrently and takes ownership of each batch. An error from emit aborts the leaf and is

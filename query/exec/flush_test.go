@@ -20,14 +20,14 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	for divideAt, limit := range map[int]int64{0: 7 << 19, 1000: 6 << 20} {
 		e := New(Config{Workers: 1})
-		e.divideAt = divideAt
+		e.partitionThreshold = divideAt
 		want := merged(t, e, leaf, segs)
 		if got := mergedWith(t, e, leaf, segs, Options{MemoryLimit: limit}); !slices.Equal(got, want) {
 			t.Errorf("divided from %d groups on: %d groups, want %d, or others", divideAt, len(got), len(want))
 		}
 		// A worker that runs ahead leaves half of the limit to the other.
 		alone := New(Config{Workers: 1})
-		alone.divideAt, alone.helpers.Inline = divideAt, math.MaxFloat64
+		alone.partitionThreshold, alone.helpers.Inline = divideAt, math.MaxFloat64
 		if _, stats, err := runLeaf(t, alone, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
 			t.Errorf("one of two workers took %d of %d bytes; error: %v", stats.PeakBytes, limit, err)
 		}
@@ -45,7 +45,7 @@ func TestPartitionedGroupsStayWithinTheQuota(t *testing.T) {
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyB}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	e := New(Config{Workers: 1, CacheBytes: -1})
-	e.divideAt, e.helpers.Inline = 1000, math.MaxFloat64
+	e.partitionThreshold, e.helpers.Inline = 1000, math.MaxFloat64
 	if _, stats, err := runLeaf(t, e, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
 		t.Errorf("one of two workers took %d of %d bytes; error: %v", stats.PeakBytes, limit, err)
 	}

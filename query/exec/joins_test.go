@@ -14,7 +14,7 @@ import (
 )
 
 // joinFixture is a random leaf with joins and its expected rows from a nested-loop join.
-type joined struct {
+type joinFixture struct {
 	g    *gen
 	leaf *plan.Leaf
 	segs []segment.Segment
@@ -31,11 +31,11 @@ func sideRef(side, c int) *plan.ColRef {
 	return &r
 }
 
-func newJoined(t *testing.T, seed uint64) *joined {
+func newJoinFixture(t *testing.T, seed uint64) *joinFixture {
 	t.Helper()
 	g := newGen(seed)
 	table := g.table(g.r.IntN(400))
-	x := &joined{g: g, segs: g.segments(table, 1+g.r.IntN(3))}
+	x := &joinFixture{g: g, segs: g.segments(table, 1+g.r.IntN(3))}
 	x.leaf = &plan.Leaf{Cols: leafCols(), Limit: -1, Filter: g.filter()}
 	var err error
 	if x.rows, err = naiveRows(x.leaf, table); err != nil {
@@ -51,7 +51,7 @@ func newJoined(t *testing.T, seed uint64) *joined {
 }
 
 // seen returns a side whose columns expressions may use.
-func (x *joined) seen() int {
+func (x *joinFixture) seen() int {
 	for {
 		side := x.g.r.IntN(len(x.leaf.Joins) + 1)
 		if side == 0 || x.leaf.Joins[side-1].HasColumns() {
@@ -61,7 +61,7 @@ func (x *joined) seen() int {
 }
 
 // shift moves an expression over the table to some side.
-func (x *joined) shift(e plan.Expr) plan.Expr {
+func (x *joinFixture) shift(e plan.Expr) plan.Expr {
 	side := x.seen()
 	return plan.Rewrite(e, func(e plan.Expr) plan.Expr {
 		if c, ok := e.(*plan.ColRef); ok {
@@ -72,13 +72,13 @@ func (x *joined) shift(e plan.Expr) plan.Expr {
 }
 
 // condition returns a random comparison between two join inputs.
-func (x *joined) condition() plan.Expr {
+func (x *joinFixture) condition() plan.Expr {
 	c := joinableCols[x.g.r.IntN(len(joinableCols))]
 	return call(compareFunc(opNames[x.g.r.IntN(6)], tableTypes[c]), sideRef(x.seen(), c), sideRef(x.seen(), c))
 }
 
 // addJoin joins with a random build side, often one with few values per key.
-func (x *joined) addJoin(t *testing.T) {
+func (x *joinFixture) addJoin(t *testing.T) {
 	g := x.g
 	j := plan.LeafJoin{Kind: []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti}[g.r.IntN(4)]}
 	build := g.table([]int{0, 1, 5, 40}[g.r.IntN(4)])
@@ -179,13 +179,13 @@ func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, 
 }
 
 // bare returns the equivalent leaf over already joined rows.
-func (x *joined) bare() *plan.Leaf {
+func (x *joinFixture) bare() *plan.Leaf {
 	l := *x.leaf
 	l.Filter, l.Joins, l.After = l.After, nil, nil
 	return &l
 }
 
-func (x *joined) text() string {
+func (x *joinFixture) text() string {
 	s := leafText(x.leaf)
 	for i := range x.leaf.Joins {
 		j := &x.leaf.Joins[i]
@@ -201,7 +201,7 @@ func (x *joined) text() string {
 }
 
 // groupByBuildRow randomly groups by a build key and columns that depend on it.
-func (x *joined) groupByPartner() {
+func (x *joinFixture) groupByBuildRow() {
 	i := x.g.r.IntN(len(x.leaf.Joins))
 	j := &x.leaf.Joins[i]
 	if !j.HasColumns() || x.g.chance(0.4) {
@@ -223,12 +223,12 @@ func joinEngines() []*Engine { return []*Engine{New(Config{Workers: -1}), eager(
 
 func TestJoinedGroupsMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
-		x := newJoined(t, uint64(seed)+5000)
+		x := newJoinFixture(t, uint64(seed)+5000)
 		x.leaf.Aggregate = true
 		for range x.g.r.IntN(4) {
 			x.leaf.GroupBy = append(x.leaf.GroupBy, x.shift(x.g.key()))
 		}
-		x.groupByPartner()
+		x.groupByBuildRow()
 		for range x.g.r.IntN(4) {
 			a := x.g.aggregation()
 			for i := range a.Args {
@@ -251,7 +251,7 @@ func TestJoinedGroupsMetamorphic(t *testing.T) {
 
 func TestJoinedRowsMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
-		x := newJoined(t, uint64(seed)+6000)
+		x := newJoinFixture(t, uint64(seed)+6000)
 		for range 1 + x.g.r.IntN(5) {
 			x.leaf.Output = append(x.leaf.Output, x.shift(x.g.key()))
 		}
@@ -276,7 +276,7 @@ func TestJoinedRowsMetamorphic(t *testing.T) {
 
 func TestJoinedTopNMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
-		x := newJoined(t, uint64(seed)+7000)
+		x := newJoinFixture(t, uint64(seed)+7000)
 		x.leaf.Limit = int64(x.g.r.IntN(50))
 		for range 1 + x.g.r.IntN(3) {
 			k := plan.SortKey{Expr: x.shift(x.g.key()), Desc: x.g.chance(0.5), NullsFirst: x.g.chance(0.5)}
@@ -301,7 +301,7 @@ func TestJoinedTopNMetamorphic(t *testing.T) {
 }
 
 // One probe row may have more matches than fit in a chunk.
-func TestJoinWithManyPartners(t *testing.T) {
+func TestJoinWithManyMatches(t *testing.T) {
 	const partners = 10_000
 	side := &column.Batch{N: partners, Cols: []*column.Vector{column.New(schema.Int32, partners), column.New(schema.Int64, partners)}}
 	for i := range partners {

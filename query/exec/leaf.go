@@ -31,7 +31,7 @@ type query struct {
 	op      operator
 	joins   *probe.Joins // nil without joins
 	vectors plan.Vectors
-	far     *remoteLeaf // nil: all segments are local
+	remote  *remoteLeaf // nil: all segments are local
 	segs    []*segPlan
 	workers []*worker // created lazily; may contain nil
 	stats   stats.Leaf
@@ -67,7 +67,7 @@ func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segmen
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
-	if q.far != nil { // more waves may follow
+	if q.remote != nil { // more waves may follow
 		q.Mem.GiveBack()
 	}
 	return q.stats, q.cost, err
@@ -82,9 +82,9 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	q.joins = probe.New(q.Task)
 	q.op = q.newOperator(emit)
 	q.FindTruncs()
-	if q.far = q.expect(segs); q.far != nil {
-		defer q.far.unload(segs)
-		if q.Leaf.Aggregate && q.far.wave(segs, len(segs)) < len(segs) {
+	if q.remote = q.expect(segs); q.remote != nil {
+		defer q.remote.unload(segs)
+		if q.Leaf.Aggregate && q.remote.wave(segs, len(segs)) < len(segs) {
 			return q.aggregateInWaves(segs, parts, emit)
 		}
 	}
@@ -111,7 +111,7 @@ func (q *query) read(segs []segment.Segment, parts []*cacheEntry) error {
 	if op, ok := q.op.(*topN); ok && len(segs) > 1 {
 		return op.runWaves(segs)
 	}
-	if q.far != nil && !q.Leaf.Aggregate {
+	if q.remote != nil && !q.Leaf.Aggregate {
 		return q.readRows(segs)
 	}
 	if err := q.planSegments(segs); err != nil {
@@ -155,11 +155,11 @@ func (q *query) check() error {
 func (q *query) newOperator(emit func(*column.Batch) error) operator {
 	switch {
 	case q.Leaf.Aggregate:
-		return group.New(q.Task, q.opt.Wanted, q.e.domains, q.e.forceMerges, q.e.divideAt, emit)
+		return group.New(q.Task, q.opt.Wanted, q.e.domains, q.e.forceMerges, q.e.partitionThreshold, emit)
 	case len(q.Leaf.OrderBy) > 0 && q.Leaf.Limit >= 0:
 		return newTopN(q)
 	case q.Leaf.First != nil && q.Leaf.Limit < 0:
-		return newFirsts(q, emit)
+		return newPartitionTopN(q, emit)
 	}
 	return newRows(q, emit)
 }
@@ -178,7 +178,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		docs += int64(s.NumDocs())
 	}
 	workers := 1
-	if docs > 1<<20 && (q.Leaf.Filter != nil || q.joins != nil) && lookedUp(q.Leaf) < 0 || q.vectors.First != nil {
+	if docs > 1<<20 && (q.Leaf.Filter != nil || q.joins != nil) && pointLookupColumn(q.Leaf) < 0 || q.vectors.First != nil {
 		workers = len(segs)
 	}
 	planOne := func(i int) error {
@@ -192,7 +192,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		if bloomed[i] = !match; err != nil || !match {
 			return err
 		}
-		if q.far.reads(segs[i]) {
+		if q.remote.reads(segs[i]) {
 			if err := segment.RemoteOf(segs[i]).Load(); err != nil {
 				return err
 			}
@@ -204,12 +204,12 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		return err
 	}
 	err := q.Helpers.Parallel(len(segs), workers, func(_, i int) error {
-		if q.far.reads(segs[i]) {
+		if q.remote.reads(segs[i]) {
 			return nil
 		}
 		return planOne(i)
 	})
-	if err == nil && q.far != nil {
+	if err == nil && q.remote != nil {
 		err = q.planRemote(segs, plans, planOne)
 	}
 	if err != nil {
@@ -226,7 +226,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 
 // pointLookupColumn returns the column of a filter of the form column = constant, or -1. Such
 // filters are too cheap to plan in parallel.
-func lookedUp(leaf *plan.Leaf) int {
+func pointLookupColumn(leaf *plan.Leaf) int {
 	call, ok := leaf.Filter.(*plan.Call)
 	if !ok || call.Fn.Name != "=" {
 		return -1
@@ -283,7 +283,7 @@ func (q *query) scan(segs []*segPlan) error {
 		return err
 	}
 	defer first.turn.Leave()
-	if q.far != nil {
+	if q.remote != nil {
 		defer q.endReads(q.planReads(morsels))
 	}
 	var spans []span
@@ -329,7 +329,7 @@ func (q *query) worker(i int) (*worker, error) {
 		switch s := w.sink.(type) {
 		case *rowSink:
 			s.helper, s.turn = i > 0, &w.turn
-		case *firstSink:
+		case *partitionTopSink:
 			s.rest.helper, s.rest.turn = i > 0, &w.turn
 		case *group.Sink:
 			s.Lend(i > 0, &w.turn)

@@ -138,7 +138,7 @@ func TestPseudoColumns(t *testing.T) {
 	}
 }
 
-// bigSegment has n rows of distinct texts and numbers.
+// bigSegment has n rows of distinct strings and numbers.
 func bigSegment(n int) *testseg.Segment {
 	a, b := column.New(schema.Int32, n), column.New(schema.Text, n)
 	for i := range n {
@@ -235,7 +235,7 @@ func TestErrorsOfRows(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestRejectedLeaves(t *testing.T) {
 	f := func(leaf *plan.Leaf, opt Options, code, want string) {
 		t.Helper()
 		leaf.Cols, leaf.Limit = twoCols, -1

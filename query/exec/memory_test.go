@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// manySegment has n rows of different numbers and texts from number first on.
+// manySegment has n rows of different numbers and strings from number first on.
 func manySegment(name string, first, n int, dict bool) *testseg.Segment {
 	a, b := column.New(schema.Int64, n), column.New(schema.Text, n)
 	for i := range n {

@@ -110,7 +110,7 @@ func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 		part := rows[i*len(rows)/n : (i+1)*len(rows)/n]
 		var visible *roaring.Bitmap
 		if g.chance(0.4) {
-			part, visible = g.amongDead(part)
+			part, visible = g.interleaveDeleted(part)
 		}
 		var cols []testseg.Col
 		for c, t := range tableTypes {
@@ -139,7 +139,7 @@ func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 }
 
 // interleaveDeleted mixes deleted rows into rows and returns the positions of the originals.
-func (g *gen) amongDead(rows [][]column.Value) (all [][]column.Value, visible *roaring.Bitmap) {
+func (g *gen) interleaveDeleted(rows [][]column.Value) (all [][]column.Value, visible *roaring.Bitmap) {
 	visible = roaring.New()
 	dead := g.table(1 + g.r.IntN(len(rows)/2+2))
 	for len(dead) > 0 || len(rows) > 0 {

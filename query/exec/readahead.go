@@ -13,14 +13,14 @@ const (
 	// latency.
 	maxAhead = 128 << 20
 	// maxFetchGroupBytes is the size at which a fetch group stops accepting morsels.
-	maxStretch = 16 << 20
+	maxFetchGroupBytes = 16 << 20
 	// denseRows is the number of matching rows per block at which output columns are prefetched
 	// with the filter columns, because lazy fetching would skip almost no stripes.
 	denseRows = 2
 )
 
 // fetchGroup is a set of row ranges of one remote segment that are fetched together.
-type stretch struct {
+type fetchGroup struct {
 	remote  segment.Remote
 	rows    []segment.Rows
 	morsels []morsel
@@ -30,7 +30,7 @@ type stretch struct {
 }
 
 // add adds document ranges of a column to the group.
-func (s *stretch) add(c *scan.Column, docs []segment.DocRange) {
+func (s *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
 	id, ok := c.StoredID()
 	if !ok {
 		return
@@ -58,10 +58,10 @@ func rangesOf(docs []uint32) (out []segment.DocRange) {
 // readAhead prefetches fetch groups in order and pins each until its morsels are done. It is safe
 // for concurrent use.
 type readAhead struct {
-	stretches []*stretch
-	window    int64
+	groups []*fetchGroup
+	window int64
 	// slowStart limits prefetching to the bytes already read, for leaves that may stop early.
-	wary bool
+	slowStart bool
 
 	mu         sync.Mutex
 	next       int // first group neither started nor skipped
@@ -70,32 +70,32 @@ type readAhead struct {
 
 // begin returns the fetch of group i, starting it if needed. It also prefetches later groups within
 // the budget, except those for which useless returns true.
-func (a *readAhead) begin(i int, useless func(*stretch) bool) segment.Fetching {
+func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Fetching {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.stretches[i]
+	s := a.groups[i]
 	a.fetch(s)
-	for a.next = max(a.next, i+1); a.next < len(a.stretches); a.next++ {
+	for a.next = max(a.next, i+1); a.next < len(a.groups); a.next++ {
 		// Always start the next group, so that data shared by both is not evicted in between.
-		if a.next > i+1 && !a.hasRoom(s.remote) {
+		if a.next > i+1 && !a.hasBudget(s.remote) {
 			break
 		}
-		if later := a.stretches[a.next]; later.users > 0 && (useless == nil || !useless(later)) {
+		if later := a.groups[a.next]; later.users > 0 && (useless == nil || !useless(later)) {
 			a.fetch(later)
 		}
 	}
 	return s.fetched
 }
 
-func (a *readAhead) hasRoom(r segment.Remote) bool {
-	if a.held >= a.window || a.wary && a.held >= a.read {
+func (a *readAhead) hasBudget(r segment.Remote) bool {
+	if a.held >= a.window || a.slowStart && a.held >= a.read {
 		return false
 	}
 	limit, held := r.Room()
 	return held < limit/4*3
 }
 
-func (a *readAhead) fetch(s *stretch) {
+func (a *readAhead) fetch(s *fetchGroup) {
 	if s.fetched == nil {
 		s.fetched = s.remote.Fetch(s.rows)
 		a.held += s.fetched.Bytes()
@@ -106,7 +106,7 @@ func (a *readAhead) fetch(s *stretch) {
 func (a *readAhead) end(i int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.stretches[i]
+	s := a.groups[i]
 	if s.users--; s.users == 0 && s.fetched != nil {
 		a.held, a.read = a.held-s.fetched.Bytes(), a.read+s.fetched.Bytes()
 		s.fetched.Release()
@@ -116,21 +116,21 @@ func (a *readAhead) end(i int) {
 
 // close releases all remaining fetches. The workers must have stopped.
 func (a *readAhead) close() {
-	for _, s := range a.stretches {
+	for _, s := range a.groups {
 		if s.fetched != nil {
 			s.fetched.Release()
 		}
 	}
 }
 
-func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.far.room, maxAhead)} }
+func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.remote.budget, maxAhead)} }
 
 // planReads assigns the morsels of remote segments to fetch groups.
 func (q *query) planReads(morsels []morsel) *readAhead {
 	a := q.newReadAhead()
-	a.wary = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
-	var s *stretch
-	a.read = q.far.read
+	a.slowStart = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
+	var s *fetchGroup
+	a.read = q.remote.read
 	bytes, all := int64(0), a.read
 	for i := range morsels {
 		m := &morsels[i]
@@ -138,15 +138,15 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 			s = nil
 			continue
 		}
-		most := min(a.window/4, maxStretch)
-		if a.wary {
+		most := min(a.window/4, maxFetchGroupBytes)
+		if a.slowStart {
 			most = min(most, all/2)
 		}
 		if s == nil || s.remote != m.sp.remote || bytes >= most {
-			s, bytes = &stretch{remote: m.sp.remote, morsels: morsels[i:i]}, 0
-			a.stretches = append(a.stretches, s)
+			s, bytes = &fetchGroup{remote: m.sp.remote, morsels: morsels[i:i]}, 0
+			a.groups = append(a.groups, s)
 		}
-		m.ahead, m.stretch = a, len(a.stretches)-1
+		m.ahead, m.fetchGroup = a, len(a.groups)-1
 		s.morsels, s.users = s.morsels[:len(s.morsels)+1], s.users+1
 		n := m.sp.addReads(s, m.blocks)
 		bytes, all = bytes+n, all+n
@@ -157,7 +157,7 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 // endReads releases the data fetched by a scan.
 func (q *query) endReads(a *readAhead) {
 	a.close()
-	q.far.read = a.read
+	q.remote.read = a.read
 	for _, w := range q.workers {
 		w.dropLate()
 	}
@@ -170,7 +170,7 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 		_, some := sp.Scans(b, nil)
 		return !some
 	})
-	cols := slices.Clone(q.far.joined)
+	cols := slices.Clone(q.remote.joined)
 	for _, x := range q.scanned() {
 		cols = append(cols, sp.Computed(x).Cols...)
 	}
@@ -188,7 +188,7 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 }
 
 // addReads adds the ranges that blocks will certainly read to s and returns their estimated size.
-func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
+func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 	var cols []int
 	for _, b := range blocks {
 		docs := []segment.DocRange{{From: b.From, To: b.From + uint32(b.N)}}
@@ -210,17 +210,17 @@ func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
 
 // doRemote waits for the data of a remote morsel and runs it.
 func (w *worker) doRemote(m *morsel) error {
-	defer m.ahead.end(m.stretch)
+	defer m.ahead.end(m.fetchGroup)
 	if w.sink.Done() {
 		return errStop
 	}
 	if w.skips(m) {
 		return nil
 	}
-	useless := func(s *stretch) bool {
+	useless := func(s *fetchGroup) bool {
 		return !slices.ContainsFunc(s.morsels, func(m morsel) bool { return !w.skips(&m) })
 	}
-	if err := w.await(m.ahead.begin(m.stretch, useless)); err != nil {
+	if err := w.await(m.ahead.begin(m.fetchGroup, useless)); err != nil {
 		return err
 	}
 	return w.read(m)
@@ -246,7 +246,7 @@ func (w *worker) fetchLate() error {
 	if w.chunk.Docs != nil {
 		docs = rangesOf(w.chunk.Docs)
 	}
-	var s stretch
+	var s fetchGroup
 	for _, i := range w.sp.late {
 		s.add(w.sp.Cols[i], docs)
 	}
@@ -266,7 +266,7 @@ func (w *worker) dropLate() {
 // planFetch plans the fetch of the output columns of rows, with one fetch group per remote segment.
 // It returns nil if all segments are local.
 func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
-	if op.q.far == nil {
+	if op.q.remote == nil {
 		return nil
 	}
 	a := op.q.newReadAhead()
@@ -279,13 +279,13 @@ func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
 		for k, row := range g.at {
 			docs[k] = rows[row].doc
 		}
-		s, ranges := &stretch{remote: g.remote, users: 1}, rangesOf(docs)
+		s, ranges := &fetchGroup{remote: g.remote, users: 1}, rangesOf(docs)
 		for _, x := range op.out {
 			for _, c := range g.sp.Computed(x).Cols {
 				s.add(g.sp.Cols[c], ranges)
 			}
 		}
-		g.stretch, a.stretches = len(a.stretches), append(a.stretches, s)
+		g.fetchGroup, a.groups = len(a.groups), append(a.groups, s)
 	}
 	return a
 }

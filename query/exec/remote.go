@@ -26,7 +26,7 @@ const planners = 32
 // remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
 	// budget limits the bytes of a wave's segments and, separately, of prefetched rows.
-	room int64
+	budget int64
 	// read is the bytes of rows that earlier waves have read.
 	read int64
 	// costs holds an upper bound on the memory of each segment not pruned by metadata.
@@ -61,7 +61,7 @@ func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
 	if q.Mem.Limit > 0 {
 		limit = min(limit, q.Mem.Limit)
 	}
-	far.room = limit / 4
+	far.budget = limit / 4
 	add := func(dst *[]int, e plan.Expr) {
 		if e != nil {
 			*dst = append(*dst, scan.ColumnsOf(e)...)
@@ -92,7 +92,7 @@ func (q *query) scanned() []int {
 	switch op := q.op.(type) {
 	case *topN:
 		return op.keys
-	case *firsts:
+	case *partitionTopN:
 		return slices.Concat(op.partition, op.keys)
 	}
 	all := make([]int, len(q.Exprs))
@@ -136,7 +136,7 @@ func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
 // rows, as is common for time ranges. The filter then need not fetch the column.
 func (q *query) holdsByBounds(cond plan.Expr, cols []int, m *segment.Metadata) bool {
-	return len(cols) == 1 && isWhole(q.Leaf.Cols[cols[0]].Type.Kind()) && plan.MustMatch(q.Leaf, cond, plan.MetadataRanges(m))
+	return len(cols) == 1 && isInteger(q.Leaf.Cols[cols[0]].Type.Kind()) && plan.MustMatch(q.Leaf, cond, plan.MetadataRanges(m))
 }
 
 // reads reports whether seg is remote and not pruned by metadata.
@@ -161,7 +161,7 @@ func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 		if !remote {
 			continue
 		}
-		if bytes += cost; n >= most && i > 0 || n > 0 && bytes > far.room {
+		if bytes += cost; n >= most && i > 0 || n > 0 && bytes > far.budget {
 			return i
 		}
 		n++
@@ -175,7 +175,7 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 	var failed atomic.Bool
 	g.SetLimit(planners)
 	for i := 0; i < len(segs) && !failed.Load(); i++ {
-		if q.far.reads(segs[i]) {
+		if q.remote.reads(segs[i]) {
 			g.Start(func() error {
 				err := pool.Guard(func() error { return planOne(i) })
 				failed.CompareAndSwap(false, err != nil)
@@ -187,7 +187,7 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 		return err
 	}
 	for i, sp := range plans {
-		if sp == nil || !q.far.reads(segs[i]) {
+		if sp == nil || !q.remote.reads(segs[i]) {
 			continue
 		}
 		r := segment.RemoteOf(segs[i])
@@ -198,7 +198,7 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 		if sp.tree == nil {
 			sp.remote = r
 		}
-		q.far.charged[sp.Segment] = held
+		q.remote.charged[sp.Segment] = held
 	}
 	return nil
 }
@@ -227,16 +227,16 @@ func (q *query) uncharge() {
 		switch s := w.sink.(type) {
 		case *topSink:
 			note(s.rows)
-		case *firstSink:
+		case *partitionTopSink:
 			for i := range s.parts {
 				note(s.parts[i].rows)
 			}
 		}
 	}
-	for sp, bytes := range q.far.charged {
+	for sp, bytes := range q.remote.charged {
 		if !held[sp] {
 			_ = q.Mem.Take(-bytes) // releasing never fails
-			delete(q.far.charged, sp)
+			delete(q.remote.charged, sp)
 		}
 	}
 }
@@ -248,12 +248,12 @@ func (q *query) readWave(segs []segment.Segment) error {
 	if err := q.planSegments(segs); err != nil {
 		return err
 	}
-	if err := q.scan(q.segs[planned:]); err != nil || q.far == nil {
+	if err := q.scan(q.segs[planned:]); err != nil || q.remote == nil {
 		return err
 	}
 	q.collectSegments()
 	q.segs = nil
-	q.far.unload(segs)
+	q.remote.unload(segs)
 	q.uncharge()
 	return nil
 }
@@ -265,10 +265,10 @@ func (q *query) readRows(segs []segment.Segment) error {
 	limited, most := op != nil && q.Leaf.Limit >= 0, len(segs)
 	if limited {
 		segs, most = slices.Clone(segs), 0
-		slices.SortStableFunc(segs, func(a, b segment.Segment) int { return b2i(q.far.reads(a)) - b2i(q.far.reads(b)) })
+		slices.SortStableFunc(segs, func(a, b segment.Segment) int { return b2i(q.remote.reads(a)) - b2i(q.remote.reads(b)) })
 	}
 	for more := true; more; more = len(segs) > 0 && !(limited && op.full()) {
-		n := q.far.wave(segs, most)
+		n := q.remote.wave(segs, most)
 		if err := q.readWave(segs[:n]); err != nil {
 			return err
 		}
@@ -302,7 +302,7 @@ func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, em
 		}
 	}
 	for ; len(segs) > 0; parts = nil {
-		n := q.far.wave(segs, len(segs))
+		n := q.remote.wave(segs, len(segs))
 		st, cost, err := q.e.runLeaf(q.Ctx, q.Leaf, segs[:n], parts, opt, take)
 		peak := max(q.stats.PeakBytes, st.PeakBytes)
 		q.stats.Merge(&st)

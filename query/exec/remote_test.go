@@ -21,7 +21,7 @@ import (
 )
 
 // remoteStore serves sealed segment files through a block cache.
-type farStore struct {
+type remoteStore struct {
 	cache   *blockcache.Cache
 	remotes []*immutable.Remote
 	session *blockcache.Session
@@ -29,9 +29,9 @@ type farStore struct {
 	before func(context.Context) error
 }
 
-func newFarStore(t *testing.T, memory int64, segs ...segment.Segment) *farStore {
+func newRemoteStore(t *testing.T, memory int64, segs ...segment.Segment) *remoteStore {
 	t.Helper()
-	s := &farStore{cache: blockcache.New(blockcache.Config{MemoryBytes: memory})}
+	s := &remoteStore{cache: blockcache.New(blockcache.Config{MemoryBytes: memory})}
 	for _, seg := range segs {
 		file := seg.(*immutable.Segment).Raw()
 		o := &blockcache.Object{Name: seg.Metadata().Name, Counters: &blockcache.Counters{}, Read: func(ctx context.Context, off int64, p []byte) error {
@@ -55,7 +55,7 @@ func newFarStore(t *testing.T, memory int64, segs ...segment.Segment) *farStore 
 }
 
 // views returns the segments for a new session.
-func (s *farStore) views(ctx context.Context) (segs []segment.Segment) {
+func (s *remoteStore) views(ctx context.Context) (segs []segment.Segment) {
 	s.session = s.cache.Session(ctx)
 	for _, r := range s.remotes {
 		segs = append(segs, r.View(s.session))
@@ -76,7 +76,7 @@ func TestRemoteMetamorphic(t *testing.T) {
 		part := func(i int) []segment.Segment {
 			return store(t, table, fmt.Sprint("s", i), rows[i*len(rows)/4:(i+1)*len(rows)/4])
 		}
-		far := newFarStore(t, []int64{1 << 10, 64 << 20}[seed%2], part(0)[1], part(1)[1], part(2)[1])
+		far := newRemoteStore(t, []int64{1 << 10, 64 << 20}[seed%2], part(0)[1], part(1)[1], part(2)[1])
 		segs := append(far.views(t.Context()), part(3)[0])
 		e := eager()
 		e.forceTrees = true
@@ -184,7 +184,7 @@ func TestRemoteReads(t *testing.T) {
 	// A block of the numbers has 320 kB, one of the times 170.
 	f := func(what string, leaf *plan.Leaf, requests, kB int64) {
 		t.Helper()
-		far := newFarStore(t, 256<<20, local...)
+		far := newRemoteStore(t, 256<<20, local...)
 		compareTexts(t, what, answer(leaf, far.views(t.Context())), answer(leaf, local))
 		if n, bytes := far.session.Requests.Load(), far.session.Fetched.Load(); n > requests || bytes > kB<<10 {
 			t.Errorf("%s: %d requests for %d kB, want at most %d for %d", what, n, bytes>>10, requests, kB)
@@ -202,7 +202,7 @@ func TestRemoteReads(t *testing.T) {
 
 	t.Run("a cache of a tenth", func(t *testing.T) {
 		const memory = 1 << 20
-		far := newFarStore(t, memory, local...)
+		far := newRemoteStore(t, memory, local...)
 		far.before = func(context.Context) error {
 			if n := far.cache.Stats().MemoryBytes; n > 3*memory { // two morsels already exceed the cache
 				return fmt.Errorf("%d bytes in memory", n)
@@ -226,7 +226,7 @@ func checkRemoteFailures(t *testing.T, leaf *plan.Leaf, local []segment.Segment)
 	away := errors.New("away")
 	for n, failed := int64(1), true; failed; n++ {
 		for _, hangs := range []bool{true, false} {
-			far := newFarStore(t, 256<<20, local...)
+			far := newRemoteStore(t, 256<<20, local...)
 			ctx, cancel := context.WithCancelCause(t.Context())
 			segs, turn := far.views(ctx), make(chan int64, 1)
 			turn <- 1

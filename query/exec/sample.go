@@ -25,7 +25,7 @@ func sampled(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 	for i, seg := range segs {
 		h := fnv.New64a()
 		h.Write([]byte(seg.Metadata().Name)) // never fails (hash.Hash)
-		rows := chosen(s, rand.New(rand.NewPCG(seed, h.Sum64())), uint64(seg.NumDocs()))
+		rows := sampleRows(s, rand.New(rand.NewPCG(seed, h.Sum64())), uint64(seg.NumDocs()))
 		if visible := segment.VisibleDocs(seg); visible != nil {
 			rows.And(visible)
 		}
@@ -36,7 +36,7 @@ func sampled(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 
 // sampleRows draws a sample of n rows. Geometric skips make the cost proportional to the sample
 // size.
-func chosen(s *plan.Sample, r *rand.Rand, n uint64) *roaring.Bitmap {
+func sampleRows(s *plan.Sample, r *rand.Rand, n uint64) *roaring.Bitmap {
 	out, width := roaring.New(), uint64(1)
 	if s.Blocks {
 		width = sampleBlock

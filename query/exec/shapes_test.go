@@ -95,7 +95,7 @@ func noteEncodings(seen map[segment.Encoding]bool, segs ...segment.Segment) {
 
 // TestSelectiveQueriesSkipGlobalDictionary checks that selective queries do not encode a
 // high-cardinality dictionary.
-func TestSelectiveQueriesNumberNoDictionary(t *testing.T) {
+func TestSelectiveQueriesSkipGlobalDictionary(t *testing.T) {
 	testutil.Slow(t)
 	const n = 30_000
 	var segs []segment.Segment

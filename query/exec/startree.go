@@ -118,7 +118,7 @@ func (m *treeMatch) dimension(c int) int {
 
 // sourceDimension returns the dimension from which leaf column c can be derived: its own or, for a
 // truncated timestamp, one of finer granularity.
-func (m *treeMatch) teller(c int) int {
+func (m *treeMatch) sourceDimension(c int) int {
 	if c >= len(m.q.Leaf.Cols) {
 		return m.q.TruncatedIn(c, m.meta.Dimensions)
 	}
@@ -140,7 +140,7 @@ func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
 
 func (m *treeMatch) needExpr(i int) bool {
 	x := m.q.Exprs[i]
-	return !x.Volatile && m.needBy(m.raw.Reads(x), m.teller)
+	return !x.Volatile && m.needBy(m.raw.Reads(x), m.sourceDimension)
 }
 
 // covers reports whether the tree has all required dimensions and metrics.
@@ -230,7 +230,7 @@ func (m *treeMatch) selection() segment.StarTreeSelection {
 		if !needed {
 			continue
 		}
-		if d := m.teller(c); d >= 0 {
+		if d := m.sourceDimension(c); d >= 0 {
 			sel.Dimensions[d].Needed = true
 		}
 	}

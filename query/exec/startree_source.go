@@ -81,7 +81,7 @@ func (m *treeMatch) sumSource(arg plan.Expr) (treeSource, bool) {
 		return oneTerm(treeMetricTerm{ms: []int{at}, ks: []int{0}}), true
 	}
 	call, ok := arg.(*plan.Call)
-	if !ok || len(call.Args) != 2 || call.Fn.Name != "+" && call.Fn.Name != "-" || !m.sumsApart(call) {
+	if !ok || len(call.Args) != 2 || call.Fn.Name != "+" && call.Fn.Name != "-" || !m.sumDistributes(call) {
 		return treeSource{}, false
 	}
 	var out treeSource
@@ -109,7 +109,7 @@ func (m *treeMatch) neverNull(e plan.Expr) bool {
 
 // sumDistributes reports whether sum(a ± b) equals sum(a) ± sum(b): both are non-NULL integers of
 // the same type, and no row can raise an overflow error.
-func (m *treeMatch) sumsApart(call *plan.Call) bool {
+func (m *treeMatch) sumDistributes(call *plan.Call) bool {
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	switch {
 	case !call.Typ.IsInteger() || call.Typ.ID == schema.TypeInt16:

@@ -102,7 +102,7 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 		return 0, 0, false
 	}
 	c := sp.Cols[s.Col]
-	if c.Source == nil || c.Cast || c.HasNulls() || !isWhole(c.Type.Kind()) {
+	if c.Source == nil || c.Cast || c.HasNulls() || !isInteger(c.Type.Kind()) {
 		return 0, 0, false
 	}
 	z := c.Source.Zones()
@@ -119,7 +119,7 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 	return c.Values.Value(int(lo)).I, c.Values.Value(int(hi)).I, true
 }
 
-func isWhole(k schema.Kind) bool { return k == schema.KindInt32 || k == schema.KindInt64 }
+func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema.KindInt64 }
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
@@ -127,7 +127,7 @@ type topRow struct {
 	sp  *scan.Segment
 	doc uint32
 	// buildRows holds the matching row of each join's build side.
-	partners []uint32
+	buildRows []uint32
 }
 
 // topSink is one worker's heap; the worst row is on top.
@@ -142,7 +142,7 @@ type topSink struct {
 	// worst is the first key of the worst row, if the heap is full and the key is an integer.
 	worst      int64
 	worstKnown bool
-	text       textBound
+	text       stringBound
 }
 
 // Len, Less, Swap, Push and Pop make topSink a heap whose top is the row that
@@ -284,9 +284,9 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 	if !s.full() {
 		row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
-			row.partners = c.AppendPartners(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
+			row.buildRows = c.AppendPartners(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 		}
-		s.mem += int64(len(s.key)) + allocSlack + 4*int64(len(row.partners))
+		s.mem += int64(len(s.key)) + allocSlack + 4*int64(len(row.buildRows))
 		heap.Push(s, row)
 		return
 	}
@@ -295,7 +295,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
-	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), partners: c.AppendPartners(top.partners[:0], i)}
+	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendPartners(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
 }
 
@@ -304,8 +304,8 @@ func (s *topSink) noteWorst() {
 	if !s.full() || len(s.rows) == 0 {
 		return
 	}
-	if !isWhole(s.op.order[0].Expr.Type().Kind()) {
-		s.text.note(s)
+	if !isInteger(s.op.order[0].Expr.Type().Kind()) {
+		s.text.update(s)
 		return
 	}
 	s.worst, s.worstKnown = orderedWord(s.rows[0].key, s.op.order[0].Expr.Type().Kind(), s.op.order[0].Desc)
@@ -381,7 +381,7 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 	}
 	for _, g := range groups {
 		if g.remote != nil {
-			if err := ahead.begin(g.stretch, nil).Wait(); err != nil {
+			if err := ahead.begin(g.fetchGroup, nil).Wait(); err != nil {
 				return nil, err
 			}
 		}
@@ -389,7 +389,7 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 			return nil, err
 		}
 		if g.remote != nil {
-			ahead.end(g.stretch)
+			ahead.end(g.fetchGroup)
 			g.remote.Unload()
 		}
 		for _, i := range g.at {
@@ -411,8 +411,8 @@ type rowsOfSegment struct {
 	sp *scan.Segment
 	at []int
 	// remote is set if the rows must be fetched; fetchGroup then indexes readAhead.groups.
-	remote  segment.Remote
-	stretch int
+	remote     segment.Remote
+	fetchGroup int
 }
 
 func bySegment(rows []topRow) (groups []rowsOfSegment) {
@@ -436,7 +436,7 @@ func (op *topN) fetchSegment(r *scan.Reader, sp *scan.Segment, rows []topRow, at
 	for from := 0; from < len(at); from += scan.ChunkRows {
 		found.N = 0
 		for _, i := range at[from:min(from+scan.ChunkRows, len(at))] {
-			found.AddRow(rows[i].doc, rows[i].partners)
+			found.AddRow(rows[i].doc, rows[i].buildRows)
 		}
 		chunk := found.Chunk()
 		c := &chunk

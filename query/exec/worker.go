@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// skipper is a sink that can tell without reading a block that none of its
+// skipper is a sink that can determine without reading a block that none of its
 // rows can change the result.
 type skipper interface {
 	SkipBlock(sp *scan.Segment, b scan.Block) bool
@@ -27,8 +27,8 @@ type morsel struct {
 	// Only documents from..to-1 are read; all if to is 0.
 	from, to uint32
 	// ahead is nil for a local segment; fetchGroup indexes ahead.groups.
-	ahead   *readAhead
-	stretch int
+	ahead      *readAhead
+	fetchGroup int
 }
 
 // worker runs morsels of a leaf: it filters blocks and hands chunks to its
@@ -218,7 +218,7 @@ func (w *worker) wholeRange(from uint32, n int) error {
 	for n > 0 {
 		k := min(n, scan.ChunkRows)
 		w.chunk = scan.Chunk{From: from, N: k}
-		if err := w.give(); err != nil {
+		if err := w.forward(); err != nil {
 			return err
 		}
 		from += uint32(k)
@@ -240,13 +240,13 @@ func (w *worker) flush() error {
 func (w *worker) flushSome(n int) error {
 	w.chunk = scan.Chunk{Docs: w.docs[:n], N: n}
 	w.chunk.Compact()
-	err := w.give()
+	err := w.forward()
 	w.docs = w.docs[:copy(w.docs, w.docs[n:])]
 	return err
 }
 
 // forward passes the current chunk to the joins, if any need probing, or to the sink.
-func (w *worker) give() error {
+func (w *worker) forward() error {
 	w.passed += int64(w.chunk.N)
 	w.sp.matched.Add(int64(w.chunk.N))
 	if w.sp.late != nil && !w.sink.Done() {

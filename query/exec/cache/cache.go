@@ -40,10 +40,10 @@ type Stats struct {
 // list, whose overflow is demoted again. Items that were never reused are thus evicted first. It is
 // safe for concurrent use.
 type Cache struct {
-	mu               sync.Mutex
-	limit, bytes     int64
-	fresh, protected list
-	stats            [kinds]Stats
+	mu                   sync.Mutex
+	limit, bytes         int64
+	probation, protected list
+	stats                [kinds]Stats
 }
 
 // New returns a cache of limit bytes. Zero means DefaultBytes; negative disables caching.
@@ -75,11 +75,11 @@ func (c *Cache) Put(x *Item, size int64) {
 func (c *Cache) put(x *Item, size int64) []*Item {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if x.gone {
+	if x.removed {
 		return nil
 	}
 	if x.list == nil {
-		c.fresh.push(x)
+		c.probation.push(x)
 		c.stats[x.kind].Entries++
 	}
 	c.resize(x, size)
@@ -103,7 +103,7 @@ func (c *Cache) SetRoom(limit int64) {
 
 // shrink evicts items other than keep until the cache is within its limit. The caller holds mu.
 func (c *Cache) shrink(keep *Item) (out []*Item) {
-	for _, l := range []*list{&c.fresh, &c.protected} {
+	for _, l := range []*list{&c.probation, &c.protected} {
 		for x := l.back; x != nil && c.bytes > c.limit; {
 			next := x.prev
 			if x != keep {
@@ -133,7 +133,7 @@ func (c *Cache) resize(x *Item, size int64) {
 func (c *Cache) drop(x *Item) {
 	c.resize(x, 0)
 	x.list.drop(x)
-	x.gone = true
+	x.removed = true
 	c.stats[x.kind].Entries--
 }
 
@@ -144,7 +144,7 @@ func (c *Cache) Remove(x *Item) {
 	if x.list != nil {
 		c.drop(x)
 	}
-	x.gone = true
+	x.removed = true
 }
 
 // Hit records a cache hit and promotes x.
@@ -160,7 +160,7 @@ func (c *Cache) Hit(x *Item) {
 	for c.protected.bytes > c.limit/10*protectedTenths && c.protected.back != x {
 		old := c.protected.back
 		c.protected.drop(old)
-		c.fresh.push(old)
+		c.probation.push(old)
 	}
 }
 

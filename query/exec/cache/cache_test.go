@@ -9,13 +9,13 @@ import (
 )
 
 // testOwner indexes cache items by name.
-type shelf struct {
+type testOwner struct {
 	c     *Cache
 	mu    sync.Mutex
 	items map[string]*Item
 }
 
-func (s *shelf) put(name string, k Kind, size int64) {
+func (s *testOwner) put(name string, k Kind, size int64) {
 	x := NewItem(k, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (s *shelf) put(name string, k Kind, size int64) {
 	s.c.Put(x, size)
 }
 
-func (s *shelf) names() string {
+func (s *testOwner) names() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []string
@@ -38,8 +38,8 @@ func (s *shelf) names() string {
 	return fmt.Sprint(out)
 }
 
-func TestCacheKeepsWhatIsUsed(t *testing.T) {
-	s := &shelf{c: New(100), items: map[string]*Item{}}
+func TestEvictionOrder(t *testing.T) {
+	s := &testOwner{c: New(100), items: map[string]*Item{}}
 	f := func(want string) {
 		t.Helper()
 		if got := s.names(); got != want {
@@ -79,7 +79,7 @@ func TestRemovedItemsStayOut(t *testing.T) {
 
 // TestCacheConcurrently evicts items while owners hold their own locks.
 func TestCacheConcurrently(t *testing.T) {
-	s := &shelf{c: New(1000), items: map[string]*Item{}}
+	s := &testOwner{c: New(1000), items: map[string]*Item{}}
 	var wg sync.WaitGroup
 	for g := range 4 {
 		wg.Go(func() {

@@ -6,7 +6,7 @@ type Item struct {
 	size    int64
 	evicted func()
 	// removed prevents reinsertion.
-	gone       bool
+	removed    bool
 	list       *list // nil if not cached
 	prev, next *Item
 }

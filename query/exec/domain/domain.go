@@ -21,16 +21,16 @@ type Key struct {
 // dictionary, which for large dictionaries takes longer than the scan. It is safe for concurrent
 // use.
 type Cache struct {
-	room  *cache.Cache
-	mu    sync.Mutex
-	byKey map[Key]*domain
+	shared *cache.Cache
+	mu     sync.Mutex
+	byKey  map[Key]*domain
 }
 
 // New returns a Cache that charges its entries to the shared cache.
-func New(room *cache.Cache) *Cache { return &Cache{room: room, byKey: map[Key]*domain{}} }
+func New(shared *cache.Cache) *Cache { return &Cache{shared: shared, byKey: map[Key]*domain{}} }
 
 // bound returns the maximum bytes of one global dictionary.
-func (ds *Cache) bound() int64 { return ds.room.Room() / 4 }
+func (ds *Cache) bound() int64 { return ds.shared.Room() / 4 }
 
 // domain is the global dictionary of one column. The dictionary is append-only, so snapshots of its
 // header stay valid.
@@ -42,9 +42,9 @@ type domain struct {
 	sorted int    // length of the sorted prefix of values
 	// merged is the fallback when copying the values to dict takes too much memory. tooLarge is the
 	// value count at which that last happened, or 0.
-	merged  *dictUnion
-	refused int
-	item    *cache.Item
+	merged   *dictUnion
+	tooLarge int
+	item     *cache.Item
 }
 
 // Codes maps one segment's dictionary IDs to global codes, followed by the code of NULL. It is
@@ -102,14 +102,14 @@ func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shares++
-	if !d.knows(dicts) {
-		if !build || estimatedBytes(dicts) > ds.bound() || d.refused > 0 && total >= d.refused {
+	if !d.covers(dicts) {
+		if !build || estimatedBytes(dicts) > ds.bound() || d.tooLarge > 0 && total >= d.tooLarge {
 			return nil, nil
 		}
-		d.forget(total)
+		d.resetIfStale(total)
 		if !d.build(dicts, ds.bound(), stop) {
 			if !stop() {
-				d.refused = total
+				d.tooLarge = total
 			}
 			ds.account(d)
 			return nil, nil
@@ -154,7 +154,7 @@ func (ds *Cache) account(d *domain) {
 	if d.merged != nil {
 		held += d.merged.held()
 	}
-	ds.room.Put(d.item, held)
+	ds.shared.Put(d.item, held)
 }
 
 func (ds *Cache) drop(key Key, d *domain) {
@@ -180,7 +180,7 @@ func (ds *Cache) Dictionaries() int {
 }
 
 // covers reports whether all values of dicts have codes.
-func (d *domain) knows(dicts []Source) bool {
+func (d *domain) covers(dicts []Source) bool {
 	for i := range dicts {
 		t := d.tables[dicts[i].Identity]
 		if t == nil || len(t.ids()) < dicts[i].Values.N {
@@ -195,7 +195,7 @@ const staleFactor = 4
 
 // resetIfStale clears the domain if most values appear to belong to dropped segments. total is the
 // number of values in the queried dictionaries.
-func (d *domain) forget(total int) {
+func (d *domain) resetIfStale(total int) {
 	if d.dict.Values.N > 4096 && d.dict.Values.N > staleFactor*total {
 		d.clear()
 	}

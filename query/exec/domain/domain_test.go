@@ -46,7 +46,7 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
 			t.Fatal("a canceled query got numbers")
 		}
-		ds.room.SetRoom(512 << 20)
+		ds.shared.SetRoom(512 << 20)
 		dict, tables := ds.Share(key, []Source{a}, true, never)
 		checkCodes(t, dict, tables[0], a.Values)
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
@@ -58,7 +58,7 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 	}
 }
 
-func TestDomainNumbersAreShared(t *testing.T) {
+func TestDomainCodesAreShared(t *testing.T) {
 	ds := New(cache.New(2 << 20))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 500))}
@@ -104,7 +104,7 @@ func TestDomainsAreBounded(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{d}, true, never); dict == nil {
 			t.Fatalf("domain %d was refused", i)
 		}
-		if st := ds.room.Stats()[cache.Numbers]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
+		if st := ds.shared.Stats()[cache.Numbers]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
 			t.Fatalf("%d domains, counted as %+v", len(ds.byKey), st)
 		}
 	}
@@ -117,7 +117,7 @@ func TestDomainsAreBounded(t *testing.T) {
 	}
 }
 
-func TestDomainForgetsSegmentsThatAreGone(t *testing.T) {
+func TestDomainExpiresDroppedSegments(t *testing.T) {
 	ds := New(cache.New(2 << 30))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	for i := range 200 {

@@ -139,9 +139,9 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 		return &nullNode{pred: p}, nil
 	case *predDocs:
 		return b.buildDocs(p), nil
-	case *predAmong:
-		return &amongNode{pred: p}, nil
-	case *predKept:
+	case *predKeyBitmap:
+		return &keyBitmapNode{pred: p}, nil
+	case *predCached:
 		return &bitmapNode{pred: &IDs{Col: p.col}, share: p.share, dense: p.docs}, nil
 	case *predExpr:
 		if len(p.guards) > 0 {
@@ -197,18 +197,18 @@ func (b *filterBuilder) cost(p predicate, rows float64) float64 {
 	share := rows / max(float64(b.sp.Docs), 1)
 	switch p := p.(type) {
 	case *IDs:
-		if p.kept != nil && p.sharePlan == b.sp {
-			return costKept
+		if p.cached != nil && p.sharePlan == b.sp {
+			return costCached
 		}
 		return min(b.scanCost(p, rows), b.indexCost(p), b.idRangeCost(p))/max(float64(b.sp.Docs), 1) + 0.001
 	case *predRange:
 		return b.rangeCost(p, rows)/max(float64(b.sp.Docs), 1) + 0.001
 	case *predNull, *predDocs:
 		return 0.01
-	case *predKept:
-		return costKept
-	case *predAmong:
-		return min(costAmong, costGatherID*share)
+	case *predCached:
+		return costCached
+	case *predKeyBitmap:
+		return min(costKeyBitmap, costGatherID*share)
 	case And:
 		return b.costOf(p, rows)
 	case predOr:

@@ -31,7 +31,7 @@ func (b *filterBuilder) scanCost(p *IDs, rows float64) float64 {
 		perID = costScanWide
 	}
 	docs := max(float64(b.sp.Docs), 1)
-	touched := 1 - math.Pow(1-min(rows/docs, 1), stretchWords*64)
+	touched := 1 - math.Pow(1-min(rows/docs, 1), miniblockWords*64)
 	return min(docs*touched*perID, rows*costGatherID)
 }
 
@@ -55,14 +55,14 @@ func (b *filterBuilder) indexCost(p *IDs) float64 {
 func (b *filterBuilder) buildIDs(p *IDs, rows float64) (filterNode, error) {
 	c := b.sp.Cols[p.Col]
 	share := b.sp.selectivity(p)
-	if p.kept != nil {
-		return &bitmapNode{pred: p, share: share, dense: p.kept.docs}, nil
+	if p.cached != nil {
+		return &bitmapNode{pred: p, share: share, dense: p.cached.docs}, nil
 	}
 	if cost := b.idRangeCost(p); cost < min(b.indexCost(p), b.scanCost(p, rows)) {
 		return b.buildIDRange(p, share), nil
 	}
 	if c.Source.Ranges() == nil {
-		e, err := b.keep(p, min(b.indexCost(p), b.scanCost(p, rows)))
+		e, err := b.maybeCacheDocs(p, min(b.indexCost(p), b.scanCost(p, rows)))
 		if err != nil {
 			return nil, err
 		}
@@ -279,8 +279,8 @@ func (x *idNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	hit := run.bitmap()
 	defer run.put(hit)
 	nulls := nullsOf(c, b, run)
-	for lo, hi := nextStretch(sel, 0); lo < hi; lo, hi = nextStretch(sel, hi) {
-		from, n := stretchRange(b, lo, hi)
+	for lo, hi := nextMiniblocks(sel, 0); lo < hi; lo, hi = nextMiniblocks(sel, hi) {
+		from, n := miniblockRows(b, lo, hi)
 		run.read += int64(n)
 		part := hit[lo:hi]
 		c.Source.MatchIDs(b.From+uint32(from), n, x.set, part)

@@ -39,11 +39,11 @@ func (x *rangeIndexNode) apply(run *Run, b scan.Block, sel column.Bitmap) error 
 		hit.Set(int(at))
 	}
 	cut := x.index.Docs(b.Index, x.span.First, x.span.FullFirst)
-	if err := x.look(run, b, cut, sel, hit); err != nil {
+	if err := x.recheck(run, b, cut, sel, hit); err != nil {
 		return err
 	}
 	cut = x.index.Docs(b.Index, x.span.FullEnd, x.span.End)
-	if err := x.look(run, b, cut, sel, hit); err != nil {
+	if err := x.recheck(run, b, cut, sel, hit); err != nil {
 		return err
 	}
 	if nulls := nullsOf(run.r.Segment.Cols[x.col], b, run); x.nulls && nulls != nil {
@@ -54,7 +54,7 @@ func (x *rangeIndexNode) apply(run *Run, b scan.Block, sel column.Bitmap) error 
 }
 
 // recheck sets hit for the selected documents of a boundary bucket that are in range.
-func (x *rangeIndexNode) look(run *Run, b scan.Block, offsets []uint16, sel, hit column.Bitmap) error {
+func (x *rangeIndexNode) recheck(run *Run, b scan.Block, offsets []uint16, sel, hit column.Bitmap) error {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)
 	}
@@ -130,7 +130,7 @@ func rangeIndexCost(c *scan.Column, r segment.ValueRange, docs uint32) float64 {
 	s := c.Ranges.Span(r)
 	full := float64(c.Ranges.Count(s.FullFirst, s.FullEnd))
 	cut := float64(c.Ranges.Count(s.First, s.End)) - full
-	return full*costBucketDoc + cut*costCutDoc + float64(scan.BlockCount(docs))*costBucketBlock
+	return full*costBucketDoc + cut*costRecheckDoc + float64(scan.BlockCount(docs))*costBucketBlock
 }
 
 // indexedShare estimates selectivity from the range index, counting half of each boundary bucket.
@@ -148,7 +148,7 @@ func (b *filterBuilder) rangeScanCost(p *predRange, rows float64) float64 {
 		perValue = costScanValueWide
 	}
 	docs := max(float64(b.sp.Docs), 1)
-	touched := 1 - math.Pow(1-min(rows/docs, 1), stretchWords*64)
+	touched := 1 - math.Pow(1-min(rows/docs, 1), miniblockWords*64)
 	return docs * touched * perValue * b.undecided(p)
 }
 

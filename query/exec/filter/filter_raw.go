@@ -34,8 +34,8 @@ func (x *rangeNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	}
 	hit := run.bitmap()
 	defer run.put(hit)
-	for lo, hi := nextStretch(sel, 0); lo < hi; lo, hi = nextStretch(sel, hi) {
-		from, n := stretchRange(b, lo, hi)
+	for lo, hi := nextMiniblocks(sel, 0); lo < hi; lo, hi = nextMiniblocks(sel, hi) {
+		from, n := miniblockRows(b, lo, hi)
 		run.read += int64(n)
 		part := hit[lo:hi]
 		ok, err := c.Source.MatchRange(b.From+uint32(from), n, x.pred.r, part)
@@ -157,9 +157,9 @@ func (x *exprNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	test := func(run *Run) (column.Bitmap, error) { return x.filter(run, e) }
 	// For a dense selection, a sequential read is faster than a gather.
 	if 2*sel.Count() > b.N {
-		return run.lookThrough(b.From, b.N, sel, test)
+		return run.filterDense(b.From, b.N, sel, test)
 	}
-	return run.look(b, sel, test)
+	return run.filterSparse(b, sel, test)
 }
 
 // open returns the worker's program, compiled at its first use.

@@ -35,10 +35,10 @@ type (
 		share     float64
 		sharePlan *Filter
 		// cached is the cached document bitmap, if any; key is set if the predicate is cacheable.
-		kept *keptDocs
-		key  *docsKey
+		cached *cachedDocs
+		key    *docsKey
 		// joinKeys holds the key values if the predicate is a runtime filter.
-		numbers *scan.NumberSet
+		joinKeys *scan.NumberSet
 	}
 	// predRange is TRUE for the rows of a raw column with a value in r; never
 	// for NULL.
@@ -136,7 +136,7 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 
 // connect returns the conjunction or disjunction of predicates.
 func connect(args []predicate, and bool) predicate {
-	switch args = dropSettled(args, and); {
+	switch args = dropConstants(args, and); {
 	case len(args) == 1:
 		return args[0]
 	case len(args) == 0:
@@ -180,10 +180,10 @@ func simplifyAnd(args []predicate) predicate {
 
 // dropConstants removes neutral constants from an AND or OR. If a constant decides the result, it
 // returns only that constant.
-func dropSettled(args []predicate, and bool) []predicate {
+func dropConstants(args []predicate, and bool) []predicate {
 	var out []predicate
 	for _, p := range args {
-		c, ok := settle(p).(predConst)
+		c, ok := foldConstant(p).(predConst)
 		switch {
 		case !ok:
 			out = append(out, p)
@@ -196,7 +196,7 @@ func dropSettled(args []predicate, and bool) []predicate {
 
 // foldConstant replaces an always-true or always-false predicate with a constant. A full ID set is
 // always true only if NULL matches too.
-func settle(p predicate) predicate {
+func foldConstant(p predicate) predicate {
 	if ids, ok := p.(*IDs); ok {
 		if ids.set.n == 0 && !ids.Nulls {
 			return predConst(false)
@@ -298,7 +298,7 @@ func intersectRanges(a, b segment.ValueRange) segment.ValueRange {
 func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
 	if i := comparedColumn(e); i >= 0 && sp.Cols[i].IsDict() {
 		if set, ok := lookupDict(sp.Cols[i], i, e, neg); ok {
-			return settle(&IDs{Col: i, set: set, src: e, neg: neg}), nil
+			return foldConstant(&IDs{Col: i, set: set, src: e, neg: neg}), nil
 		}
 	}
 	x := scan.NewExpr(negated(e, neg))
@@ -357,12 +357,12 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 	}
 	if c.IsDict() {
 		if set, nulls, ok := sp.matchDict(ctx, c, i, e, neg, x); ok {
-			return settle(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
+			return foldConstant(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
 		}
 		return &predExpr{x: x, src: e, neg: neg}
 	}
 	if rs, ok := rawRanges(c, e, neg); ok {
-		if rs, ok = withoutOthers(c, rs); ok {
+		if rs, ok = pruneRanges(c, rs); ok {
 			return predConst(true)
 		}
 		return rangePredicate(i, rs, e, neg)
@@ -381,14 +381,14 @@ func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
 		if want {
 			set = rangeSet(uint32(c.Values.N), 0, 0)
 		}
-		return settle(&IDs{Col: i, set: set, Nulls: want, src: n, neg: neg})
+		return foldConstant(&IDs{Col: i, set: set, Nulls: want, src: n, neg: neg})
 	}
 	return &predNull{col: i, negated: !want, src: n, neg: neg}
 }
 
 // pruneRanges drops the ranges outside an integer column's min/max. all is true if one range covers
 // every row.
-func withoutOthers(c *scan.Column, rs []segment.ValueRange) (out []segment.ValueRange, all bool) {
+func pruneRanges(c *scan.Column, rs []segment.ValueRange) (out []segment.ValueRange, all bool) {
 	m := c.Meta
 	if k := c.Type.Kind(); m == nil || !m.HasRange || k != schema.KindInt32 && k != schema.KindInt64 {
 		return rs, false

@@ -48,7 +48,7 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 		if err != nil { // deferred: raised again if a row satisfies first
 			p = &predExpr{x: scan.NewExpr(c), src: c}
 		}
-		putBehind(p, guard)
+		addGuard(p, guard)
 		out = addPredicate(out, p, true)
 	}
 	return connect(out, true), nil
@@ -60,7 +60,7 @@ func (sp *Filter) notGiven(e plan.Expr) bool {
 }
 
 // addGuard makes every per-row expression in p run after guard.
-func putBehind(p, guard predicate) {
+func addGuard(p, guard predicate) {
 	if guard == predicate(predConst(true)) {
 		return
 	}
@@ -69,11 +69,11 @@ func putBehind(p, guard predicate) {
 		p.guards = append(p.guards, guard)
 	case And:
 		for _, q := range p {
-			putBehind(q, guard)
+			addGuard(q, guard)
 		}
 	case predOr:
 		for _, q := range p {
-			putBehind(q, guard)
+			addGuard(q, guard)
 		}
 	}
 }

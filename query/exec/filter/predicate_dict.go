@@ -17,7 +17,7 @@ const lazyDictRows = 4096
 
 // cachedDictRows is the maximum ratio of dictionary values to input rows for per-value evaluation
 // if the result is cached.
-const keptDictRows = 4
+const cachedDictRows = 4
 
 // matchDict returns the dictionary IDs that satisfy a predicate and whether NULL does. Comparisons
 // and IN use lookups; other predicates are evaluated per value and cached. ok is false if that is
@@ -38,10 +38,10 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 	}
 	limit := max(lazyDictRows, sp.rowsHint)
 	if keep { // later queries amortize the cost
-		limit = max(limit, keptDictRows*sp.rowsHint)
+		limit = max(limit, cachedDictRows*sp.rowsHint)
 	}
-	m, seen, ok := sp.decide(ctx, c, i, e, neg, x, &known, limit)
-	if ok && keep && seen >= minKeptMatches/8 {
+	m, seen, ok := sp.evalNewValues(ctx, c, i, e, neg, x, &known, limit)
+	if ok && keep && seen >= minCachedMatches/8 {
 		sp.matches.put(key, m)
 	}
 	return m.set, m.nulls, ok
@@ -49,9 +49,9 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 
 // evalNewValues evaluates a predicate on the values that known does not cover, unless there are
 // more than limit. seen is the number evaluated.
-func (sp *Filter) decide(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
+func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
-	set, inverse, seen, ok := testTexts(ctx, c, i, e, from, limit)
+	set, inverse, seen, ok := matchPattern(ctx, c, i, e, from, limit)
 	switch {
 	case !ok:
 		if float64(c.Values.N-from) > limit {

@@ -23,7 +23,7 @@ type predDocs struct {
 }
 
 // indexResult is the result of an index lookup.
-type found struct {
+type indexResult struct {
 	docs *roaring.Bitmap
 	// exact is false if docs must be rechecked.
 	exact bool
@@ -34,7 +34,7 @@ type found struct {
 
 // finders are the index lookups to try. Each returns nil if its index is missing, inapplicable or
 // more expensive than evaluating the predicate.
-var finders = []func(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, error){
+var finders = []func(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error){
 	findJSONMatch, findJSONValue, findTextMatch, findElements, findGeo,
 }
 
@@ -57,7 +57,7 @@ func (sp *Filter) indexPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan
 	return nil, nil
 }
 
-func (sp *Filter) foundPredicate(f *found, c *scan.Column, e plan.Expr, neg bool, x *scan.Expr) predicate {
+func (sp *Filter) foundPredicate(f *indexResult, c *scan.Column, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	if neg {
 		if f.maybe != nil {
 			f.docs.Or(f.maybe)
@@ -84,7 +84,7 @@ func (sp *Filter) foundPredicate(f *found, c *scan.Column, e plan.Expr, neg bool
 }
 
 // part returns the predicate for docs, with a recheck unless exact is set.
-func (f *found) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
+func (f *indexResult) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	p := &predDocs{docs: docs, method: f.method, src: e, neg: neg}
 	if exact {
 		return p

@@ -16,7 +16,7 @@ const (
 
 // findGeo uses the geo index for distance comparisons and point-in-polygon tests against constants.
 // Documents in boundary cells are rechecked.
-func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
+func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	c, ok := sp.Cols[col].Source.(segment.GeoIndexed)
 	if !ok {
 		return nil, nil
@@ -33,7 +33,7 @@ func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	return &found{docs: sure, maybe: maybe, exact: true, method: "geo index"}, nil
+	return &indexResult{docs: sure, maybe: maybe, exact: true, method: "geo index"}, nil
 }
 
 // geoRegion returns the region that e selects, or nil if e is not a supported spatial predicate.

@@ -26,7 +26,7 @@ func (sp *Filter) jsonIndex(col int) segment.JSONIndex {
 }
 
 // findJSONMatch uses the JSON index for JSON_MATCH(column, condition).
-func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
+func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "json_match", col)
 	if !ok {
 		return nil, nil
@@ -39,10 +39,10 @@ func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if err != nil {
 		return nil, err
 	}
-	return sp.askJSON(x, cond)
+	return sp.queryJSONIndex(x, cond)
 }
 
-func (sp *Filter) askJSON(x segment.JSONIndex, cond *jsonmatch.Cond) (*found, error) {
+func (sp *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
 	if float64(x.Terms(cond))*costJSONTerm > sp.rowsHint*costJSONRow {
 		return nil, nil
 	}
@@ -50,14 +50,14 @@ func (sp *Filter) askJSON(x segment.JSONIndex, cond *jsonmatch.Cond) (*found, er
 	if err != nil || !covered {
 		return nil, err
 	}
-	return &found{docs: docs, exact: exact, method: "json index"}, nil
+	return &indexResult{docs: docs, exact: exact, method: "json index"}, nil
 }
 
 // findJSONValue uses the JSON index for comparisons such as JSONEXTRACTSCALAR(column, '$.a',
 // 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
 // casts and defaults.
-func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
-	arg, values, ok := textsCompared(e)
+func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+	arg, values, ok := stringsCompared(e)
 	if !ok {
 		return nil, nil
 	}
@@ -69,7 +69,7 @@ func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if x == nil {
 		return nil, nil
 	}
-	f, err := sp.askJSON(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
+	f, err := sp.queryJSONIndex(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
 	if f != nil {
 		f.exact = false
 	}
@@ -78,7 +78,7 @@ func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 
 // stringsCompared matches arg = constant and arg IN (constants) for strings that do not look like
 // JSON objects or arrays.
-func textsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok bool) {
+func stringsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok bool) {
 	values = map[string]bool{}
 	add := func(v column.Value) bool {
 		b := bytes.TrimSpace(v.B)

@@ -13,7 +13,7 @@ import (
 )
 
 // patternMatcher is a LIKE pattern or regular expression with its extracted literals.
-type textTest struct {
+type patternMatcher struct {
 	prefix     []byte // required prefix
 	prefixOnly bool   // the prefix is also sufficient
 	needle     []byte // if not empty, the pattern is a search for this substring
@@ -23,12 +23,12 @@ type textTest struct {
 
 // asPatternMatcher recognizes LIKE, ~, REGEXP_LIKE and their negations on column i with a constant
 // pattern.
-func asTextTest(e plan.Expr, i int) (t textTest, ok bool) {
+func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
 	for _, op := range []struct {
 		name    string
-		compile func(pattern string) (textTest, error)
+		compile func(pattern string) (patternMatcher, error)
 		neg     bool
-	}{{"~~", likeTest, false}, {"!~~", likeTest, true}, {"~", regexpTest, false}, {"!~", regexpTest, true}, {"regexp_like", regexpTest, false}} {
+	}{{"~~", likeMatcher, false}, {"!~~", likeMatcher, true}, {"~", regexpMatcher, false}, {"!~", regexpMatcher, true}, {"regexp_like", regexpMatcher, false}} {
 		pattern, is := columnCall(e, op.name, i)
 		if !is {
 			continue
@@ -43,7 +43,7 @@ func asTextTest(e plan.Expr, i int) (t textTest, ok bool) {
 // errSlowPattern leaves a pattern to the general evaluator, which can be canceled.
 var errSlowPattern = errors.New("slow pattern")
 
-func likeTest(pattern string) (t textTest, err error) {
+func likeMatcher(pattern string) (t patternMatcher, err error) {
 	p, err := fn.CompileLike(pattern, '\\', false)
 	if err != nil {
 		return t, err
@@ -58,24 +58,24 @@ func likeTest(pattern string) (t textTest, err error) {
 	return t, nil
 }
 
-func regexpTest(pattern string) (t textTest, err error) {
+func regexpMatcher(pattern string) (t patternMatcher, err error) {
 	re, err := fn.CompileRegexp(pattern, "")
 	if err != nil {
 		return t, err
 	}
 	l := fn.RegexpLiterals(re)
-	return textTest{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
+	return patternMatcher{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
 }
 
 // matchPattern returns the IDs >= from whose values match a pattern, and the number of values
 // scanned. In a sorted dictionary it scans only the range of the pattern's prefix, or nothing for a
 // pure prefix match. ok is false if e is not a pattern match or more than limit values would be
 // scanned.
-func testTexts(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
+func matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
 	if !c.CanLookup() || !c.Type.IsText() || !plainOrder(c.Type) {
 		return set, false, 0, false
 	}
-	t, ok := asTextTest(e, i)
+	t, ok := asPatternMatcher(e, i)
 	if !ok {
 		return set, false, 0, false
 	}
@@ -106,7 +106,7 @@ const scanStep = 1 << 14
 
 // scan sets the bits of the values lo..hi-1 that match; false when the query
 // was cancelled.
-func (t *textTest) scan(ctx *fn.Context, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
+func (t *patternMatcher) scan(ctx *fn.Context, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
 	stop := func() error { return pool.Canceled(ctx) }
 	for ; lo < hi; lo += scanStep {
 		if stop() != nil {
@@ -125,7 +125,7 @@ const matchStep = 256
 
 // test sets the bits of the values of v that match; first is the id of its first one. It ends with
 // the error of stop.
-func (t *textTest) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
+func (t *patternMatcher) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
 	if len(t.needle) > 0 {
 		scanNeedle(v, first, t.needle, b)
 		return nil

@@ -11,7 +11,7 @@ import (
 )
 
 func TestDictionaryRegexpIsCanceled(t *testing.T) {
-	test, err := regexpTest(strings.Repeat("[ab]{200}", 10) + "c")
+	test, err := regexpMatcher(strings.Repeat("[ab]{200}", 10) + "c")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,14 +27,14 @@ const (
 // findElements resolves predicates on a dictionary-encoded list column: constant op ANY (column),
 // constant op ALL (column), Pinot's multi-value BETWEEN and LIKE, column && constant, and column @>
 // constant.
-func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, error) {
+func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	c := sp.Cols[col]
 	mv, ok := c.Source.(segment.MultiValued)
 	if !ok {
 		return nil, nil
 	}
 	call, ok := e.(*plan.Call)
-	if !ok || !aboutElements(call, col) {
+	if !ok || !isElementwise(call, col) {
 		return nil, nil
 	}
 	els := mv.Elements()
@@ -50,7 +50,7 @@ func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*found, er
 
 // isElementwise reports whether call has only the column and constants as arguments and can be
 // evaluated per element.
-func aboutElements(call *plan.Call, col int) bool {
+func isElementwise(call *plan.Call, col int) bool {
 	column := 0
 	for _, a := range call.Args {
 		switch a := a.(type) {
@@ -91,7 +91,7 @@ func (s *listSearch) elementNulls() bool {
 }
 
 // search resolves an ANY, ALL or && predicate.
-func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*found, error) {
+func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexResult, error) {
 	all := strings.HasPrefix(call.Fn.Name, plan.AllPrefix)
 	quantified := call.Fn.Name != "&&"
 	if quantified && all && s.elementNulls() {
@@ -116,7 +116,7 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*found, 
 	}
 	// With NULL elements the negation of ANY is not TRUE for all other lists.
 	exact := !quantified || !s.elementNulls()
-	return &found{docs: docs, exact: exact, method: method}, nil
+	return &indexResult{docs: docs, exact: exact, method: method}, nil
 }
 
 // matching returns the ids of elements for which the condition is TRUE: by
@@ -258,7 +258,7 @@ func (s *listSearch) lookupAll(list *column.Vector) idSet {
 }
 
 // containing resolves column @> constant.
-func (s *listSearch) containing(call *plan.Call) (*found, error) {
+func (s *listSearch) containing(call *plan.Call) (*indexResult, error) {
 	k, typ := constOf(call), s.c.Type.Elem()
 	if !kernel.EqualImpliesIdentical(typ) || !plainOrder(typ) || !scan.SameValues(k.Type.Elem(), typ) || k.List.N == 0 {
 		return nil, nil
@@ -286,7 +286,7 @@ func (s *listSearch) containing(call *plan.Call) (*found, error) {
 			break
 		}
 	}
-	return &found{docs: all, exact: true, method: used}, nil
+	return &indexResult{docs: all, exact: true, method: used}, nil
 }
 
 // documents returns the documents whose list contains one of ids, or nil if per-row evaluation is

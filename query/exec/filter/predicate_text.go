@@ -13,7 +13,7 @@ const (
 
 // findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining
 // rows is cheaper.
-func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
+func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "text_match", col)
 	if !ok {
 		return nil, nil
@@ -37,5 +37,5 @@ func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if err != nil {
 		return nil, err
 	}
-	return &found{docs: docs, exact: exact, method: "text index"}, nil
+	return &indexResult{docs: docs, exact: exact, method: "text index"}, nil
 }

@@ -16,10 +16,10 @@ const (
 	costScanValue     = 1.0  // compare one raw value
 	costScanValueWide = 0.3  // the same with vector instructions
 	costBucketDoc     = 1.5  // set the bit of a document of a range index
-	costCutDoc        = 25   // recheck one document of a boundary bucket
+	costRecheckDoc    = 25   // recheck one document of a boundary bucket
 	costBucketBlock   = 150  // a block of a range index
-	costKept          = 0.01 // test one bit of a cached bitmap
-	costAmong         = 1.5  // read one raw value and test it in a key bitmap
+	costCached        = 0.01 // test one bit of a cached bitmap
+	costKeyBitmap     = 1.5  // read one raw value and test it in a key bitmap
 	costExpr          = 30.0 // evaluate an expression for one row
 	costPosting       = 2.0  // add one document of a sparse posting list
 	costContainer     = 1000 // combine one dense container of 65,536 documents
@@ -42,9 +42,9 @@ func (sp *Filter) selectivity(p predicate) float64 {
 		return sp.rangeShare(p)
 	case *predDocs:
 		return sp.docsShare(p)
-	case *predAmong:
+	case *predKeyBitmap:
 		return p.share
-	case *predKept:
+	case *predCached:
 		return p.share
 	case *predNull:
 		s := sp.nullShare(p.col)
@@ -83,8 +83,8 @@ const countedIDs = 4096
 func (sp *Filter) idsShare(p *IDs) float64 {
 	if p.sharePlan != sp {
 		p.sharePlan, p.key = sp, nil
-		if p.kept = sp.findKept(p); p.kept != nil {
-			p.share = p.kept.share
+		if p.cached = sp.findCachedDocs(p); p.cached != nil {
+			p.share = p.cached.share
 		} else {
 			p.share = sp.estimateIDs(p)
 		}

@@ -19,30 +19,30 @@ import (
 // that it scans, and the tables are merged at the end. Keys are encoded as codes that are valid
 // across segments, so there is no per-segment merge and only returned groups are decoded.
 type Operator struct {
-	q     *input
-	Found int // number of groups before HAVING and top-N
-	Keys  []*Key
-	keyOf map[int]int // column index to key index
-	sides sideKeys
-	Outs  []Column
-	Calls []Call
-	plan  *tablePlan
-	any   int // LIMIT without ORDER BY, or 0
+	q          *input
+	Found      int // number of groups before HAVING and top-N
+	Keys       []*Key
+	keyOf      map[int]int // column index to key index
+	sides      buildRowKeys
+	Outs       []Column
+	Calls      []Call
+	plan       *tablePlan
+	groupLimit int // LIMIT without ORDER BY, or 0
 	// partitionThreshold is the per-worker group count that triggers radix partitioning, if
 	// partitionable is set.
-	divideAt  int
-	divisible bool
-	divided   bool
+	partitionThreshold int
+	partitionable      bool
+	partitioned        bool
 	// streaming is true if groups are emitted span by span; streamed counts them.
-	spans   bool
-	spanned atomic.Int64
-	rows    float64 // estimated input rows
+	streaming bool
+	streamed  atomic.Int64
+	rows      float64 // estimated input rows
 	// emit receives groups during the scan, serialized by emitMu.
 	emit   func(*column.Batch) error
-	giving sync.Mutex
+	emitMu sync.Mutex
 	sinks  atomic.Int64 // the number of workers that have started
 	// threshold is shared by partitions or spans. It may be nil.
-	front *frontier
+	threshold *topNThreshold
 	// counts is the count(DISTINCT) that countGroups rewrote, or nil.
 	counts *Call
 	// known holds the states derived from segment metadata, or nil.
@@ -74,9 +74,9 @@ type Call struct {
 // New returns the aggregation operator of a leaf. A nil want requests the partial states of all
 // groups. Workers may switch to radix partitioning at partitionThreshold groups; 0 disables it.
 // emit receives the batches that are flushed or streamed before Finish.
-func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, divideAt int, emit func(*column.Batch) error) *Operator {
-	q := &input{Task: t, want: want, domains: numbers, force: force}
-	op := &Operator{q: q, divideAt: divideAt, emit: emit}
+func New(t *scan.Task, want *plan.Wanted, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
+	q := &input{Task: t, want: want, domains: domains, force: force}
+	op := &Operator{q: q, partitionThreshold: partitionThreshold, emit: emit}
 	op.splitKeys(q.Leaf.GroupBy)
 	for i := range q.Leaf.Aggs {
 		c := Call{Call: &q.Leaf.Aggs[i], index: i, Filter: -1}
@@ -94,9 +94,9 @@ func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, div
 // Method names the grouping algorithm for the trace.
 func (op *Operator) Method() string {
 	switch {
-	case op.divided:
+	case op.partitioned:
 		return op.plan.kind.String() + " (partitioned)"
-	case op.spans:
+	case op.streaming:
 		return op.plan.kind.String() + " (streaming)"
 	}
 	return op.plan.kind.String()
@@ -119,8 +119,8 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	op.rows = rows
 	op.plan = planTable(op.Keys, rows)
 	op.plan.planLarge(rows, float64(q.maxWorkers()), q.force)
-	op.findAny()
-	op.divisible = op.divides()
+	op.planGroupLimit()
+	op.partitionable = op.canPartition()
 	if op.plan.kind == tableSlots && !q.countable() {
 		op.plan.kind = tableDense
 	}
@@ -128,14 +128,14 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 		op.plan.rowsFrom = op.rowSource()
 	}
 	for i := range op.Calls {
-		if c := &op.Calls[i]; c.onlyValues() {
+		if c := &op.Calls[i]; c.collectsDistinct() {
 			c.space = q.codeSpace(c.Args[0], q.dictSize(c.Args[0]) <= 4*rows)
 		}
 	}
 	if len(op.Keys) > 0 || op.countGroups(rows) || op.q.HasSides() {
 		return nil
 	}
-	return op.answerFromMetadata()
+	return op.aggregateFromMetadata()
 }
 
 // rowSource returns the index of an aggregate that already counts rows per group, or -1.
@@ -198,23 +198,23 @@ func (op *Operator) NewSink(r *scan.Reader) (scan.Sink, error) {
 func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
 	base := sinks[0].(*Sink)
 	for _, s := range sinks {
-		s.(*Sink).settleRows()
+		s.(*Sink).applyRowCounts()
 		s.(*Sink).Lend(false, nil)
 	}
-	if err := base.leave(); err != nil {
+	if err := base.closeSegment(); err != nil {
 		return err
 	}
 	if op.flushes() && len(sinks) > 1 && op.q.Mem.Pressed() {
 		return flushAll(sinks)
 	}
-	if op.spans {
-		if op.Found = int(op.spanned.Load()); op.counts != nil {
+	if op.streaming {
+		if op.Found = int(op.streamed.Load()); op.counts != nil {
 			return op.emitCount(op.Found, emit)
 		}
 		return nil
 	}
-	if all, divided := dividedSinks(sinks); divided {
-		return op.finishParts(all, emit)
+	if all, divided := partitionedSinks(sinks); divided {
+		return op.finishPartitions(all, emit)
 	}
 	for _, other := range sinks[1:] {
 		if err := base.merge(other.(*Sink)); err != nil {
@@ -232,7 +232,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 			}
 		}
 	}
-	if err := base.settle(); err != nil {
+	if err := base.updateMemory(); err != nil {
 		return err
 	}
 	if op.q.want != nil {
@@ -242,10 +242,10 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 }
 
 // partitionedSinks converts sinks and reports whether any is partitioned.
-func dividedSinks(sinks []scan.Sink) (all []*Sink, divided bool) {
+func partitionedSinks(sinks []scan.Sink) (all []*Sink, divided bool) {
 	for _, s := range sinks {
 		s := s.(*Sink)
-		all, divided = append(all, s), divided || s.division != nil
+		all, divided = append(all, s), divided || s.partitioner != nil
 	}
 	return all, divided
 }
@@ -262,12 +262,12 @@ type Sink struct {
 	grown int         // group capacity of the accumulators
 	// partitioner is nil until the sink switches to radix partitioning. The sink of a partition
 	// charges its memory to parent.
-	division *division
-	whole    *Sink
-	rows     int    // added to the table
-	sieve    *sieve // nil until the table is frozen
-	helper   bool
-	turn     *resource.Worker // while rows are read
+	partitioner *partitioner
+	parent      *Sink
+	rows        int        // added to the table
+	keyFilter   *keyFilter // nil until the table is frozen
+	helper      bool
+	turn        *resource.Worker // while rows are read
 }
 
 // Done implements scan.Sink.
@@ -279,15 +279,15 @@ func (s *Sink) Bytes() int64 {
 	for _, a := range s.aggs {
 		n += a.bytes()
 	}
-	if s.division != nil {
-		n += s.division.bytes()
+	if s.partitioner != nil {
+		n += s.partitioner.bytes()
 	}
 	return n
 }
 
 // Open implements scan.Sink.
 func (s *Sink) Open(sp *scan.Segment) error {
-	if err := s.leave(); err != nil {
+	if err := s.closeSegment(); err != nil {
 		return err
 	}
 	if err := s.reserve(s.table.openBytes(sp)); err != nil {
@@ -303,36 +303,36 @@ func (s *Sink) Open(sp *scan.Segment) error {
 }
 
 // closeSegment folds per-segment state into the accumulators.
-func (s *Sink) leave() error {
+func (s *Sink) closeSegment() error {
 	if s.sp == nil {
 		return nil
 	}
 	for _, a := range s.aggs {
-		if err := a.leave(s.sp); err != nil {
+		if err := a.closeSegment(s.sp); err != nil {
 			return err
 		}
 	}
 	s.sp = nil
-	return s.settle()
+	return s.updateMemory()
 }
 
 // Consume implements scan.Sink.
 func (s *Sink) Consume(c *scan.Chunk) error {
-	if err := s.relieve(c.N); err != nil {
+	if err := s.maybeFlush(c.N); err != nil {
 		return err
 	}
-	if s.division != nil && s.sp.Stored == nil {
-		return s.division.add(c)
+	if s.partitioner != nil && s.sp.Stored == nil {
+		return s.partitioner.add(c)
 	}
-	if s.sieve != nil && s.sp.Stored == nil {
+	if s.keyFilter != nil && s.sp.Stored == nil {
 		var err error
-		if c, err = s.sieve.pass(s, c); err != nil || c.N == 0 {
+		if c, err = s.keyFilter.pass(s, c); err != nil || c.N == 0 {
 			return err
 		}
 	}
 	groups, err := s.find(c)
 	if err != nil {
-		if err := s.makeRoom(err); err != nil {
+		if err := s.flushOnOOM(err); err != nil {
 			return err
 		}
 		if groups, err = s.find(c); err != nil {
@@ -344,10 +344,10 @@ func (s *Sink) Consume(c *scan.Chunk) error {
 			return err
 		}
 	}
-	if s.division != nil {
+	if s.partitioner != nil {
 		return nil
 	}
-	return s.divide(c.N)
+	return s.maybePartition(c.N)
 }
 
 // find returns the group of each row and grows the accumulators as needed.
@@ -362,7 +362,7 @@ func (s *Sink) find(c *scan.Chunk) ([]uint32, error) {
 	if err := s.grow(); err != nil {
 		return nil, err
 	}
-	if s.op.any > 0 && !s.table.frozen && s.table.n >= s.op.any {
+	if s.op.groupLimit > 0 && !s.table.frozen && s.table.n >= s.op.groupLimit {
 		s.freeze()
 	}
 	return groups, s.reserve(s.growth(c.N))
@@ -401,7 +401,7 @@ func (s *Sink) growTo(n int) {
 }
 
 // applyRowCounts adds the table's per-group row counts to the count(*) aggregates.
-func (s *Sink) settleRows() {
+func (s *Sink) applyRowCounts() {
 	if from := s.op.plan.rowsFrom; from >= 0 {
 		s.aggs[from].acc.(agg.RowSource).Rows(s.table.rows)
 	}
@@ -414,7 +414,7 @@ func (s *Sink) settleRows() {
 
 // merge merges o into s and frees o.
 func (s *Sink) merge(o *Sink) error {
-	if err := o.leave(); err != nil {
+	if err := o.closeSegment(); err != nil {
 		return err
 	}
 	if err := s.reserve(o.table.absorbBytes()); err != nil {
@@ -442,7 +442,7 @@ func (s *Sink) merge(o *Sink) error {
 	}
 	o.table, o.aggs = nil, nil
 	_ = o.mem.Set(0)
-	return s.settle()
+	return s.updateMemory()
 }
 
 // emitGroups is the number of groups after which a batch is emitted.
@@ -451,7 +451,7 @@ const emitGroups = 1 << 16
 // emit emits the keys and partial states of all groups.
 func (s *Sink) emit(emit func(*column.Batch) error) error {
 	for _, a := range s.aggs {
-		if err := a.settle(); err != nil {
+		if err := a.drainCodes(); err != nil {
 			return err
 		}
 	}

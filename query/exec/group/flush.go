@@ -21,13 +21,13 @@ func (s *Sink) Lend(helper bool, turn *resource.Worker) { s.helper, s.turn = hel
 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
 // is under memory pressure and the worker holds a large share.
-func (s *Sink) relieve(rows int) error {
+func (s *Sink) maybeFlush(rows int) error {
 	if !s.op.flushes() {
 		return nil
 	}
 	m := &s.op.q.Mem
-	if err := s.settle(); err != nil {
-		return s.makeRoom(err)
+	if err := s.updateMemory(); err != nil {
+		return s.flushOnOOM(err)
 	}
 	if s.outgrowsQuota(rows) || m.Pressed() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
 		return s.flush()
@@ -49,8 +49,8 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	switch {
 	case quota == 0 || held < quota/16:
 		return false
-	case s.division != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
-		return held > quota/2 && held-s.division.waitingBytes() > quota/8
+	case s.partitioner != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
+		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
 	if groups := s.table.n + rows; groups > s.grown {
@@ -61,9 +61,9 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 
 // flushOnOOM recovers from an out-of-memory error by flushing, if possible. Otherwise it returns
 // the error.
-func (s *Sink) makeRoom(refused error) error {
-	if refused == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(refused) != sqlerr.OutOfMemory {
-		return refused
+func (s *Sink) flushOnOOM(err error) error {
+	if err == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		return err
 	}
 	return s.flush()
 }
@@ -81,24 +81,24 @@ func flushAll(sinks []scan.Sink) error {
 func (s *Sink) flush() error {
 	sp := s.sp
 	s.table.n = min(s.table.n, s.grown) // drop groups without accumulators; their chunk is retried
-	if err := s.leave(); err != nil {
+	if err := s.closeSegment(); err != nil {
 		return err
 	}
-	if d := s.division; d != nil {
+	if d := s.partitioner; d != nil {
 		for i := range d.parts {
 			if err := d.fold(&d.parts[i]); err != nil {
 				return err
 			}
 			if part := d.parts[i].sink; part != nil {
-				if err := part.emit(s.give); err != nil {
+				if err := part.emit(s.send); err != nil {
 					return err
 				}
 			}
 			d.parts[i].sink = nil
 		}
-		d.waiting, d.look = 0, lookRows
+		d.buffered, d.nextCheck = 0, memoryCheckRows
 	}
-	if err := s.emit(s.give); err != nil {
+	if err := s.emit(s.send); err != nil {
 		return err
 	}
 	s.table.reset()
@@ -106,18 +106,18 @@ func (s *Sink) flush() error {
 	for i := range s.op.Calls {
 		s.aggs = append(s.aggs, s.newState(&s.op.Calls[i]))
 	}
-	if err := s.settle(); err != nil || sp == nil {
+	if err := s.updateMemory(); err != nil || sp == nil {
 		return err
 	}
 	return s.Open(sp)
 }
 
 // send emits b, yielding the CPU slot and pool token while it waits.
-func (s *Sink) give(b *column.Batch) error {
+func (s *Sink) send(b *column.Batch) error {
 	op := s.op
 	send := func() error {
-		op.giving.Lock()
-		defer op.giving.Unlock()
+		op.emitMu.Lock()
+		defer op.emitMu.Unlock()
 		return op.emit(b)
 	}
 	if s.turn == nil {

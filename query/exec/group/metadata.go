@@ -11,7 +11,7 @@ import (
 
 // aggregateFromMetadata computes count, min and max from the metadata of sealed segments in which
 // all rows match.
-func (op *Operator) answerFromMetadata() error {
+func (op *Operator) aggregateFromMetadata() error {
 	for _, sp := range op.q.segs {
 		if !sp.All() || sp.Stored != nil || sp.Meta.Consuming || len(op.Calls) == 0 {
 			continue

@@ -10,7 +10,7 @@ import (
 )
 
 // TestBlockedHelperReleasesToken checks that a helper blocked on a client frees its token.
-func TestAsideGivesTheTokenBack(t *testing.T) {
+func TestBlockedHelperReleasesToken(t *testing.T) {
 	h := NewHelpers(1)
 	var both sync.WaitGroup
 	both.Add(2)

@@ -48,7 +48,7 @@ func (h *Helpers) Parallel(n, maxWorkers int, work func(worker, task int) error)
 func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) error, leave func(worker int)) error {
 	if n <= 1 || maxWorkers <= 1 {
 		defer leave(0)
-		return alone(n, work)
+		return runInline(n, work)
 	}
 	var next atomic.Int64
 	var failed atomic.Pointer[error]
@@ -85,7 +85,7 @@ func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) er
 }
 
 // runInline runs all tasks on the calling goroutine.
-func alone(n int, work func(worker, task int) error) error {
+func runInline(n int, work func(worker, task int) error) error {
 	return Guard(func() error {
 		for task := range n {
 			if err := work(0, task); err != nil {

@@ -26,7 +26,7 @@ type step struct {
 	repeats bool
 	// leads is true if a later join uses a column of this build side as its key.
 	leads bool
-	side  *sideLook
+	side  *buildSummary
 }
 
 // Check returns an internal error if the joins of l are malformed or unsupported.
@@ -82,7 +82,7 @@ func New(t *scan.Task) *Joins {
 	j := &Joins{task: t, after: -1}
 	repeats := false
 	for i := range t.Leaf.Joins {
-		s := step{LeafJoin: &t.Leaf.Joins[i], residual: -1, side: &sideLook{}}
+		s := step{LeafJoin: &t.Leaf.Joins[i], residual: -1, side: &buildSummary{}}
 		for _, k := range s.Keys {
 			s.keys = append(s.keys, t.AddExpr(k))
 			if c, ok := k.(*plan.ColRef); ok && t.Leaf.Cols[c.Index].Join > 0 {
@@ -106,5 +106,5 @@ func New(t *scan.Task) *Joins {
 // Empty reports whether an inner or semi join has no build keys, so that no row can match. j may be
 // nil.
 func (j *Joins) Nothing() bool {
-	return j != nil && slices.ContainsFunc(j.steps, func(s step) bool { return s.needsPartner() && s.Table.Distinct() == 0 })
+	return j != nil && slices.ContainsFunc(j.steps, func(s step) bool { return s.needsMatch() && s.Table.Distinct() == 0 })
 }

@@ -22,9 +22,9 @@ import (
 type Segment struct {
 	// first maps, per step, dictionary IDs to their first matching build row, followed by None for
 	// NULL. It is nil for steps that probe per row.
-	first   [][]uint32
-	settled []bool // by step
-	all     bool   // all steps are resolved and there is no post-join filter
+	first    [][]uint32
+	resolved []bool // by step
+	all      bool   // all steps are resolved and there is no post-join filter
 }
 
 // Resolved reports whether filtered rows can bypass the join pipeline.
@@ -40,13 +40,13 @@ type Known func(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, 
 // Open plans the joins for a segment and returns their runtime filters, which the caller must
 // apply.
 func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, error) {
-	s := &Segment{first: make([][]uint32, len(j.steps)), settled: make([]bool, len(j.steps)), all: j.after < 0}
+	s := &Segment{first: make([][]uint32, len(j.steps)), resolved: make([]bool, len(j.steps)), all: j.after < 0}
 	sp.Partners = make([]scan.Partners, len(j.steps))
 	var out []scan.Implied
 	for i := range j.steps {
 		st := &j.steps[i]
-		if x, large := st.settleLarge(sp, i, known); large {
-			s.settled[i] = true
+		if x, large := st.resolveLarge(sp, i, known); large {
+			s.resolved[i] = true
 			if x != nil {
 				out = append(out, *x)
 			}
@@ -56,49 +56,49 @@ func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, e
 		if err != nil {
 			return nil, nil, err
 		}
-		if first != nil && st.oneEach() {
-			s.settled[i] = true
-			if x := st.settle(sp, i, at, first); x != nil {
+		if first != nil && st.resolvable() {
+			s.resolved[i] = true
+			if x := st.resolve(sp, i, at, first); x != nil {
 				out = append(out, *x)
 			}
 			continue
 		}
 		if first != nil && st.ownColumn(sp, 0) >= 0 && !st.NullAware {
 			s.first[i], s.all = first, false
-			if !st.needsPartner() { // left and anti joins keep unmatched rows
+			if !st.needsMatch() { // left and anti joins keep unmatched rows
 				continue
 			}
-			if x := st.passing(sp, at, first, passShare); x != nil {
+			if x := st.idFilter(sp, at, first, passShare); x != nil {
 				out = append(out, *x)
 			}
 			continue
 		}
 		for k := range st.Keys {
-			x, err := st.impliedBy(sp, k, out)
+			x, err := st.runtimeFilter(sp, k, out)
 			if err != nil {
 				return nil, nil, err
 			}
 			if x != nil {
 				out = append(out, *x)
-				s.settled[i] = st.decidesAlone() && (x.Numbers != nil || x.Docs != nil)
+				s.resolved[i] = st.filterSuffices() && (x.Numbers != nil || x.Docs != nil)
 			}
 		}
-		s.all = s.all && s.settled[i]
+		s.all = s.all && s.resolved[i]
 	}
 	return s, out, nil
 }
 
 // runtimeFilter returns a filter for key column k, or nil. have holds the filters derived so far.
-func (st *step) impliedBy(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
-	x, err := st.among(sp, k, have)
+func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
+	x, err := st.compositeKeyFilter(sp, k, have)
 	if x == nil && err == nil {
-		x, err = st.found(sp, k)
+		x, err = st.sortedFilter(sp, k)
 	}
 	if x == nil && err == nil {
-		x, err = st.numbers(sp, k, st.decidesAlone())
+		x, err = st.bitmapFilter(sp, k, st.filterSuffices())
 	}
 	if x == nil && err == nil {
-		x = st.within(sp, k)
+		x = st.rangeFilter(sp, k)
 	}
 	return x, err
 }
@@ -117,7 +117,7 @@ func (st *step) ownColumn(sp *scan.Segment, k int) int {
 func (st *step) byValue() bool { return len(st.Keys) == 1 && !st.NullAware }
 
 // resolvable reports whether the key alone decides a match and no row is duplicated.
-func (st *step) oneEach() bool {
+func (st *step) resolvable() bool {
 	return st.Residual == nil && (!st.HasColumns() || st.Table.Unique()) && (!st.NullAware || !st.Table.HasNull())
 }
 
@@ -140,7 +140,7 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	}
 	first = sp.Task.Buf.Uint32s(c.Values.N + 1)
 	if c.Values.Packed() || !c.Ordered || !st.Table.FirstOfMany(c.Values.Whole(), first[:c.Values.N]) {
-		findPartners(st.Table, c.Values, first)
+		probeValues(st.Table, c.Values, first)
 	}
 	first[c.Values.N] = join.None
 	return at, first, nil
@@ -150,11 +150,11 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 // snowflake schema.
 func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err error) {
 	c, ok := st.Keys[0].(*plan.ColRef)
-	if !ok || !sp.Cols[c.Index].IsSide() || !st.oneEach() || st.NullAware {
+	if !ok || !sp.Cols[c.Index].IsSide() || !st.resolvable() || st.NullAware {
 		return -1, nil, nil
 	}
 	from := sp.Partners[sp.Cols[c.Index].Side-1]
-	next := st.byPartner(sp)
+	next := st.byBuildRow(sp)
 	if from.Rows == nil || next == nil {
 		return -1, nil, nil
 	}
@@ -172,15 +172,15 @@ func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err err
 }
 
 // firstMatches returns the first matching build row of each value, followed by None.
-func partnersOf(t *join.Table, vals *segment.Values) []uint32 {
+func firstMatches(t *join.Table, vals *segment.Values) []uint32 {
 	out := make([]uint32, vals.N+1)
-	findPartners(t, vals, out)
+	probeValues(t, vals, out)
 	out[vals.N] = join.None
 	return out
 }
 
 // probeValues fills out with the first matching build row of each value.
-func findPartners(t *join.Table, vals *segment.Values, out []uint32) {
+func probeValues(t *join.Table, vals *segment.Values, out []uint32) {
 	_ = vals.Each(0, vals.N, func(first int, v *column.Vector) error { // never fails
 		t.First([]*column.Vector{v}, out[first:first+v.N])
 		return nil
@@ -188,11 +188,11 @@ func findPartners(t *join.Table, vals *segment.Values, out []uint32) {
 }
 
 // needsMatch reports whether the join drops unmatched rows.
-func (st *step) needsPartner() bool { return st.Kind == plan.JoinInner || st.Kind == plan.JoinSemi }
+func (st *step) needsMatch() bool { return st.Kind == plan.JoinInner || st.Kind == plan.JoinSemi }
 
 // resolve replaces the join with a join index and the returned filter, which is nil if all rows
 // pass.
-func (st *step) settle(sp *scan.Segment, i, at int, first []uint32) *scan.Implied {
+func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Implied {
 	if st.HasColumns() {
 		sp.Partners[i] = scan.Partners{Col: at, Rows: first}
 	}
@@ -202,15 +202,15 @@ func (st *step) settle(sp *scan.Segment, i, at int, first []uint32) *scan.Implie
 		}
 		return nil
 	}
-	return st.passing(sp, at, first, 1)
+	return st.idFilter(sp, at, first, 1)
 }
 
 // idFilter returns a filter for the IDs that pass the join, or nil if it is redundant or passes
 // more than share of them.
-func (st *step) passing(sp *scan.Segment, at int, first []uint32, share float64) *scan.Implied {
+func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.Implied {
 	vals := first[:len(first)-1]
 	ids := sp.Task.Buf.Bitmap(len(vals))
-	withPartner(vals, ids)
+	markMatched(vals, ids)
 	nulls := false
 	if st.Kind == plan.JoinAnti {
 		kernel.Not(ids, len(vals))
@@ -223,7 +223,7 @@ func (st *step) passing(sp *scan.Segment, at int, first []uint32, share float64)
 }
 
 // markMatched sets bit i of dst if first[i] is not None.
-func withPartner(first []uint32, dst column.Bitmap) {
+func markMatched(first []uint32, dst column.Bitmap) {
 	for w := range dst {
 		part := first[w*64 : min(w*64+64, len(first))]
 		var none uint64
@@ -236,9 +236,9 @@ func withPartner(first []uint32, dst column.Bitmap) {
 
 // compositeKeyFilter returns an ID filter for column k of a composite key. It returns nil if the
 // filter is unselective or the column already has one.
-func (st *step) among(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
+func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
 	at := st.ownColumn(sp, k)
-	if at < 0 || len(st.Keys) == 1 || !st.needsPartner() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
+	if at < 0 || len(st.Keys) == 1 || !st.needsMatch() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
 		slices.ContainsFunc(have, func(x scan.Implied) bool { return x.Col == at }) {
 		return nil, nil
 	}
@@ -257,8 +257,8 @@ func (st *step) among(sp *scan.Segment, k int, have []scan.Implied) (*scan.Impli
 	if st.side.err != nil {
 		return nil, st.side.err
 	}
-	first := partnersOf(st.side.keys[k], sp.Cols[at].Values)
-	return st.passing(sp, at, first, passShare), nil
+	first := firstMatches(st.side.keys[k], sp.Cols[at].Values)
+	return st.idFilter(sp, at, first, passShare), nil
 }
 
 // manyRows is the number of build rows per dictionary value above which nearly all values are
@@ -267,9 +267,9 @@ const manyRows = 8
 
 // rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
 // within the range.
-func (st *step) within(sp *scan.Segment, k int) *scan.Implied {
+func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.Implied {
 	at := st.ownColumn(sp, k)
-	if at < 0 || !st.needsPartner() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
+	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
 		return nil
 	}
 	c := sp.Cols[at]
@@ -285,7 +285,7 @@ func (st *step) within(sp *scan.Segment, k int) *scan.Implied {
 
 // buildSummary holds structures derived lazily from a build side and shared by all segments. first
 // maps the rows of an earlier build side to their first match in this one.
-type sideLook struct {
+type buildSummary struct {
 	once  sync.Once
 	first []uint32
 	// keys holds one hash table per key column, for compositeKeyFilter.
@@ -302,12 +302,12 @@ type sideLook struct {
 
 // byBuildRow maps the rows of an earlier build side to their first match. It returns nil if the key
 // is not a build column or that build side is larger than the segment.
-func (st *step) byPartner(sp *scan.Segment) []uint32 {
+func (st *step) byBuildRow(sp *scan.Segment) []uint32 {
 	c, ok := st.Keys[0].(*plan.ColRef)
 	if !ok || !st.byValue() || !sp.Cols[c.Index].IsSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
 		return nil
 	}
-	st.side.once.Do(func() { st.side.first = partnersOf(st.Table, sp.Cols[c.Index].Values) })
+	st.side.once.Do(func() { st.side.first = firstMatches(st.Table, sp.Cols[c.Index].Values) })
 	return st.side.first
 }
 
@@ -315,17 +315,17 @@ func (st *step) byPartner(sp *scan.Segment) []uint32 {
 func (p *Run) openStages(s *Segment) {
 	for i := range p.joins.steps {
 		st := &p.stages[i]
-		if st.settled = s.settled[i]; st.settled {
+		if st.resolved = s.resolved[i]; st.resolved {
 			continue
 		}
 		if st.byID = s.first[i]; st.byID == nil {
-			st.byID = st.byPartner(p.r.Segment)
+			st.byID = st.byBuildRow(p.r.Segment)
 		}
 	}
 }
 
 // probe finds the first matching build row of each row.
-func (p *Run) look(st *stage, c *scan.Chunk) error {
+func (p *Run) probe(st *stage, c *scan.Chunk) error {
 	if st.byID != nil {
 		kernel.SetTable(st.first[:c.N], p.r.IDs(st.step.keys[0], c), st.byID)
 		return nil

@@ -44,8 +44,8 @@ func (c *Chunk) First(n int) Chunk {
 // BuildRows returns each row's matching build row in the given join. The result is valid until the
 // next chunk.
 func (c *Chunk) Partners(join int) []uint32 {
-	if c.r != nil && c.r.follow(join) {
-		return c.r.partnersOf(join, c)
+	if c.r != nil && c.r.hasJoinIndex(join) {
+		return c.r.lookupBuildRows(join, c)
 	}
 	return c.sides[join][c.at:][:c.N]
 }

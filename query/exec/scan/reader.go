@@ -25,7 +25,7 @@ type Reader struct {
 	in      column.Batch
 	gen     uint64
 	// buildRows is indexed by join.
-	partners []partnerReader
+	buildRows []buildRowReader
 }
 
 // exprReader computes one expression of the leaf for one worker.
@@ -55,7 +55,7 @@ type lookup struct {
 
 // NewReader returns a reader for exprs. It is valid until q.Release.
 func NewReader(q *Task, exprs []*Expr) *Reader {
-	r := q.take()
+	r := q.acquireReader()
 	r.Ctx, r.Buf, r.width, r.exprs = q.Ctx, &q.Buf, q.Width(), sized(r.exprs, len(exprs))
 	for i, x := range exprs {
 		r.exprs[i].x = x
@@ -73,8 +73,8 @@ func (r *Reader) Open(sp *Segment) {
 	for i := range r.Cols {
 		r.Cols[i].open(sp.Cols[i], sp.Docs)
 	}
-	for i := range r.partners {
-		r.partners[i].gen = 0
+	for i := range r.buildRows {
+		r.buildRows[i].gen = 0
 	}
 	for i := range r.exprs {
 		r.exprs[i].s, r.exprs[i].gen, r.exprs[i].numberGen = sp.Exprs[i], 0, 0

@@ -51,7 +51,7 @@ func (r *Rows) Add(c *Chunk, pos []uint32) {
 		}
 	}
 	for j := range min(len(c.sides), len(r.sides)) {
-		if r.sides[j] != nil && c.sides[j] != nil && (c.r == nil || !c.r.follow(j)) {
+		if r.sides[j] != nil && c.sides[j] != nil && (c.r == nil || !c.r.hasJoinIndex(j)) {
 			kernel.SetTable(r.sides[j][r.N:][:len(pos)], pos, c.Partners(j))
 		}
 	}
@@ -59,9 +59,9 @@ func (r *Rows) Add(c *Chunk, pos []uint32) {
 }
 
 // AddRow appends one document with its build rows.
-func (r *Rows) AddRow(doc uint32, partners []uint32) {
+func (r *Rows) AddRow(doc uint32, buildRows []uint32) {
 	r.docs[r.N] = doc
-	for j, p := range partners {
+	for j, p := range buildRows {
 		if r.sides[j] != nil {
 			r.sides[j][r.N] = p
 		}

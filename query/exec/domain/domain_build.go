@@ -1,0 +1,108 @@
+package domain
+
+import (
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+)
+
+// build encodes dicts. It returns false if stopped, or if the domain exceeds limit bytes, in which
+// case it also clears the domain.
+func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
+	ok := d.seed(dicts, limit, stop)
+	for i := range dicts {
+		if !ok {
+			break
+		}
+		d.table(&dicts[i])
+		ok = d.bytes() <= limit && !stop()
+	}
+	if !ok && !stop() {
+		d.clear()
+	}
+	return ok
+}
+
+// seed initializes an empty domain by merging the sorted dictionaries, which is faster than hashing
+// and preserves order.
+func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
+	if d.dict.Size() > 1 || d.dict.Values.Kind() != schema.KindBytes {
+		return true
+	}
+	var ordered []Source
+	for i := range dicts {
+		if dicts[i].Ordered {
+			ordered = append(ordered, dicts[i])
+		}
+	}
+	if len(ordered) == 0 {
+		return true
+	}
+	if mergeBytes(ordered) > 2*limit {
+		return false
+	}
+	m := mergeDictionaries(ordered, stop)
+	switch {
+	case m == nil:
+		return !stop()
+	case m.held()+m.bytes+4*int64(len(m.at)) > limit:
+		return false
+	}
+	d.dict.Values, d.dict.borrowed, d.dict.held = m.values(ordered[0].Values), true, true
+	d.sorted = d.dict.Values.N
+	for i := range ordered {
+		t := m.tables[i]
+		t.used = d.shares
+		d.tables[ordered[i].Identity] = t
+	}
+	return true
+}
+
+// bytes returns the size of dict and the code tables.
+func (d *domain) bytes() int64 {
+	held := d.dict.Bytes()
+	for _, t := range d.tables {
+		held += int64(cap(t.ByID)) * 4
+	}
+	return held
+}
+
+// Merge builds a global dictionary of strings without copying the values. The result is cached if
+// all dicts are sorted and it fits, and is charged to mem otherwise. Merge returns nil for other
+// types, if mem is insufficient, or if stop returns true.
+func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bool) (*Dict, []*Codes) {
+	if dicts[0].Values.Kind() != schema.KindBytes {
+		return nil, nil
+	}
+	d := ds.domain(key)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if dict, tables := d.merged.view(dicts); dict != nil {
+		return dict, tables
+	}
+	m := mergeWithin(mem, dicts, stop)
+	if m == nil {
+		return nil, nil
+	}
+	if m.ordered && m.held() <= ds.bound() {
+		kept := *m
+		kept.vals = nil
+		d.merged = &kept
+		ds.account(d)
+		_ = mem.Take(-m.held())
+	}
+	return m.dict(dicts[0].Values), m.tables
+}
+
+// mergeWithin calls mergeDictionaries and charges the memory to mem.
+func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion {
+	need := mergeBytes(dicts)
+	if mem.Take(need) != nil {
+		return nil
+	}
+	m := mergeDictionaries(dicts, stop)
+	if m != nil {
+		need -= m.held()
+	}
+	_ = mem.Take(-need)
+	return m
+}

@@ -1,0 +1,192 @@
+package filter
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// A predicate on many dictionary IDs, as from a join or LIKE, needs a full ID scan or many posting
+// lists, however few rows match. Such ID sets recur across queries, so their document bitmaps are
+// cached for immutable segments. A set is admitted once its cumulative evaluation cost reaches the
+// cost of building the full bitmap.
+
+// docsKey is the cache key of an ID set. Hashes can collide, so lookups also compare the sets.
+type docsKey struct {
+	segment *segment.Identity
+	column  uint32
+	nulls   bool
+	joined  bool // hash covers join key values instead of IDs
+	hash    uint64
+}
+
+// cachedDocs is the document bitmap of an ID set. It is read-only.
+type cachedDocs struct {
+	ids      column.Bitmap
+	joinKeys *scan.NumberSet // instead of ids where key.joined is set
+	docs     column.Bitmap
+	share    float64 // selectivity
+	item     *cache.Item
+}
+
+const (
+	// minCachedIDs is the smallest ID set whose documents are cached.
+	minCachedIDs = 64
+	// maxSpent limits the number of sets tracked for admission.
+	maxSpent = 4096
+)
+
+// docsKey returns the cache key of p. ok is false if p is not cacheable.
+func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
+	seg, sealed := sp.Source.(segment.Identified)
+	if sp.matches == nil || !sealed || p.set.bits == nil || p.set.n < minCachedIDs || sp.Stored != nil || sp.Cols[p.Col].Source.Ranges() != nil {
+		return key, false
+	}
+	id := seg.Identity()
+	if id == nil { // a per-query mask
+		return key, false
+	}
+	if p.joinKeys != nil {
+		return joinedKey(id, sp.Cols[p.Col].Meta.ID, p.joinKeys), true
+	}
+	h := uint64(p.set.size)
+	for _, w := range p.set.bits {
+		h = kernel.HashWord(h ^ w)
+	}
+	return docsKey{segment: id, column: sp.Cols[p.Col].Meta.ID, nulls: p.Nulls, hash: h}, true
+}
+
+// findCachedDocs returns the cached documents of p, or nil. It sets p.key if p is cacheable.
+func (sp *Filter) findCachedDocs(p *IDs) *cachedDocs {
+	key, ok := sp.docsKey(p)
+	if !ok {
+		return nil
+	}
+	p.key = &key
+	if p.joinKeys != nil { // already looked up by JoinDocs
+		return nil
+	}
+	return sp.matches.docs(key, p.set.bits)
+}
+
+func joinedKey(id *segment.Identity, column uint32, set *scan.NumberSet) docsKey {
+	return docsKey{segment: id, column: column, joined: true, hash: set.Hash()}
+}
+
+// JoinDocs returns the cached, read-only bitmap and selectivity of the documents whose value in col
+// is in set, or nil. A hit spares a repeated join from reading the dictionary and the IDs.
+func (c *MatchCache) Joined(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, float64) {
+	seg, sealed := sp.Source.(segment.Identified)
+	if c == nil || !sealed || seg.Identity() == nil {
+		return nil, 0
+	}
+	e := c.docsEntry(joinedKey(seg.Identity(), sp.Cols[col].Meta.ID, set))
+	if e == nil || !e.joinKeys.Equal(set) {
+		c.shared.Miss(cache.Matches)
+		return nil, 0
+	}
+	c.shared.Hit(e.item)
+	return e.docs, e.share
+}
+
+// docsEntry returns the entry for key. Callers compare the sets outside the lock because they may
+// be large.
+func (c *MatchCache) docsEntry(key docsKey) *cachedDocs {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byDocs[key]
+}
+
+func (c *MatchCache) docs(key docsKey, ids column.Bitmap) *cachedDocs {
+	e := c.docsEntry(key)
+	if e == nil || !slices.Equal(e.ids, ids) {
+		c.shared.Miss(cache.Matches)
+		return nil
+	}
+	c.shared.Hit(e.item)
+	return e
+}
+
+// spend adds cost to the total of key. It reports whether key was seen before and the total has
+// reached all, the cost of a full bitmap.
+func (c *MatchCache) spend(key docsKey, cost, all float64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.spent) >= maxSpent {
+		clear(c.spent)
+	}
+	before, seen := c.spent[key]
+	c.spent[key] = before + cost
+	return seen && before+cost >= all
+}
+
+func (c *MatchCache) putDocs(key docsKey, e *cachedDocs) {
+	size := matchOverhead + 8*int64(len(e.ids)+len(e.docs))
+	if e.joinKeys != nil {
+		size += 8 * int64(len(e.joinKeys.Bits))
+	}
+	if size > c.shared.Room()/matchShare {
+		return
+	}
+	e.item = cache.NewItem(cache.Matches, func() { c.dropDocs(key, e) })
+	c.mu.Lock()
+	delete(c.spent, key)
+	if old := c.byDocs[key]; old != nil {
+		c.shared.Remove(old.item)
+	}
+	c.byDocs[key] = e
+	c.mu.Unlock()
+	c.shared.Put(e.item, size)
+}
+
+func (c *MatchCache) dropDocs(key docsKey, e *cachedDocs) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byDocs[key] == e {
+		delete(c.byDocs, key)
+	}
+}
+
+// predCached is TRUE for the cached documents of a join's key set.
+type predCached struct {
+	col   int
+	docs  column.Bitmap
+	share float64
+}
+
+// maybeCacheDocs builds and caches the document bitmap of p if it qualifies for admission, and
+// returns nil otherwise. cost is the cost of evaluating p for this query.
+func (b *filterBuilder) maybeCacheDocs(p *IDs, cost float64) (*cachedDocs, error) {
+	sp, docs := b.sp, int(b.sp.Docs)
+	if p.key == nil || !sp.matches.spend(*p.key, cost, min(b.indexCost(p), float64(docs)*costScanID)) {
+		return nil, nil
+	}
+	e := &cachedDocs{joinKeys: p.joinKeys, docs: column.NewBitmap(docs)}
+	if p.joinKeys == nil {
+		e.ids = slices.Clone(p.set.bits)
+	}
+	c := sp.Cols[p.Col]
+	if b.indexCost(p) < float64(docs)*costScanID {
+		if err := b.unite(c, &p.set, e.docs); err != nil {
+			return nil, err
+		}
+	} else {
+		set := p.set.segmentSet()
+		for i := range scan.BlockCount(sp.Docs) {
+			at := scan.BlockOf(i, sp.Docs)
+			c.Source.MatchIDs(at.From, at.N, set, e.docs[at.From>>6:][:column.Words(at.N)])
+		}
+	}
+	if nulls := c.NullBits(&sp.Task.Buf, sp.Docs); nulls != nil && p.Nulls {
+		kernel.Or(e.docs, nulls)
+	} else if nulls != nil {
+		kernel.AndNot(e.docs, nulls)
+	}
+	e.share = float64(e.docs.Count()) / max(float64(docs), 1)
+	sp.matches.putDocs(*p.key, e)
+	return e, nil
+}

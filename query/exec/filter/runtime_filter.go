@@ -1,0 +1,43 @@
+package filter
+
+import (
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+)
+
+// addRuntimeFilters ANDs runtime join filters to p, so that they also benefit from indexes, zone
+// maps and predicate ordering.
+func addRuntimeFilters(sp *Filter, p predicate, list []scan.Implied) predicate {
+	var out []predicate
+	switch c, isConst := p.(predConst); {
+	case len(list) == 0 || isConst && !bool(c):
+		return p
+	case !isConst:
+		out = addPredicate(nil, p, true)
+	}
+	for i := range list {
+		out = addPredicate(out, sp.runtimePredicate(&list[i]), true)
+	}
+	switch out = dropConstants(out, true); len(out) {
+	case 0:
+		return predConst(true)
+	case 1:
+		return out[0]
+	}
+	return simplifyAnd(out)
+}
+
+func (sp *Filter) runtimePredicate(x *scan.Implied) predicate {
+	switch {
+	case x.Docs != nil && x.Docs.IsEmpty():
+		return predConst(false)
+	case x.Docs != nil:
+		return &predDocs{docs: x.Docs, method: "sorted"}
+	case x.Kept != nil:
+		return &predCached{col: x.Col, docs: x.Kept, share: x.Share}
+	case x.Numbers != nil && x.IDs == nil:
+		return &predKeyBitmap{col: x.Col, set: x.Numbers, share: x.Share}
+	case x.IDs == nil:
+		return &predRange{col: x.Col, r: intRange(x.Lo, x.Hi)}
+	}
+	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Numbers}
+}

@@ -1,0 +1,138 @@
+package filter
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Filter is the filter of a leaf in one segment.
+type Filter struct {
+	*scan.Segment
+	// matches may be nil.
+	matches *MatchCache
+	// pred is nil if the filter is constant; None is set if no row matches.
+	pred predicate
+	None bool
+	// filter is the executable form of pred, set by Build.
+	filter filterNode
+	// share is the estimated selectivity. rowsHint estimates the rows that pass the conjuncts
+	// planned so far.
+	share, rowsHint float64
+	// given holds the conjunction that encloses the condition being planned.
+	given   []plan.Expr
+	vectors *plan.Vectors
+	// applied is the trace of the pre-filter of a nearest-neighbor search.
+	applied []stats.Filter
+}
+
+// Rows estimates the rows that pass the filter.
+func (sp *Filter) Rows() float64 {
+	if sp.None {
+		return 0
+	}
+	return sp.share * float64(sp.Docs)
+}
+
+// Plan plans the leaf's filter and the runtime filters in joined for one segment. sp must be a zero
+// Filter; matches may be nil.
+func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.Implied, vectors *plan.Vectors) error {
+	sp.Segment, sp.matches, sp.share, sp.rowsHint = view, matches, 1, float64(view.Docs)
+	sp.vectors = vectors
+	rest, similar := splitSimilarity(sp.FilterExpr())
+	if len(similar) > 0 {
+		joined = nil // joins must not influence which rows are nearest
+	}
+	switch err := sp.plan(rest, joined); {
+	case err != nil || sp.None:
+		return err
+	case len(similar) > 0:
+		return sp.applySimilarity(similar)
+	case vectors.First != nil:
+		return sp.applyNearestTopN(vectors.First)
+	}
+	return nil
+}
+
+// None returns a Filter without predicates whose row estimate is rows.
+func None(view *scan.Segment, rows int) *Filter {
+	return &Filter{Segment: view, share: float64(rows) / float64(max(view.Docs, 1)), rowsHint: float64(rows)}
+}
+
+// All reports whether every row passes.
+func (sp *Filter) All() bool { return sp.pred == nil && sp.filter == nil && !sp.None }
+
+// plan turns a condition, nil for none, into predicates.
+func (sp *Filter) plan(e plan.Expr, joined []scan.Implied) error {
+	if e == nil && len(joined) == 0 && segment.VisibleDocs(sp.Source) == nil {
+		return nil
+	}
+	p := predicate(predConst(true))
+	if e != nil {
+		var err error
+		if p, err = sp.predicates(sp.Task.Ctx, e, false); err != nil {
+			return err
+		}
+	}
+	p = sp.withVisibility(addRuntimeFilters(sp, p, joined))
+	if c, ok := p.(predConst); ok {
+		sp.None = !bool(c)
+		return nil
+	}
+	sp.pred, sp.share = p, sp.selectivity(p)
+	return nil
+}
+
+// Build chooses the access paths. It may read indexes.
+func (sp *Filter) Build() error {
+	if sp.pred == nil {
+		return nil
+	}
+	b := filterBuilder{sp: sp}
+	var err error
+	sp.filter, err = b.build(sp.pred, float64(sp.Docs))
+	return err
+}
+
+// BuildRest builds a filter from the residual predicates returned by Split.
+func (sp *Filter) BuildRest(rest And) error {
+	if len(rest) == 0 {
+		return nil
+	}
+	b := filterBuilder{sp: sp}
+	var err error
+	sp.filter, err = b.build(rest, sp.Rows())
+	return err
+}
+
+// Skips reports whether it is known that no row of a block passes.
+func (sp *Filter) Skips(b scan.Block) bool { return sp.filter != nil && sp.filter.skips(b) }
+
+// Apply clears the rows of a block that do not pass from sel. There must be a
+// filter.
+func (sp *Filter) Apply(run *Run, b scan.Block, sel column.Bitmap) error {
+	return sp.filter.apply(run, b, sel)
+}
+
+// Trace describes the predicates in the order in which they are applied.
+func (sp *Filter) Trace() []stats.Filter {
+	switch {
+	case sp.None:
+		return []stats.Filter{{Method: "none"}}
+	case sp.filter == nil:
+		return []stats.Filter{{Method: "all", Selectivity: 1}}
+	}
+	return sp.filter.trace(sp, slices.Clone(sp.applied))
+}
+
+// TraceSet describes a predicate that the caller applied with the given method.
+func (sp *Filter) TraceSet(p *IDs, method string) stats.Filter {
+	return stats.Filter{Predicate: describe(p.src, p.neg), Method: method, Selectivity: sp.selectivity(p)}
+}
+
+// DictIDs returns the matching dictionary IDs.
+func (p *IDs) DictIDs() segment.IDSet { return p.set.segmentSet() }

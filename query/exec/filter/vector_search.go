@@ -1,0 +1,271 @@
+package filter
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Nearest-neighbor search uses pre-filtering, because the k nearest rows depend on the candidate
+// set. All other predicates are applied to the whole segment during planning, and the neighbors
+// found among the matches replace the filter.
+
+// splitSimilarity separates the VECTOR_SIMILARITY conjuncts from the rest of e.
+func splitSimilarity(e plan.Expr) (rest plan.Expr, similar []plan.Expr) {
+	and, ok := e.(*plan.And)
+	switch {
+	case plan.IsSimilarity(e):
+		return nil, []plan.Expr{e}
+	case !ok || !slices.ContainsFunc(and.Args, plan.IsSimilarity):
+		return e, nil
+	}
+	others := &plan.And{}
+	for _, a := range and.Args {
+		if plan.IsSimilarity(a) {
+			similar = append(similar, a)
+		} else {
+			others.Args = append(others.Args, a)
+		}
+	}
+	return others, similar
+}
+
+// applySimilarity replaces the filter with the intersection of the searches, each run on the rows
+// that pass the filter.
+func (sp *Filter) applySimilarity(similar []plan.Expr) error {
+	among, err := sp.passing()
+	if err != nil {
+		return err
+	}
+	var all And
+	for _, e := range similar {
+		p, err := sp.similar(e, among)
+		if err != nil {
+			return err
+		}
+		all = append(all, p)
+	}
+	if len(all) == 1 {
+		sp.replace(all[0])
+	} else {
+		sp.replace(all)
+	}
+	return nil
+}
+
+// applyNearestTopN restricts a top-N by distance to the candidates from the vector index, if there
+// is one. Unindexed rows are retained, so that they sort or raise errors as they would without the
+// index.
+func (sp *Filter) applyNearestTopN(n *plan.Nearest) error {
+	x, err := sp.vectorIndex(n)
+	if x == nil {
+		return err
+	}
+	among, err := sp.passing()
+	if err != nil {
+		return err
+	}
+	found, ok := x.Nearest(sp.search(n, among))
+	if !ok {
+		sp.filter = nil
+		return nil
+	}
+	docs := roaring.BitmapOf(sp.candidates(&found, among)...)
+	if c := sp.Cols[n.Col]; c.HasNulls() && (len(found.Near) < n.K || sp.Task.Leaf.OrderBy[0].NullsFirst) {
+		for it := c.Source.Nulls().Iterator(); it.HasNext(); {
+			if doc := it.Next(); doc < sp.Docs && (among == nil || among.Get(int(doc))) {
+				docs.Add(doc)
+			}
+		}
+	}
+	sp.replace(&predDocs{docs: docs, method: vectorMethod(&found), about: sp.describeNearest(n)})
+	return nil
+}
+
+// replace makes p the filter and saves the trace of the previous one.
+func (sp *Filter) replace(p predicate) {
+	if sp.filter != nil {
+		sp.applied = sp.Trace()
+	}
+	sp.pred, sp.share, sp.filter = p, sp.selectivity(p), nil
+}
+
+// passing applies the predicates to all rows and returns those that pass, nil for all.
+func (sp *Filter) passing() (column.Bitmap, error) {
+	if err := sp.Build(); err != nil || sp.filter == nil {
+		return nil, err
+	}
+	blocks := scan.BlockCount(sp.Docs)
+	all, run := sp.Task.Buf.Bitmap(blocks*segment.BlockRows), NewRun(sp.Task)
+	clear(all)
+	run.Open(sp)
+	for i := range blocks {
+		b := scan.BlockOf(i, sp.Docs)
+		if sp.Skips(b) {
+			continue
+		}
+		sel := all[b.From>>6:][:column.Words(b.N)]
+		sel.SetAll(b.N)
+		if err := cmp.Or(pool.Canceled(sp.Task.Ctx), sp.Apply(run, b, sel)); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// similarPredicate plans VECTOR_SIMILARITY under OR or NOT, where it searches all visible rows.
+func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
+	var among column.Bitmap
+	if visible := segment.VisibleDocs(sp.Source); visible != nil {
+		among = scan.DenseBits(&sp.Task.Buf, visible, sp.Docs)
+	}
+	p, err := sp.similar(e, among)
+	if err == nil && neg {
+		p.docs.Flip(0, uint64(sp.Docs))
+		p.about = "NOT " + p.about
+	}
+	return p, err
+}
+
+// similar evaluates VECTOR_SIMILARITY on the rows of among (nil means all).
+func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
+	n, err := plan.Similarity(e)
+	if err != nil {
+		return nil, err
+	}
+	p := &predDocs{docs: roaring.New(), method: "exact distance scan", about: sp.describeNearest(&n)}
+	switch c := sp.Cols[n.Col]; {
+	case c.Cast:
+		return nil, fn.MisplacedSimilarity()
+	case c.Source == nil: // the segment predates the column
+		return p, nil
+	}
+	x, err := sp.vectorIndex(&n)
+	if err != nil {
+		return nil, err
+	}
+	var found segment.VectorMatches
+	if x != nil {
+		var ok bool
+		if found, ok = x.Nearest(sp.search(&n, among)); ok {
+			p.method = vectorMethod(&found)
+		}
+	}
+	docs, err := sp.nearestOf(&n, sp.candidates(&found, among))
+	p.docs.AddMany(docs)
+	return p, err
+}
+
+// vectorIndex returns the usable index for n, or nil.
+func (sp *Filter) vectorIndex(n *plan.Nearest) (segment.VectorIndex, error) {
+	c := sp.Cols[n.Col]
+	indexed, ok := c.Source.(segment.VectorIndexed)
+	if !ok || c.Cast || sp.vectors.Off {
+		return nil, nil
+	}
+	x, err := indexed.Vectors()
+	if err != nil {
+		return nil, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, c.Meta.Name, err)
+	}
+	return x, nil
+}
+
+func (sp *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSearch {
+	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: sp.vectors.Breadth, Docs: sp.Docs, Among: among}
+}
+
+// candidates returns the index results plus the unindexed rows of among, in ascending order.
+func (sp *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
+	docs := append(found.Near, found.Odd...)
+	slices.Sort(docs)
+	doc := found.Covered
+	for ; doc < sp.Docs && (among == nil || doc%64 != 0); doc++ {
+		if among == nil || among.Get(int(doc)) {
+			docs = append(docs, doc)
+		}
+	}
+	if doc < sp.Docs {
+		docs = kernel.Positions(among[doc>>6:column.Words(int(sp.Docs))], doc, docs)
+	}
+	return docs
+}
+
+// neighbour is a row with its distance.
+type neighbour struct {
+	distance float64
+	doc      uint32
+}
+
+// nearestOf returns the K nearest of docs by exact distance, skipping documents without a finite
+// distance. It overwrites docs.
+func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
+	const batch = 64 // vectors are wide
+	var (
+		best        []neighbour
+		v           column.Vector
+		other, fits int
+	)
+	worst := math.Inf(1)
+	for part := range slices.Chunk(docs, batch) {
+		if err := cmp.Or(pool.Canceled(sp.Task.Ctx), sp.Cols[n.Col].Source.Gather(part, &v)); err != nil {
+			return nil, err
+		}
+		for i, doc := range part {
+			from, to := int(v.Offsets[i]), int(v.Offsets[i+1])
+			if v.IsNull(i) || len(v.Elems.Nulls) > 0 && kernel.CountRange(v.Elems.Nulls, from, to) > 0 {
+				continue
+			}
+			if to-from != len(n.Vector) {
+				other = max(other, to-from)
+				continue
+			}
+			fits++
+			if d := fn.VectorDistance(n.Distance, n.Vector, v.Elems.Float32s[from:to]); d < worst && !math.IsInf(d, 0) {
+				best = append(best, neighbour{d, doc})
+			}
+		}
+		if len(best) >= 2*n.K {
+			best = nearestFirst(best, n.K)
+			worst = best[n.K-1].distance
+		}
+	}
+	if n.Dimensions == 0 && fits == 0 && other > 0 { // no row has the query vector's dimension
+		return nil, fn.DimensionsDiffer(other, len(n.Vector))
+	}
+	docs = docs[:0]
+	for _, b := range nearestFirst(best, n.K) {
+		docs = append(docs, b.doc)
+	}
+	return docs, nil
+}
+
+func nearestFirst(all []neighbour, k int) []neighbour {
+	slices.SortFunc(all, func(a, b neighbour) int {
+		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.doc, b.doc))
+	})
+	return all[:min(k, len(all))]
+}
+
+func (sp *Filter) describeNearest(n *plan.Nearest) string {
+	return "the " + strconv.Itoa(n.K) + " nearest in " + sp.Task.Leaf.Cols[n.Col].Name
+}
+
+func vectorMethod(found *segment.VectorMatches) string {
+	how := "scan"
+	if found.Walked {
+		how = "graph"
+	}
+	return "vector index (" + how + ", " + strconv.Itoa(found.Compared) + " distances)"
+}

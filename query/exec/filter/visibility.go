@@ -1,0 +1,23 @@
+package filter
+
+import "github.com/alluviumdb/alluvium/segment"
+
+// withVisibility ANDs the segment's visibility mask (segment.Mask) to p. As an ordinary predicate,
+// it disables optimizations that need every row, such as metadata aggregation and star-trees.
+func (sp *Filter) withVisibility(p predicate) predicate {
+	visible := segment.VisibleDocs(sp.Source)
+	if visible == nil {
+		return p
+	}
+	rows := predicate(&predDocs{docs: visible, method: "visible rows"})
+	if visible.IsEmpty() {
+		rows = predConst(false)
+	}
+	switch c, isConst := p.(predConst); {
+	case isConst && !bool(c):
+		return p
+	case isConst:
+		return rows
+	}
+	return simplifyAnd(addPredicate([]predicate{rows}, p, true))
+}

@@ -1,0 +1,394 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// aggState is one aggregation of one worker.
+type aggState struct {
+	q    *input
+	call *Call
+	// reserve reserves memory before an allocation.
+	reserve func(bytes int64) error
+	acc     agg.Accumulator
+	vecs    []*column.Vector
+	// distinct, if not nil, collects the current segment's dictionary IDs instead of values.
+	distinct *idCollector
+	spare    *idCollector
+	// tree describes the current segment's pre-aggregated states, or is nil. states are their read
+	// buffers.
+	tree   *scan.Stored
+	states []*column.Vector
+	// codes, if not nil, collects global codes instead of values. folded is true if acc also holds
+	// data.
+	codes  *codeCollector
+	folded bool
+	// fromTable is true if the group table counts rows for this aggregate.
+	fromTable bool
+	scaled    bool // accepts numerics as scaled integers
+
+	// An aggregation with a FILTER reads its arguments for the rows that pass
+	// it only, through a reader of its own.
+	filtered *scan.Reader
+	rows     scan.Rows
+	pos      []uint32
+	groups   []uint32
+	sub      scan.Chunk
+}
+
+func newAggState(q *input, call *Call, p *tablePlan) *aggState {
+	a := &aggState{q: q, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.TakesScaled(), vecs: make([]*column.Vector, len(call.Args))}
+	a.fromTable = p.kind == tableSlots && call.Filter < 0 && call.Call.Spec.CountsRows()
+	if call.space != nil {
+		a.codes = newCodeCollector(&q.Buf, call.space, call, p)
+	}
+	return a
+}
+
+func (a *aggState) bytes() int64 {
+	n := a.acc.Bytes()
+	if a.distinct != nil {
+		n += a.distinct.bytes()
+	}
+	if a.codes != nil {
+		n += a.codes.bytes()
+	}
+	return n
+}
+
+// open switches to another segment.
+func (a *aggState) open(sp *scan.Segment, p *tablePlan) {
+	if a.call.Filter >= 0 {
+		if a.filtered == nil {
+			a.filtered = scan.NewReader(a.q.Task, a.q.Exprs)
+			a.rows.Init(a.q.Task, len(a.q.Leaf.Joins))
+		}
+		a.filtered.Open(sp)
+	}
+	a.distinct = nil
+	if a.tree = a.stored(sp); a.tree != nil {
+		return
+	}
+	if a.codes != nil {
+		a.codes.open(&a.q.Buf, sp)
+		return
+	}
+	if !a.call.collectsDistinct() || sp.DictValues(a.call.Args[0]) == nil {
+		return
+	}
+	if a.spare == nil {
+		a.spare = &idCollector{}
+	}
+	a.distinct = a.spare
+	a.distinct.open(&a.q.Buf, sp.DictValues(a.call.Args[0]).N, p)
+}
+
+// collectsDistinct reports whether the aggregate should collect distinct IDs per group instead of
+// values. Numeric min and max are excluded because they are just as fast on values.
+func (c *Call) collectsDistinct() bool {
+	spec := c.Call.Spec
+	if len(c.Args) != 1 || spec.OrderSensitive() || !spec.DistinctInput() {
+		return false
+	}
+	return spec.Distinct || spec.Args[0].Kind() == schema.KindBytes
+}
+
+// extreme returns -1 for min, 1 for max and 0 otherwise.
+func (c *Call) extreme() int {
+	switch c.Call.Spec.Name {
+	case "min":
+		return -1
+	case "max":
+		return 1
+	}
+	return 0
+}
+
+// closeSegment folds in the IDs collected from sp.
+func (a *aggState) closeSegment(sp *scan.Segment) error {
+	if a.codes != nil {
+		a.codes.closeSegment()
+		return nil
+	}
+	if a.distinct == nil {
+		return nil
+	}
+	i := a.call.Args[0]
+	return a.distinct.drain(sp.DictValues(i), a)
+}
+
+// merge merges o. groups maps the group indexes of o to those of a.
+func (a *aggState) merge(o *aggState, groups []uint32) error {
+	if a.codes != nil {
+		a.codes.absorb(o.codes, groups)
+		if !o.folded {
+			return nil
+		}
+		a.folded = true
+	}
+	return agg.Fold(a.acc, o.acc, a.call.Call.Spec, groups)
+}
+
+// drainCodes folds the collected codes into acc. It must run before states are read.
+func (a *aggState) drainCodes() error {
+	if a.codes == nil {
+		return nil
+	}
+	c := a.codes
+	a.codes = nil
+	return c.drain(a)
+}
+
+// final appends the results of the first n groups.
+func (a *aggState) final(n int, dst *column.Vector) error {
+	if a.codes != nil && !a.folded && a.call.Call.Spec.CountsDistinct() {
+		a.codes.counts(n, dst)
+		return nil
+	}
+	if err := a.drainCodes(); err != nil {
+		return err
+	}
+	if slow, ok := a.acc.(agg.SlowFinal); ok && n > 1 && a.q.Helpers.Workers(float64(slow.FinalWork())) > 1 {
+		return a.finalParallel(n, dst)
+	}
+	return a.acc.Final(0, n, dst)
+}
+
+// finalTasks is the maximum number of tasks for parallel finalization.
+const finalTasks = 16
+
+// finalParallel finalizes ranges of groups in parallel.
+func (a *aggState) finalParallel(n int, dst *column.Vector) error {
+	tasks := min(n, finalTasks)
+	parts := make([]*column.Vector, tasks)
+	err := a.q.Helpers.Parallel(tasks, tasks, func(_, i int) error {
+		if err := pool.Canceled(a.q.Ctx); err != nil {
+			return err
+		}
+		from, to := n*i/tasks, n*(i+1)/tasks
+		parts[i] = column.New(dst.Type, to-from)
+		return a.acc.Final(from, to, parts[i])
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range parts {
+		kernel.Concat(dst, p)
+	}
+	return nil
+}
+
+// update folds a chunk.
+func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+	if a.fromTable {
+		return nil
+	}
+	if a.call.Filter < 0 || a.tree != nil && a.tree.Filtered {
+		return a.fold(r, groups, c)
+	}
+	if err := a.pass(r, groups, c); err != nil || len(a.pos) == 0 {
+		return err
+	}
+	if groups != nil {
+		groups = a.groups
+	}
+	return a.fold(a.filtered, groups, &a.sub)
+}
+
+// pass sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
+func (a *aggState) pass(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+	v, err := r.Vector(a.call.Filter, c)
+	if err != nil {
+		return err
+	}
+	a.passing(v, groups, c.N)
+	a.rows.N = 0
+	a.rows.Add(c, a.pos)
+	a.sub = a.rows.Chunk()
+	a.filtered.Next(&a.sub)
+	return nil
+}
+
+// passing stores the positions and groups of the rows where v is TRUE.
+func (a *aggState) passing(v *column.Vector, groups []uint32, n int) {
+	a.pos, a.groups = a.pos[:0], a.groups[:0]
+	for i := range n {
+		at := i
+		if v.Const {
+			at = 0
+		}
+		if !v.Bools[at] || v.Nulls.Get(at) {
+			continue
+		}
+		a.pos = append(a.pos, uint32(i))
+		if groups != nil {
+			a.groups = append(a.groups, groups[i])
+		}
+	}
+}
+
+func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+	if a.tree != nil {
+		a.folded = true
+		return a.foldStates(groups, c)
+	}
+	if a.codes != nil {
+		return a.collect(r, groups, c)
+	}
+	if a.distinct != nil {
+		a.distinct.add(groups, r.IDs(a.call.Args[0], c))
+		return nil
+	}
+	read := (*scan.Reader).Vector
+	if a.scaled {
+		read = (*scan.Reader).Number
+	}
+	for k, i := range a.call.Args {
+		v, err := read(r, i, c)
+		if err != nil {
+			return err
+		}
+		a.vecs[k] = v
+	}
+	return a.acc.Update(groups, c.N, a.vecs)
+}
+
+// collect adds a chunk to the code collector.
+func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+	i := a.call.Args[0]
+	if a.codes.dict != nil {
+		a.codes.add(groups, r.IDs(i, c))
+		return nil
+	}
+	v, err := r.Vector(i, c)
+	if err == nil {
+		a.codes.addValues(groups, c.N, v)
+	}
+	return err
+}
+
+// idCollector is the set of (group, dictionary id) pairs of one segment: a
+// bitmap while groups × ids is small, else a hash set.
+type idCollector struct {
+	ids   int // dictionary size; an id beyond it is NULL
+	width int // bits per group in dense; 0: not dense
+	dense column.Bitmap
+	pairs kernel.PairSet
+}
+
+// maxCollectorBits bounds the dense form.
+const maxCollectorBits = 1 << 24
+
+func (d *idCollector) open(buf *pool.Buffers, ids int, p *tablePlan) {
+	d.ids, d.width = ids, 0
+	groups := p.size
+	if p.kind == tableSingle {
+		groups = 1
+	}
+	if groups > 0 && (ids+1)*groups <= maxCollectorBits {
+		d.width = ids + 1
+		n := column.Words(d.width * groups)
+		if cap(d.dense) < n {
+			d.dense = buf.Uint64s(n)
+		}
+		d.dense = d.dense[:n]
+		clear(d.dense)
+	}
+	d.pairs = kernel.PairSet{}
+}
+
+func (d *idCollector) bytes() int64 { return int64(cap(d.dense))*8 + d.pairs.Bytes() }
+
+func (d *idCollector) add(groups, ids []uint32) {
+	switch {
+	case d.width > 0 && groups == nil:
+		for _, id := range ids {
+			d.dense[id>>6] |= 1 << (id & 63)
+		}
+	case d.width > 0:
+		for i, id := range ids {
+			at := int(groups[i])*d.width + int(id)
+			d.dense[at>>6] |= 1 << (uint(at) & 63)
+		}
+	default:
+		for i, id := range ids {
+			g := uint32(0)
+			if groups != nil {
+				g = groups[i]
+			}
+			d.pairs.Insert(g, uint64(id))
+		}
+	}
+}
+
+// drain folds the values of all pairs into a.
+func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
+	f := idFolder{ids: d.ids, vals: vals, a: a, pos: make([]uint32, 0, scan.ChunkRows), groups: make([]uint32, 0, scan.ChunkRows)}
+	if d.width == 0 {
+		d.pairs.Each(func(g uint32, id uint64) { f.take(g, uint32(id)) })
+		return f.flush()
+	}
+	for i := kernel.FirstSet(d.dense, 0); i >= 0; i = kernel.FirstSet(d.dense, i+1) {
+		f.take(uint32(i/d.width), uint32(i%d.width))
+	}
+	return f.flush()
+}
+
+// idFolder turns pairs into batches of values.
+type idFolder struct {
+	ids         int // an id beyond is NULL
+	vals        *segment.Values
+	dict        *domain.Dict // instead of vals, nil for none
+	a           *aggState
+	fresh       bool // the pairs are distinct
+	pos, groups []uint32
+	buf         column.Vector
+	err         error
+}
+
+func (f *idFolder) take(g, id uint32) {
+	if int(id) >= f.ids { // NULL
+		return
+	}
+	f.pos, f.groups = append(f.pos, id), append(f.groups, g)
+	if len(f.pos) == scan.ChunkRows {
+		_ = f.flush() // kept in f.err
+	}
+}
+
+func (f *idFolder) flush() error {
+	if f.err == nil && len(f.pos) > 0 {
+		f.gather()
+		f.err = f.a.foldValues(f.groups, &f.buf, f.fresh)
+	}
+	f.pos, f.groups = f.pos[:0], f.groups[:0]
+	return f.err
+}
+
+// foldValues aggregates collected values. fresh declares that the (group, value) pairs are
+// distinct.
+func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
+	if err := a.reserve(agg.Growth(a.acc, 0, 0, v.N)); err != nil {
+		return err
+	}
+	if acc, ok := a.acc.(agg.Fresh); ok && fresh {
+		return acc.UpdateFresh(groups, v.N, []*column.Vector{v})
+	}
+	return a.acc.Update(groups, v.N, []*column.Vector{v})
+}
+
+// gather reads the values of pos.
+func (f *idFolder) gather() {
+	if f.dict == nil {
+		scan.Gather(f.vals, f.pos, &f.buf)
+		return
+	}
+	f.dict.Gather(f.pos, &f.buf)
+}

@@ -1,0 +1,294 @@
+package group
+
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// codeSpace encodes an expression's values consistently across segments. Code 0 is NULL.
+type codeSpace struct {
+	size int // number of codes, including NULL
+	// dict and tables are the global dictionary. Without one, integer x has code x - base + 1.
+	dict   *domain.Dict
+	tables map[*scan.Segment]*domain.Codes
+	base   int64
+	typ    schema.Type
+}
+
+// codeSpace returns the encoding of expression i, or nil. build allows building a global
+// dictionary.
+func (q *input) codeSpace(i int, build bool) *codeSpace {
+	if dict, tables := q.domain(i, build); dict != nil {
+		return &codeSpace{size: dict.Size(), dict: dict, tables: tables}
+	}
+	lo, hi, ok := q.bounds(i)
+	if !ok || uint64(hi)-uint64(lo) >= maxCollectorBits {
+		return nil
+	}
+	return &codeSpace{size: int(hi-lo) + 2, base: lo, typ: q.Exprs[i].Expr.Type()}
+}
+
+// value decodes a non-zero code to its integer.
+func (s *codeSpace) value(code uint32) column.Value {
+	return column.IntValue(s.typ, s.base+int64(code)-1)
+}
+
+// codeCollector is one worker's set of (group, code) pairs across all segments. Each distinct value
+// is aggregated only once, and count(DISTINCT) decodes no values.
+type codeCollector struct {
+	*codeSpace
+	// With a single group, ids collects the current segment's IDs, which is more cache-friendly.
+	// closeSegment translates them to codes.
+	ids   column.Bitmap
+	table []uint32
+	// bits has bit group·width + code while that is small, else pairs is used.
+	bits  column.Bitmap
+	pairs kernel.PairSet
+	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.
+	best []uint32
+	sign int
+	mode collectorMode
+}
+
+type collectorMode uint8
+
+const (
+	collectSingle collectorMode = iota
+	collectBits
+	collectPairs
+	collectBest
+)
+
+// newCodeCollector returns a collector for the groups of p.
+func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tablePlan) *codeCollector {
+	c := &codeCollector{codeSpace: space, mode: collectPairs}
+	switch {
+	case p.kind != tableSingle && space.dict != nil && space.dict.Ascends && call.extreme() != 0:
+		c.mode, c.sign = collectBest, call.extreme()
+	case p.kind == tableSingle:
+		c.mode = collectSingle
+		c.bits = buf.Bitmap(c.size)
+	case p.size > 0 && p.size*c.size <= maxCollectorBits:
+		c.mode = collectBits
+		c.bits = buf.Bitmap(p.size * c.size)
+	}
+	return c
+}
+
+func (c *codeCollector) bytes() int64 {
+	return int64(cap(c.bits)+cap(c.ids))*8 + int64(cap(c.best))*4 + c.pairs.Bytes()
+}
+
+// open switches to another segment.
+func (c *codeCollector) open(buf *pool.Buffers, sp *scan.Segment) {
+	if c.dict == nil {
+		return
+	}
+	c.table = c.tables[sp].ByID
+	if c.mode != collectSingle {
+		return
+	}
+	if n := column.Words(len(c.table)); n > cap(c.ids) {
+		c.ids = buf.Uint64s(n)
+	}
+	c.ids = c.ids[:column.Words(len(c.table))]
+	clear(c.ids)
+}
+
+// closeSegment translates the collected IDs to codes.
+func (c *codeCollector) closeSegment() {
+	if c.mode != collectSingle || c.dict == nil {
+		return
+	}
+	for w, word := range c.ids {
+		for ; word != 0; word &= word - 1 {
+			code := c.table[w<<6+bits.TrailingZeros64(word)]
+			c.bits[code>>6] |= 1 << (code & 63)
+		}
+	}
+	clear(c.ids)
+}
+
+// add adds the IDs of a chunk. NULL rows use the last ID of the table.
+func (c *codeCollector) add(groups, ids []uint32) {
+	switch c.mode {
+	case collectSingle:
+		kernel.SetBits(c.ids, ids)
+	case collectBits:
+		for i, id := range ids {
+			at := int(groups[i])*c.size + int(c.table[id])
+			c.bits[at>>6] |= 1 << (uint(at) & 63)
+		}
+	case collectBest:
+		for i, id := range ids {
+			c.take(groups[i], c.table[id])
+		}
+	default:
+		for i, id := range ids {
+			c.pairs.Insert(groups[i], uint64(c.table[id]))
+		}
+	}
+}
+
+// addValues adds n integers when there is no global dictionary.
+func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
+	if v.HasNulls() || v.Const || c.mode == collectPairs {
+		c.addSome(groups, n, v)
+		return
+	}
+	width := c.size
+	if c.mode == collectSingle {
+		groups = nil
+	}
+	if v.Kind() == schema.KindInt32 {
+		setValueBits(c.bits, groups, width, v.Int32s[:n], int32(c.base-1))
+	} else {
+		setValueBits(c.bits, groups, width, v.Int64s[:n], c.base-1)
+	}
+}
+
+func setValueBits[T int32 | int64](b column.Bitmap, groups []uint32, width int, vals []T, before T) {
+	if groups == nil {
+		for _, x := range vals {
+			at := uint(x - before)
+			b[at>>6] |= 1 << (at & 63)
+		}
+		return
+	}
+	for i, x := range vals {
+		at := uint(groups[i])*uint(width) + uint(x-before)
+		b[at>>6] |= 1 << (at & 63)
+	}
+}
+
+// addSome is addValues for chunks with NULLs and for pairs.
+func (c *codeCollector) addSome(groups []uint32, n int, v *column.Vector) {
+	for i := range n {
+		if v.IsNull(i) {
+			continue
+		}
+		g := uint32(0)
+		if groups != nil && c.mode != collectSingle {
+			g = groups[i]
+		}
+		c.set(g, uint32(v.Value(i).I-c.base+1))
+	}
+}
+
+func (c *codeCollector) set(g, code uint32) {
+	switch c.mode {
+	case collectPairs:
+		c.pairs.Insert(g, uint64(code))
+		return
+	case collectBest:
+		c.take(g, code)
+		return
+	}
+	at := uint(g)*uint(c.size) + uint(code)
+	c.bits[at>>6] |= 1 << (at & 63)
+}
+
+// grow ensures capacity for n groups.
+func (c *codeCollector) grow(n int) {
+	if c.mode == collectBest && n > len(c.best) {
+		c.best = append(c.best, make([]uint32, n-len(c.best))...)
+	}
+}
+
+// take updates the minimum or maximum of group g.
+func (c *codeCollector) take(g, code uint32) {
+	best := &c.best[g]
+	if code != 0 && (*best == 0 || c.sign < 0 && code < *best || c.sign > 0 && code > *best) {
+		*best = code
+	}
+}
+
+// absorb merges o. groups maps the group indexes of o to those of c.
+func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
+	if c.mode == collectSingle {
+		kernel.Or(c.bits, o.bits)
+		return
+	}
+	o.each(func(g, code uint32) { c.set(groups[g], code) })
+}
+
+// each calls f for all pairs of values that are not NULL.
+func (c *codeCollector) each(f func(g, code uint32)) {
+	switch c.mode {
+	case collectPairs:
+		c.pairs.Each(func(g uint32, code uint64) {
+			if code != 0 {
+				f(g, uint32(code))
+			}
+		})
+		return
+	case collectBest:
+		for g, code := range c.best {
+			if code != 0 {
+				f(uint32(g), code)
+			}
+		}
+		return
+	}
+	for i := kernel.FirstSet(c.bits, 0); i >= 0; i = kernel.FirstSet(c.bits, i+1) {
+		if code := i % c.size; code != 0 {
+			f(uint32(i/c.size), uint32(code))
+		}
+	}
+}
+
+// counts appends the number of values of groups 0..n-1 to dst.
+func (c *codeCollector) counts(n int, dst *column.Vector) {
+	counts := make([]int64, n)
+	switch c.mode {
+	case collectSingle:
+		counts[0] = int64(kernel.CountRange(c.bits, 1, c.size))
+	case collectBits:
+		for g := range counts {
+			counts[g] = int64(kernel.CountRange(c.bits, g*c.size+1, (g+1)*c.size))
+		}
+	default:
+		c.each(func(g, _ uint32) { counts[g]++ })
+	}
+	for _, x := range counts {
+		dst.Append(column.IntValue(dst.Type, x))
+	}
+}
+
+// drain folds the values of all pairs into a.
+func (c *codeCollector) drain(a *aggState) error {
+	if c.dict == nil {
+		return c.drainInts(a)
+	}
+	f := idFolder{ids: c.size - 1, dict: c.dict, a: a, fresh: true, pos: make([]uint32, 0, scan.ChunkRows), groups: make([]uint32, 0, scan.ChunkRows)}
+	c.each(func(g, code uint32) { f.take(g, code-1) })
+	return f.flush()
+}
+
+// drainInts is drain for offset-encoded integers.
+func (c *codeCollector) drainInts(a *aggState) (err error) {
+	groups := make([]uint32, 0, scan.ChunkRows)
+	vals := column.New(c.typ, scan.ChunkRows)
+	flush := func() {
+		if err == nil && vals.N > 0 {
+			err = a.foldValues(groups, vals, true)
+		}
+		groups = groups[:0]
+		vals.Reset(c.typ)
+	}
+	c.each(func(g, code uint32) {
+		groups = append(groups, g)
+		vals.Append(c.value(code))
+		if vals.N == scan.ChunkRows {
+			flush()
+		}
+	})
+	flush()
+	return err
+}

@@ -1,0 +1,49 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+)
+
+// countGroups rewrites a lone count(DISTINCT x) without a global encoding as the number of groups
+// of GROUP BY x, which can be partitioned. It reports whether the rewrite applied.
+func (op *Operator) countGroups(rows float64) bool {
+	q := op.q
+	if q.want == nil || len(op.Calls) != 1 || !q.countable() {
+		return false
+	}
+	c := &op.Calls[0]
+	if !c.Call.Spec.CountsDistinct() || c.Filter >= 0 || c.space != nil {
+		return false
+	}
+	k := &Key{Expr: c.Args[0], Type: c.Call.Args[0].Type()}
+	if k.plan(q); k.kind == keyShared {
+		return false
+	}
+	op.counts, op.Calls = c, nil
+	op.Keys, op.Outs = []*Key{k}, []Column{{typ: k.Type}}
+	op.plan = planTable(op.Keys, rows)
+	op.partitionable = op.canPartition()
+	return true
+}
+
+// emitCount emits the one row of countGroups.
+func (op *Operator) emitCount(n int, emit func(*column.Batch) error) error {
+	op.Found = 1
+	v := column.NewConst(column.IntValue(op.counts.Call.Spec.ResultType(), int64(n)), 1)
+	return emit(&column.Batch{N: 1, Cols: []*column.Vector{v.Flatten()}})
+}
+
+// countValues returns the number of non-NULL groups of a single-key table.
+func (t *groupTable) countValues() int {
+	null := make([]uint64, t.p.width)
+	switch k := t.keys[0].k; {
+	case k.nullable:
+		null[t.p.marks[0].word] = 1 << t.p.marks[0].shift
+	case k.kind == keyWord:
+		return t.n
+	}
+	if t.has(null) {
+		return t.n - 1
+	}
+	return t.n
+}

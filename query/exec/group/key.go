@@ -1,0 +1,103 @@
+package group
+
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// keyKind is the method of encoding a group key as an integer.
+type keyKind uint8
+
+const (
+	// keyShared uses a read-only global dictionary built before the scan.
+	keyShared keyKind = iota
+	// keyLazy uses a per-table dictionary filled during the scan, for variable-length or wide
+	// values.
+	keyLazy
+	// keyNumber encodes x in a known range as x - min + 1, and NULL as 0.
+	keyNumber
+	// keyWord uses the 64-bit value itself, with a separate NULL bit.
+	keyWord
+)
+
+// Key is a GROUP BY expression.
+type Key struct {
+	Expr int
+	Type schema.Type
+	kind keyKind
+	// keyShared: the dictionary, and per segment the code of each dictionary
+	// id, with that of NULL rows last.
+	dict   *domain.Dict
+	tables map[*scan.Segment]*domain.Codes
+	// side is the 1-based join whose build row index is the key, or 0 for an expression. sideRows
+	// is the size of that build side.
+	side, sideRows int
+	// classes maps build rows to codes if several rows form one group, and is nil otherwise.
+	classes []uint32
+	// keyNumber: the range, and the scale of numerics.
+	numbers numberRange
+	// nullable is set for a keyWord that needs a NULL bit.
+	nullable bool
+}
+
+// mergedValues is the total dictionary size up to which dictionaries are merged per query instead
+// of cached.
+const mergedValues = 1 << 12
+
+// identityCodesRatio is the maximum ratio of values to rows at which one sorted dictionary's IDs
+// serve as codes. That costs eight bytes per value and reads no values.
+const identityCodesRatio = 32
+
+// plan chooses the kind of the key.
+func (k *Key) plan(q *input) {
+	if k.side > 0 {
+		k.planSide()
+		return
+	}
+	total, rows := 0, 0.0
+	shared := true
+	var last *segment.Values
+	for _, sp := range q.segs {
+		rows += sp.Rows()
+		if sp.None {
+			continue
+		}
+		v := sp.KeyValues(k.Expr)
+		if v == nil {
+			shared = false
+			break
+		}
+		if v != last { // columns of build sides are the same in all segments
+			total, last = total+v.N, v
+		}
+	}
+	switch {
+	case shared && q.force && k.shareDomain(q, true):
+	case shared && total <= mergedValues:
+		k.share(q, total)
+	case shared && k.shareDomain(q, float64(total) <= 4*rows || float64(total) <= identityCodesRatio*rows && q.ordered(k.Expr)):
+	case shared && float64(total) <= rows && (total <= 16*mergedValues || k.computed(q)) && k.share(q, 16*mergedValues):
+	case k.planNumber(q):
+	case k.Type.Kind() == schema.KindInt64 || k.Type.Kind() == schema.KindFloat64:
+		k.kind, k.nullable = keyWord, !q.neverNull(k.Expr)
+	default:
+		k.kind = keyLazy
+	}
+}
+
+// bits returns how many bits a code takes.
+func (k *Key) bits() int {
+	switch k.kind {
+	case keyShared:
+		return max(bits.Len(uint(k.dict.Size()-1)), 1)
+	case keyLazy:
+		return 32
+	case keyNumber:
+		return k.numbers.bits()
+	}
+	return 64
+}

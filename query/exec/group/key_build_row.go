@@ -1,0 +1,173 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// If GROUP BY includes the unique key of a build side, rows are grouped by the index of their
+// matching build row. This one small integer replaces all dependent columns, which are read only
+// for returned groups.
+
+// buildRowKeys tracks the build rows used as group keys and the columns that they determine.
+type buildRowKeys struct {
+	op    *Operator
+	keyOf map[int]int  // join index to key index
+	known map[int]bool // joins whose build row is determined by the keys
+	// dependent holds the leaf columns found by findDependencies.
+	dependent map[int]bool
+}
+
+// findBuildRowKeys replaces GROUP BY columns with build row indexes where possible.
+func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
+	s := &op.sides
+	s.op, s.keyOf, s.known, s.dependent = op, map[int]int{}, map[int]bool{}, map[int]bool{}
+	joins := op.q.Leaf.Joins
+	for j := range joins {
+		if s.known[j] || !joins[j].HasColumns() {
+			continue
+		}
+		if !joins[j].Table.Unique() || !s.identified(j, groupBy) {
+			s.findDependencies(j, groupBy)
+			continue
+		}
+		s.keyOf[j] = len(op.Keys)
+		op.Keys = append(op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: joins[j].Table.Rows().N})
+		s.known[j] = true
+		for k := j + 1; k < len(joins); k++ {
+			s.known[k] = s.known[k] || s.follows(k)
+		}
+	}
+}
+
+// identified reports whether groupBy includes the whole key of build side j.
+func (s *buildRowKeys) identified(j int, groupBy []plan.Expr) bool {
+	x := &s.op.q.Leaf.Joins[j]
+	for i, k := range x.Keys {
+		if !s.groups(groupBy, func(c int, col *plan.LeafCol) bool {
+			own, ok := k.(*plan.ColRef)
+			return int(col.Join) == j+1 && int(col.BuildCol) == x.BuildKeys[i] ||
+				x.Kind == plan.JoinInner && ok && own.Index == c && col.Type == x.Table.Rows().Cols[x.BuildKeys[i]].Type
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// groups reports whether any grouped column satisfies is.
+func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol) bool) bool {
+	for _, e := range groupBy {
+		if c, ok := e.(*plan.ColRef); ok && is(c.Index, &s.op.q.Leaf.Cols[c.Index]) {
+			return true
+		}
+	}
+	return false
+}
+
+// follows reports whether the existing keys determine the build row of join j.
+func (s *buildRowKeys) follows(j int) bool {
+	x := &s.op.q.Leaf.Joins[j]
+	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
+		return false
+	}
+	for _, k := range x.Keys {
+		if c, ok := k.(*plan.ColRef); !ok || !s.has(c.Index) {
+			return false
+		}
+	}
+	return true
+}
+
+// has reports whether the build row keys determine leaf column c.
+func (s *buildRowKeys) has(c int) bool {
+	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
+		return s.known[int(col.Join)-1] || s.dependent[c]
+	}
+	_, _, ok := s.equal(c)
+	return ok
+}
+
+// equal returns the build column that an inner join equates with column c.
+func (s *buildRowKeys) equal(c int) (j, buildCol int, ok bool) {
+	joins := s.op.q.Leaf.Joins
+	for j := range joins {
+		x := &joins[j]
+		if !s.known[j] || x.Kind != plan.JoinInner {
+			continue
+		}
+		for i, k := range x.Keys {
+			if r, ok := k.(*plan.ColRef); ok && r.Index == c && kernel.EqualImpliesIdentical(r.Typ) && r.Typ == x.Table.Rows().Cols[x.BuildKeys[i]].Type {
+				return j, x.BuildKeys[i], true
+			}
+		}
+	}
+	return 0, 0, false
+}
+
+// column returns leaf column c for the given groups. has(c) must be true.
+func (s *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Vector {
+	j, at, typ := 0, 0, s.op.q.Leaf.Cols[c].Type
+	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
+		j, at = int(col.Join)-1, int(col.BuildCol)
+	} else {
+		j, at, _ = s.equal(c)
+	}
+	rows := s.op.q.Leaf.Joins[j].Table.Rows()
+	partners := s.buildRows(t, j, groups)
+	if len(partners) > 0 && int(slices.Max(partners)) < rows.N {
+		out := &column.Vector{}
+		kernel.Gather(rows.Cols[at], partners, out)
+		out.Type = typ
+		return out.Flatten()
+	}
+	out := column.New(typ, len(groups))
+	for _, r := range partners {
+		if int(r) >= rows.N {
+			out.AppendNull()
+			continue
+		}
+		out.AppendFrom(rows.Cols[at], int(r))
+	}
+	return out
+}
+
+// bytes estimates the size of one value of column c and its row index.
+func (s *buildRowKeys) bytes(c int) int64 {
+	col := &s.op.q.Leaf.Cols[c]
+	if col.Join == 0 {
+		return kernel.ValueBytes(col.Type) + 4
+	}
+	rows := s.op.q.Leaf.Joins[col.Join-1].Table.Rows()
+	return rows.Cols[col.BuildCol].MemoryBytes()/int64(max(rows.N, 1)) + 4
+}
+
+// buildRows returns each group's row in build side j.
+func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32 {
+	out := make([]uint32, len(groups))
+	if k, ok := s.keyOf[j]; ok {
+		for i, g := range groups {
+			code, _ := t.code(k, int(g))
+			out[i] = uint32(code) - 1
+		}
+		return out
+	}
+	x := &s.op.q.Leaf.Joins[j]
+	keys := make([]*column.Vector, len(x.Keys))
+	for i, k := range x.Keys {
+		keys[i] = s.column(t, k.(*plan.ColRef).Index, groups)
+	}
+	x.Table.First(keys, out)
+	return out // join.None exceeds every row index
+}
+
+// planSide encodes the key as the build row index plus one.
+func (k *Key) planSide() {
+	// The extra code is for unmatched rows.
+	k.kind, k.dict = keyShared, domain.Numbered(k.sideRows+1)
+}

@@ -1,0 +1,280 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// keyReader gives one worker the codes of one key, chunk by chunk.
+type keyReader struct {
+	k    *Key
+	r    *scan.Reader
+	dict *domain.Dict // the shared one, or the table's own for keyLazy
+	// table maps dictionary ids of the open segment to codes; for keyLazy it is
+	// filled as ids appear, domain.UnsetCode marking those that did not.
+	table  []uint32
+	ascend bool // see domain.Codes.Ascends
+	codes  []uint64
+	nulls  column.Bitmap // keyWord: NULL rows of the chunk, nil for none
+	// caseKey encodes a keyLazy key while useCase is set.
+	caseKey *caseKey
+	useCase bool
+}
+
+func newKeyReader(k *Key, r *scan.Reader) *keyReader {
+	kr := &keyReader{k: k, r: r, dict: k.dict}
+	kr.resetCodes()
+	return kr
+}
+
+// resetCodes clears the dictionary of a lazy key.
+func (kr *keyReader) resetCodes() {
+	if kr.k.kind != keyLazy {
+		return
+	}
+	kr.dict = domain.NewDict(kr.k.Type)
+	for i := range kr.table {
+		kr.table[i] = domain.UnsetCode
+	}
+	if kr.caseKey != nil {
+		kr.caseKey.resetCodes()
+	}
+}
+
+// open switches to another segment.
+func (kr *keyReader) open(sp *scan.Segment) {
+	switch kr.k.kind {
+	case keyShared:
+		if kr.k.side > 0 {
+			kr.table = kr.k.classes
+			return
+		}
+		t := kr.k.tables[sp]
+		kr.table, kr.ascend = t.ByID, t.Ascends
+	case keyLazy:
+		kr.table = kr.lazyTable(sp)
+		kr.useCase = kr.canUseCase(sp)
+		if kr.useCase {
+			kr.caseKey.open(sp)
+		}
+	}
+}
+
+// ascends reports whether, in the open segment, the code of every id is one
+// more than the id, and no row is NULL.
+func (kr *keyReader) ascends() bool {
+	if kr.k.side > 0 {
+		return kr.k.classes == nil
+	}
+	if kr.isConst() || kr.r.Segment.Cols[kr.r.Segment.Exprs[kr.k.Expr].Col].HasNulls() {
+		return false
+	}
+	return kr.ascend
+}
+
+// lazyTable returns an unfilled table for a segment in which the key has a
+// dictionary, nil for one in which it has none.
+func (kr *keyReader) lazyTable(sp *scan.Segment) []uint32 {
+	v := sp.DictValues(kr.k.Expr)
+	if v == nil {
+		return nil
+	}
+	n := sp.Cols[sp.Exprs[kr.k.Expr].Col].Values.N + 1
+	t := slices.Grow(kr.table[:0], n)[:n]
+	for i := range t {
+		t[i] = domain.UnsetCode
+	}
+	return t
+}
+
+// isConst reports whether the key has one value in the open segment.
+func (kr *keyReader) isConst() bool {
+	if kr.k.side > 0 {
+		return false
+	}
+	s := kr.r.Segment.Exprs[kr.k.Expr]
+	return s.Mode == scan.ModeConst || s.Mode == scan.ModeColumn && kr.r.Segment.Cols[s.Col].Const != nil
+}
+
+// buffer returns the code buffer for n rows. It is allocated lazily because dense tables do not use
+// it.
+func (kr *keyReader) buffer(n int) []uint64 {
+	if kr.codes == nil {
+		kr.codes = kr.r.Buf.Uint64s(scan.ChunkRows)
+	}
+	return kr.codes[:n]
+}
+
+// read fills codes (and nulls) for the chunk.
+func (kr *keyReader) read(c *scan.Chunk) error {
+	codes := kr.buffer(c.N)
+	kr.nulls = nil
+	if kr.k.kind == keyShared {
+		kr.readShared(c, codes)
+		return nil
+	}
+	if kr.k.kind == keyLazy && kr.table != nil {
+		return kr.readLazy(c, codes)
+	}
+	if kr.useCase {
+		return kr.caseKey.read(kr.r, c, kr.dict, codes)
+	}
+	v, err := kr.values(c)
+	if err != nil {
+		return err
+	}
+	switch kr.k.kind {
+	case keyLazy:
+		kr.intern(v, codes)
+	case keyNumber:
+		kr.numberCodes(v.Flatten(), codes)
+	default:
+		kr.wordCodes(v.Flatten(), codes)
+	}
+	return nil
+}
+
+// values reads the key's values, with numerics as scaled integers for keyNumber.
+func (kr *keyReader) values(c *scan.Chunk) (*column.Vector, error) {
+	if kr.k.kind == keyNumber {
+		return kr.r.Number(kr.k.Expr, c)
+	}
+	return kr.r.Vector(kr.k.Expr, c)
+}
+
+// ids returns the ids of the chunk's rows.
+func (kr *keyReader) ids(c *scan.Chunk) []uint32 {
+	if kr.k.side > 0 {
+		return c.Partners(kr.k.side - 1)
+	}
+	return kr.r.IDs(kr.k.Expr, c)
+}
+
+func (kr *keyReader) readShared(c *scan.Chunk, codes []uint64) {
+	if kr.k.side > 0 && kr.k.classes == nil {
+		for i, id := range kr.ids(c) {
+			codes[i] = uint64(id) + 1
+		}
+		return
+	}
+	if kr.isConst() {
+		for i := range codes {
+			codes[i] = uint64(kr.table[0])
+		}
+		return
+	}
+	for i, id := range kr.ids(c) {
+		codes[i] = uint64(kr.table[id])
+	}
+}
+
+func (kr *keyReader) readLazy(c *scan.Chunk, codes []uint64) error {
+	for i, id := range kr.r.IDs(kr.k.Expr, c) {
+		code := kr.table[id]
+		if code == domain.UnsetCode {
+			code = kr.fill(id)
+		}
+		codes[i] = uint64(code)
+	}
+	return nil
+}
+
+// fill looks up the code of a dictionary id at its first appearance.
+func (kr *keyReader) fill(id uint32) uint32 {
+	v := kr.r.Segment.DictValues(kr.k.Expr)
+	code := uint32(0)
+	if int(id) < v.N {
+		part, first := v.Part(int(id))
+		code = kr.dict.Code(part, int(id)-first)
+	}
+	kr.table[id] = code
+	return code
+}
+
+func (kr *keyReader) intern(v *column.Vector, codes []uint64) {
+	if v.Const {
+		code := uint64(kr.dict.Code(v, 0))
+		for i := range codes {
+			codes[i] = code
+		}
+		return
+	}
+	for i := range codes {
+		codes[i] = uint64(kr.dict.Code(v, i))
+	}
+}
+
+// wordCodes makes codes of 64-bit values; NULL rows get 0 and their bit.
+func (kr *keyReader) wordCodes(v *column.Vector, codes []uint64) {
+	if v.Kind() == schema.KindInt64 {
+		for i, x := range v.Int64s[:len(codes)] {
+			codes[i] = uint64(x)
+		}
+	} else {
+		for i, x := range v.Float64s[:len(codes)] {
+			codes[i] = uint64(kernel.FloatKey(x))
+		}
+	}
+	if !v.HasNulls() {
+		return
+	}
+	kr.nulls = v.Nulls
+	for i := kernel.FirstSet(kr.nulls, 0); i >= 0 && i < len(codes); i = kernel.FirstSet(kr.nulls, i+1) {
+		codes[i] = 0
+	}
+}
+
+// appendValue appends the value of a code to dst.
+func (kr *keyReader) appendValue(dst *column.Vector, code uint64, null bool) {
+	switch {
+	case kr.k.kind <= keyLazy:
+		kr.dict.AppendValue(dst, uint32(code))
+	case null:
+		dst.AppendNull()
+	case kr.k.kind == keyNumber:
+		kr.k.numbers.appendNumber(dst, code)
+	case dst.Kind() == schema.KindInt64:
+		dst.Append(column.IntValue(dst.Type, int64(code)))
+	default:
+		dst.Append(column.FloatValue(dst.Type, kernel.FloatOfKey(int64(code))))
+	}
+}
+
+// tableBytes is the memory of the tables from dictionary ids to codes.
+func (kr *keyReader) tableBytes() int64 {
+	n := int64(cap(kr.table)) * 4
+	if kr.caseKey != nil {
+		n += kr.caseKey.bytes()
+	}
+	return n
+}
+
+// canUseCase reports whether caseKey can encode the key in sp.
+func (kr *keyReader) canUseCase(sp *scan.Segment) bool {
+	if !sp.Evaluates(kr.k.Expr) {
+		return false
+	}
+	if kr.caseKey == nil {
+		kr.caseKey = newCaseKey(sp.Task.Exprs[kr.k.Expr])
+	}
+	return kr.caseKey.serves(sp)
+}
+
+// openBytes bounds what open allocates.
+func (kr *keyReader) openBytes(sp *scan.Segment) int64 {
+	if kr.k.kind != keyLazy {
+		return 0
+	}
+	if kr.canUseCase(sp) {
+		return kr.caseKey.openBytes(sp)
+	}
+	if s := sp.Exprs[kr.k.Expr]; (s.Mode == scan.ModeColumn || s.Mode == scan.ModeDict) && sp.Cols[s.Col].IsDict() {
+		return kernel.AppendGrowth(0, cap(kr.table), sp.Cols[s.Col].Values.N+1, 4)
+	}
+	return 0
+}

@@ -1,0 +1,245 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// Memory usage is updated after each block, but tables grow geometrically. Growth is therefore
+// reserved in advance, so that a query fails at its limit instead of at a multiple of it.
+
+// reserve reserves n bytes before they are allocated.
+func (s *Sink) reserve(n int64) error {
+	if n < pool.MinReserve {
+		return nil
+	}
+	if s.parent != nil {
+		return s.parent.reserve(n)
+	}
+	return s.mem.Set(s.Bytes() + n)
+}
+
+// updateMemory sets the reservation to the sink's current size.
+func (s *Sink) updateMemory() error { return s.mem.Set(s.Bytes()) }
+
+func (s *Sink) newState(call *Call) *aggState {
+	a := newAggState(s.op.q, call, s.op.plan)
+	a.reserve = s.reserve
+	return a
+}
+
+// growth bounds the bytes that the aggregates allocate for the given number of new rows.
+func (s *Sink) growth(rows int) int64 {
+	n := int64(0)
+	for _, a := range s.aggs {
+		n += a.growth(s.grown, rows)
+	}
+	return n
+}
+
+// groupGrowth bounds the bytes allocated by growing the accumulators to the given capacity.
+func (s *Sink) groupGrowth(groups int) int64 {
+	n := int64(0)
+	for _, a := range s.aggs {
+		n += agg.Growth(a.acc, s.grown, groups, 0)
+	}
+	return n
+}
+
+func (a *aggState) growth(had, rows int) int64 {
+	switch {
+	case a.codes != nil:
+		return a.codes.growth(rows)
+	case a.distinct != nil:
+		return a.distinct.growth(rows)
+	}
+	return agg.Growth(a.acc, had, 0, rows)
+}
+
+// mergeGrowth bounds what folding another worker's groups allocates.
+func (a *aggState) mergeGrowth(o *aggState) int64 {
+	n := agg.MergeGrowth(a.acc, o.acc)
+	if a.codes != nil && a.codes.mode == collectPairs {
+		n += min(a.codes.pairs.Growth(o.codes.pairs.Len()), 3*o.codes.pairs.Bytes())
+	}
+	return n
+}
+
+func (c *codeCollector) growth(rows int) int64 {
+	if c.mode != collectPairs {
+		return 0
+	}
+	return c.pairs.Growth(rows)
+}
+
+func (d *idCollector) growth(rows int) int64 {
+	if d.width > 0 {
+		return 0
+	}
+	return d.pairs.Growth(rows)
+}
+
+// growth bounds the bytes allocated if every one of rows creates a group.
+func (t *groupTable) growth(rows int) int64 {
+	n := int64(0)
+	switch t.p.kind {
+	case tableSingle, tableSlots:
+		return 0
+	case tableDirect:
+		if size := t.keys[0].dict.Size() + t.newValues(rows); size > len(t.slots) {
+			n += 4 * int64(max(size, 2*len(t.slots)))
+		}
+	case tablePacked:
+		n += t.hash.growth(rows)
+	case tableWide:
+		n += t.wide.growth(rows)
+	}
+	for _, k := range t.keys {
+		if k.k.kind == keyLazy {
+			n += k.dict.Growth(rows)
+		}
+	}
+	return n + 8*pushGrowth(len(t.words), cap(t.words), rows*t.p.width)
+}
+
+// openBytes bounds what the table allocates for another segment.
+func (t *groupTable) openBytes(sp *scan.Segment) int64 {
+	n := int64(0)
+	for _, k := range t.keys {
+		n += k.openBytes(sp)
+	}
+	return n
+}
+
+// absorbBytes returns the size of the mappings needed to merge t into another table.
+func (t *groupTable) absorbBytes() int64 {
+	n := 4 * int64(t.n)
+	for _, k := range t.keys {
+		if k.k.kind == keyLazy {
+			n += 4 * int64(k.dict.Size())
+		}
+	}
+	return n
+}
+
+// newValues bounds the values that rows can add to the dictionary of a single key.
+func (t *groupTable) newValues(rows int) int {
+	if t.keys[0].k.kind == keyLazy {
+		return rows
+	}
+	return 0
+}
+
+func (t *wordTable) growth(keys int) int64 { return halfFull(t.n+keys, len(t.slots)) * 16 }
+
+func (t *wideTable) growth(keys int) int64 { return halfFull(t.n+keys, len(t.slots)) * 8 }
+
+// halfFull returns the slot count that keeps the load factor below 50%, or 0 if size suffices.
+func halfFull(keys, size int) int64 {
+	grown := size
+	for keys*2 >= grown {
+		grown *= growth(grown)
+	}
+	if grown == size {
+		return 0
+	}
+	return int64(grown)
+}
+
+// pushGrowth bounds the elements that push allocates.
+func pushGrowth(length, capacity, more int) int64 {
+	if length+more <= capacity {
+		return 0
+	}
+	return int64(max(2*capacity, length+more))
+}
+
+// planBytes returns the initial memory of a sink.
+func (op *Operator) planBytes() int64 {
+	n := int64(0)
+	if op.plan.kind != tableDirect {
+		n += 4 * int64(op.plan.size)
+	}
+	for i := range op.Calls {
+		if space := op.Calls[i].space; space != nil {
+			n += space.planBytes(op.plan)
+		}
+	}
+	return n
+}
+
+// planBytes returns the initial memory of a collector.
+func (s *codeSpace) planBytes(p *tablePlan) int64 {
+	if p.kind == tableSingle {
+		return int64(s.size) / 8
+	}
+	if p.size > 0 && p.size <= maxCollectorBits/s.size {
+		return int64(p.size*s.size) / 8
+	}
+	return 0
+}
+
+// columnBytes estimates the size of output column i for all groups.
+func (s *Sink) columnBytes(i int) int64 {
+	if i >= len(s.op.Outs) {
+		return s.resultBytes(s.aggs[i-len(s.op.Outs)])
+	}
+	out := &s.op.Outs[i]
+	if out.Key >= 0 {
+		return s.keyBytes(out.Key)
+	}
+	n := (kernel.ValueBytes(out.expr.Type()) + 4) * int64(s.table.n)
+	for _, c := range out.cols {
+		if k, ok := s.op.keyOf[c]; ok {
+			n += s.keyBytes(k)
+		} else {
+			n += s.op.sides.bytes(c) * int64(s.table.n)
+		}
+	}
+	return n
+}
+
+// resultBytes estimates the size of an aggregate's final values.
+func (s *Sink) resultBytes(a *aggState) int64 {
+	t := a.call.Call.Spec.ResultType()
+	n := kernel.ValueBytes(t) * int64(s.table.n)
+	if kernel.IsVariable(t) {
+		n += a.acc.Bytes()
+	}
+	if a.codes != nil {
+		n += 8 * int64(s.table.n)
+	}
+	return n
+}
+
+// keyBytes estimates the size of decoded key i and the group indexes.
+func (s *Sink) keyBytes(i int) int64 {
+	k := s.table.keys[i]
+	n := (kernel.ValueBytes(s.op.Keys[i].Type) + 4) * int64(s.table.n)
+	if k.dict != nil {
+		n += k.dict.Copied(s.table.n)
+	}
+	return n
+}
+
+// stateBytes bounds the states in one emitted batch.
+const stateBytes = 16 << 20
+
+// statesPerBatch returns the number of groups per state batch and the estimated bytes needed to
+// build one.
+func (s *Sink) statesPerBatch() (groups int, size int64) {
+	for _, a := range s.aggs {
+		size += 2 * a.acc.Bytes()
+	}
+	groups = emitGroups
+	most := int64(stateBytes)
+	if quota := s.op.workerQuota(); quota > 0 {
+		most = min(most, quota/16)
+	}
+	if size > most && s.table.n > 0 {
+		groups = max(1, min(groups, int(int64(s.table.n)*most/size)))
+	}
+	return groups, size / int64(max(s.table.n, 1)) * int64(min(groups, s.table.n))
+}

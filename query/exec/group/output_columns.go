@@ -1,0 +1,119 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Column is an output group column: either a table key or an expression that is functionally
+// dependent on the keys.
+type Column struct {
+	typ  schema.Type
+	Key  int       // -1: derived
+	expr plan.Expr // derived: over the leaf's columns
+	cols []int     // derived: the columns that it reads, ascending
+}
+
+// splitKeys separates the GROUP BY expressions into keys and functionally dependent columns.
+func (op *Operator) splitKeys(groupBy []plan.Expr) {
+	op.keyOf = map[int]int{}
+	op.findBuildRowKeys(groupBy)
+	for _, e := range groupBy {
+		if c, ok := e.(*plan.ColRef); ok && kernel.EqualImpliesIdentical(c.Typ) && !op.sides.has(c.Index) {
+			if _, known := op.keyOf[c.Index]; !known {
+				op.keyOf[c.Index] = op.addKey(e)
+			}
+		}
+	}
+	for _, e := range groupBy {
+		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
+		c, isCol := e.(*plan.ColRef)
+		switch {
+		case isCol && op.sides.has(c.Index): // determined by a build row
+		case isCol && kernel.EqualImpliesIdentical(c.Typ):
+			out.Key = op.keyOf[c.Index]
+		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:
+			out.Key = op.addKey(e)
+		}
+		op.Outs = append(op.Outs, out)
+	}
+}
+
+// hasColumn reports whether a column of the leaf is the same for all rows of a group.
+func (op *Operator) hasColumn(c int) bool {
+	_, ok := op.keyOf[c]
+	return ok || op.sides.has(c)
+}
+
+func (op *Operator) addKey(e plan.Expr) int {
+	op.Keys = append(op.Keys, &Key{Expr: op.q.AddExpr(e), Type: e.Type()})
+	return len(op.Keys) - 1
+}
+
+// keyVector returns group column k for the given groups. Dependent columns are evaluated only for
+// non-empty groups.
+func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
+	out := &s.op.Outs[k]
+	if out.Key >= 0 {
+		return s.table.keyValues(out.Key, rows), nil
+	}
+	in := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(s.op.q.Leaf.Cols))}
+	for _, c := range out.cols {
+		if k, ok := s.op.keyOf[c]; ok {
+			in.Cols[c] = s.table.keyValues(k, rows)
+		} else {
+			in.Cols[c] = s.op.sides.column(s.table, c, rows)
+		}
+	}
+	if c, ok := out.expr.(*plan.ColRef); ok {
+		return in.Cols[c.Index], nil
+	}
+	p, err := eval.Compile(out.expr, nil)
+	if err != nil {
+		return nil, err
+	}
+	v, err := p.Eval(s.op.q.Ctx, in, s.table.haveRows(rows))
+	if err != nil {
+		return nil, err
+	}
+	return v.Flatten(), nil
+}
+
+// haveRows returns the non-empty groups, or nil for all. An empty slot's key combination could make
+// an expression fail spuriously.
+func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
+	if t.p.kind != tableSlots {
+		return nil
+	}
+	b := column.NewBitmap(len(groups))
+	for i, g := range groups {
+		if t.rows[g] > 0 {
+			b.Set(i)
+		}
+	}
+	return b
+}
+
+// keyValues returns key k of some groups.
+func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
+	dst := column.New(t.keys[k].k.Type, len(rows))
+	for _, g := range rows {
+		t.appendKey(k, int(g), dst)
+	}
+	return dst
+}
+
+// groupRange returns the groups from..to-1.
+func groupRange(from, to int) []uint32 {
+	rows := make([]uint32, to-from)
+	for i := range rows {
+		rows[i] = uint32(from + i)
+	}
+	return rows
+}

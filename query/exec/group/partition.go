@@ -1,0 +1,272 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// The top partitionBits of the key hash select one of numPartitions partitions.
+const (
+	numPartitions = 1 << partitionBits
+	partitionBits = 6
+)
+
+// Buffered rows of all workers use at most maxBufferedBytes or a quarter of the memory limit.
+// Partitioning is disabled if that leaves a worker less than minBufferBytes. Usage is checked every
+// memoryCheckRows rows.
+const (
+	maxBufferedBytes = 256 << 20
+	minBufferBytes   = 2 << 20
+	memoryCheckRows  = 1 << 16
+)
+
+// partitioner implements radix-partitioned aggregation for one worker. With millions of groups,
+// nearly every row causes cache misses in the table and in each accumulator. Rows are therefore
+// buffered by key hash and aggregated one cache-sized partition at a time. A key has the same
+// partition in every worker, so partitions are merged and finalized in parallel and no table ever
+// holds all groups.
+//
+// Pre-aggregated input, such as star-tree records, goes to the sink's own table, which is moved to
+// the partitions at the end.
+type partitioner struct {
+	s         *Sink
+	parts     [numPartitions]partition
+	buffered  int // rows
+	nextCheck int // row count at which memory is checked next
+	budget    int64
+	// expected estimates the buffered rows per partition.
+	expected int
+	cols     []bufferedColumn
+	lazy     []int // keys buffered by value, in cols[values:]
+	values   int
+	use      []aggColumns // by aggregation
+	filtered []*aggState  // aggregates with computed arguments and a FILTER
+
+	hashes []uint64
+	order  []uint32 // chunk rows in partition order
+	starts [numPartitions + 1]uint32
+	spread [numPartitions]uint32 // scratch
+}
+
+// bufferedColumn is an expression whose values are buffered with each row.
+type bufferedColumn struct {
+	expr   int
+	scaled bool
+	// of, if not nil, restricts evaluation to the rows that satisfy this aggregate's FILTER.
+	of  *aggState
+	vec *column.Vector // of the chunk
+	buf column.Vector
+}
+
+// aggColumns lists the buffered columns that an aggregate reads. filter is -1 without FILTER.
+type aggColumns struct {
+	args   []int
+	filter int
+}
+
+// partition holds the groups of one hash range and n buffered rows.
+type partition struct {
+	sink  *Sink // nil until there is a group
+	n     int
+	words []uint64 // packed keys, excluding keys buffered by value
+	cols  []column.Vector
+}
+
+// canPartition reports whether partitioning is possible and may pay off: keys are hashed, the input
+// is large, and no aggregate collects distinct IDs or depends on row order.
+func (op *Operator) canPartition() bool {
+	hashed := op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect && op.Keys[0].kind == keyLazy
+	if op.partitionThreshold == 0 || !hashed || op.groupLimit > 0 || op.rows < float64(maxRowsPerGroup*op.partitionThreshold) || op.bufferBudget() < minBufferBytes {
+		return false
+	}
+	for i := range op.Calls {
+		if c := &op.Calls[i]; c.collectsDistinct() || c.Call.Spec.OrderSensitive() {
+			return false
+		}
+	}
+	return true
+}
+
+// PartitionThreshold is the default group count at which a worker starts partitioning, provided it
+// has seen at most maxRowsPerGroup rows per group, which predicts many more groups. A quarter of
+// the threshold suffices if nearly all keys were distinct.
+const (
+	DivideAt        = 1 << 16
+	maxRowsPerGroup = 4
+)
+
+// maybePartition switches to partitioning once there are many groups.
+func (s *Sink) maybePartition(rows int) error {
+	s.rows += rows
+	if !s.op.partitionable || !manyGroups(s.table.n, s.rows, s.op.partitionThreshold) {
+		return nil
+	}
+	s.partitioner = newPartitioner(s)
+	return s.partitioner.takeGroups()
+}
+
+// manyGroups predicts from the rows so far whether the input has well over most groups.
+func manyGroups(groups, rows, most int) bool {
+	if groups >= most {
+		return rows <= maxRowsPerGroup*groups
+	}
+	// With N equally likely groups, r rows contain about r²/2N duplicates (birthday bound).
+	return groups >= most/4 && rows*rows/2 >= 2*most*(rows-groups)
+}
+
+func newPartitioner(s *Sink) *partitioner {
+	d := &partitioner{s: s, hashes: s.r.Buf.Uint64s(scan.ChunkRows), order: s.r.Buf.Uint32s(scan.ChunkRows)}
+	d.budget = s.op.bufferBudget()
+	for _, a := range s.aggs {
+		u := aggColumns{filter: -1}
+		if a.call.Filter >= 0 {
+			u.filter = d.column(bufferedColumn{expr: a.call.Filter})
+		}
+		for _, e := range a.call.Args {
+			c := bufferedColumn{expr: e, scaled: a.scaled}
+			if a.call.Filter >= 0 && !s.op.q.Exprs[e].IsColumn() {
+				c.of = a
+				if n := len(d.filtered); n == 0 || d.filtered[n-1] != a {
+					d.filtered = append(d.filtered, a)
+				}
+			}
+			u.args = append(u.args, d.column(c))
+		}
+		d.use = append(d.use, u)
+	}
+	d.values = len(d.cols)
+	for i, k := range s.op.Keys {
+		if k.kind == keyLazy {
+			d.lazy = append(d.lazy, i)
+			d.cols = append(d.cols, bufferedColumn{expr: k.Expr})
+		}
+	}
+	perRow := int64(s.table.p.width+len(d.cols)) * 8
+	rows := min(int64(s.op.rows)/int64(s.op.q.maxWorkers()), d.budget/perRow)
+	d.expected = int(rows)*9/8/numPartitions + 1
+	return d
+}
+
+// bufferBudget returns the bytes available to each worker for buffered rows.
+func (op *Operator) bufferBudget() int64 {
+	budget := int64(maxBufferedBytes)
+	for _, limit := range []int64{op.q.Mem.Limit, op.q.Mem.Account.Limit()} {
+		if limit > 0 {
+			budget = min(budget, limit/4)
+		}
+	}
+	return budget / int64(op.q.maxWorkers())
+}
+
+// column returns the index of c, reusing an identical column.
+func (d *partitioner) column(c bufferedColumn) int {
+	for i := range d.cols {
+		if o := &d.cols[i]; o.expr == c.expr && o.scaled == c.scaled && o.of == c.of {
+			return i
+		}
+	}
+	d.cols = append(d.cols, c)
+	return len(d.cols) - 1
+}
+
+// add buffers a chunk and aggregates all buffers once they reach the budget.
+func (d *partitioner) add(c *scan.Chunk) error {
+	words, err := d.read(c)
+	if err != nil {
+		return err
+	}
+	d.sort(words, c.N)
+	for i := range d.parts {
+		if rows := d.order[d.starts[i]:d.starts[i+1]]; len(rows) > 0 {
+			if err := d.buffer(&d.parts[i], words, rows); err != nil {
+				return err
+			}
+		}
+	}
+	if d.buffered += c.N; d.buffered < d.nextCheck {
+		return nil
+	}
+	d.nextCheck = d.buffered + memoryCheckRows
+	if d.bufferedBytes() < d.budget {
+		return nil
+	}
+	return d.foldAll()
+}
+
+// read reads the buffered columns of a chunk and returns its packed keys.
+func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
+	t := d.s.table
+	for _, k := range t.keys {
+		if k.k.kind == keyLazy {
+			clear(k.buffer(c.N))
+		} else if err := k.read(c); err != nil {
+			return nil, err
+		}
+	}
+	for _, a := range d.filtered {
+		if err := a.pass(d.s.r, nil, c); err != nil {
+			return nil, err
+		}
+	}
+	for i := range d.cols {
+		if err := d.cols[i].read(d.s.r, c); err != nil {
+			return nil, err
+		}
+	}
+	return t.fill(c.N), nil
+}
+
+// read sets vec to the chunk's values. Rows excluded by FILTER get arbitrary values.
+func (w *bufferedColumn) read(r *scan.Reader, c *scan.Chunk) error {
+	read, rows := (*scan.Reader).Vector, c
+	if w.scaled {
+		read = (*scan.Reader).Number
+	}
+	if w.of != nil {
+		if r, rows = w.of.filtered, &w.of.sub; rows.N == 0 {
+			t := w.buf.Type
+			if t.ID == 0 {
+				t = w.of.q.Exprs[w.expr].Expr.Type()
+			}
+			w.vec = column.NewConst(column.NullValue(t), c.N)
+			return nil
+		}
+	}
+	v, err := read(r, w.expr, rows)
+	if err != nil || w.of == nil {
+		w.vec = v
+		return err
+	}
+	places := make([]uint32, c.N)
+	for i, row := range w.of.pos {
+		places[row] = uint32(i)
+	}
+	kernel.Gather(v, places, &w.buf)
+	w.vec = &w.buf
+	return nil
+}
+
+// sort fills order and starts with a counting sort of n rows by partition.
+func (d *partitioner) sort(words []uint64, n int) {
+	hashes := d.hashes[:n]
+	hashWords(words, d.s.table.p.width, hashes)
+	for i := range d.cols[d.values:] {
+		kernel.HashRows(hashes, d.cols[d.values+i].vec, 0)
+	}
+	clear(d.spread[:])
+	for _, h := range hashes {
+		d.spread[h>>(64-partitionBits)]++
+	}
+	at := uint32(0)
+	for i, rows := range d.spread {
+		d.starts[i], d.spread[i] = at, at
+		at += rows
+	}
+	d.starts[numPartitions] = at
+	for i, h := range hashes {
+		next := &d.spread[h>>(64-partitionBits)]
+		d.order[*next] = uint32(i)
+		*next++
+	}
+}

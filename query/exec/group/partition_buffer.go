@@ -1,0 +1,90 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// buffer appends the given chunk rows to the buffer of p.
+func (d *partitioner) buffer(p *partition, words []uint64, rows []uint32) error {
+	if p.words == nil {
+		p.words = d.s.r.Buf.Uint64s(d.expected * d.s.table.p.width)[:0]
+		for i := range d.cols {
+			p.cols = append(p.cols, *column.New(d.cols[i].vec.Type, d.expected))
+		}
+	}
+	if p.n > 0 && d.retyped(p) {
+		if err := d.fold(p); err != nil {
+			return err
+		}
+	}
+	for i := range d.cols {
+		v, dst := d.cols[i].vec, &p.cols[i]
+		if p.n == 0 {
+			dst.Reset(v.Type)
+		}
+		kernel.AppendRows(dst, v, rows)
+	}
+	p.words = appendWords(p.words, words, d.s.table.p.width, rows)
+	p.n += len(rows)
+	return nil
+}
+
+// appendWords appends the words of some rows.
+func appendWords(dst, words []uint64, width int, rows []uint32) []uint64 {
+	at := len(dst)
+	dst = slices.Grow(dst, len(rows)*width)[:at+len(rows)*width]
+	switch to := dst[at:]; width {
+	case 1:
+		for i, row := range rows {
+			to[i] = words[row]
+		}
+	case 2:
+		for i, row := range rows {
+			to[2*i], to[2*i+1] = words[2*row], words[2*row+1]
+		}
+	default:
+		for i, row := range rows {
+			copy(to[i*width:], words[int(row)*width:(int(row)+1)*width])
+		}
+	}
+	return dst
+}
+
+// retyped reports whether a column's type differs from that of the buffer. The scale of scaled
+// numerics can change between chunks.
+func (d *partitioner) retyped(p *partition) bool {
+	for i := range d.cols {
+		if d.cols[i].vec.Type != p.cols[i].Type {
+			return true
+		}
+	}
+	return false
+}
+
+// done empties the buffer and retains its capacity.
+func (p *partition) done() { p.n, p.words = 0, p.words[:0] }
+
+func (d *partitioner) bufferedBytes() int64 {
+	n := int64(0)
+	for i := range d.parts {
+		p := &d.parts[i]
+		n += int64(cap(p.words)) * 8
+		for k := range p.cols {
+			n += p.cols[k].MemoryBytes()
+		}
+	}
+	return n
+}
+
+func (d *partitioner) bytes() int64 {
+	n := d.bufferedBytes()
+	for i := range d.parts {
+		if s := d.parts[i].sink; s != nil {
+			n += s.Bytes()
+		}
+	}
+	return n
+}

@@ -1,0 +1,153 @@
+package group
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+)
+
+// finishPartitions merges each partition across workers and emits its groups.
+func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) error) error {
+	q := op.q
+	op.partitioned = true
+	err := q.Helpers.Parallel(len(sinks), len(sinks), func(_, i int) error {
+		s := sinks[i]
+		if err := s.closeSegment(); err != nil {
+			return err
+		}
+		if s.partitioner == nil {
+			s.partitioner = newPartitioner(s)
+		}
+		return s.partitioner.takeGroups()
+	})
+	if err != nil {
+		return err
+	}
+	op.threshold = newTopNThreshold(q.want)
+	out := serialEmitter{emit: emit, helpers: q.Helpers}
+	workers := make([]partitionWorker, len(sinks))
+	var found atomic.Int64
+	err = q.Helpers.Parallel(numPartitions, len(sinks), func(worker, i int) error {
+		if err := pool.Canceled(q.Ctx); err != nil {
+			return err
+		}
+		w := &workers[worker]
+		if w.sink == nil {
+			w.open(sinks[worker])
+		}
+		s, err := w.gather(sinks, i)
+		if err != nil || s.table.n == 0 {
+			return err
+		}
+		if op.counts != nil {
+			found.Add(int64(s.table.countValues()))
+			return nil
+		}
+		found.Add(int64(s.table.n))
+		give := func(b *column.Batch) error { return out.send(worker, b) }
+		if q.want != nil {
+			return s.finishGroups(q.want, give)
+		}
+		return s.emit(give)
+	})
+	if err == nil && op.counts != nil {
+		return op.emitCount(int(found.Load()), emit)
+	}
+	op.Found = int(found.Load())
+	return err
+}
+
+// partitionWorker finalizes partitions one at a time in a reused table, with its own memory share.
+type partitionWorker struct {
+	sink *Sink
+	mem  pool.Share
+}
+
+func (w *partitionWorker) open(s *Sink) {
+	w.mem = s.op.q.Mem.Share()
+	w.sink = &Sink{op: s.op, r: s.r, mem: &w.mem, table: s.table.cloneEmpty()}
+}
+
+// gather removes partition i from all sinks and merges its groups and buffered rows.
+func (w *partitionWorker) gather(sinks []*Sink, i int) (*Sink, error) {
+	base := w.empty()
+	rows := 0
+	for _, s := range sinks {
+		rows += s.partitioner.parts[i].n
+	}
+	for _, s := range sinks {
+		p := s.partitioner.parts[i]
+		s.partitioner.parts[i] = partition{}
+		if p.sink != nil {
+			p.sink.parent = nil
+			if base.table.n == 0 && p.sink.table.n > rows/2 { // adopt a large table instead of copying it
+				p.sink.mem = &w.mem
+				p.sink.table.borrow(w.sink.table)
+				base = p.sink
+			} else if err := base.merge(p.sink); err != nil {
+				return nil, err
+			}
+		}
+		if p.n == 0 {
+			continue
+		}
+		if err := s.partitioner.foldInto(base, &p); err != nil {
+			return nil, err
+		}
+	}
+	return base, nil
+}
+
+// empty clears the worker's sink and presizes it from the previous partition.
+func (w *partitionWorker) empty() *Sink {
+	s := w.sink
+	last := s.table.n
+	s.table.clear()
+	s.grown = 0
+	if !s.reset() {
+		s.aggs = nil
+		for i := range s.op.Calls {
+			s.aggs = append(s.aggs, s.newState(&s.op.Calls[i]))
+		}
+	}
+	if last > 0 {
+		s.growTo(last + last/8)
+	}
+	return s
+}
+
+// reset resets the accumulators if all of them support it.
+func (s *Sink) reset() bool {
+	for _, a := range s.aggs {
+		if _, ok := a.acc.(agg.Resetter); !ok {
+			return false
+		}
+	}
+	for _, a := range s.aggs {
+		a.acc.(agg.Resetter).Reset()
+	}
+	return len(s.aggs) == len(s.op.Calls)
+}
+
+// serialEmitter serializes emit calls from several goroutines.
+type serialEmitter struct {
+	mu      sync.Mutex
+	emit    func(*column.Batch) error
+	helpers *pool.Helpers
+}
+
+// send emits b. A helper releases its pool token while it waits.
+func (o *serialEmitter) send(worker int, b *column.Batch) error {
+	f := func() error {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		return o.emit(b)
+	}
+	if worker > 0 {
+		return o.helpers.Aside(f)
+	}
+	return f()
+}

@@ -1,0 +1,180 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// open returns a sink for one partition.
+func (d *partitioner) open() *Sink {
+	s := &Sink{op: d.s.op, r: d.s.r, parent: d.s, table: d.s.table.cloneEmpty()}
+	for i := range d.s.op.Calls {
+		s.aggs = append(s.aggs, s.newState(&d.s.op.Calls[i]))
+	}
+	return s
+}
+
+// foldAll folds the buffered rows of all parts. Groups can take several times the memory of their
+// rows, so a worker that nears its quota flushes instead, which frees each part after folding it.
+func (d *partitioner) foldAll() error {
+	quota := d.s.op.workerQuota()
+	for i := range d.parts {
+		if quota > 0 && d.s.op.flushes() && d.s.Bytes() > quota-quota/4 {
+			return d.s.flush()
+		}
+		if err := d.fold(&d.parts[i]); err != nil {
+			return err
+		}
+	}
+	d.buffered, d.nextCheck = 0, memoryCheckRows
+	return nil
+}
+
+// fold aggregates the buffered rows of p into its own sink.
+func (d *partitioner) fold(p *partition) error {
+	if p.n == 0 {
+		return nil
+	}
+	if p.sink == nil {
+		p.sink = d.open()
+	}
+	return d.foldInto(p.sink, p)
+}
+
+// foldInto aggregates the buffered rows of p into s.
+func (d *partitioner) foldInto(s *Sink, p *partition) error {
+	width := s.table.p.width
+	vecs := make([]*column.Vector, len(d.cols))
+	for from := 0; from < p.n; from += scan.ChunkRows {
+		to := min(from+scan.ChunkRows, p.n)
+		for i := range vecs {
+			vecs[i] = p.cols[i].Slice(from, to)
+		}
+		groups, err := s.findBuffered(d, p.words[from*width:to*width], vecs[d.values:])
+		if err != nil {
+			return err
+		}
+		if err := s.reserve(s.growth(to - from)); err != nil {
+			return err
+		}
+		for i, a := range s.aggs {
+			if err := a.foldBuffered(&d.use[i], groups, vecs); err != nil {
+				return err
+			}
+		}
+	}
+	p.done()
+	return nil
+}
+
+// findBuffered returns the groups of up to one chunk of buffered rows, given their packed keys and
+// the values of their lazy keys.
+func (s *Sink) findBuffered(d *partitioner, words []uint64, values []*column.Vector) ([]uint32, error) {
+	t := s.table
+	n := len(words) / t.p.width
+	if err := s.reserve(t.growth(n)); err != nil {
+		return nil, err
+	}
+	if len(d.lazy) > 0 {
+		own := t.scratch(n)
+		copy(own, words)
+		for i, k := range d.lazy {
+			codes := t.keys[k].buffer(n)
+			t.keys[k].intern(values[i], codes)
+			t.p.fields[k].add(own, t.p.width, codes)
+		}
+		words = own
+	}
+	t.find(words)
+	return t.gids[:n], s.grow()
+}
+
+// foldBuffered aggregates buffered rows.
+func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.Vector) error {
+	for k, at := range u.args {
+		a.vecs[k] = vecs[at]
+	}
+	if u.filter < 0 {
+		return a.acc.Update(groups, len(groups), a.vecs)
+	}
+	if a.passing(vecs[u.filter], groups, len(groups)); len(a.pos) == 0 {
+		return nil
+	}
+	for k, v := range a.vecs {
+		a.vecs[k] = &column.Vector{}
+		kernel.Gather(v, a.pos, a.vecs[k])
+	}
+	return a.acc.Update(a.groups, len(a.pos), a.vecs)
+}
+
+// takeGroups moves the groups of the sink's own table to the partitions.
+func (d *partitioner) takeGroups() error {
+	s := d.s
+	t := s.table
+	for from := 0; from < t.n; from += scan.ChunkRows {
+		n := min(scan.ChunkRows, t.n-from)
+		states := make([][]*column.Vector, len(s.aggs))
+		for i, a := range s.aggs {
+			states[i] = a.call.Call.Spec.NewStates()
+			if err := a.acc.State(from, from+n, states[i]); err != nil {
+				return err
+			}
+		}
+		words := t.words[from*t.p.width : (from+n)*t.p.width]
+		for i, k := range d.lazy {
+			d.cols[d.values+i].vec = t.keyValues(k, groupRange(from, from+n))
+			t.p.fields[k].clear(words, t.p.width) // these codes are local to the table
+		}
+		d.sort(words, n)
+		for i := range d.parts {
+			if err := d.mergeGroups(&d.parts[i], words, d.order[d.starts[i]:d.starts[i+1]], states); err != nil {
+				return err
+			}
+		}
+	}
+	t.reset()
+	s.grown = 0
+	for _, a := range s.aggs {
+		a.acc = a.call.Call.Spec.New()
+	}
+	return s.updateMemory()
+}
+
+// mergeGroups merges the states of the given rows into p.
+func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, states [][]*column.Vector) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	if p.sink == nil {
+		p.sink = d.open()
+	}
+	groups, err := p.sink.findBuffered(d, appendWords(nil, words, d.s.table.p.width, rows), gatherAll(d.lazyValues(), rows))
+	if err != nil {
+		return err
+	}
+	for i, a := range p.sink.aggs {
+		if err := a.acc.Merge(groups, len(rows), gatherAll(states[i], rows)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lazyValues returns the values of lazy keys that were read last.
+func (d *partitioner) lazyValues() []*column.Vector {
+	out := make([]*column.Vector, len(d.lazy))
+	for i := range out {
+		out[i] = d.cols[d.values+i].vec
+	}
+	return out
+}
+
+func gatherAll(vecs []*column.Vector, rows []uint32) []*column.Vector {
+	out := make([]*column.Vector, len(vecs))
+	for i, v := range vecs {
+		out[i] = &column.Vector{}
+		kernel.Gather(v, rows, out[i])
+	}
+	return out
+}

@@ -1,0 +1,103 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+)
+
+// Streaming aggregation applies if all segments are sorted by a group key. A range of key values (a
+// span) is then one document range per segment and contains all rows of its groups. A worker emits
+// the groups after each span, so its table stays in cache and no final merge is needed.
+
+// SpanRows returns the sorted key expression and the target rows per span. rows is 0 if streaming
+// aggregation does not apply.
+func (op *Operator) SpanRows() (expr, rows int) {
+	if !op.partitionable || op.plan.kind == tableDirect {
+		return 0, 0
+	}
+	expr = -1
+	for _, k := range op.Keys {
+		if k.kind == keyLazy { // its dictionary would be rebuilt for each span
+			return 0, 0
+		}
+		if expr < 0 && k.side == 0 && op.q.sorted(k.Expr) {
+			expr = k.Expr
+		}
+	}
+	if expr < 0 {
+		return 0, 0
+	}
+	return expr, op.partitionThreshold
+}
+
+// sorted reports whether expression i is a column by which all segments are sorted.
+func (q *input) sorted(i int) bool {
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		if s := sp.Exprs[i]; s.Mode != scan.ModeColumn || sp.Stored != nil || sp.Cols[s.Col].Source == nil || sp.Cols[s.Col].Cast || !sp.Cols[s.Col].Meta.Sorted {
+			return false
+		}
+	}
+	return true
+}
+
+// EnableStreaming switches to streaming aggregation. It must be called before the scan.
+func (op *Operator) BySpans() {
+	op.streaming, op.partitionable = true, false
+	op.threshold = newTopNThreshold(op.q.want)
+}
+
+// BeginSpan starts a span. alone declares that it covers one segment, so rows arrive sorted.
+func (s *Sink) BeginSpan(alone bool) {
+	s.table.runs = alone && len(s.table.keys) == 1 && !s.op.q.HasSides()
+}
+
+// EndSpan emits the span's groups and resets the sink.
+func (s *Sink) EndSpan() error {
+	op, n := s.op, s.table.n
+	if n == 0 {
+		return nil
+	}
+	var err error
+	switch {
+	case op.counts != nil:
+		n = s.table.countValues()
+	case op.q.want != nil:
+		err = s.finishGroups(op.q.want, s.send)
+	default:
+		err = s.emit(s.send)
+	}
+	op.streamed.Add(int64(n))
+	s.table.clear()
+	s.grown = 0
+	for _, a := range s.aggs {
+		if r, ok := a.acc.(agg.Resetter); ok {
+			r.Reset()
+		} else {
+			a.acc = a.call.Call.Spec.New()
+		}
+	}
+	return err
+}
+
+// findRuns fills gids for input in which equal keys are consecutive.
+func (t *groupTable) findRuns(rows []uint64) {
+	words, gids := slices.Grow(t.words, len(rows)+1), t.gids[:len(rows)]
+	words = words[:len(t.words)+len(rows)+1]
+	last := t.n - 1
+	if last < 0 {
+		last, words[0] = 0, rows[0]
+	}
+	for i, w := range rows {
+		if w != words[last] {
+			last++
+			words[last] = w
+		}
+		gids[i] = uint32(last)
+	}
+	t.n, t.words = last+1, words[:last+1]
+}

@@ -1,0 +1,70 @@
+package group
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// topNThreshold tracks the Nth best sort key across independently finalized partitions or spans, so
+// that worse groups need not be emitted. Keys come from kernel.OrderWords or kernel.OrderPrefixes.
+// It is safe for concurrent use.
+type topNThreshold struct {
+	limit int
+	last  atomic.Uint64 // groups with a greater key are dropped
+
+	mu    sync.Mutex
+	first []uint64 // ascending
+}
+
+// maxThresholdLimit is the largest LIMIT that uses a shared threshold.
+const maxThresholdLimit = 1 << 16
+
+// newTopNThreshold returns nil unless want is a small enough top-N.
+func newTopNThreshold(want *plan.Wanted) *topNThreshold {
+	if want == nil || want.Limit < 1 || want.Limit > maxThresholdLimit || len(want.OrderBy) == 0 {
+		return nil
+	}
+	f := &topNThreshold{limit: int(want.Limit)}
+	f.last.Store(math.MaxUint64)
+	return f
+}
+
+// filter retains, in place, the groups below the threshold, and ties if equal is set.
+func (f *topNThreshold) filter(rows []uint32, numbers []uint64, equal bool) ([]uint32, []uint64) {
+	if f == nil {
+		return rows, numbers
+	}
+	last, n := f.last.Load(), 0
+	if last == math.MaxUint64 {
+		return rows, numbers
+	}
+	if equal {
+		last++
+	}
+	for i, x := range numbers {
+		if x < last {
+			rows[n], numbers[n] = rows[i], x
+			n++
+		}
+	}
+	return rows[:n], numbers[:n]
+}
+
+// add merges the sort keys of a partition's top groups, given in any order.
+func (f *topNThreshold) add(numbers []uint64) {
+	if f == nil || len(numbers) == 0 {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.first = append(f.first, numbers...)
+	slices.Sort(f.first)
+	if len(f.first) >= f.limit {
+		f.first = f.first[:f.limit]
+		f.last.Store(f.first[f.limit-1])
+	}
+}

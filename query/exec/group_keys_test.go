@@ -1,0 +1,62 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// TestDependentKeys groups by columns and by expressions over them, in every
+// order, and compares with an evaluator that goes row by row.
+func TestDependentKeys(t *testing.T) {
+	for seed := range testutil.Scale[uint64](1, 5) {
+		g := newGen(seed + 70)
+		table := g.table(1500)
+		segs := g.segments(table, 3)
+		for col, typ := range tableTypes[:colList] {
+			keys := []plan.Expr{ref(col), call(compareFunc("<", typ), ref(col), konst(g.value(col, 0))), ref(0)}
+			if typ == schema.Text {
+				keys = append(keys, call(lengthFunc, ref(col)))
+			}
+			g.r.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+			leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: keys, Aggs: []plan.AggCall{aggOf(t, "count")}}
+			want, err := naiveAggregate(leaf, table)
+			if err != nil {
+				t.Fatal(err)
+			}
+			slices.Sort(want)
+			compareTexts(t, fmt.Sprintf("seed %d column %d", seed, col), merged(t, eager(), leaf, segs), want)
+		}
+	}
+}
+
+// TestCaseKeys groups by a CASE over string columns and constants.
+func TestCaseKeys(t *testing.T) {
+	for seed := range testutil.Scale[uint64](1, 4) {
+		g := newGen(seed + 170)
+		table := g.table(1500)
+		segs := g.segments(table, 3)
+		less := func(col int) plan.Expr {
+			return call(compareFunc("<", tableTypes[col]), ref(col), konst(g.value(col, 0)))
+		}
+		for i, e := range []*plan.Case{
+			{Whens: []plan.When{{Cond: less(colInt), Then: ref(colText)}}, Else: konst(column.TextValue(""))},
+			{Whens: []plan.When{{Cond: less(colInt), Then: ref(colText)}, {Cond: less(colFloat), Then: ref(colName)}}},
+			{Whens: []plan.When{{Cond: less(colFloat), Then: konst(column.TextValue("low"))}, {Cond: less(colInt), Then: konst(table[0][colText])}}, Else: ref(colText)},
+		} {
+			e.Typ = schema.Text
+			leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: []plan.Expr{e, ref(colDate)}, Aggs: []plan.AggCall{aggOf(t, "count")}}
+			want, err := naiveAggregate(leaf, table)
+			if err != nil {
+				t.Fatal(err)
+			}
+			slices.Sort(want)
+			compareTexts(t, fmt.Sprintf("seed %d case %d", seed, i), merged(t, eager(), leaf, segs), want)
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package probe
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Integer build keys are summarized in a bitmap, which fits in the CPU caches when the hash table
+// does not. On a raw column, the bitmap is a cheap runtime filter. On a large dictionary, it avoids
+// probing values whose rows are filtered out anyway.
+
+const (
+	// maxSpread is the maximum ratio of key range to build rows for a key bitmap.
+	maxSpread = 4096
+	// maxBitmapBits limits the size of a key bitmap.
+	maxBitmapBits = 1 << 27
+)
+
+// keyBitmaps returns one bitmap per key column. Bits is nil if the keys are not integers, are too
+// sparse, or do not fit in memory.
+func (st *step) keyBitmaps(sp *scan.Segment) []scan.NumberSet {
+	s := st.side
+	s.numbering.Do(func() {
+		rows := st.Table.Rows()
+		s.sets = make([]scan.NumberSet, len(st.Keys))
+		for k, col := range st.Table.Keys() {
+			lo, hi, ok := st.Table.Range(k)
+			span := uint64(hi) - uint64(lo)
+			if !ok || span >= maxBitmapBits || hi > math.MaxInt64-64 || span/maxSpread > uint64(rows.N) || sp.Task.Mem.Take(int64(span/8)+16) != nil {
+				continue
+			}
+			s.sets[k].Least, s.sets[k].Bits = lo, column.NewBitmap(int(span)+2)
+			setNumbers(rows.Cols[col], &s.sets[k])
+		}
+	})
+	return s.sets
+}
+
+// setNumbers sets the bits of a column's values.
+func setNumbers(v *column.Vector, set *scan.NumberSet) {
+	n := v.N
+	if v.Const {
+		n = min(n, 1)
+	}
+	for i := range n {
+		if w, ok := kernel.WordKey(v, i); ok && !v.IsNull(i) {
+			set.Bits.Set(int(w - set.Least))
+		}
+	}
+}
+
+func isInteger(t schema.Type) bool {
+	return t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64
+}
+
+// bitmapFilter returns a key bitmap filter for raw integer key k. It returns nil if there is no
+// bitmap, or if the filter is unselective and always is false.
+func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Implied, error) {
+	at := st.ownColumn(sp, k)
+	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !isInteger(sp.Cols[at].Type) {
+		return nil, nil
+	}
+	sets := st.keyBitmaps(sp)
+	if sets[k].Bits == nil {
+		return nil, nil
+	}
+	share, err := sampleSelectivity(&sets[k], sp, at)
+	if err != nil || share > passShare && !always {
+		return nil, err
+	}
+	return &scan.Implied{Col: at, Numbers: &sets[k], Share: share}, nil
+}
+
+// filterSuffices reports whether an exact runtime filter fully implements the join.
+func (st *step) filterSuffices() bool {
+	return st.Kind == plan.JoinSemi && st.resolvable() && len(st.Keys) == 1
+}
+
+const (
+	samples    = 16
+	sampleRows = 64
+	// remoteShare is the assumed selectivity for remote segments, where each sample would cost a
+	// request.
+	remoteShare = 0.1
+)
+
+// sampleSelectivity estimates the fraction of rows whose value in col is in s.
+func sampleSelectivity(s *scan.NumberSet, sp *scan.Segment, col int) (float64, error) {
+	if segment.RemoteOf(sp.Source) != nil {
+		return remoteShare, nil
+	}
+	var v column.Vector
+	var hit [sampleRows / 64]uint64
+	rows, hits := 0, 0
+	step := max(sp.Docs/samples, sampleRows)
+	for from := uint32(0); from < sp.Docs; from += step {
+		if err := sp.Cols[col].Source.Read(from, int(min(sampleRows, sp.Docs-from)), &v); err != nil {
+			return 0, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, sp.Cols[col].Meta.Name, err)
+		}
+		s.Match(&v, hit[:])
+		rows, hits = rows+v.N, hits+column.Bitmap(hit[:]).Count()
+	}
+	// Smooth the estimate, because unsampled rows may match.
+	return (float64(hits) + 0.5) / (float64(rows) + 1), nil
+}
+
+// manyValues is the dictionary size from which values are no longer probed in advance.
+const manyValues = 1 << 12
+
+// resolveLarge resolves a join on a large integer dictionary using the key bitmap. It returns false
+// if inapplicable.
+func (st *step) resolveLarge(sp *scan.Segment, i int, known Known) (*scan.Implied, bool) {
+	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.leads {
+		return nil, false
+	}
+	at := st.ownColumn(sp, 0)
+	if at < 0 || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N < manyValues || !isInteger(sp.Cols[at].Type) {
+		return nil, false
+	}
+	sets := st.keyBitmaps(sp)
+	if sets[0].Bits == nil {
+		return nil, false
+	}
+	if st.HasColumns() {
+		sp.Partners[i] = scan.Partners{Col: at, Table: st.Table}
+	}
+	x := &scan.Implied{Col: at, Numbers: &sets[0]}
+	if x.Kept, x.Share = known(sp, at, &sets[0]); x.Kept != nil {
+		return x, true
+	}
+	vals := sp.Cols[at].Values.Whole()
+	x.IDs = sp.Task.Buf.Bitmap(vals.N)
+	if st.Table.Distinct() < vals.N/valuesPerSearch && sp.Cols[at].Ordered && !vals.Const {
+		findNumbers(vals, &sets[0], x.IDs)
+	} else {
+		sets[0].Match(vals, x.IDs)
+	}
+	if x.IDs.Count() == vals.N && !sp.Cols[at].HasNulls() {
+		x = nil
+	}
+	return x, true
+}
+
+// valuesPerSearch is the cost of one search, in sequentially scanned values.
+const valuesPerSearch = 32
+
+// findNumbers sets the bits of the sorted vals that are in set, using galloping search.
+func findNumbers(vals *column.Vector, set *scan.NumberSet, dst column.Bitmap) {
+	if vals.Kind() == schema.KindInt32 {
+		searchNumbers(vals.Int32s[:vals.N], set, dst)
+		return
+	}
+	searchNumbers(vals.Int64s[:vals.N], set, dst)
+}
+
+func searchNumbers[T int32 | int64](vals []T, set *scan.NumberSet, dst column.Bitmap) {
+	from := 0
+	for i := kernel.FirstSet(set.Bits, 0); i >= 0 && from < len(vals); i = kernel.FirstSet(set.Bits, i+1) {
+		x := set.Least + int64(i)
+		step := 1 // galloping distance
+		for from+step < len(vals) && int64(vals[from+step]) < x {
+			step *= 2
+		}
+		near := vals[from:min(from+step+1, len(vals))]
+		at, found := slices.BinarySearchFunc(near, x, func(v T, x int64) int { return cmp.Compare(int64(v), x) })
+		if from += at; found {
+			dst.Set(from)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package probe
+
+import (
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// pairs buffers key matches, in probe row order, for vectorized evaluation of the residual
+// predicate.
+type pairs struct {
+	n         int
+	pos, with []uint32 // probe row and build row of each pair
+	rows      scan.Rows
+	chunk     scan.Chunk
+	good      []uint32 // the pairs for which the condition is true
+	// next is the first probe row that may have unevaluated pairs; hit is true if it already has a
+	// match.
+	next uint32
+	hit  bool
+}
+
+// joinResidual joins a chunk under a residual predicate.
+func (p *Run) joinResidual(st *stage, c *scan.Chunk) error {
+	x := &st.pairs
+	if x.pos == nil {
+		x.rows.InitPairs(p.joins.task, st.index+1)
+		x.pos, x.with, x.good = p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows)
+	}
+	x.next, x.hit = 0, false
+	for i, r := range st.first[:c.N] {
+		for ; r != join.None; r = st.Table.Next(r) {
+			if x.n == scan.ChunkRows {
+				if err := p.evalResidual(st, c); err != nil {
+					return err
+				}
+			}
+			if x.hit && x.next == uint32(i) && !st.HasColumns() {
+				break // semi and anti joins need only one match
+			}
+			x.pos[x.n], x.with[x.n] = uint32(i), r
+			x.n++
+		}
+	}
+	if err := p.evalResidual(st, c); err != nil {
+		return err
+	}
+	return p.emitUnmatched(st, c, uint32(c.N))
+}
+
+// evalResidual evaluates the buffered pairs and outputs the matches.
+func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
+	x := &st.pairs
+	n := x.n
+	if n == 0 {
+		return nil
+	}
+	x.n, x.rows.N = 0, 0
+	x.rows.Add(c, x.pos[:n])
+	copy(x.rows.Side(st.index), x.with[:n])
+	x.chunk = x.rows.Chunk()
+	p.r.Next(&x.chunk)
+	v, err := p.r.Vector(st.residual, &x.chunk)
+	if err != nil {
+		return err
+	}
+	for _, k := range trueRows(v, n, x.good[:0]) {
+		if err := p.emitUnmatched(st, c, x.pos[k]); err != nil {
+			return err
+		}
+		if st.HasColumns() {
+			err = p.output(st, c, x.pos[k:k+1], x.with[k:k+1])
+		} else if st.Kind == plan.JoinSemi && !x.hit {
+			err = p.output(st, c, x.pos[k:k+1], nil)
+		}
+		if err != nil {
+			return err
+		}
+		x.hit = true
+	}
+	return p.emitUnmatched(st, c, x.pos[n-1]) // the last row may have more pairs
+}
+
+// emitUnmatched completes the probe rows before until and outputs the unmatched ones for left and
+// anti joins.
+func (p *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
+	x := &st.pairs
+	for ; x.next < until; x.next, x.hit = x.next+1, false {
+		if x.hit || st.Kind != plan.JoinLeft && st.Kind != plan.JoinAnti {
+			continue
+		}
+		st.pos[0], st.with[0] = x.next, st.none
+		with := st.with[:1]
+		if st.Kind == plan.JoinAnti {
+			with = nil
+		}
+		if err := p.output(st, c, st.pos[:1], with); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package exec
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/exec/filter"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// batchRows is the number of rows after which a batch is emitted.
+const batchRows = 8192
+
+// maxBatchBytes is the size at which a batch is emitted early.
+const maxBatchBytes = 4 << 20
+
+// rows is the projection operator. It emits up to Limit matching rows, unordered.
+type rows struct {
+	q    *query
+	out  []int // expressions
+	emit func(*column.Batch) error
+
+	mu sync.Mutex // held while a batch is emitted, which may take long
+	// left is the number of rows still to be emitted; negative: no limit. It
+	// changes under mu and is read without.
+	left atomic.Int64
+}
+
+func newRows(q *query, emit func(*column.Batch) error) *rows {
+	op := &rows{q: q, emit: emit}
+	op.left.Store(q.Leaf.Limit)
+	for _, e := range q.Leaf.Output {
+		op.out = append(op.out, q.AddExpr(e))
+	}
+	return op
+}
+
+func (op *rows) Prepare([]*filter.Filter) error { return nil }
+func (op *rows) Method() string                 { return "rows" }
+
+func (op *rows) NewSink(r *scan.Reader) (scan.Sink, error) {
+	s := &rowSink{op: op, q: op.q, r: r}
+	s.reset(0)
+	return s, nil
+}
+
+// Finish emits what the workers still hold.
+func (op *rows) Finish(sinks []scan.Sink, _ func(*column.Batch) error) error {
+	for _, s := range sinks {
+		s.(*rowSink).helper, s.(*rowSink).turn = false, nil // the caller itself does the rest
+		if err := s.(*rowSink).flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send emits a batch, cut to the limit.
+func (op *rows) send(b *column.Batch) error {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	left := op.left.Load()
+	if left >= 0 && int64(b.N) > left {
+		b = sliceBatch(b, int(left))
+	}
+	if b.N == 0 {
+		return nil
+	}
+	if left >= 0 {
+		op.left.Add(-int64(b.N))
+	}
+	return op.emit(b)
+}
+
+func sliceBatch(b *column.Batch, n int) *column.Batch {
+	out := &column.Batch{N: n}
+	for _, v := range b.Cols {
+		out.Cols = append(out.Cols, v.Slice(0, n))
+	}
+	return out
+}
+
+func (op *rows) full() bool { return op.left.Load() == 0 }
+
+// rowSink collects output rows of one worker into batches.
+type rowSink struct {
+	op    *rows
+	q     *query
+	r     *scan.Reader
+	batch *column.Batch
+	limit int
+	// helper is set if the sink runs on a helper goroutine, which holds a pool token.
+	helper bool
+	turn   *resource.Worker // nil when all rows are read
+}
+
+// reset starts a batch with the given capacity.
+func (s *rowSink) reset(rows int) {
+	s.batch = &column.Batch{}
+	for _, i := range s.op.out {
+		s.batch.Cols = append(s.batch.Cols, column.New(s.q.Exprs[i].Expr.Type(), rows))
+	}
+	s.limit = batchRows
+	if l := s.q.Leaf.Limit; l >= 0 && l < batchRows {
+		s.limit = int(l)
+	}
+}
+
+func (s *rowSink) Open(*scan.Segment) error { return nil }
+
+func (s *rowSink) Done() bool { return s.q.Leaf.Limit >= 0 && s.op.full() }
+
+func (s *rowSink) Bytes() int64 { return batchBytes(s.batch) }
+
+func (s *rowSink) Consume(c *scan.Chunk) error {
+	if l := s.q.Leaf.Limit; l >= 0 && int64(c.N) > l {
+		s.truncate(c, int(l))
+	}
+	for k, i := range s.op.out {
+		v, err := s.r.Vector(i, c)
+		if err != nil {
+			return err
+		}
+		if err := s.reserve(v); err != nil {
+			return err
+		}
+		kernel.Concat(s.batch.Cols[k], v)
+	}
+	s.batch.N += c.N
+	if s.batch.N < s.limit && batchBytes(s.batch) < maxBatchBytes {
+		return nil
+	}
+	return s.flush()
+}
+
+// reserve reserves memory for a copy of v.
+func (s *rowSink) reserve(v *column.Vector) error {
+	n := 2 * v.MemoryBytes() // as read, and the copy
+	if n < pool.MinReserve {
+		return nil
+	}
+	return s.r.Mem.Set(s.Bytes() + n)
+}
+
+// truncate shortens c to n rows.
+func (s *rowSink) truncate(c *scan.Chunk, n int) {
+	if c.Docs != nil {
+		c.Docs = c.Docs[:n]
+	}
+	c.N = n
+}
+
+func (s *rowSink) flush() error {
+	if s.batch.N == 0 {
+		return nil
+	}
+	b := s.batch
+	s.reset(b.N)
+	if s.turn == nil {
+		return s.op.send(b)
+	}
+	// Yield the CPU slot and pool token, so that a slow client stalls only its own query.
+	return s.turn.Aside(func() error {
+		if s.helper {
+			return s.q.Helpers.Aside(func() error { return s.op.send(b) })
+		}
+		return s.op.send(b)
+	})
+}
+
+// batchBytes estimates the memory of a batch.
+func batchBytes(b *column.Batch) int64 {
+	var n int64
+	for _, v := range b.Cols {
+		n += v.MemoryBytes()
+	}
+	return n
+}

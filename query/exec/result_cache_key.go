@@ -1,0 +1,137 @@
+package exec
+
+import (
+	"hash/maphash"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// resultCacheOff is the value of the setting result_cache that switches the
+// cache off for a leaf.
+const resultCacheOff = "off"
+
+// maxTopN is the largest LIMIT of a cacheable top-N leaf.
+const maxTopN = 10_000
+
+// cachedRun is a leaf execution that uses the result cache, singleflight deduplication, or both.
+type cachedRun struct {
+	e    *Engine
+	ctx  *fn.Context
+	leaf *plan.Leaf
+	opt  Options
+	// partLeaf is the leaf whose partial results are cached. It equals leaf unless windowed is set;
+	// it then omits the predicates that all rows of sealed satisfy, and full is the hash of the
+	// original leaf.
+	partLeaf *plan.Leaf
+	windowed bool
+	// uncached bypasses the cache; shared enables deduplication.
+	uncached, shared bool
+	full             uint64
+	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Wanted. Both are
+	// valid only during the run.
+	key, wanted []byte
+	hash        uint64 // of key
+	sealed      []segment.Segment
+	segs        segmentSet // of sealed, in its order
+	tail        []segment.Segment
+}
+
+var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// cachedRun prepares a run, or returns nil if the result can be neither cached nor shared.
+func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, buf *[]byte) *cachedRun {
+	uncached := e.results == nil || opt.Settings["result_cache"] == resultCacheOff
+	shared := e.flights.shares(leaf, segs, &opt)
+	if uncached && !shared || !cacheable(leaf, opt.Wanted) {
+		return nil
+	}
+	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
+	r.split(segs)
+	r.shared = shared && len(r.tail) == 0
+	// Only aggregates can be merged with results from mutable segments.
+	if len(r.sealed) == 0 || !leaf.Aggregate && len(r.tail) > 0 || uncached && !r.shared || !r.encode(buf) {
+		return nil
+	}
+	return r
+}
+
+// split separates immutable segments (sealed) from mutable ones (tail).
+func (r *cachedRun) split(segs []segment.Segment) {
+	for _, s := range segs {
+		id := (*segment.Identity)(nil)
+		if x, ok := s.(segment.Identified); ok && !s.Metadata().Consuming {
+			id = x.Identity()
+		}
+		if id == nil {
+			r.tail = append(r.tail, s)
+			continue
+		}
+		r.sealed = append(r.sealed, s)
+		r.segs.add(r.e.seed, id)
+	}
+}
+
+// encode builds the cache keys in buf and reports success.
+func (r *cachedRun) encode(buf *[]byte) bool {
+	key := r.ctx.AppendKey((*buf)[:0])
+	for _, name := range [...]string{"float_sum", "vector_index", "vector_ef_search"} {
+		key = append(append(key, r.opt.Settings[name]...), 0)
+	}
+	key, err := plan.AppendLeaf(key, r.partLeaf)
+	if err != nil {
+		return false
+	}
+	n := len(key)
+	if r.opt.Wanted != nil {
+		if key, err = plan.AppendWanted(key, r.opt.Wanted); err != nil {
+			return false
+		}
+	}
+	*buf = key
+	r.key, r.wanted = key[:n:n], key[n:]
+	r.hash = maphash.Bytes(r.e.seed, r.key)
+	return true
+}
+
+// cacheable reports whether l is an aggregation or a small top-N whose result depends only on its
+// segments.
+func cacheable(l *plan.Leaf, want *plan.Wanted) bool {
+	if l.Table == nil || len(l.Joins) > 0 || !l.Aggregate && (len(l.OrderBy) == 0 || l.Limit < 0 || l.Limit > maxTopN) {
+		return false
+	}
+	ok := scan.Steady(l.Filter)
+	for _, e := range l.Output {
+		ok = ok && scan.Steady(e)
+	}
+	for _, e := range l.GroupBy {
+		ok = ok && scan.Steady(e)
+	}
+	for i := range l.OrderBy {
+		ok = ok && scan.Steady(l.OrderBy[i].Expr)
+	}
+	for i := range l.Aggs {
+		ok = ok && cacheableCall(&l.Aggs[i])
+	}
+	if want == nil || !ok {
+		return ok
+	}
+	for i := range want.OrderBy {
+		ok = ok && scan.Steady(want.OrderBy[i].Expr)
+	}
+	return ok && scan.Steady(want.Having)
+}
+
+func cacheableCall(c *plan.AggCall) bool {
+	ok := scan.Steady(c.Filter)
+	for _, e := range c.Args {
+		ok = ok && scan.Steady(e)
+	}
+	for i := range c.OrderBy {
+		ok = ok && scan.Steady(c.OrderBy[i].Expr)
+	}
+	return ok
+}

@@ -1,0 +1,102 @@
+package exec
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// A sliding time window ("the last six hours") has new bounds, and thus a new cache key, on every
+// run. However, the bounds hold for every row of the interior segments. Partial results for these
+// segments are cached under the leaf without the bounds, and only the edge segments are scanned.
+
+// maxConditions is the number of conjuncts that fit in a bit mask.
+const maxConditions = 64
+
+// window returns a run that caches the interior segments of a sliding window, or nil if there are
+// none.
+func (r *cachedRun) window() *cachedRun {
+	conds := conditions(r.leaf.Filter)
+	if !r.leaf.Aggregate || len(conds) == 0 || len(conds) > maxConditions {
+		return nil
+	}
+	held := make([]uint64, len(r.sealed)) // a bit per condition
+	all := uint64(0)
+	for i, s := range r.sealed {
+		ranges := plan.MetadataRanges(s.Metadata())
+		for c, cond := range conds {
+			if plan.MustMatch(r.leaf, cond, ranges) {
+				held[i] |= 1 << c
+			}
+		}
+		all |= held[i]
+	}
+	if all == 0 {
+		return nil
+	}
+	w := &cachedRun{e: r.e, ctx: r.ctx, leaf: r.leaf, opt: r.opt, windowed: true, full: r.hash}
+	w.partLeaf = withoutConditions(r.leaf, conds, all)
+	w.tail = append([]segment.Segment(nil), r.tail...)
+	for i, s := range r.sealed {
+		if held[i] != all {
+			w.tail = append(w.tail, s)
+			continue
+		}
+		w.sealed = append(w.sealed, s)
+		w.segs.add(r.e.seed, r.segs.ids[i])
+	}
+	if len(w.sealed) == 0 || !w.encode(new([]byte)) {
+		return nil
+	}
+	return w
+}
+
+// conditions returns the parts of a conjunction.
+func conditions(e plan.Expr) []plan.Expr {
+	if e == nil {
+		return nil
+	}
+	if and, ok := e.(*plan.And); ok {
+		return and.Args
+	}
+	return []plan.Expr{e}
+}
+
+// withoutConditions returns the leaf without the conditions whose bits are set.
+func withoutConditions(l *plan.Leaf, conds []plan.Expr, drop uint64) *plan.Leaf {
+	out := *l
+	var left []plan.Expr
+	for i, c := range conds {
+		if drop>>i&1 == 0 {
+			left = append(left, c)
+		}
+	}
+	switch len(left) {
+	case 0:
+		out.Filter = nil
+	case 1:
+		out.Filter = left[0]
+	default:
+		out.Filter = &plan.And{Args: left}
+	}
+	return &out
+}
+
+// runWindow executes a windowed run. It also records the original leaf, so that a leaf with fixed
+// bounds can get a full result next time.
+func (r *cachedRun) runWindow(emit func(*column.Batch) error) (stats.Leaf, error) {
+	start := time.Now()
+	var inEmit time.Duration
+	st, cost, err := r.runParts(func(b *column.Batch) error {
+		at := time.Now()
+		defer func() { inEmit += time.Since(at) }()
+		return emit(b)
+	})
+	if err == nil {
+		r.e.results.recordRun(runHistory{leaf: r.full, took: time.Since(start) - inEmit, rows: cost.groups, segs: len(r.sealed) + len(r.tail)})
+	}
+	return st, err
+}

@@ -1,0 +1,45 @@
+package scan
+
+import "github.com/alluviumdb/alluvium/segment"
+
+// OpenCached is like Open but caches the opened columns on the segment from a plan's second
+// execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
+func (sp *Segment) OpenKnown(t *Task, seg segment.Segment) error {
+	s, ok := seg.(segment.Shelved)
+	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil {
+		return sp.Open(t, seg)
+	}
+	key := &t.Leaf.Cols[0]
+	switch cols := s.Shelf().Get(key).(type) {
+	case nil:
+		s.Shelf().Put(key, seenOnce{})
+	case seenOnce:
+		if err := sp.Open(t, seg); err != nil {
+			return err
+		}
+		if cols := sp.Cols[:len(t.Leaf.Cols):len(t.Leaf.Cols)]; reusable(cols) {
+			s.Shelf().Put(key, cols)
+		}
+		return nil
+	case []*Column:
+		if len(cols) == len(t.Leaf.Cols) {
+			sp.Task, sp.Source, sp.Meta, sp.Docs, sp.Cols = t, seg, seg.Metadata(), seg.NumDocs(), cols
+			return sp.openTruncs()
+		}
+	}
+	return sp.Open(t, seg)
+}
+
+// seenOnce marks a plan that has executed once.
+type seenOnce struct{}
+
+// reusable reports whether cols can outlive the execution. NULL bitmaps use its buffers, and casts
+// depend on its session.
+func reusable(cols []*Column) bool {
+	for _, c := range cols {
+		if c.Cast || c.Source != nil && c.HasNulls() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,109 @@
+package exec
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/query/exec/filter"
+	"github.com/alluviumdb/alluvium/query/exec/probe"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// segPlan is the execution plan for one segment. Once built, it is shared and read-only except for
+// the counters.
+type segPlan struct {
+	*filter.Filter
+	// tree is set when the plan reads a star-tree of the segment.
+	tree  *treeScan
+	joins *probe.Segment // nil without joins
+	// part is set if the plan reads a cached partial result; tree is then set too.
+	part *cacheEntry
+	// remote is set if rows must be fetched. The columns in early are prefetched; the columns in
+	// late are fetched after rows have matched.
+	remote      segment.Remote
+	early, late []int
+
+	matched atomic.Int64
+	nanos   atomic.Int64
+}
+
+// newSegPlan opens the columns of the leaf and plans its filter.
+func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
+	var alloc struct { // one allocation
+		plan   segPlan
+		filter filter.Filter
+		view   scan.Segment
+	}
+	if err := alloc.view.OpenKnown(q.Task, seg); err != nil {
+		return nil, err
+	}
+	sp := &alloc.plan
+	var joined []scan.Implied
+	if q.joins != nil {
+		var err error
+		if sp.joins, joined, err = q.joins.Open(&alloc.view, q.e.matches.Joined); err != nil {
+			return nil, err
+		}
+	}
+	if err := alloc.filter.Plan(&alloc.view, q.e.matches, joined, &q.vectors); err != nil {
+		return nil, err
+	}
+	sp.Filter = &alloc.filter
+	sp.PlanExprs(sp.Rows())
+	// Before the filter is built, which may read indexes.
+	if tree, err := q.starTree(sp); tree != nil || err != nil {
+		return tree, err
+	}
+	return sp, sp.Build()
+}
+
+// blocks returns the candidate blocks. If joined is set, sparse blocks may be coalesced.
+func (sp *segPlan) blocks(joined bool) []scan.Block {
+	if sp.None || sp.Answered {
+		return nil
+	}
+	if out, ok := sp.ListedBlocks(joined); ok && sp.tree == nil {
+		return out
+	}
+	var out []scan.Block
+	for i := range scan.BlockCount(sp.Docs) {
+		b := scan.BlockOf(i, sp.Docs)
+		if !sp.Skips(b) && (sp.tree == nil || len(sp.tree.within(b)) > 0) {
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// work estimates the scan time in nanoseconds, to choose the parallelism.
+func (sp *segPlan) work() float64 {
+	if sp.None || sp.Answered {
+		return 0
+	}
+	w := sp.Rows() * 2 * float64(1+len(sp.Exprs))
+	return w + sp.Work()
+}
+
+// finishTrace completes the trace after the run.
+func (sp *segPlan) finishTrace(method string) stats.Segment {
+	var t stats.Segment
+	t.Name, t.Docs = sp.Meta.Name, int64(sp.Docs)
+	t.Matched, t.Time = sp.matched.Load(), time.Duration(sp.nanos.Load())
+	t.Method = method
+	if sp.tree != nil {
+		t.Docs, t.StarTree = int64(sp.tree.raw.Docs), fmt.Sprintf("star-tree %d", sp.tree.number)
+		t.Method = t.StarTree + ", " + method
+	}
+	if sp.tree != nil {
+		t.Filter = sp.tree.trace(sp)
+	} else {
+		t.Filter = sp.Trace()
+	}
+	if sp.Answered {
+		t.Method = "metadata"
+	}
+	return t
+}

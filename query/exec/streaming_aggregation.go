@@ -1,0 +1,168 @@
+package exec
+
+import (
+	"sort"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/group"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// span is a range of values of the key by which all segments are sorted, as one document range per
+// segment. It contains all rows of its groups, which allows streaming aggregation.
+type span []morsel
+
+const (
+	// spanPieces limits the average number of segments per span. With more overlap, fragmented
+	// reads cost more than streaming saves.
+	spanPieces = 8
+	// spanWorkers is the number of spans that each worker should get at least.
+	spanWorkers = 4
+)
+
+// spans range-partitions the rows by a sorted group key. It returns nil if streaming aggregation is
+// impossible or unprofitable.
+func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span, error) {
+	expr, rows := op.SpanRows()
+	if rows == 0 || q.remote != nil { // a span has rows of all segments
+		return nil, nil
+	}
+	passing := 0.0
+	s := spanner{}
+	for _, sp := range segs {
+		if sp.tree != nil {
+			return nil, nil
+		}
+		if sp.None || sp.Docs == 0 {
+			continue
+		}
+		s.segs = append(s.segs, sortedSegment{sp: sp, col: sp.Cols[sp.Exprs[expr].Col].Source})
+		s.docs += int(sp.Docs)
+		passing += sp.Rows()
+	}
+	s.step = min(int(float64(rows)*float64(s.docs)/max(passing, 1)), s.docs/(spanWorkers*workers)) + 1
+	if !s.findBounds() {
+		return nil, s.err
+	}
+	out := s.split()
+	for _, part := range out {
+		docs := 0
+		for i := range part {
+			docs += int(part[i].to - part[i].from)
+		}
+		if docs > s.docs/workers && workers > 1 { // too skewed to parallelize
+			return nil, s.err
+		}
+	}
+	if s.err == nil {
+		op.BySpans()
+	}
+	return out, s.err
+}
+
+// spanner finds spans of about step documents.
+type spanner struct {
+	segs   []sortedSegment
+	docs   int
+	step   int
+	bounds []column.Value // ascending lower bounds of all spans but the first
+	buf    column.Vector
+	err    error // read error
+}
+
+// sortedSegment is a segment with the column that it is sorted by.
+type sortedSegment struct {
+	sp  *segPlan
+	col segment.Column
+}
+
+// value returns the value of doc, backed by buf.
+func (s *spanner) value(x *sortedSegment, doc uint32, buf *column.Vector) column.Value {
+	if err := x.col.Read(doc, 1, buf); err != nil {
+		s.err = err
+		return x.col.Meta().Min
+	}
+	return buf.Value(0)
+}
+
+// findBounds picks bounds from evenly spaced samples. It returns false if the segments would be too
+// fragmented.
+func (s *spanner) findBounds() bool {
+	var all []column.Value
+	for i := range s.segs {
+		x := &s.segs[i]
+		for doc := s.step / 2; doc < int(x.sp.Docs); doc += s.step {
+			all = append(all, s.value(x, uint32(doc), &column.Vector{}))
+		}
+	}
+	sort.Slice(all, func(i, k int) bool { return segment.Compare(all[i], all[k]) < 0 })
+	for i, v := range all {
+		if i == 0 || segment.Compare(all[i-1], v) < 0 {
+			s.bounds = append(s.bounds, v)
+		}
+	}
+	pieces := 0
+	for i := range s.segs {
+		m := s.segs[i].col.Meta()
+		if !m.HasRange {
+			return false
+		}
+		pieces += s.spanOf(m.Max) - s.spanOf(m.Min) + 1
+	}
+	return s.err == nil && len(s.bounds) > 1 && pieces*s.step <= spanPieces*s.docs
+}
+
+// spanOf returns the index of the span that contains v.
+func (s *spanner) spanOf(v column.Value) int {
+	return sort.Search(len(s.bounds), func(i int) bool { return segment.Compare(s.bounds[i], v) > 0 })
+}
+
+func (s *spanner) split() []span {
+	out := make([]span, len(s.bounds)+1)
+	for i := range s.segs {
+		x := &s.segs[i]
+		blocks := x.sp.blocks(true)
+		m := x.col.Meta()
+		from, last := uint32(0), s.spanOf(m.Max)
+		for k := s.spanOf(m.Min); k <= last && from < x.sp.Docs; k++ {
+			to := x.sp.Docs
+			if k < len(s.bounds) {
+				to = s.find(x, from, s.bounds[k])
+			}
+			if part := within(blocks, from, to); from < to && len(part) > 0 {
+				out[k] = append(out[k], morsel{sp: x.sp, blocks: part, from: from, to: to})
+			}
+			from = to
+		}
+	}
+	return out
+}
+
+// find returns the first document >= from whose value is >= v.
+func (s *spanner) find(x *sortedSegment, from uint32, v column.Value) uint32 {
+	return from + uint32(sort.Search(int(x.sp.Docs-from), func(i int) bool {
+		return segment.Compare(s.value(x, from+uint32(i), &s.buf), v) >= 0
+	}))
+}
+
+// within returns the blocks that have documents from..to-1.
+func within(blocks []scan.Block, from, to uint32) []scan.Block {
+	lo := sort.Search(len(blocks), func(i int) bool { return blocks[i].From+uint32(blocks[i].N) > from })
+	hi := sort.Search(len(blocks), func(i int) bool { return blocks[i].From >= to })
+	return blocks[lo:max(lo, hi)]
+}
+
+// span aggregates a span and outputs its groups.
+func (w *worker) span(s span) error {
+	sink := w.sink.(*group.Sink)
+	sink.BeginSpan(len(s) == 1)
+	for i := range s {
+		if err := w.do(&s[i]); err != nil {
+			return err
+		}
+	}
+	w.turn.Begin()
+	defer w.turn.End()
+	return sink.EndSpan()
+}

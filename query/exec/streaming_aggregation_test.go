@@ -1,0 +1,95 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// sortedSegments splits rows into segments sorted by a non-NULL column. If apart is set, their
+// ranges are consecutive.
+func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []segment.Segment {
+	for _, row := range rows {
+		for row[by].Null {
+			row[by] = g.value(by, 0)
+		}
+	}
+	order := func(a, b []column.Value) int { return segment.Compare(a[by], b[by]) }
+	if apart {
+		slices.SortFunc(rows, order)
+	}
+	var out []segment.Segment
+	for i := range n {
+		part := rows[i*len(rows)/n : (i+1)*len(rows)/n]
+		slices.SortFunc(part, order)
+		cols := make([]testseg.Col, len(tableTypes))
+		for c := range tableTypes {
+			cols[c] = g.encode(part, c)
+		}
+		s := testseg.New(fmt.Sprintf("seg%d", i), len(part), cols...)
+		if g.chance(0.5) {
+			out = append(out, s)
+			continue
+		}
+		visible := roaring.New()
+		for doc := range part {
+			if g.chance(0.7) {
+				visible.Add(uint32(doc))
+			}
+		}
+		out = append(out, segment.Mask(s, visible, new(segment.Identity)))
+	}
+	return out
+}
+
+// TestStreamingAggregation compares streaming with hash aggregation, also under HAVING and top-N.
+func TestStreamingAggregation(t *testing.T) {
+	testutil.Slow(t)
+	never, spans := eager(), eager()
+	never.partitionThreshold, spans.partitionThreshold = 0, 100
+	made := 0
+	for seed := range uint64(2) {
+		g := newGen(seed + 77)
+		for _, keys := range [][]int{{colLong}, {colLong, colInt}, {colFloat, colTime, colLong}, {colMoney, colLong}, {colTime, colFloat}} {
+			segs := g.sortedSegments(g.table(2000), keys[0], 3, g.chance(0.7))
+			leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Aggregate: true, Limit: -1,
+				Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", ref(colLong)), aggOf(t, "avg", ref(colMoney)), aggOf(t, "max", ref(colDecimal))}}
+			leaf.Aggs = append(leaf.Aggs, filteredAggs(t)...)
+			for _, k := range keys {
+				leaf.GroupBy = append(leaf.GroupBy, ref(k))
+			}
+			what := fmt.Sprintf("seed %d keys %v", seed, keys)
+			compareNear(t, what, merged(t, spans, leaf, segs), merged(t, never, leaf, segs))
+
+			count := &plan.ColRef{Index: len(keys), Typ: schema.Int64}
+			having := &plan.Wanted{Limit: -1, Having: call(compareFunc(">", schema.Int64), count, konst(column.IntValue(schema.Int64, 1)))}
+			compareNear(t, what+" having", finished(t, spans, leaf, segs, having), finished(t, never, leaf, segs, having))
+
+			first := &plan.Wanted{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
+			got, want := firstCounts(t, finished(t, spans, leaf, segs, first), len(keys), 7), firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: the first have %v rows, want %v", what, got, want)
+			}
+			_, stats, err := runLeaf(t, spans, leaf, segs, Options{Wanted: first, Trace: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(stats.Segments) > 0 && strings.HasSuffix(stats.Segments[0].Method, "(streaming)") {
+				made++
+			}
+		}
+	}
+	if made < 3 {
+		t.Errorf("only %d leaves made their groups span by span", made)
+	}
+}

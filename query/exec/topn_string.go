@@ -1,0 +1,109 @@
+package exec
+
+import (
+	"bytes"
+	"math"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+)
+
+// stringBound is the top-N threshold for a string key. IDs of a sorted dictionary preserve order,
+// so rows can be rejected without decoding.
+type stringBound struct {
+	worst []byte // the first key of the worst row that is held; nil: none or unknown
+	// from and to bound the ids, in the open segment, that may be better.
+	from, to uint32
+	known    bool
+	rows     scan.Rows
+	sub      scan.Chunk
+}
+
+// textKey returns the column of the first key if it has a sorted dictionary of strings in a
+// segment.
+func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
+	x := sp.Exprs[s.op.keys[0]]
+	if x.Mode != scan.ModeColumn {
+		return nil
+	}
+	c := sp.Cols[x.Col]
+	if c.IsSide() || !c.IsDict() || c.Cast || !c.Ordered || c.Type.Kind() != schema.KindBytes {
+		return nil
+	}
+	return c
+}
+
+// update recomputes the threshold from the top of the heap.
+func (b *stringBound) update(s *topSink) {
+	row := &s.rows[0]
+	c := s.textKey(row.sp)
+	if c == nil || c.HasNulls() {
+		b.worst, b.known = nil, false
+		return
+	}
+	var id [1]uint32
+	c.Source.ReadIDs(row.doc, id[:])
+	if text := c.Values.Bytes(int(id[0])); b.worst == nil || !bytes.Equal(text, b.worst) {
+		b.worst = append(b.worst[:0], text...)
+		if b.worst == nil {
+			b.worst = []byte{}
+		}
+		b.open(s, s.r.Segment)
+	}
+}
+
+// open translates the threshold to IDs of sp. Ties are rejected if there is only one sort key.
+func (b *stringBound) open(s *topSink, sp *scan.Segment) {
+	b.known = false
+	if b.worst == nil {
+		return
+	}
+	c, order := s.textKey(sp), s.op.order[0]
+	if c == nil || !order.Desc && order.NullsFirst && c.HasNulls() {
+		return
+	}
+	strict := len(s.op.keys) == 1
+	at := func(least int) uint32 {
+		return uint32(sort.Search(c.Values.N, func(id int) bool { return bytes.Compare(c.Values.Bytes(id), b.worst) >= least }))
+	}
+	b.from, b.to, b.known = 0, math.MaxUint32, true
+	switch {
+	case order.Desc && strict:
+		b.from = at(1)
+	case order.Desc:
+		b.from = at(0)
+	case strict:
+		b.to = at(0)
+	default:
+		b.to = at(1)
+	}
+}
+
+// only returns the surviving rows as a chunk, so that only their strings are decoded.
+func (b *stringBound) only(s *topSink, c *scan.Chunk) *scan.Chunk {
+	if len(s.pos) == c.N {
+		return c
+	}
+	if b.rows.Room() == 0 {
+		b.rows.Init(s.op.q.Task, len(s.op.q.Leaf.Joins))
+	}
+	b.rows.N = 0
+	b.rows.Add(c, s.pos)
+	b.sub = b.rows.Chunk()
+	s.r.Next(&b.sub)
+	for i := range s.pos {
+		s.pos[i] = uint32(i)
+	}
+	return &b.sub
+}
+
+// survivors appends the rows whose ID is within the bound. NULL has the highest ID.
+func (b *stringBound) survivors(ids, pos []uint32) []uint32 {
+	for i, id := range ids {
+		if id-b.from < b.to-b.from {
+			pos = append(pos, uint32(i))
+		}
+	}
+	return pos
+}

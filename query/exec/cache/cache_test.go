@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// shelf is an owner of items by name.
-type shelf struct {
+// testOwner indexes cache items by name.
+type testOwner struct {
 	c     *Cache
 	mu    sync.Mutex
 	items map[string]*Item
 }
 
-func (s *shelf) put(name string, k Kind, size int64) {
+func (s *testOwner) put(name string, k Kind, size int64) {
 	x := NewItem(k, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (s *shelf) put(name string, k Kind, size int64) {
 	s.c.Put(x, size)
 }
 
-func (s *shelf) names() string {
+func (s *testOwner) names() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []string
@@ -38,8 +38,8 @@ func (s *shelf) names() string {
 	return fmt.Sprint(out)
 }
 
-func TestCacheKeepsWhatIsUsed(t *testing.T) {
-	s := &shelf{c: New(100), items: map[string]*Item{}}
+func TestEvictionOrder(t *testing.T) {
+	s := &testOwner{c: New(100), items: map[string]*Item{}}
 	f := func(want string) {
 		t.Helper()
 		if got := s.names(); got != want {
@@ -54,7 +54,7 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 	f("[a c d]") // b is older than c, a was used
 	s.c.Put(s.items["d"], 60)
 	f("[a d]")
-	s.put("e", Answers, 101) // too large for all
+	s.put("e", Answers, 101) // exceeds the capacity
 	f("[a d]")
 	s.c.SetRoom(50)
 	f("[a]") // d is larger, and was never used
@@ -77,9 +77,9 @@ func TestRemovedItemsStayOut(t *testing.T) {
 	}
 }
 
-// TestCacheConcurrently has owners that hold locks of their own while others evict.
+// TestCacheConcurrently evicts items while owners hold their own locks.
 func TestCacheConcurrently(t *testing.T) {
-	s := &shelf{c: New(1000), items: map[string]*Item{}}
+	s := &testOwner{c: New(1000), items: map[string]*Item{}}
 	var wg sync.WaitGroup
 	for g := range 4 {
 		wg.Go(func() {

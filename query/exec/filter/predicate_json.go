@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	costJSONTerm = 30.0  // look at one value of a path in an index
+	costJSONTerm = 30.0  // scan one indexed value of a path
 	costJSONRow  = 500.0 // evaluate a condition for one document
 )
 
@@ -27,8 +27,8 @@ func (sp *Filter) jsonIndex(col int) segment.JSONIndex {
 	return nil
 }
 
-// findJSONMatch answers JSON_MATCH(column, condition).
-func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
+// findJSONMatch uses the JSON index for JSON_MATCH(column, condition).
+func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "json_match", col)
 	if !ok {
 		return nil, nil
@@ -41,10 +41,10 @@ func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if err != nil {
 		return nil, err
 	}
-	return sp.askJSON(x, cond)
+	return sp.queryJSONIndex(x, cond)
 }
 
-func (sp *Filter) askJSON(x segment.JSONIndex, cond *jsonmatch.Cond) (*found, error) {
+func (sp *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
 	if float64(x.Terms(cond))*costJSONTerm > sp.rowsHint*costJSONRow {
 		return nil, nil
 	}
@@ -52,15 +52,14 @@ func (sp *Filter) askJSON(x segment.JSONIndex, cond *jsonmatch.Cond) (*found, er
 	if err != nil || !covered {
 		return nil, err
 	}
-	return &found{docs: docs, exact: exact, method: "json index"}, nil
+	return &indexResult{docs: docs, exact: exact, method: "json index"}, nil
 }
 
-// findJSONValue answers the comparison of an extracted scalar with texts:
-// JSONEXTRACTSCALAR(column, '$.a', 'STRING') = 'x', column->'a'->>'b' IN (…).
-// The index tells candidates: what casts and defaults do is left to the
-// expression.
-func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
-	arg, values, ok := textsCompared(e)
+// findJSONValue uses the JSON index for comparisons such as JSONEXTRACTSCALAR(column, '$.a',
+// 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
+// casts and defaults.
+func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+	arg, values, ok := stringsCompared(e)
 	if !ok {
 		return nil, nil
 	}
@@ -72,16 +71,16 @@ func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if x == nil {
 		return nil, nil
 	}
-	f, err := sp.askJSON(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
+	f, err := sp.queryJSONIndex(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
 	if f != nil {
 		f.exact = false
 	}
 	return f, err
 }
 
-// textsCompared recognises arg = constant and arg IN (constants) of texts that
-// are the text of no object or array.
-func textsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok bool) {
+// stringsCompared matches arg = constant and arg IN (constants) for strings that do not look like
+// JSON objects or arrays.
+func stringsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok bool) {
 	values = map[string]bool{}
 	add := func(v column.Value) bool {
 		b := bytes.TrimSpace(v.B)
@@ -174,8 +173,8 @@ func appendStep(p jsonmatch.Path, v column.Value) (jsonmatch.Path, bool) {
 	return nil, false
 }
 
-// memberPath makes a path of keys. A number may be a key or a position, so that
-// a path with one is not looked up.
+// memberPath builds a path of object keys. It rejects numeric steps, which could be keys or array
+// indexes.
 func memberPath(steps []string) (jsonmatch.Path, bool) {
 	var p jsonmatch.Path
 	for _, s := range steps {

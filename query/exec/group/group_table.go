@@ -1,0 +1,406 @@
+package group
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// tableKind says how a group table finds the group of a row.
+type tableKind uint8
+
+const (
+	// tableSingle: no keys, all rows are group 0.
+	tableSingle tableKind = iota
+	// tableDense: an array over all combinations of codes (mixed radix).
+	tableDense
+	// tableSlots is like tableDense, but every slot is a preallocated group. Empty groups are
+	// dropped on output.
+	tableSlots
+	// tableDirect indexes a growing array by the code of a single key.
+	tableDirect
+	// tablePacked: a hash table on codes that fit one word.
+	tablePacked
+	// tableWide: a hash table on several words.
+	tableWide
+)
+
+func (k tableKind) String() string {
+	return [...]string{"aggregate", "dense group-by", "dense group-by", "direct group-by", "hash group-by", "wide hash group-by"}[k]
+}
+
+// maxDense bounds the slots of a dense table.
+const maxDense = 1 << 20
+
+// tablePlan is the layout of the group tables of all workers.
+type tablePlan struct {
+	kind    tableKind
+	keys    []*Key
+	size    int      // tableDense: number of slots
+	strides []uint64 // tableDense
+	// rowsFrom is the aggregation that counts the rows of tableSlots, -1 for the
+	// table itself.
+	rowsFrom int
+	// A packed key has width words. fields locates each key's code and marks its NULL bit; order is
+	// the order in which they are written.
+	width         int
+	fields, marks []field
+	order         []int
+}
+
+// tableSlots is used for at most maxSlots slots with at least rowsPerSlot expected rows each.
+const (
+	maxSlots    = 1 << 17
+	rowsPerSlot = 4
+)
+
+// planTable chooses the layout for keys and about rows rows.
+func planTable(keys []*Key, rows float64) *tablePlan {
+	p := &tablePlan{keys: keys, rowsFrom: -1, width: 1}
+	if len(keys) == 0 {
+		return p
+	}
+	if p.planDense(rows) {
+		p.kind = tableDense
+		if p.size <= maxSlots && rows >= rowsPerSlot*float64(p.size) {
+			p.kind = tableSlots
+		}
+		return p
+	}
+	p.planFields()
+	switch {
+	case len(keys) == 1 && keys[0].kind == keyLazy:
+		p.kind = tableDirect
+	case p.width == 1:
+		p.kind = tablePacked
+	default:
+		p.kind = tableWide
+	}
+	return p
+}
+
+func (p *tablePlan) planDense(rows float64) bool {
+	size := 1
+	for _, k := range p.keys {
+		if k.kind != keyShared {
+			return false
+		}
+		p.strides = append(p.strides, uint64(size))
+		size *= k.dict.Size()
+		if size > maxDense || size > 1<<14 && float64(size) > 8*rows {
+			return false
+		}
+	}
+	p.size = size
+	return true
+}
+
+// groupTable maps keys to dense group indexes for one worker.
+type groupTable struct {
+	p    *tablePlan
+	keys []*keyReader
+	n    int // groups
+	gids []uint32
+	// frozen stops group creation; unknown keys map to the overflow group n.
+	frozen bool
+	// runs is true if each group's rows are consecutive, so no lookup is needed.
+	runs bool
+	// words holds the packed keys of all groups.
+	words []uint64
+
+	rows   []uint32 // slots: rows per group
+	slots  []uint32 // dense, direct: 1 + group, 0 for none
+	index  []uint32 // dense: scratch
+	hash   wordTable
+	wide   wideTable
+	packed []uint64    // scratch
+	hashes []uint64    // scratch
+	steps  []denseStep // dense: how each key adds to the index
+}
+
+// denseStep maps one key's dictionary IDs to its term of the dense index. It uses a table of code
+// × stride, or arithmetic if every code is its ID plus one.
+type denseStep struct {
+	table  []uint32
+	linear bool
+	stride uint32
+	// cold is true until the table is prefetched. touched keeps the prefetch loads from being
+	// optimized away.
+	cold    bool
+	touched uint32
+}
+
+func newGroupTable(p *tablePlan, r *scan.Reader) *groupTable {
+	t := &groupTable{p: p}
+	for _, k := range p.keys {
+		t.keys = append(t.keys, newKeyReader(k, r))
+	}
+	switch p.kind {
+	case tableSingle:
+		t.n = 1
+		return t
+	case tableSlots:
+		t.steps = make([]denseStep, len(p.keys))
+		t.index, t.rows = r.Buf.Uint32s(scan.ChunkRows), r.Buf.Uint32s(p.size)
+		clear(t.rows)
+		t.n = p.size
+		return t
+	case tableDense:
+		t.steps = make([]denseStep, len(p.keys))
+		t.slots, t.index = r.Buf.Uint32s(p.size), r.Buf.Uint32s(scan.ChunkRows)
+		clear(t.slots)
+	case tablePacked:
+		t.hash.init()
+	case tableWide:
+		t.wide.init()
+		t.hashes = r.Buf.Uint64s(scan.ChunkRows)
+	}
+	t.gids = r.Buf.Uint32s(scan.ChunkRows)
+	return t
+}
+
+func (t *groupTable) bytes() int64 {
+	n := int64(cap(t.slots)+cap(t.rows))*4 + int64(cap(t.words))*8 + t.hash.bytes() + t.wide.bytes()
+	for _, k := range t.keys {
+		if k.k.kind == keyLazy {
+			n += k.dict.Bytes() + k.tableBytes()
+		}
+	}
+	return n
+}
+
+// open switches to another segment.
+func (t *groupTable) open(sp *scan.Segment) {
+	for i, k := range t.keys {
+		k.open(sp)
+		if t.steps != nil {
+			t.steps[i].open(k, uint32(t.p.strides[i]))
+		}
+	}
+}
+
+func (s *denseStep) open(k *keyReader, stride uint32) {
+	s.stride, s.linear = stride, k.ascends()
+	s.cold = !s.linear && stride == 1
+	if s.linear {
+		return
+	}
+	if stride == 1 {
+		s.table = k.table
+		return
+	}
+	s.table = make([]uint32, 0, len(k.table))
+	for _, c := range k.table {
+		s.table = append(s.table, c*stride)
+	}
+}
+
+// apply stores the terms of ids in index if first is set, and adds them otherwise.
+func (s *denseStep) apply(index, ids []uint32, first bool) {
+	// If the rows will touch most cache lines, a sequential prefetch is several times faster than
+	// random misses.
+	const line = 16
+	if s.cold && len(ids)*line*2 >= len(s.table) {
+		s.cold = false
+		for i := 0; i < len(s.table); i += line {
+			s.touched += s.table[i]
+		}
+	}
+	switch {
+	case s.linear && first:
+		kernel.SetScaled(index, ids, s.stride, s.stride)
+	case s.linear:
+		kernel.AddScaled(index, ids, s.stride, s.stride)
+	case first:
+		kernel.SetTable(index, ids, s.table)
+	default:
+		kernel.AddTable(index, ids, s.table)
+	}
+}
+
+// groups returns the group of each row of the chunk, nil for a single group.
+func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
+	switch t.p.kind {
+	case tableSingle:
+		return nil, nil
+	case tableSlots:
+		index := t.denseIndex(c)
+		if t.p.rowsFrom < 0 {
+			kernel.CountRows(t.rows, index)
+		}
+		return index, nil
+	case tableDense:
+		t.denseGroups(c)
+		return t.gids[:c.N], nil
+	}
+	for _, k := range t.keys {
+		if err := k.read(c); err != nil {
+			return nil, err
+		}
+	}
+	t.find(t.fill(c.N))
+	return t.gids[:c.N], nil
+}
+
+// denseIndex returns the mixed-radix slot of each row.
+func (t *groupTable) denseIndex(c *scan.Chunk) []uint32 {
+	index := t.index[:c.N]
+	for i, k := range t.keys {
+		if k.isConst() {
+			addAll(index, t.steps[i].table[0], i == 0)
+			continue
+		}
+		t.steps[i].apply(index, k.ids(c), i == 0)
+	}
+	return index
+}
+
+func (t *groupTable) denseGroups(c *scan.Chunk) {
+	index, gids := t.denseIndex(c), t.gids[:c.N]
+	for i, at := range index {
+		g := t.slots[at]
+		if g == 0 {
+			g = t.addDense(at)
+		}
+		gids[i] = g - 1
+	}
+}
+
+func addAll(index []uint32, x uint32, first bool) {
+	for i := range index {
+		if first {
+			index[i] = x
+		} else {
+			index[i] += x
+		}
+	}
+}
+
+// addDense makes the group of a slot and returns its number plus one.
+func (t *groupTable) addDense(at uint32) uint32 {
+	t.slots[at] = t.add(uint64(at)) + 1
+	return t.slots[at]
+}
+
+// add creates a group with the given packed key.
+func (t *groupTable) add(row ...uint64) uint32 {
+	t.words = push(t.words, row...)
+	t.n++
+	return uint32(t.n - 1)
+}
+
+// absorb inserts the keys of o and returns their group indexes in t. It calls reserve before each
+// batch of insertions.
+func (t *groupTable) absorb(o *groupTable, reserve func(groups int) error) ([]uint32, error) {
+	out := make([]uint32, 0, o.n)
+	switch t.p.kind {
+	case tableSingle:
+		return append(out, 0), nil
+	case tableSlots:
+		for g, n := range o.rows {
+			t.rows[g] += n
+			out = append(out, uint32(g))
+		}
+		return out, nil
+	}
+	maps := make([][]uint32, len(t.keys))
+	for k := range t.keys {
+		var err error
+		if maps[k], err = t.keys[k].translate(o.keys[k], reserve); err != nil {
+			return nil, err
+		}
+	}
+	width := t.p.width
+	for from := 0; from < o.n; from += scan.ChunkRows {
+		n := min(scan.ChunkRows, o.n-from)
+		if err := reserve(n); err != nil {
+			return nil, err
+		}
+		t.find(t.translated(o.words[from*width:(from+n)*width], maps))
+		out = append(out, t.gids[:n]...)
+	}
+	return out, nil
+}
+
+// translated re-encodes another table's packed keys. maps holds one code translation per key, or
+// nil if none is needed.
+func (t *groupTable) translated(rows []uint64, maps [][]uint32) []uint64 {
+	own := rows
+	for k, m := range maps {
+		if m == nil {
+			continue
+		}
+		if &own[0] == &rows[0] {
+			own = t.scratch(len(rows) / t.p.width)
+			copy(own, rows)
+		}
+		f := t.p.fields[k]
+		for at := f.word; at < len(own); at += t.p.width {
+			own[at] = own[at]&^(f.mask<<f.shift) | uint64(m[own[at]>>f.shift&f.mask])<<f.shift
+		}
+	}
+	return own
+}
+
+// translate maps the codes of o to those of kr. It returns nil if they share an encoding.
+func (kr *keyReader) translate(o *keyReader, reserve func(values int) error) ([]uint32, error) {
+	if kr.k.kind != keyLazy {
+		return nil, nil
+	}
+	out := make([]uint32, o.dict.Size())
+	for i := range o.dict.Values.N {
+		if i%scan.ChunkRows == 0 {
+			if err := reserve(min(scan.ChunkRows, o.dict.Values.N-i)); err != nil {
+				return nil, err
+			}
+		}
+		out[i+1] = kr.dict.Code(o.dict.Values, i)
+	}
+	return out, nil
+}
+
+// appendKey appends key k of a group.
+func (t *groupTable) appendKey(k, g int, dst *column.Vector) {
+	code, null := t.code(k, g)
+	t.keys[k].appendValue(dst, code, null)
+}
+
+// live returns the groups that have rows, ascending; nil means all.
+func (t *groupTable) live() []uint32 {
+	if t.p.kind != tableSlots {
+		return nil
+	}
+	out := make([]uint32, 0, len(t.rows))
+	for g, n := range t.rows {
+		if n > 0 {
+			out = append(out, uint32(g))
+		}
+	}
+	if len(out) == t.n {
+		return nil
+	}
+	return out
+}
+
+// onlyLive removes the empty groups from b, whose first row is group from.
+func (t *groupTable) onlyLive(b *column.Batch, from int) *column.Batch {
+	if t.p.kind != tableSlots {
+		return b
+	}
+	var rows []uint32
+	for i, n := range t.rows[from : from+b.N] {
+		if n > 0 {
+			rows = append(rows, uint32(i))
+		}
+	}
+	if len(rows) == b.N {
+		return b
+	}
+	out := &column.Batch{N: len(rows)}
+	for _, v := range b.Cols {
+		dst := &column.Vector{}
+		kernel.Gather(v, rows, dst)
+		out.Cols = append(out.Cols, dst)
+	}
+	return out
+}

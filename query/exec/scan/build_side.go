@@ -1,0 +1,110 @@
+package scan
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// A build-side column is read like a dictionary column: the build rows are the values, and a row's
+// ID is the index of its matching build row. All segments share the column, so per-value
+// expressions are evaluated once per query.
+
+// OpenBuildSides opens the build-side columns. It must be called before any segment is opened.
+func (t *Task) OpenSides() {
+	if !t.HasSides() {
+		return
+	}
+	t.sides = make([]*Column, len(t.Leaf.Cols))
+	for i := range t.Leaf.Cols {
+		if lc := &t.Leaf.Cols[i]; lc.Join > 0 {
+			j := &t.Leaf.Joins[lc.Join-1]
+			v := *j.Table.Rows().Cols[lc.BuildCol].Flatten()
+			v.Type = lc.Type
+			if !v.HasNulls() {
+				v.Nulls = nil // avoids rescanning the bitmap
+			}
+			t.sides[i] = &Column{Type: lc.Type, Side: int(lc.Join), outer: j.Kind == plan.JoinLeft, Values: segment.ValuesOf(&v)}
+		}
+	}
+}
+
+// IsBuildSide reports whether the column belongs to a join's build side.
+func (c *Column) IsSide() bool { return c.Side > 0 }
+
+// readSide gathers a build-side column for the chunk.
+func (r *ColumnReader) readSide(c *Chunk) {
+	rows := c.Partners(r.c.Side - 1)
+	missing := r.missing(c)
+	switch {
+	case r.c.Values.N == 0:
+		r.buf.Reset(r.c.Type)
+		r.buf.AppendNull()
+		r.buf.N, r.buf.Const = c.N, true
+		return
+	case missing == nil:
+		Gather(r.c.Values, rows, &r.buf)
+		return
+	}
+	if r.nullIDs == nil {
+		r.nullIDs = r.mem.Uint32s(ChunkRows)
+	}
+	ids := r.nullIDs[:c.N]
+	copy(ids, rows)
+	for i := kernel.FirstSet(missing, 0); i >= 0; i = kernel.FirstSet(missing, i+1) {
+		ids[i] = 0
+	}
+	Gather(r.c.Values, ids, &r.buf)
+	for len(r.buf.Nulls) < len(missing) {
+		r.buf.Nulls = append(r.buf.Nulls, 0)
+	}
+	kernel.Or(r.buf.Nulls, missing)
+}
+
+// missing returns the unmatched rows of an outer join, or nil.
+func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
+	if !r.c.outer {
+		return nil
+	}
+	if r.nullBuf == nil {
+		r.nullBuf = r.mem.Bitmap(ChunkRows)
+	}
+	out, none := r.nullBuf[:column.Words(c.N)], uint32(r.c.Values.N)
+	clear(out)
+	for i, row := range c.Partners(r.c.Side - 1) {
+		if row == none {
+			out.Set(i)
+		}
+	}
+	if !out.Any() {
+		return nil
+	}
+	return out
+}
+
+// sidePlan returns the one plan of an expression over a column of a build side, which
+// all segments share, so that its values are computed once.
+func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
+	if s.Mode != ModeDict || !sp.Cols[s.Col].IsSide() {
+		return s
+	}
+	shared := &ExprPlan{Mode: s.Mode, Col: s.Col}
+	if !x.side.CompareAndSwap(nil, shared) {
+		return x.side.Load()
+	}
+	return shared
+}
+
+// HasJoins reports whether the leaf has joins.
+func (t *Task) HasSides() bool { return len(t.Leaf.Joins) > 0 }
+
+// Multiplies reports whether a join can duplicate table rows.
+func (t *Task) Multiplies() bool {
+	for i := range t.Leaf.Joins {
+		if j := &t.Leaf.Joins[i]; (j.Kind == plan.JoinInner || j.Kind == plan.JoinLeft) && !j.Table.Unique() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,200 @@
+package scan
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Column is one of the leaf's columns in one segment, as all workers share it.
+// A column that the segment lacks, and a pseudo column that is the same for all
+// rows, is a constant. A column stored with another type (it was widened since)
+// is cast: its dictionary once, raw values as they are read.
+type Column struct {
+	Type       schema.Type
+	Source     segment.Column // nil for constants and _seq
+	Const      *column.Vector // the value of a constant column
+	first      int64          // offset added to the stored sequence number or document ID
+	Seq        bool           // the column is _seq or _row; see openSeq
+	seqs       segment.Column // _seq where the rows were reordered, else nil
+	Cast       bool           // stored with another type
+	StoredType schema.Type    // the stored type
+	Meta       *segment.ColumnMeta
+	Dict       segment.Dictionary // nil without one
+	Ranges     segment.RangeIndex // nil without one
+	Values     *segment.Values    // of the dictionary, cast to Type
+	// Side is the 1-based join whose build side has the column, or 0 for a table column. outer is
+	// true if rows may be unmatched.
+	Side  int
+	outer bool
+	// Ordered is true if Values ascend with the ID.
+	Ordered bool
+
+	once  sync.Once
+	nulls column.Bitmap // dense, nil without NULLs; built by NullBits
+}
+
+// The pseudo columns that a leaf can ask for.
+const (
+	pseudoSegment   = "_segment"
+	pseudoPartition = "_partition"
+	pseudoSeq       = "_seq"
+	pseudoRow       = "_row"
+)
+
+// open opens column lc of a segment; c is a zero Column.
+func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) error {
+	c.Type = lc.Type
+	if lc.Pseudo != "" {
+		return c.openPseudo(seg, lc)
+	}
+	col, err := seg.Column(lc.ID)
+	if err != nil {
+		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
+	}
+	if col == nil {
+		c.Const = column.NewConst(column.NullValue(lc.Type), 1)
+		return nil
+	}
+	c.Source, c.Meta, c.Dict = col, col.Meta(), col.Dictionary()
+	c.StoredType = c.Meta.Type
+	c.Cast = !SameValues(c.StoredType, lc.Type)
+	if err := c.openRangeIndex(); err != nil {
+		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
+	}
+	return c.openDict(ctx)
+}
+
+func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
+	m := seg.Metadata()
+	switch lc.Pseudo {
+	case pseudoSegment:
+		c.Const = column.NewConst(column.BytesValue(lc.Type, []byte(m.Name)), 1)
+	case pseudoPartition:
+		v := column.IntValue(lc.Type, int64(m.Partition))
+		v.Null = !m.Streamed
+		c.Const = column.NewConst(v, 1)
+	case pseudoSeq, pseudoRow:
+		if !m.Streamed && lc.Pseudo == pseudoSeq {
+			c.Const = column.NewConst(column.NullValue(lc.Type), 1)
+			return nil
+		}
+		return c.openSeq(seg, lc)
+	default:
+		return fmt.Errorf("exec: unknown pseudo-column %q", lc.Pseudo)
+	}
+	return nil
+}
+
+// openSeq opens _seq or its segment-relative form _row. Sequence numbers are stored if the rows
+// were reordered, and are consecutive otherwise.
+func (c *Column) openSeq(seg segment.Segment, lc *plan.LeafCol) (err error) {
+	m := seg.Metadata()
+	if c.seqs, err = seg.Column(segment.SeqColumnID); err != nil {
+		return fmt.Errorf("segment %s, column %s: %w", m.Name, segment.SeqColumnName, err)
+	}
+	c.Seq = true
+	switch {
+	case lc.Pseudo == pseudoSeq && c.seqs == nil:
+		c.first = int64(m.FirstSeq)
+	case lc.Pseudo == pseudoRow && c.seqs != nil:
+		c.first = -int64(m.FirstSeq)
+	}
+	return nil
+}
+
+// SameValues reports whether values of two types are stored and compared alike.
+func SameValues(a, b schema.Type) bool {
+	if a == b {
+		return true
+	}
+	if a.Kind() != b.Kind() || a.List != b.List {
+		return false
+	}
+	if a.ID == schema.TypeNumeric || b.ID == schema.TypeNumeric {
+		return a.ID == b.ID && a.Kind() == schema.KindInt64 && a.Scale == b.Scale
+	}
+	return a.IsText() && b.IsText() || a.IsInteger() && b.IsInteger()
+}
+
+func (c *Column) openDict(ctx *fn.Context) error {
+	if c.Dict == nil {
+		return nil
+	}
+	c.Values, c.Ordered = c.Dict.Values(), c.Dict.Sorted() && !kernel.IsStructured(c.Type)
+	if !c.Cast {
+		return nil
+	}
+	out := &column.Vector{}
+	if err := castfn.Cast(ctx, c.Values.Whole(), c.Type, nil, out); err != nil {
+		return fmt.Errorf("could not convert the column from its stored type %s: %w", c.StoredType, err)
+	}
+	c.Values, c.Dict = segment.ValuesOf(out.Flatten()), castDict{c.Dict}
+	c.Ordered = c.Ordered && c.StoredType.IsNumeric() && c.Type.IsNumeric()
+	return nil
+}
+
+// castDict marks a dictionary whose values were cast. Its lookups still expect the stored type; see
+// CanLookup.
+type castDict struct{ segment.Dictionary }
+
+// IsDict reports whether the column is read by ID, as dictionary and build-side columns are.
+func (c *Column) IsDict() bool { return c.Dict != nil || c.IsSide() }
+
+// CanLookup reports whether the dictionary supports lookups with values of c.Type.
+func (c *Column) CanLookup() bool { return c.Dict != nil && !c.Cast }
+
+// HasNulls reports whether some document is NULL.
+func (c *Column) HasNulls() bool {
+	switch {
+	case c.Const != nil:
+		return c.Const.IsNull(0)
+	case c.IsSide():
+		return c.outer || c.Values.HasNulls()
+	case c.Source == nil:
+		return false
+	}
+	n := c.Source.Nulls()
+	return n != nil && !n.IsEmpty()
+}
+
+// NullBits returns the NULL documents as a dense bitmap over the segment, nil
+// when there is none. It is made at the first call.
+func (c *Column) NullBits(buf *pool.Buffers, docs uint32) column.Bitmap {
+	c.once.Do(func() {
+		if c.Source != nil && c.HasNulls() {
+			c.nulls = DenseBits(buf, c.Source.Nulls(), docs)
+		}
+	})
+	return c.nulls
+}
+
+// openRangeIndex opens the range index of a column, if it has one.
+func (c *Column) openRangeIndex() error {
+	r, ok := c.Source.(segment.RangeIndexed)
+	if !ok {
+		return nil
+	}
+	var err error
+	c.Ranges, err = r.RangeIndex()
+	return err
+}
+
+// StoredID returns the ID of the underlying segment column, if there is one.
+func (c *Column) StoredID() (uint32, bool) {
+	switch {
+	case c.seqs != nil:
+		return segment.SeqColumnID, true
+	case c.Source == nil || c.IsSide():
+		return 0, false
+	}
+	return c.Meta.ID, true
+}

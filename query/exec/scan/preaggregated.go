@@ -1,0 +1,18 @@
+package scan
+
+import "github.com/alluviumdb/alluvium/segment"
+
+// Stored describes how to compute an aggregate from pre-aggregated states, such as those of a
+// star-tree. Without Terms, the aggregate reads its arguments as usual.
+type Stored struct {
+	Terms []Term
+	// Filtered is true if the states already reflect the aggregate's FILTER.
+	Filtered bool
+}
+
+// Term holds the state columns of an aggregate, with one row per record.
+type Term struct {
+	Cols []segment.Column
+	// Negate subtracts the term.
+	Negate bool
+}

@@ -1,0 +1,167 @@
+package scan
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// A timestamp index stores truncated copies of a column as hidden columns. Truncating to a day
+// gives the same result if the input was already truncated to a day or an hour, so the argument of
+// date_trunc can be replaced by a hidden column. Its dictionary is small, and the expression is
+// then evaluated per value instead of per row. Segments without the index, such as consuming ones,
+// use the original column.
+
+// truncSlot is a (column, unit) pair used in date_trunc. Slots follow the leaf's columns in
+// Segment.Cols.
+type truncSlot struct {
+	col  int
+	unit schema.Granularity
+}
+
+// FindTruncs fills Truncs from the leaf's filter and registered expressions.
+func (q *Task) FindTruncs() {
+	find := func(e plan.Expr) {
+		walk(e, func(e plan.Expr) {
+			if s, ok := q.truncSlotOf(e); ok && q.slotIndex(s) < 0 {
+				q.Truncs = append(q.Truncs, s)
+			}
+		})
+	}
+	find(q.Leaf.Filter)
+	for _, x := range q.Exprs {
+		find(x.Expr)
+	}
+}
+
+// truncSlotOf recognises date_trunc(unit, column) in UTC.
+func (q *Task) truncSlotOf(e plan.Expr) (truncSlot, bool) {
+	ref, unit, ok := plan.TruncatedTime(q.Ctx, e)
+	if !ok || ref.Index >= len(q.Leaf.Cols) || q.Leaf.Cols[ref.Index].ID == 0 {
+		return truncSlot{}, false
+	}
+	return truncSlot{ref.Index, unit}, true
+}
+
+func (q *Task) slotIndex(s truncSlot) int {
+	for i, t := range q.Truncs {
+		if t == s {
+			return i
+		}
+	}
+	return -1
+}
+
+// openTruncs appends the hidden column of each slot, or a placeholder, to Cols.
+func (sp *Segment) openTruncs() error {
+	q := sp.Task
+	for _, s := range q.Truncs {
+		lc := &q.Leaf.Cols[s.col]
+		c := &Column{Type: lc.Type, Const: column.NewConst(column.NullValue(lc.Type), 1)}
+		if g, ok := storedGranularity(sp.Meta, lc, s.unit); ok {
+			id, _ := segment.TruncatedColumnID(lc.ID, g)
+			hidden := plan.LeafCol{ID: id, Name: segment.TruncatedColumnName(lc.Name, g), Type: lc.Type}
+			c = &Column{}
+			if err := c.open(q.Ctx, sp.Source, &hidden); err != nil {
+				return err
+			}
+			sp.hasTruncs = true
+		}
+		sp.Cols = append(sp.Cols, c)
+	}
+	return nil
+}
+
+// TruncatedIDs returns the hidden columns of a segment that the leaf opens.
+func (q *Task) TruncatedIDs(m *segment.Metadata) (ids []uint32) {
+	for _, s := range q.Truncs {
+		lc := &q.Leaf.Cols[s.col]
+		if g, ok := storedGranularity(m, lc, s.unit); ok {
+			id, _ := segment.TruncatedColumnID(lc.ID, g)
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// storedGranularity returns the coarsest granularity that the segment holds of a
+// column and that nests in unit.
+func storedGranularity(m *segment.Metadata, lc *plan.LeafCol, unit schema.Granularity) (schema.Granularity, bool) {
+	return coarsest(lc.ID, unit, func(id uint32) bool {
+		c := m.Column(id)
+		return c != nil && c.Type == lc.Type
+	})
+}
+
+// coarsest returns the coarsest granularity that nests in unit and whose hidden column satisfies
+// has.
+func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) (schema.Granularity, bool) {
+	for g := unit; g >= schema.GranularityMillisecond; g-- {
+		if id, ok := segment.TruncatedColumnID(column, g); ok && g.Nests(unit) && has(id) {
+			return g, true
+		}
+	}
+	return 0, false
+}
+
+// TruncatedIn returns the index in ids of a hidden column from which truncated column c can be
+// derived, or -1.
+func (q *Task) TruncatedIn(c int, ids []uint32) int {
+	s := q.Truncs[c-len(q.Leaf.Cols)]
+	lc := &q.Leaf.Cols[s.col]
+	g, ok := coarsest(lc.ID, s.unit, func(id uint32) bool { return slices.Contains(ids, id) })
+	if !ok {
+		return -1
+	}
+	id, _ := segment.TruncatedColumnID(lc.ID, g)
+	return slices.Index(ids, id)
+}
+
+// Reads lists the columns that an expression of the leaf reads in the segment.
+func (sp *Segment) Reads(x *Expr) []int {
+	if e := sp.truncated(x.Expr); e != x.Expr {
+		return ColumnsOf(e)
+	}
+	return x.Cols
+}
+
+// truncated rewrites date_trunc arguments to hidden columns. It returns e itself if none applies.
+func (sp *Segment) truncated(e plan.Expr) plan.Expr {
+	if !sp.hasTruncs || e == nil {
+		return e
+	}
+	return mapCalls(e, func(c *plan.Call) *plan.Call {
+		s, ok := sp.Task.truncSlotOf(c)
+		if !ok {
+			return c
+		}
+		at := len(sp.Task.Leaf.Cols) + sp.Task.slotIndex(s)
+		lc := &sp.Task.Leaf.Cols[s.col]
+		g, ok := storedGranularity(sp.Meta, lc, s.unit)
+		if !ok {
+			return c
+		}
+		out := *c
+		out.Args = append([]plan.Expr(nil), c.Args...)
+		out.Args[1] = &plan.ColRef{Index: at, Name: segment.TruncatedColumnName(lc.Name, g), Typ: lc.Type}
+		return &out
+	})
+}
+
+// chooseTruncated plans x on hidden columns. It returns false if there are none or they save
+// nothing. Star-tree records always use them, because they lack the original column.
+func (s *ExprPlan) chooseTruncated(sp *Segment, x *Expr, rows float64) bool {
+	e := sp.truncated(x.Expr)
+	if e == x.Expr {
+		return false
+	}
+	y := NewExpr(e)
+	if s.choose(sp, y, rows); s.Mode != ModeDict && s.Mode != ModeConst && !sp.records {
+		return false
+	}
+	s.x = y
+	return true
+}

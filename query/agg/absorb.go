@@ -4,8 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// This file lets the accumulators that hold many groups fold one another
-// without encoding their states.
+// This file merges accumulators directly, without encoding their states.
 
 var (
 	_ Absorber = (*count)(nil)
@@ -16,7 +15,7 @@ var (
 	_ Absorber = (*numerics)(nil)
 )
 
-// Resetter is an Accumulator that can forget its groups and keep their memory.
+// Resetter is an Accumulator that can drop its groups and reuse their memory.
 type Resetter interface{ Reset() }
 
 // Reset implements Resetter.
@@ -31,10 +30,11 @@ func (a *floatSum) Reset() { a.st = a.st[:0] }
 // Reset implements Resetter.
 func (a *numericExtreme[T]) Reset() { a.val, a.seen = a.val[:0], a.seen[:0] }
 
-// foldGroups is the number of groups whose states are folded together.
+// foldGroups is the number of states that Fold encodes at a time.
 const foldGroups = 8192
 
-// Fold folds groups 0.. of src into the given groups of dst, both of which are of spec.
+// Fold merges group i of src into group groups[i] of dst. Both must come from spec, and src must
+// not be used afterwards.
 func Fold(dst, src Accumulator, spec *Spec, groups []uint32) error {
 	if a, ok := dst.(Absorber); ok {
 		return a.Absorb(groups, src)
@@ -102,7 +102,7 @@ func (a *distinct) Absorb(groups []uint32, other Accumulator) error {
 		return nil
 	}
 	a.ensureIntern()
-	ids := make([]uint32, o.vals[0].N) // o's numbers as a's
+	ids := make([]uint32, o.vals[0].N) // maps o's value IDs to a's
 	for i := range ids {
 		ids[i] = a.internRow(o.vals, i)
 	}

@@ -1,10 +1,8 @@
-// Package agg holds the aggregations: one per file, each with its update,
-// merge, state and result. The split between servers and broker is part of
-// every aggregation: servers update accumulators and send state columns,
-// brokers merge them and finish.
+// Package agg implements aggregate functions. All support two-phase aggregation: servers update
+// accumulators and send state columns, which the broker merges and finalizes.
 //
-// It knows vectors and groups by number; it knows nothing of plans, segments or
-// how groups are found.
+// The package works on vectors and dense group IDs. It does not depend on plans, segments or how
+// rows are assigned to groups.
 package agg
 
 import (
@@ -32,16 +30,15 @@ type Spec struct {
 // Accumulator holds the states of one aggregation for groups 0..n-1. It is
 // used by one goroutine.
 type Accumulator interface {
-	// Grow makes room for groups 0..n-1; new groups are empty.
+	// Grow ensures that groups 0..n-1 exist. New groups are empty.
 	Grow(n int)
 	// Update folds rows into groups: row i goes to groups[i]; a nil groups
 	// means that all rows go to group 0. args are the argument vectors (none
 	// for count(*)) of n rows. Rows of args that are NULL are skipped as SQL
 	// says; FILTER was applied before.
 	Update(groups []uint32, n int, args []*column.Vector) error
-	// Merge folds n states, as written by State, into groups (nil: all into
-	// group 0). States that State cannot have written are refused with
-	// ErrCorruptState; the accumulator must then be thrown away.
+	// Merge merges n states written by State into groups (nil means group 0). It returns
+	// ErrCorruptState for invalid states, after which the accumulator must be discarded.
 	Merge(groups []uint32, n int, states []*column.Vector) error
 	// State appends the states of groups from..to-1 to dst, one vector per
 	// Spec.StateTypes.

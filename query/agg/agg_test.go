@@ -126,7 +126,7 @@ func final(t testing.TB, s *Spec, args ...*column.Vector) string {
 	return show(out.Value(0))
 }
 
-// The expected texts are PostgreSQL's, digit by digit.
+// The expected values match PostgreSQL digit for digit.
 func TestPostgresResults(t *testing.T) {
 	f := func(name string, v *column.Vector, wantType, want string) {
 		t.Helper()
@@ -357,8 +357,7 @@ func results(t *testing.T, s *Spec, acc Accumulator, n int) []string {
 	return texts
 }
 
-// TestSplitEqualsWhole feeds the same rows whole, by single groups, split over
-// accumulators that are merged by state, and absorbed.
+// TestSplitEqualsWhole checks that results do not depend on how rows are split, merged or absorbed.
 func TestSplitEqualsWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	const groups = 5
@@ -404,8 +403,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 // were split.
 func ranksDiffer(s *Spec) bool { return s.ID >= idApproxPercentile && s.ID <= idPercentileEst }
 
-// near compares results; those of measures of floats may differ in the last
-// digits.
+// near compares results, with a tolerance for floating-point statistics.
 func near(got, want []string, floats bool) bool {
 	for i := range want {
 		if got[i] == want[i] {
@@ -458,7 +456,7 @@ func absorbInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
 	}
 }
 
-// checkSingle compares a nil groups with one that says zero for all rows.
+// checkSingle checks that nil groups is equivalent to all zeros.
 func checkSingle(t *testing.T, s *Spec, gids []uint32, args []*column.Vector) {
 	t.Helper()
 	a, b := s.New(), s.New()

@@ -50,8 +50,8 @@ const (
 	digestMaxCompression = 10_000
 )
 
-// digestParams takes the fraction of limit, then the compression; and of a call
-// WITHIN GROUP that the order is descending.
+// digestParams validates the percentile in [0, limit], the optional compression, and the DESC flag
+// of a WITHIN GROUP call.
 func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value, error) {
 	rest, desc := params, false
 	if n := len(params); limit == 1 && n > 1 && params[n-1].Type == schema.Bool {

@@ -36,7 +36,7 @@ func argDef(id ID, name string, sign int) definition {
 	}
 }
 
-// withTimeDef is Pinot's form, which names the type of x once more.
+// withTimeDef defines Pinot's variant, whose third argument names the type of x.
 func withTimeDef(id ID, name string, sign int) definition {
 	d := argDef(id, name, sign)
 	d.rowArgs = 2
@@ -74,8 +74,8 @@ type argExtreme struct {
 	sign  int
 	st    []argRow
 	bytes int64
-	// best is the word of by per group, turned so that greater is better, for
-	// kinds that have words; 0 for no rows.
+	// best holds each group's by as an order-preserving uint64 in which greater is better, or 0 for
+	// an empty group. It is used only for kinds that orderWords supports.
 	best  []uint64
 	words []uint64
 }
@@ -123,7 +123,7 @@ func (a *argExtreme) take(r *argRow, x *column.Vector, i int, by column.Value) {
 	a.bytes += int64(cap(r.x.B) + cap(r.by.B))
 }
 
-// keep returns a copy of x in the memory of old.
+// copyInto returns a deep copy of x, reusing old's buffer.
 func keep(old, x column.Value) column.Value {
 	if x.Type.Kind() == schema.KindBytes || x.D.IsWide() {
 		x.B = append(old.B[:0], x.B...)

@@ -5,9 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// orderWords fills dst with a word per row whose unsigned order is that of the
-// values, for kinds of at most 64 bits; ok is false for wider ones. Words of
-// NULLs mean nothing.
+// orderWords encodes each row as an order-preserving uint64. ok is false for kinds wider than 64
+// bits. Entries for NULL rows are undefined.
 func orderWords(dst []uint64, v *column.Vector, n int) (words []uint64, ok bool) {
 	dst = extend(dst[:0], n)
 	switch v.Kind() {
@@ -33,10 +32,9 @@ func fillWords[T any](dst []uint64, vals []T, word func(T) uint64) {
 	}
 }
 
-// updateWords looks at the words of by first: most rows are worse than the best
-// so far and cost one comparison.
+// updateWords is the fast path: most rows are rejected with one integer comparison.
 func (a *argExtreme) updateWords(groups []uint32, n int, x, by *column.Vector) {
-	flip := uint64(0) // turns the least into the greatest
+	flip := uint64(0) // reverses the order for arg_min
 	if a.sign < 0 {
 		flip = ^flip
 	}

@@ -83,8 +83,7 @@ func benchArgs(s *Spec) []*column.Vector {
 	return args
 }
 
-// growing are aggregations whose states grow with every row or take more room
-// now and then.
+// growing lists aggregates that keep allocating in steady state.
 var growing = []ID{
 	idRawKLL, idRawTDigest, idRawEst, idStoredKLL, idStoredTDigest, idStoredEst, idFrequentStrings, idRawCPC, idStoredCPC,
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
@@ -93,8 +92,7 @@ var growing = []ID{
 	idExprMin, idExprMax, // keep every row that ties,
 }
 
-// TestSteadyUpdateDoesNotAllocate feeds a block again until the states hold all
-// of it; then nothing may allocate.
+// TestSteadyUpdateDoesNotAllocate checks that repeating a block does not allocate after warm-up.
 func TestSteadyUpdateDoesNotAllocate(t *testing.T) {
 	groups := benchGroups(64)
 	for _, s := range benchSpecs(t) {

@@ -5,8 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// bitAndDef, bitOrDef and bitXorDef combine the bits of whole numbers. State: the
-// number so far, NULL for no rows.
+// Bitwise aggregates over integers. State: the running value, NULL for no rows.
 var (
 	bitAndDef = bitsDef(idBitAnd, "bit_and", func(a, b int64) int64 { return a & b })
 	bitOrDef  = bitsDef(idBitOr, "bit_or", func(a, b int64) int64 { return a | b })
@@ -25,7 +24,6 @@ func bitsDef(id ID, name string, f func(a, b int64) int64) definition {
 	}
 }
 
-// bitwise folds whole numbers by an operation on their bits.
 type bitwise struct {
 	spec *Spec
 	f    func(a, b int64) int64

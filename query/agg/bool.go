@@ -23,7 +23,7 @@ func boolDef(id ID, decides bool, names ...string) definition {
 	}
 }
 
-// boolean is bool_and or bool_or: the value `decides` settles a group.
+// boolean implements bool_and and bool_or. One input equal to decides determines the result.
 type boolean struct {
 	spec    *Spec
 	decides bool

@@ -3,8 +3,7 @@ package agg
 // CountsRows reports whether the result is the number of rows.
 func (s *Spec) CountsRows() bool { return s.ID == idCount && !s.Distinct && len(s.Args) == 0 }
 
-// RowSource is an Accumulator that counts the rows whose argument is not NULL
-// beside what it is for.
+// RowSource is an Accumulator that also counts its non-NULL inputs, so count(*) can reuse them.
 type RowSource interface {
 	// Rows sets rows[g] to the number of such rows of each group g, which are
 	// fewer than 2^32.

@@ -9,50 +9,46 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// counted collects how often each value occurs per group: what aggregations
-// over ordered values need, exact under any split of the rows and as large as
-// the distinct values. Values that are equal and look different (1.0 and 1.00)
-// are kept as the first one looks.
+// valueCounts keeps a frequency table per group, for exact percentiles and mode. Of equal values
+// with different representations (1.0 and 1.00), the first is kept.
 //
-// The state is one bytes column: the header, the uvarint number of values, and
-// the values in ascending order, each with its uvarint count. Values of up to
-// 64 bits are words whose unsigned order is theirs, written as the uvarint
-// difference from the word before; others are written by appendValue.
+// The state is one bytes column: the header, the uvarint number of values, and the values in
+// ascending order, each with its uvarint count. Values of up to 64 bits are encoded as
+// order-preserving uint64 words and written as uvarint deltas. Other values use appendValue.
 type counted struct {
 	spec *Spec
 	// finish appends a group's result; the values are in ascending order, or
 	// descending when the spec says so.
 	finish func(dst *column.Vector, vals ranking) error
-	// selects tells that finish asks for single rows only.
+	// selects is true if finish only reads values by rank, so selection can replace sorting.
 	selects bool
 	st      []tally
 	bytes   int64
-	buf     []uint64 // words of a chunk
-	// wide numbers values of more than 64 bits; their words are the numbers.
+	buf     []uint64 // scratch for one batch
+	// wide interns values wider than 64 bits. Their IDs serve as words.
 	wide *internTable
 }
 
-// tally is the counted words of one group: sorted ones, and new ones that were
-// not folded in yet.
+// tally is one group's frequency table: sorted words with counts, plus unsorted pending words.
 type tally struct {
 	words   []uint64
 	counts  []int64
 	pending []uint64
-	// full are further pending words, once it turned out that counting does not
-	// save much, so that words are kept as they come.
+	// full holds filled pending buffers. uncounted is set once most values prove distinct, after
+	// which words are stored without counting.
 	full  [][]uint64
 	loose bool
 }
 
-// ranking is the values of a group in order. Where loose is not nil it has them
-// in any order, to be selected from.
+// ranking gives access to a group's values by rank. If unsorted is not nil, it holds the values and
+// ranks are found by selection.
 type ranking struct {
 	value  func(word uint64) column.Value
 	words  []uint64
 	counts []int64
 	n      int64
 	loose  [][]uint64
-	desc   bool // of loose
+	desc   bool // applies to unsorted
 }
 
 // internTable numbers values by their key bytes.
@@ -64,8 +60,8 @@ type internTable struct {
 
 const (
 	signBit = 1 << 63
-	// minPending is the number of words from which they are counted, maxDistinct
-	// the share of distinct ones up to which that goes on.
+	// minPending is the minimum number of words counted at a time. Counting stops if the fraction
+	// of new values exceeds maxDistinct.
 	minPending  = 4096
 	maxDistinct = 0.5
 	// fullWords is the number of words in a part of tally.full.
@@ -85,7 +81,7 @@ func newCounted(s *Spec, finish func(*column.Vector, ranking) error) *counted {
 	return a
 }
 
-// newRanked is newCounted for a finish that asks for single rows only.
+// newRanked is newValueCounts for a finish that only reads values by rank.
 func newRanked(s *Spec, finish func(*column.Vector, ranking) error) *counted {
 	a := newCounted(s, finish)
 	a.selects = a.wide == nil
@@ -224,9 +220,8 @@ func (a *counted) add(g uint32, w uint64) {
 	t.pending = append(t.pending, w)
 }
 
-// makeRoom folds the pending words in when they are as many as the others, so
-// that a group holds a small multiple of its distinct values, unless nearly all
-// are distinct.
+// growPending frees capacity in t.pending. It counts the pending words once they are as many as the
+// counted ones, which keeps memory proportional to the distinct values.
 func (a *counted) makeRoom(t *tally) {
 	before := t.size()
 	if n := len(t.pending); n >= max(minPending, len(t.words)) && !t.loose {
@@ -343,7 +338,7 @@ func (a *counted) counts(g int) ranking {
 	return r
 }
 
-// sortRuns returns counted words in another order.
+// sortRuns returns copies of words and counts sorted by compare.
 func sortRuns(words []uint64, counts []int64, compare func(x, y uint64) int) ([]uint64, []int64) {
 	order := make([]int, len(words))
 	for i := range order {
@@ -369,7 +364,7 @@ func (r ranking) reversed() ranking {
 	return r
 }
 
-// at returns the value of a row, counted from 0.
+// at returns the value with the given zero-based rank.
 func (r ranking) at(row int64) column.Value {
 	if r.loose != nil {
 		if r.desc {
@@ -386,11 +381,10 @@ func (r ranking) at(row int64) column.Value {
 	return r.value(r.words[len(r.words)-1])
 }
 
-// number is at for numbers.
+// number returns at(row) as a float64.
 func (r ranking) number(row int64) float64 { return numberOf(r.at(row)) }
 
-// around returns the numbers of row lo and of row hi, which is the same or the
-// next.
+// around returns the values at ranks lo and hi. hi must be lo or lo+1.
 func (r ranking) around(lo, hi int64) (float64, float64) {
 	switch {
 	case lo == hi:
@@ -435,8 +429,8 @@ func (a *counted) Final(from, to int, dst *column.Vector) error {
 // FinalWork implements SlowFinal: Final touches one group only.
 func (a *counted) FinalWork() int64 { return a.bytes }
 
-// descending reports whether WITHIN GROUP asks for descending order, which the
-// last parameter says.
+// descending reports whether the call is WITHIN GROUP (ORDER BY … DESC), which is encoded as a
+// trailing boolean parameter.
 func (s *Spec) descending() bool {
 	n := len(s.Params)
 	return n > 0 && s.Params[n-1].Type == schema.Bool

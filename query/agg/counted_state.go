@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The states of counted values: how they are written, read and merged.
+// This file encodes, decodes and merges valueCounts states.
 
 func (a *counted) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
@@ -68,7 +68,7 @@ func (a *counted) absorb(t, from *tally, o *counted) {
 	*from = tally{}
 }
 
-// takePending takes over pending words.
+// takePending adds uncounted words, taking ownership of the slice.
 func (t *tally) takePending(words []uint64) {
 	if len(t.full) > 0 || len(words) >= fullWords/2 {
 		t.full = append(t.full, words)
@@ -147,7 +147,7 @@ func (a *counted) decodeWord(d *decoder, words []uint64, k int) uint64 {
 	return w
 }
 
-// isWord reports whether a value of the argument's kind has that word.
+// isWord reports whether w encodes a valid value of the argument type.
 func (a *counted) isWord(w uint64) bool {
 	x := a.orderedValue(w)
 	switch a.spec.Args[0].Kind() {

@@ -69,8 +69,8 @@ type cpc struct {
 	hasher hasher
 }
 
-// cpcSketch is the bits of one group: few as sorted coupons, row × 64 + column,
-// many as the rows.
+// cpcSketch is one group's bit matrix: sorted coupons (row × 64 + column) while sparse, and rows
+// once dense.
 type cpcSketch struct {
 	coupons []uint32
 	rows    []uint64
@@ -91,7 +91,7 @@ func (a *cpc) Update(groups []uint32, n int, args []*column.Vector) error {
 	return nil
 }
 
-// couponOf is the bit of a hash.
+// couponOf returns the matrix position that h sets.
 func couponOf(h uint64, lgK int) uint32 {
 	row := uint32(h >> (64 - lgK))
 	col := uint32(bits.LeadingZeros64(h<<lgK | 1<<(lgK-1)))
@@ -108,7 +108,7 @@ func (s *cpcSketch) insert(at int, c uint32, lgK int) {
 	}
 }
 
-// expand makes rows of the coupons.
+// expand converts the sketch from sparse to dense.
 func (s *cpcSketch) expand(lgK int) {
 	s.rows = make([]uint64, 1<<lgK)
 	for _, c := range s.coupons {
@@ -167,15 +167,15 @@ func (s *cpcSketch) encode(dst []byte, _ int) []byte {
 	return appendCoupons(dst, odd)
 }
 
-// exceptions are the columns of a row that a window at a column does not say:
-// clear bits below it and set ones above it.
+// exceptions returns the surprising bits of row r for a window starting at column at: zeros below
+// the window and ones above it.
 func exceptions(r uint64, at int) uint64 {
 	below := uint64(1)<<at - 1
 	return (r &^ (0xff << at)) ^ below
 }
 
-// window is the first column of the window: about where half of the rows have
-// a bit, less a little more than half its width.
+// window returns the window's first column, centering it near the column where half of the rows
+// have a bit set.
 func (s *cpcSketch) window() int {
 	return max(0, min(s.count()/len(s.rows)-cpcWindow/2, 64-cpcWindow))
 }
@@ -241,7 +241,7 @@ func eachCoupon(d *decoder, lgK int, f func(uint32)) {
 }
 
 func (a *cpc) Final(from, to int, dst *column.Vector) error {
-	known := map[int]column.Value{} // many groups have as many bits as others
+	known := map[int]column.Value{} // memoized, because many groups have the same count
 	for g := from; g < to; g++ {
 		bits := a.st[g].count()
 		v, ok := known[bits]
@@ -254,9 +254,8 @@ func (a *cpc) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// cpcEstimate is the number of values of which one expects that many bits. It
-// is found by Newton's steps on a logarithmic scale, on which the expectation
-// is close to a straight line once there are more values than rows.
+// cpcEstimate returns the cardinality whose expected coupon count is coupons. It uses Newton's
+// method on log n, in which the expectation is nearly linear for n > K.
 func cpcEstimate(coupons, lgK int) float64 {
 	c, k := float64(coupons), math.Ldexp(1, lgK)
 	if coupons == 0 {

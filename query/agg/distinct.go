@@ -10,35 +10,34 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// distinct makes any aggregation one over distinct values: it collects the set
-// of values per group and folds them into the inner aggregation at the end.
-// Its state is one bytes column: the header of every encoded state, the uvarint
-// number of values, and the values (appendValue; for several arguments the
-// tuple, each with a NULL byte before it). Kinds of up to 64 bits have a shorter
-// one (distinct_state.go).
+// distinct adds DISTINCT to any aggregate. It collects each group's set of values and feeds the set
+// to the inner aggregate in Final.
 //
-// The sets of all groups are one hash table of (group, word) pairs. A word is
-// the value itself for kinds of up to 64 bits, otherwise the number of the
-// value in an intern table.
+// All groups share one set of (group, word) pairs. A word is the value itself if it fits in 64
+// bits, and otherwise its ID in an intern table.
+//
+// The state is one bytes column: the header, the uvarint number of tuples, and for each argument of
+// each tuple a NULL flag byte and the value (appendValue). See distinct_state.go for the compact
+// encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
 	inner Spec
 	pairs groupWords
 	n     []uint32 // values per group
-	// fresh tells that the values that come are new to their groups.
+	// fresh is true while incoming values are known not to be duplicates.
 	fresh bool
 	// intern numbers the values of wide kinds and tuples by their key bytes;
 	// vals holds them, one vector per argument.
 	intern *kernel.KeyTable
 	vals   []*column.Vector
 	key    []byte
-	// listed has the words of all groups, and starts where those of each begin, if there are few:
-	// groups are handed out in several parts.
+	// listed and starts cache the result of list for all groups, because State and Final are called
+	// for many group ranges.
 	listed []uint64
 	starts []int
 }
 
-// listedWords is up to how many words are listed for all groups at once.
+// listedWords is the maximum size of distinct.listed.
 const listedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
@@ -53,7 +52,7 @@ func newDistinct(s *Spec) *distinct {
 	return a
 }
 
-// word reports whether values are their own words.
+// word reports whether values fit in 64 bits and need no interning.
 func (a *distinct) word() bool {
 	if len(a.spec.Args) != 1 {
 		return false
@@ -93,8 +92,8 @@ func (a *distinct) Update(groups []uint32, n int, args []*column.Vector) error {
 	return nil
 }
 
-// Fresh is implemented by accumulators that take whole numbers at less cost if each is new to its
-// group.
+// Fresh is implemented by accumulators with a fast path for integers that the caller guarantees are
+// not yet in their groups.
 type Fresh interface {
 	UpdateFresh(groups []uint32, n int, args []*column.Vector) error
 }
@@ -163,8 +162,8 @@ func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 	}
 }
 
-// ensureIntern lets array_agg of a narrow kind, which must tell NULL from
-// every value, use the intern table.
+// ensureIntern creates the intern table on demand. array_agg needs it even for narrow kinds, to
+// represent NULL.
 func (a *distinct) ensureIntern() {
 	if a.intern == nil {
 		a.intern = kernel.NewKeyTable()
@@ -188,8 +187,7 @@ func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
 	return id
 }
 
-// members lists the words of groups from..to-1 in the order of the groups. starts has where those
-// of each group begin in words, and the end of the last.
+// members returns the words of groups [from, to). Group from+i has words[starts[i]:starts[i+1]].
 func (a *distinct) members(from, to int) (words []uint64, starts []int) {
 	if a.pairs.Len() > listedWords {
 		return a.list(from, to)
@@ -205,7 +203,7 @@ func (a *distinct) members(from, to int) (words []uint64, starts []int) {
 	return a.listed[first : first+starts[to-from]], starts
 }
 
-// list makes what members returns.
+// list is members without the cache.
 func (a *distinct) list(from, to int) (words []uint64, starts []int) {
 	starts = make([]int, to-from+1)
 	for g := from; g < to; g++ {

@@ -10,15 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Version 2 of the state of distinct values, for kinds of at most 64 bits: the
-// header, the uvarint number of values, the form (u8), and
-//   - form 0: the values as appendValue writes them, in any order;
-//   - form 1, whole numbers that lie close together: the least one (u64), the
-//     uvarint number of 64-bit blocks, and a bitmap of as many blocks (u64
-//     each) in which bit i stands for the least number plus i.
+// Version 2 of the DISTINCT state, for kinds of at most 64 bits, is the header, the uvarint number
+// of values, the form (u8), and:
+//   - form 0: the values in any order, encoded as by appendValue;
+//   - form 1, for dense integers: the minimum (u64), the uvarint number of blocks, and a bitmap of
+//     u64 blocks in which bit i represents minimum + i.
 //
-// Both are written and merged in time linear in the values. Version 1, which
-// other kinds have, is still read for all.
+// Both forms are written and merged in linear time. Version 1 remains readable for all kinds.
 const (
 	distinctVersion = 2
 
@@ -61,8 +59,8 @@ func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 	return dst
 }
 
-// wordSpan returns the least of words that are whole numbers, and the blocks of
-// a bitmap from there to the greatest; 0 if they are too many to count.
+// wordSpan returns the minimum of integer words and the number of bitmap blocks that cover their
+// range. blocks is 0 if the range is empty or too large.
 func wordSpan(words []uint64) (least int64, blocks int) {
 	if len(words) == 0 {
 		return 0, 0

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestStatesAreDocumented demands a row of FORMAT.md for every aggregation.
+// TestStatesAreDocumented requires a row in FORMAT.md for every aggregate.
 func TestStatesAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../segment/FORMAT.md")
 	if err != nil {

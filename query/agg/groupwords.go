@@ -2,17 +2,17 @@ package agg
 
 import "github.com/alluviumdb/alluvium/query/kernel"
 
-// groupWords has the distinct words of all groups. Words that are known to be new to their group, as
-// those of a whole set that is the first of its group, are only listed: they are hashed once more
-// come that may repeat them.
+// groupWords is a set of (group, word) pairs with lazy hashing. Words known to be unique, such as
+// the first state merged into a group, are appended to a list. They move to the hash set only when
+// a possible duplicate arrives.
 type groupWords struct {
 	hashed kernel.PairSet
-	groups []uint32 // of the listed words; gone for those that were hashed
+	groups []uint32 // group of each listed word, or tombstone once hashed
 	words  []uint64
 	left   int // listed words that were not hashed
-	// first has by group 1 + the place of its listed words, which lie together; 0 for none.
+	// first is 1 + the start of each group's contiguous run in words, or 0 if it has none.
 	first []uint32
-	// mixed tells that listed words of several groups lie among each other.
+	// mixed is true if groups are interleaved in the list.
 	mixed bool
 }
 
@@ -26,7 +26,7 @@ func (s *groupWords) Bytes() int64 {
 	return s.hashed.Bytes() + int64(cap(s.groups)+cap(s.first))*4 + int64(cap(s.words))*8
 }
 
-// Growth bounds what so many more pairs allocate.
+// Growth bounds the bytes allocated by adding that many pairs.
 func (s *groupWords) Growth(pairs int) int64 {
 	return s.hashed.Growth(pairs+s.left) + kernel.AppendGrowth(len(s.words), cap(s.words), pairs, 12)
 }
@@ -72,14 +72,14 @@ func (s *groupWords) hash(g uint32) {
 	}
 }
 
-// mix tells that words of several groups follow that these lack. It returns false if there are others
-// already, which nobody has compared them with.
+// mix prepares for listing unique words of interleaved groups. It returns false if the set already
+// holds words that they could duplicate.
 func (s *groupWords) mix() bool {
 	s.mixed = s.mixed || s.Len() == 0
 	return s.mixed && s.hashed.Len() == 0
 }
 
-// begin tells that the words to be listed next are all that a group has.
+// begin starts a contiguous run for g, which must be empty.
 func (s *groupWords) begin(g uint32) {
 	if s.mixed {
 		s.hash(g)
@@ -88,7 +88,7 @@ func (s *groupWords) begin(g uint32) {
 	s.first[g] = uint32(len(s.groups)) + 1
 }
 
-// list adds a word that its group lacks.
+// list adds a word that is known not to be in g.
 func (s *groupWords) list(g uint32, w uint64) {
 	s.groups, s.words = append(s.groups, g), append(s.words, w)
 	s.left++

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestGroupWords compares the pairs with a map, however they come: one by one, as whole sets of
-// groups, or mixed while they are known to be new.
+// TestGroupWords checks single inserts, per-group runs and interleaved runs against a map.
 func TestGroupWords(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 300 {

@@ -4,20 +4,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Grower is an Accumulator that can tell what it is about to allocate, so that
-// a limit on memory is met before a table is doubled and not afterwards.
+// Grower is an Accumulator that predicts its allocations, so that the memory limit can be enforced
+// before a table is resized.
 type Grower interface {
-	// Growth bounds the bytes that Grow(groups), then folding so many rows or
-	// states, allocates in large pieces; what it holds already is not counted.
-	// Values of variable length are taken to be as long as those that it has.
+	// Growth bounds the bytes of new large allocations caused by Grow(groups) followed by adding
+	// that many rows or states. Variable-length values are assumed to resemble the existing ones.
 	Growth(groups, rows int) int64
-	// Entries is the number of rows that folding this accumulator into another
-	// counts as.
+	// Entries returns the rows argument to Growth for merging this accumulator into another.
 	Entries() int
 }
 
-// Growth is Grower.Growth for any accumulator, which has room for had groups:
-// one that is no Grower has states of a fixed size.
+// Growth is Grower.Growth for any accumulator that currently has had groups. Accumulators that are
+// not Growers are assumed to have fixed-size states.
 func Growth(a Accumulator, had, groups, rows int) int64 {
 	switch g, ok := a.(Grower); {
 	case ok:
@@ -28,8 +26,7 @@ func Growth(a Accumulator, had, groups, rows int) int64 {
 	return a.Bytes() / int64(had) * int64(groups)
 }
 
-// MergeGrowth bounds the bytes that folding other into a allocates; it takes
-// all groups of other to be there already.
+// MergeGrowth bounds the bytes allocated by merging other into a, assuming no new groups.
 func MergeGrowth(a, other Accumulator) int64 {
 	g, ok := a.(Grower)
 	if !ok {
@@ -81,7 +78,7 @@ func (a *anyValue) Entries() int { return a.vals.N }
 // Growth implements Grower.
 func (a *stringAgg) Growth(groups, rows int) int64 {
 	n := extendGrowth(cap(a.text), groups, 32)
-	if rows > 0 { // the longest text may be copied to a larger array
+	if rows > 0 { // the longest string may be reallocated
 		n += int64(a.longest + a.longest/4)
 	}
 	return n

@@ -10,10 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// histogramDef is histogram(x, lower, upper, bins): how many values lie in each
-// of as many bins of equal width. A bin holds its lower bound, the last one its
-// upper bound too; values outside and NaN are not counted. State: one bytes
-// column with the header and a uvarint count per bin.
+// histogramDef is histogram(x, lower, upper, bins), an equal-width histogram. Bins include their
+// lower bound, and the last also includes its upper bound. NaN and out-of-range values are ignored.
+// State: one bytes column with the header and a uvarint count per bin.
 var histogramDef = definition{
 	id:         idHistogram,
 	names:      []string{"histogram"},

@@ -67,8 +67,8 @@ type hll struct {
 	bytes  int64
 }
 
-// sketch is the registers of one group: few as sorted entries of register<<8
-// and value, many as an array.
+// sketch holds one group's registers, either as sorted register<<8|value entries or as a dense
+// array.
 type sketch struct {
 	sparse []uint32
 	dense  []uint8

@@ -10,20 +10,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// kllSketch is the compactors of one group. When all of them are full, the
-// lowest that is over its capacity is sorted and every other item moves up a
-// level, where it stands for twice as many values. Which half moves is decided
-// by a hash of the items and the number of values seen, so that the same input
-// gives the same sketch. Level 0 is in no order, the others ascend.
+// kllSketch is one group's KLL sketch. When it is full, the lowest level at capacity is compacted:
+// every other item, in sorted order, moves up one level and doubles in weight. The coin flip is a
+// hash of the data, so the sketch is deterministic. Level 0 is unsorted and the others are sorted.
 type kllSketch struct {
 	levels          [][]uint64
 	n               int64
 	least, greatest uint64
-	room            int // items of level 0 before compactors run
+	room            int // size of level 0 that triggers compaction
 }
 
 const (
-	// kllLeast is the least capacity of a level.
+	// kllMinCapacity is the minimum capacity of a level.
 	kllLeast = 8
 	// kllMaxLevels bounds the levels of a state: sums of weights stay in range.
 	kllMaxLevels = 48
@@ -37,7 +35,7 @@ func (s *kllSketch) heldBytes() int64 {
 	return n
 }
 
-// add takes a word; false if there is no room for it.
+// add is the fast path. It returns false if the caller must use addSlow.
 func (s *kllSketch) add(w uint64) bool {
 	if len(s.levels) == 0 {
 		return false
@@ -52,7 +50,7 @@ func (s *kllSketch) add(w uint64) bool {
 	return true
 }
 
-// makeRoom takes a word for which there was no room.
+// addSlow grows or compacts the sketch and then adds w.
 func (s *kllSketch) makeRoom(w uint64, k int) {
 	if s.n == 0 {
 		s.levels, s.least, s.greatest, s.room = make([][]uint64, 1), w, w, k
@@ -66,12 +64,12 @@ func (s *kllSketch) makeRoom(w uint64, k int) {
 	s.add(w)
 }
 
-// kllCapacity is the capacity of a level of several.
+// kllCapacity returns the capacity of a level in a sketch with the given number of levels.
 func kllCapacity(level, levels, k int) int {
 	return max(kllLeast, int(math.Ceil(float64(k)*math.Pow(2.0/3, float64(levels-1-level)))))
 }
 
-// compact moves items up until there is room.
+// compact compacts levels until the sketch is below capacity.
 func (s *kllSketch) compact(k int) {
 	for {
 		items, most := 0, 0
@@ -92,7 +90,7 @@ func (s *kllSketch) compact(k int) {
 	}
 }
 
-// lift moves half of the items of a level up. Of an odd number the last stays.
+// lift promotes every other item of level h and discards the rest. An odd last item stays.
 func (s *kllSketch) lift(h int) {
 	l := s.levels[h]
 	if h == 0 {
@@ -110,7 +108,7 @@ func (s *kllSketch) lift(h int) {
 	s.levels[h] = append(l[:0], l[2*pairs:]...)
 }
 
-// coin is 0 or 1.
+// coin returns a deterministic pseudo-random bit.
 func (s *kllSketch) coin(l []uint64, h int) int {
 	x := uint64(s.n) ^ bits.RotateLeft64(l[0], 21) ^ bits.RotateLeft64(l[len(l)-1], 42) ^ bits.RotateLeft64(l[len(l)/2], 11)
 	return int(kernel.HashWord(x+uint64(h)) & 1)
@@ -132,7 +130,7 @@ func mergeWords(a, b []uint64) []uint64 {
 	return a
 }
 
-// quantile is the least item up to which a fraction of the values lies.
+// quantile returns the smallest item whose cumulative weight reaches fraction p.
 func (s *kllSketch) quantile(p float64) uint64 {
 	type item struct {
 		word uint64
@@ -203,7 +201,7 @@ func (s *kllSketch) decode(d *decoder, k int) {
 	}
 }
 
-// word reads the word of a float.
+// word reads and validates a float encoded by orderFloat.
 func (d *decoder) word() uint64 {
 	w := binary.LittleEndian.Uint64(d.take(8))
 	d.failed = d.failed || orderFloat(floatOfOrder(w)) != w

@@ -12,7 +12,7 @@ type wideExtreme struct {
 	sign int
 	val  []column.Value
 	seen []bool
-	// digits is the length of the values' digits beyond 38.
+	// digits is the bytes held by values with more than 38 digits.
 	digits int64
 }
 

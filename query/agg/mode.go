@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// modeDef is mode() WITHIN GROUP (ORDER BY x): the most frequent value, of
-// several the first in the order asked for.
+// modeDef is mode() WITHIN GROUP (ORDER BY x), the most frequent value. The first in sort order
+// wins a tie.
 var modeDef = definition{
 	id:         idMode,
 	names:      []string{"mode"},

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// momentDef is SKEWNESS(x) or KURTOSIS(x) of a sample, the latter less 3. States: the five
-// numbers of powerSums, as float64.
+// momentDef defines sample SKEWNESS(x) or excess KURTOSIS(x). States: the five fields of powerSums,
+// as float64.
 func momentDef(id ID, name string, final func(powerSums) float64) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true, bind: bindFloats,

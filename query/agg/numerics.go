@@ -5,19 +5,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// numerics folds numerics that come as whole numbers of one scale as whole numbers, in
-// an accumulator per scale, and those that come as Decimals in another. Nearly always
-// there is one accumulator, of whole numbers. Where there are several they become one
-// when the groups are read.
+// numerics aggregates NUMERIC input that arrives as scaled int64 or as Decimals. It has one integer
+// accumulator per scale and one for Decimals. Usually only one exists; several are merged when
+// results are read.
 type numerics struct {
 	spec   *Spec
 	open   func(*Spec) Accumulator // for Decimals
 	groups int
 	parts  []scaledPart
-	all    Accumulator // of Decimals; nil until some come
+	all    Accumulator // Decimal accumulator, created lazily
 }
 
-// scaledPart holds whole numbers of one scale.
+// scaledPart aggregates the integers of one scale.
 type scaledPart struct {
 	spec Spec
 	acc  Accumulator
@@ -27,8 +26,8 @@ func newNumerics(s *Spec, open func(*Spec) Accumulator) *numerics {
 	return &numerics{spec: s, open: open}
 }
 
-// TakesScaled reports whether the numerics that the aggregation takes may come as
-// whole numbers of one scale, in vectors of type schema.ScaledNumeric.
+// TakesScaled reports whether the aggregate accepts NUMERIC input as scaled integers
+// (schema.ScaledNumeric).
 func (s *Spec) TakesScaled() bool {
 	if s.Distinct || len(s.Args) != 1 || s.Args[0].Kind() != schema.KindDecimal {
 		return false
@@ -85,7 +84,7 @@ func (a *numerics) Bytes() int64 {
 	return n
 }
 
-// Growth implements Grower. Groups that have nothing yet will have whole numbers.
+// Growth implements Grower. Before any input, it assumes scaled integers.
 func (a *numerics) Growth(groups, rows int) int64 {
 	if len(a.parts) == 0 && a.all == nil {
 		return int64(max(groups, a.groups)) * 16
@@ -163,7 +162,7 @@ func (a *numerics) only() *scaledPart {
 	return &a.parts[0]
 }
 
-// settle folds all parts into the accumulator of Decimals.
+// consolidate merges all parts into the Decimal accumulator.
 func (a *numerics) settle() (Accumulator, error) {
 	all := a.decimals()
 	for i := range a.parts {
@@ -195,8 +194,8 @@ func (p *scaledPart) foldInto(all Accumulator, spec *Spec, n int) error {
 	return nil
 }
 
-// state appends states as those of Decimals are. Sums have the same; an extreme is a
-// value of the argument's type.
+// state appends states in the Decimal accumulator's format. Sum states already match; min and max
+// need conversion.
 func (p *scaledPart) state(from, to int, dst []*column.Vector) error {
 	if p.spec.StateTypes()[0].Kind() == dst[0].Kind() {
 		return p.acc.State(from, to, dst)

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestScaledInput folds numerics that come as whole numbers of one or several scales,
-// between Decimals or alone, and compares with those that are Decimals throughout.
+// TestScaledInput checks that scaled integers, alone or mixed with Decimals, give the same results
+// as Decimals.
 func TestScaledInput(t *testing.T) {
 	r := rand.New(rand.NewPCG(51, 52))
 	const groups, n = 4, 60

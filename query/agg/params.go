@@ -33,8 +33,7 @@ func ConstArgs(name string, n int) int {
 	return max(0, n-def.rowArgs)
 }
 
-// ParamType is the type that constant argument i of an aggregation has when
-// nothing else says it.
+// ParamType returns the default type of the aggregate's constant argument i.
 func ParamType(name string, i int) schema.Type {
 	def := byName(strings.ToLower(name))
 	if def == nil || i >= len(def.paramTypes) {
@@ -43,8 +42,7 @@ func ParamType(name string, i int) schema.Type {
 	return def.paramTypes[i]
 }
 
-// SetParams gives the spec its parameters, converted to the types that the
-// aggregation wants. It refuses those that the aggregation does not take.
+// SetParams validates params, converts them to the aggregate's types and stores them in s.
 func (s *Spec) SetParams(params []column.Value) error {
 	def := byID(s.ID)
 	s.Params = nil
@@ -59,8 +57,7 @@ func (s *Spec) SetParams(params []column.Value) error {
 	return nil
 }
 
-// badParams is the error for parameters of a number or a type that the
-// aggregation does not take.
+// badParams returns the error for a wrong number or type of parameters.
 func badParams(s *Spec) error {
 	return sqlerr.New(sqlerr.UndefinedFunction, "invalid constant arguments for %s", s.Name)
 }
@@ -97,8 +94,8 @@ func fraction(s *Spec, v column.Value, limit float64) (column.Value, error) {
 	return column.FloatValue(schema.Float64, f), nil
 }
 
-// descParam takes the last parameter of an ordered-set aggregation off, which
-// is true for ORDER BY … DESC and absent otherwise.
+// descParam strips the optional trailing DESC flag of an ordered-set aggregate. ok is false unless
+// want parameters remain.
 func descParam(params []column.Value, want int) (rest []column.Value, desc, ok bool) {
 	switch {
 	case len(params) == want:

@@ -58,8 +58,7 @@ func percentileDef(id ID, name string, bind func([]schema.Type, fn.Dialect) ([]s
 	}
 }
 
-// discResult is the type of the values, contResult of numbers between them:
-// arrays of these for an array of fractions.
+// discResult returns the argument type, or an array of it for an array of fractions.
 func discResult(s *Spec) schema.Type { return perFraction(s, s.Args[0]) }
 
 func contResult(s *Spec) schema.Type { return perFraction(s, schema.Float64) }
@@ -76,8 +75,7 @@ func bindPercentileCont(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) 
 	return numberTypes(args), len(args) == 1 && args[0].IsNumeric()
 }
 
-// numberTypes leaves whole numbers as they are, whose ranking is that of the
-// floats that they stand for, and makes floats of the others.
+// numberTypes casts non-integers to float64. Integers sort the same without the cast.
 func numberTypes(args []schema.Type) []schema.Type {
 	if len(args) == 1 && args[0].IsInteger() {
 		return args
@@ -156,8 +154,7 @@ func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) colu
 	return column.Value{Type: t, List: list}
 }
 
-// percentileDisc is the first value at or above which the fraction of rows
-// lies.
+// percentileDisc returns the first value whose cumulative distribution is at least p.
 func percentileDisc(r ranking, p float64) column.Value {
 	return r.at(max(int64(math.Ceil(p*float64(r.n))), 1) - 1)
 }

@@ -9,17 +9,13 @@ import (
 	raw "github.com/alluviumdb/alluvium/internal/sketch"
 )
 
-// The percentiles of a KLL sketch (Karnin, Lang and Liberty, 2016), which are
-// values that occur: Pinot's PERCENTILEKLL(x, p [, K]), p from 0 to 100, K from
-// 8 to 65535 and by default 200 (a rank error of 1.65 % with a probability of
-// 99 %), and PERCENTILEEST(x, p), which gives a whole number.
+// Percentiles from a KLL sketch (Karnin, Lang and Liberty, 2016), which returns actual input
+// values. In Pinot's PERCENTILEKLL(x, p [, K]), p is 0 to 100 and K is 8 to 65535. The default K of
+// 200 gives a rank error of 1.65% with 99% confidence. PERCENTILEEST(x, p) returns an integer.
 //
-// The state is one bytes column: the header, uvarint K, the uvarint number of
-// values, and if there are any the least and the greatest (u64 words), the
-// uvarint number of levels, and per level the uvarint number of items and the
-// items in ascending order (u64 words). An item of level h stands for 2^h
-// values. A word is an integer whose unsigned order is that of the floats, NaN
-// above all.
+// The state is one bytes column: the header, uvarint K and the uvarint value count. A non-empty
+// sketch adds the minimum and maximum, the uvarint number of levels, and per level a uvarint count
+// and the sorted items. Values are u64, encoded by orderFloat. An item at level h has weight 2^h.
 var (
 	percentileKLLDef = definition{
 		id:         idPercentileKLL,

@@ -20,7 +20,7 @@ func f64s(vals ...any) column.Value {
 	return column.Value{Type: schema.Float64.AsList(), List: vec(schema.Float64, vals...)}
 }
 
-// The expected texts are PostgreSQL's.
+// The expected values come from PostgreSQL.
 func TestPercentiles(t *testing.T) {
 	f := func(name string, v *column.Vector, want string, params ...column.Value) {
 		t.Helper()
@@ -141,7 +141,7 @@ func TestCountedCorruptStates(t *testing.T) {
 	f(schema.Int32, "\x11\x00\x01\x00")
 	f(schema.Int32, h+"\x00\x00")
 	f(schema.Int32, h+"\x01\x01\x01") // beyond int32
-	f(schema.Int64, h+"\x01\x01\x00") // no rows of a value
+	f(schema.Int64, h+"\x01\x01\x00") // zero count
 	f(schema.Int64, h+"\x02\x01\x01\x00\x01")
 	f(schema.Text, h+"\x02\x01a\x01\x01a\x01")
 	f(schema.Text, h+"\x01\x05a\x01")
@@ -183,8 +183,7 @@ func fuzzMerge(t *testing.T, s *Spec, b []byte) {
 	}
 }
 
-// TestPercentileOfManyValues demands the same of values that are kept as they
-// come, counted, and merged from parts, as of sorted ones.
+// TestPercentileOfManyValues checks the uncounted, counted and merged paths against a sort.
 func TestPercentileOfManyValues(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	fill := map[string]func() int64{

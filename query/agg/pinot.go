@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The aggregations that only Pinot's dialect has. Most are others in another guise, and have
-// the states of these. They are added here because they ask the registry for the others.
+// init registers the Pinot-only aggregates. Most wrap another aggregate and share its state format.
+// They use the registry, so listing them in definitions would be an initialization cycle.
 func init() {
 	definitions = append(definitions,
 		overElements(idCountMV, "countmv", &countDef, false),
@@ -68,7 +68,7 @@ var pinotNames = sync.OnceValue(func() map[string]string {
 	return m
 })
 
-// guise returns a definition that does what another does for the spec that inner gives.
+// wrapDefinition returns a definition that delegates to of, with the spec translated by inner.
 func guise(id ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
 	d := &definition{
 		id: id, names: []string{name}, pinotOnly: true, rowArgs: of.rowArgs, paramTypes: of.paramTypes, bind: of.bind, inner: inner,
@@ -82,8 +82,8 @@ func guise(id ID, name string, of *definition, inner func(*Spec) *Spec) *definit
 	return d
 }
 
-// exactOf is an aggregation with the type of result that it has in PostgreSQL, for MINLONG and
-// its like: Pinot's own gives a DOUBLE.
+// exactOf wraps an aggregate to use PostgreSQL's result type instead of Pinot's DOUBLE, for MINLONG
+// and similar functions.
 func exactOf(id ID, name string, of *definition) *definition {
 	d := guise(id, name, of, func(s *Spec) *Spec { return &Spec{ID: of.id, Name: of.names[0], Args: s.Args, Dialect: fn.Postgres} })
 	d.ignoresDistinct = of.ignoresDistinct
@@ -109,11 +109,11 @@ func overElements(id ID, name string, of *definition, distinct bool) *definition
 	return d
 }
 
-// elements gives an accumulator the elements of lists as its rows.
+// elements unnests list arguments and passes their elements to an accumulator.
 type elements struct {
 	Accumulator
-	had    int      // groups
-	groups []uint32 // of the elements at hand
+	had    int      // number of groups
+	groups []uint32 // group of each element in the current batch
 }
 
 func (a *elements) Grow(n int) {
@@ -137,7 +137,7 @@ func (a *elements) Entries() int {
 func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {
 	v, from := flat(args[0]), 0
 	for i := 0; i < n && len(v.Nulls) > 0; i++ {
-		if v.IsNull(i) && v.Offsets[i] != v.Offsets[i+1] { // what a NULL has must be left out
+		if v.IsNull(i) && v.Offsets[i] != v.Offsets[i+1] { // skip elements stored under a NULL list
 			if err := a.fold(groups, v, from, i); err != nil {
 				return err
 			}

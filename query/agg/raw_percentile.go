@@ -10,8 +10,8 @@ import (
 	raw "github.com/alluviumdb/alluvium/internal/sketch"
 )
 
-// The sketches of percentiles in Pinot's raw forms, which have no place for NaN: it is left out.
-// Their first parameter is the percentile.
+// Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is
+// skipped. The first parameter is the percentile.
 var (
 	kllKind = rawKind{counts: countedAs(schema.Float64, schema.Type.IsNumeric), weighs: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
 		open: func(p []column.Value) raw.Sketch { return &rawKLL{k: int(p[1].I), minK: int(p[1].I)} }}
@@ -63,7 +63,7 @@ func (s *rawKLL) Merge(encoded []byte) error {
 	if s.n+in.N > maxCount {
 		return errTooMany
 	}
-	if len(in.Levels) > 1 { // else it has lost nothing
+	if len(in.Levels) > 1 { // a single-level sketch is exact
 		s.minK = min(s.minK, in.MinK)
 	}
 	s.absorb(&kllSketch{n: in.N, least: orderFloat(in.Least), greatest: orderFloat(in.Greatest), levels: mapLevels(in.Levels, orderFloat)}, s.k)
@@ -97,8 +97,8 @@ func (s *rawKLL) Bytes() int64 { return 72 + s.heldBytes() }
 
 func (s *rawKLL) at(p float64) (float64, bool) { return floatOfOrder(s.quantile(p)), s.n > 0 }
 
-// rawDigest is a digest that is read and written as Dunning's library does. Each infinity is a centroid
-// there. It takes the compression of the first that it is merged with.
+// rawDigest is a t-digest in the format of Dunning's library, which stores each infinity as a
+// centroid. An empty digest adopts the compression of the digest merged into it.
 type rawDigest struct {
 	digest
 	size int

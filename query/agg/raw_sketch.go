@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The aggregations with sketches in Pinot's raw forms. A value of BYTES is such a sketch and is
-// merged; any other is counted. State: the encoded sketch, no bytes for no rows.
+// Aggregates over sketches in Pinot's serialized formats. BYTES inputs are merged as sketches and
+// other inputs are added as values. State: the encoded sketch, empty for no rows.
 var (
 	rawHLLDef     = hllKind.def(idRawHLL, "distinctcountrawhll", inHex)
 	rawThetaDef   = thetaKind.def(idRawTheta, "distinctcountrawthetasketch", inBase64)
@@ -32,7 +32,8 @@ var (
 	frequentLongsDef   = longsKind.def(idFrequentLongs, "frequentlongssketch", inBase64)
 	frequentStringsDef = stringsKind.def(idFrequentStrings, "frequentstringssketch", inBase64)
 
-	// ofStoredSketches answer for columns of sketches. Over other columns the planner takes those that are faster.
+	// storedSketchDefs aggregate columns of serialized sketches. The planner uses faster aggregates
+	// for other columns.
 	ofStoredSketches = []*definition{
 		hllKind.def(idStoredHLL, "distinctcountstoredhll", estimated),
 		thetaKind.def(idStoredTheta, "distinctcountstoredthetasketch", estimated),
@@ -49,11 +50,11 @@ var (
 	}
 )
 
-// rawKind is a kind of sketch as aggregations use it.
+// rawKind describes a sketch family.
 type rawKind struct {
-	// counts returns the type in which values are given to it.
+	// inputType returns the type to cast input to, and whether the input is accepted.
 	counts func(schema.Type) (schema.Type, bool)
-	// weighs tells that it matters how often a value comes.
+	// duplicateSensitive is true if repeated values affect the result.
 	weighs     bool
 	paramTypes []schema.Type
 	params     func(s *Spec, params []column.Value) ([]column.Value, error)
@@ -142,8 +143,9 @@ func tupleParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return params, err
 }
 
-// withSettings replaces Pinot's 'nominalEntries=4096;accumulatorThreshold=2' by the number that size
-// makes of the entries. The other settings that it takes only tune Pinot's use of memory.
+// withSettings converts a Pinot settings string such as
+// 'nominalEntries=4096;accumulatorThreshold=2' to the parameter size(entries). Settings that only
+// tune Pinot's memory use are ignored.
 func withSettings(s *Spec, params []column.Value, size func(entries int) int) (out []column.Value, err error) {
 	if len(params) != 1 || params[0].Null || params[0].Type.Kind() != schema.KindBytes {
 		return params, nil
@@ -166,7 +168,7 @@ func withSettings(s *Spec, params []column.Value, size func(entries int) int) (o
 	return out, nil
 }
 
-// rawResult is what an aggregation makes of a sketch in the end.
+// rawResult computes the final result from a sketch.
 type rawResult struct {
 	typ schema.Type
 	of  func(s raw.Sketch, params []column.Value) column.Value
@@ -180,13 +182,13 @@ func printed(encode func(dst, src []byte) []byte, skip int) rawResult {
 
 var (
 	inHex, inBase64   = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
-	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // as hash4j takes them, without the precision
+	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // hash4j format, without the precision byte
 	estimated         = rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.IntValue(schema.Int64, s.(raw.Counter).Estimate())
 	}}
 )
 
-// ofSample computes a whole number, or NULL for NaN, from what a tuple sketch has kept.
+// ofSample computes an integer result, or NULL for NaN, from a tuple sketch's retained entries.
 func ofSample(f func(keys, sum, part float64) float64) rawResult {
 	return rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		keys, sum, part := s.(*raw.Tuple).Sample()
@@ -220,14 +222,14 @@ type rawSketches struct {
 	open   func([]column.Value) raw.Sketch
 	result rawResult
 	st     []raw.Sketch
-	made   int // how many of them are not nil
+	made   int // non-nil entries in st
 	bytes  int64
 }
 
 func (a *rawSketches) Grow(n int)   { a.st = extend(a.st, n) }
 func (a *rawSketches) Bytes() int64 { return int64(cap(a.st))*16 + a.bytes }
 
-// Growth implements Grower: some sketches have their whole size from the first value on.
+// Growth implements Grower. Some sketches allocate their full size on creation.
 func (a *rawSketches) Growth(groups, rows int) int64 {
 	n := extendGrowth(cap(a.st), groups, 16)
 	if fresh := min(rows, max(groups, len(a.st))-a.made); fresh > 0 {
@@ -256,9 +258,9 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-// Growth cannot know that sketches take the sizes of those that they are merged with: a constant, or a few bytes,
-// can make each group of a batch take a megabyte. So a batch may take unannouncedBytes more than was announced,
-// and mostExpanded times its own bytes.
+// A sketch can adopt the size of one merged into it, which Growth cannot predict: a few input bytes
+// can cost a megabyte per group. A batch may therefore exceed its prediction by at most
+// growthSlackBytes plus maxExpansion times its input size.
 const unannouncedBytes, mostExpanded = 256 << 20, 128
 
 var errTooLarge = errors.New("the input sketches are too large for the parameters of the aggregate")

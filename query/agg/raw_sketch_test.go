@@ -56,7 +56,8 @@ func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 	return show(out.Value(0))
 }
 
-// The sketches whose bytes depend on how they were made: what they say is checked here, and by Java that it reads them.
+// These encodings depend on insertion order, so this test checks their estimates.
+// scripts/sketches/run.sh checks that the Java libraries can read them.
 func TestRawSketchesSurviveTheirStates(t *testing.T) {
 	var file strings.Builder
 	write := func(s *Spec, n int, value func(int) any) string {
@@ -100,7 +101,7 @@ func TestRawDigestKeepsInfinities(t *testing.T) {
 	}
 }
 
-// A batch of new groups announces its sketches before it makes them.
+// Growth must include the sketches of new groups.
 func TestRawSketchesTellTheirGrowth(t *testing.T) {
 	if got := Growth(pinotSpec(t, "distinctcountrawull", schema.Int64, 20).New(), 0, 1000, 1000); got < 1000<<20 {
 		t.Errorf("%d bytes", got)

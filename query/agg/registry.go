@@ -133,7 +133,7 @@ type definition struct {
 	// bind returns the types to which the arguments must be cast; ok is false
 	// when the aggregation does not take them.
 	bind func(args []schema.Type, d fn.Dialect) (castTo []schema.Type, ok bool)
-	// ignoresDistinct tells that repeated values never change the result.
+	// ignoresDistinct is true if duplicates never change the result.
 	ignoresDistinct bool
 	result          func(s *Spec) schema.Type
 	states          func(s *Spec) []schema.Type
@@ -145,14 +145,13 @@ type definition struct {
 	// rowArgs is the number of arguments per row before constant ones, 0 when
 	// no argument is constant.
 	rowArgs int
-	// paramTypes are the types of constant arguments that have none of their
-	// own, as parameters of a statement.
+	// paramTypes are the default types of untyped constant arguments, such as statement parameters.
 	paramTypes []schema.Type
 	// params converts and checks constant arguments; nil takes none.
 	params func(s *Spec, params []column.Value) ([]column.Value, error)
 	// pinotOnly marks an aggregation that PostgreSQL's dialect does not know.
 	pinotOnly bool
-	// inner, if not nil, gives the aggregation that does the work.
+	// inner, if not nil, returns the spec of the wrapped aggregate.
 	inner func(s *Spec) *Spec
 }
 
@@ -176,7 +175,7 @@ var distinctCounts = []string{"distinctcount", "distinctcountbitmap", "segmentpa
 // parameter. Fragments contain percentile_cont, so servers of earlier releases can run them.
 const Median = "median"
 
-// unsupported are aggregations of Pinot that PostgreSQL's dialect refuses by name.
+// unsupported lists Pinot aggregates that the PostgreSQL dialect rejects as unsupported.
 var unsupported = []string{
 	"distinctcountrawhll", "distinctcounthllplus", "distinctcountrawhllplus", "distinctcountrawthetasketch",
 	"distinctcountrawcpcsketch", "distinctcountull", "distinctcountrawull", "distinctcounttuplesketch",

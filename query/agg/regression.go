@@ -27,7 +27,7 @@ var (
 	regrCountDef     = regrCount()
 )
 
-// pairDef is an aggregation over at least least pairs.
+// pairDef defines a two-argument aggregate that is NULL for fewer than least rows.
 func pairDef(id ID, name string, least int64, measure func(pairSums) (float64, bool)) definition {
 	return definition{
 		id:     id,

@@ -15,7 +15,7 @@ var pairNames = []string{
 	"regr_avgx", "regr_avgy", "regr_count", "regr_sxx", "regr_syy", "regr_sxy",
 }
 
-// The expected texts are PostgreSQL's.
+// The expected values come from PostgreSQL.
 func TestRegression(t *testing.T) {
 	f := func(y, x *column.Vector, want ...string) {
 		t.Helper()

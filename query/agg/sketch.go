@@ -12,12 +12,11 @@ import (
 // accumulator's parameter: K, the number of entries or the compression.
 type summary[S any] interface {
 	*S
-	// heldBytes is the memory behind the struct.
+	// heldBytes returns the heap memory referenced by the struct.
 	heldBytes() int64
 	// encode appends the payload of the state, without header and size.
 	encode(dst []byte, size int) []byte
-	// decode folds an encoded sketch in; bytes that encode cannot have written
-	// fail d.
+	// decode merges an encoded sketch, and sets d.failed if it is invalid.
 	decode(d *decoder, size int)
 	// absorb folds other in, which is not used afterwards.
 	absorb(other *S, size int)
@@ -29,7 +28,7 @@ type sketches[S any, P summary[S]] struct {
 	spec *Spec
 	size int
 	st   []S
-	// width is the size of S itself, held what the sketches hold besides.
+	// width is the size of S. held is the sum of heldBytes.
 	width int64
 	held  int64
 }
@@ -38,7 +37,7 @@ func (a *sketches[S, P]) Grow(n int) { a.st = extend(a.st, n) }
 
 func (a *sketches[S, P]) Bytes() int64 { return int64(cap(a.st))*a.width + a.held }
 
-// change calls f with a sketch and accounts for what it grew or shrank.
+// change calls f on group g's sketch and updates the memory accounting.
 func (a *sketches[S, P]) change(g uint32, f func(P)) {
 	s := P(&a.st[g])
 	before := s.heldBytes()
@@ -92,8 +91,7 @@ func (a *sketches[S, P]) Absorb(groups []uint32, other Accumulator) error {
 
 func (a *sketches[S, P]) at(g int) *S { return &a.st[g] }
 
-// sizeParam returns the optional last parameter of a sketch, its size, as a
-// whole number from lo to hi.
+// sizeParam validates a sketch size as an integer in [lo, hi].
 func sizeParam(s *Spec, v column.Value, what string, lo, hi int) (column.Value, error) {
 	f, ok := floatOf(v)
 	if !ok || f != float64(int(f)) || f < float64(lo) || f > float64(hi) {

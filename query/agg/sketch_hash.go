@@ -20,8 +20,8 @@ type hasher struct {
 	rows   []uint32
 }
 
-// hash returns the hashes of the first n values that are not NULL, and their
-// groups, nil where groups is. They are valid until the next call.
+// hash returns the hashes and groups of the non-NULL values among the first n rows. A nil groups
+// stays nil. The results are valid until the next call.
 func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uint32) {
 	if v.HasNulls() {
 		return h.hashPresent(groups, n, v)

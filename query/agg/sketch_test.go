@@ -138,7 +138,6 @@ func TestCPCEstimate(t *testing.T) {
 	}
 }
 
-// distributions are shapes of values.
 var distributions = map[string]func(r *rand.Rand, i int) float64{
 	"uniform":   func(r *rand.Rand, _ int) float64 { return r.Float64() },
 	"normal":    func(r *rand.Rand, _ int) float64 { return r.NormFloat64() },
@@ -151,8 +150,7 @@ var distributions = map[string]func(r *rand.Rand, i int) float64{
 	"extremes":  func(r *rand.Rand, i int) float64 { return r.NormFloat64() * math.MaxFloat64 / 10 },
 }
 
-// rankError is how far a fraction is from the ranks that a value has among
-// sorted ones.
+// rankError returns the distance from p to the range of normalized ranks of x in sorted.
 func rankError(sorted []float64, x, p float64) float64 {
 	below, _ := slices.BinarySearch(sorted, x)
 	above, _ := slices.BinarySearchFunc(sorted, x, func(e, x float64) int {
@@ -278,7 +276,7 @@ func TestSketchParams(t *testing.T) {
 	}
 }
 
-// TestSketchStateBytes holds the format of the states, including the hash.
+// TestSketchStateBytes pins the state format, including the hash function.
 func TestSketchStateBytes(t *testing.T) {
 	f := func(name string, v *column.Vector, want string, params ...column.Value) {
 		t.Helper()

@@ -107,7 +107,7 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 	return dst
 }
 
-// decoder reads encoded values; its first failure stays.
+// decoder reads encoded states. Failure is sticky.
 type decoder struct {
 	b      []byte
 	failed bool
@@ -133,7 +133,7 @@ func (d *decoder) uvarint() uint64 {
 	return x
 }
 
-// count reads a number of things that take at least one byte each.
+// count reads an element count and checks it against the remaining bytes.
 func (d *decoder) count() int {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {

@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// The four forms of spread. For floats the states are count (int64), sum and
-// sum of squared deviations (float64); for exact numbers count, sum and sum of
-// squares (numeric).
+// Variance and standard deviation. For floats, the states are the count (int64), sum and sum of
+// squared deviations (float64). For exact types, they are the count, sum and sum of squares
+// (numeric).
 var (
 	stddevSampDef = spreadDef(idStddevSamp, spread{root: true, sample: true}, "stddev_samp", "stddev")
 	stddevPopDef  = spreadDef(idStddevPop, spread{root: true}, "stddev_pop")
@@ -21,8 +21,7 @@ var (
 	varPopDef     = spreadDef(idVarPop, spread{}, "var_pop")
 )
 
-// spread says which measure is asked for: the root (standard deviation) or
-// not, of a sample (n-1) or a population.
+// varianceKind selects variance or standard deviation (root), of a sample or a population.
 type spread struct{ root, sample bool }
 
 func spreadDef(id ID, sp spread, names ...string) definition {
@@ -51,7 +50,7 @@ func spreadDef(id ID, sp spread, names ...string) definition {
 	}
 }
 
-// enough reports whether n values have that measure.
+// enough reports whether the statistic is defined for n values.
 func (sp spread) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
 // moments are the running count, sum and sum of squared deviations from the
@@ -97,7 +96,6 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 	}
 }
 
-// floatSpread measures floats.
 type floatSpread struct {
 	spread
 	spec *Spec
@@ -172,8 +170,7 @@ type exactSums struct {
 	wide *wideSums
 }
 
-// exactSpread measures whole and decimal numbers without rounding until the
-// end.
+// exactVariance aggregates integers and decimals, rounding only the final result.
 type exactSpread struct {
 	spread
 	spec *Spec
@@ -208,7 +205,7 @@ func sumsOf(x column.Value) exactSums {
 	return o
 }
 
-// exactValue returns a whole or decimal number as a Decimal.
+// exactValue converts an integer or numeric to a Decimal.
 func exactValue(x column.Value) column.Decimal {
 	switch {
 	case x.Type.Kind() == schema.KindDecimal:

@@ -38,7 +38,7 @@ type stringAgg struct {
 	text  [][]byte // nil: no values
 	sep   []int64  // length of the leading separator
 	bytes int64
-	// longest is the room of the longest text.
+	// longest is the largest capacity in text.
 	longest int
 }
 

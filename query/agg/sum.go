@@ -29,9 +29,8 @@ var avgDef = definition{
 	open: func(s *Spec) Accumulator { return openSum(s, true) },
 }
 
-// sumStateType is the type in which values of t are added: int64 for what
-// cannot overflow it in 2^32 rows, 128 bits for other whole and decimal
-// numbers, float64 for floats.
+// sumStateType returns the type in which t is summed: int64 if 2^32 rows cannot overflow it,
+// numeric for other exact types, and float64 for floats.
 func sumStateType(t schema.Type) schema.Type {
 	switch t.Kind() {
 	case schema.KindInt32:

@@ -27,7 +27,7 @@ type arraySum[T int64 | float64] struct {
 	spec  *Spec
 	of    func(*column.Vector) *[]T
 	sums  [][]T // nil: no rows
-	total int64 // positions of all groups
+	total int64 // total capacity of sums
 }
 
 func (a *arraySum[T]) Grow(n int)   { a.sums = extend(a.sums, n) }

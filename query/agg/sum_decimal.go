@@ -13,7 +13,7 @@ import (
 type decimalSum struct {
 	spec *Spec
 	avg  bool
-	sum  []column.Decimal // wide where the sum is in wide
+	sum  []column.Decimal // IsWide marks sums that are stored in wide
 	n    []int64
 	wide wideNumbers
 }
@@ -24,7 +24,7 @@ type wideNumbers struct {
 	bytes int64
 }
 
-// wideNumberBytes is what a number takes beside its digits.
+// wideNumberBytes is the per-number overhead, excluding digits.
 const wideNumberBytes = 96
 
 func (w *wideNumbers) set(g uint32, n column.Numeric) {

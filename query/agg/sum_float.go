@@ -103,8 +103,7 @@ func (a *floatSum) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// appendFloat appends x as dst's kind holds it, NULL when it stands for no
-// values.
+// appendFloat appends x converted to dst's kind, or NULL if the count n is 0.
 func appendFloat(dst *column.Vector, x float64, n int64) {
 	switch {
 	case n == 0:

@@ -12,9 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// intSum adds whole numbers, also numerics stored as scaled int64. The sum of
-// a group is kept in 64 bits beside its count, in one cache line; what
-// overflows is moved to a 128-bit part, so that no sum is ever wrong.
+// intSum sums integers and scaled numerics exactly. Each group's 64-bit sum shares a cache line
+// with its count, and overflow is carried into a 128-bit side table.
 type intSum struct {
 	spec  *Spec
 	avg   bool
@@ -22,7 +21,7 @@ type intSum struct {
 	st    []kernel.SumCount
 	// bound is at least the absolute value of every 64-bit sum.
 	bound uint64
-	// spill holds what left the 64-bit sums.
+	// spill holds the overflow of the 64-bit sums.
 	spill map[uint32]column.Int128
 }
 
@@ -109,8 +108,8 @@ func (a *intSum) Rows(rows []uint32) {
 	}
 }
 
-// fit reports whether vals can be added without a look at each sum: even if
-// all belonged to one group it could not overflow.
+// fit reports whether vals can be added without overflow checks, even if all go to one group. If
+// so, it raises bound.
 func (a *intSum) fit(vals []int64) bool {
 	over, most := bits.Mul64(kernel.Magnitude(vals), uint64(len(vals)))
 	if over != 0 || most > math.MaxInt64 || a.bound > math.MaxInt64-most {
@@ -196,7 +195,7 @@ func (a *intSum) State(from, to int, dst []*column.Vector) error {
 	return nil
 }
 
-// appendSum appends the sum as dst's kind holds it.
+// appendSum appends the sum converted to dst's kind.
 func (a *intSum) appendSum(g int, dst *column.Vector) error {
 	if a.st[g].Count == 0 {
 		dst.AppendNull()
@@ -231,7 +230,7 @@ func (a *intSum) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// appendAvg appends sum / n as dst's kind holds it, NULL for no values.
+// appendAvg appends sum / n converted to dst's kind, or NULL if n is 0.
 func appendAvg(dst *column.Vector, sum column.Decimal, n int64) {
 	if n == 0 {
 		dst.AppendNull()
@@ -251,7 +250,7 @@ func appendAvg(dst *column.Vector, sum column.Decimal, n int64) {
 	dst.N++
 }
 
-// appendWideAvg appends sum / n where 38 digits do not do.
+// appendWideAvg is appendAvg for more than 38 digits.
 func appendWideAvg(dst *column.Vector, sum column.Numeric, n int64) {
 	avg := kernel.DivNumeric(sum, column.Numeric{Coef: big.NewInt(n)})
 	if dst.Kind() == schema.KindFloat64 {

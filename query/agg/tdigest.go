@@ -8,10 +8,9 @@ import (
 	"unsafe"
 )
 
-// digest is the centroids of one group in ascending order, and values that
-// were not folded in yet. A centroid may hold as many values as lie between two
-// whole numbers of k(q) = compression / 2π · asin(2q - 1): many in the middle,
-// one at the ends. Values that are not finite are only counted.
+// digest is one group's t-digest: sorted centroids and a buffer of unmerged values. A centroid
+// spans at most one unit of the scale function k(q) = compression / 2π · asin(2q - 1), so
+// centroids are small in the tails. Non-finite values are only counted.
 type digest struct {
 	centroids       []centroid
 	pending         []float64
@@ -29,7 +28,7 @@ type centroid struct {
 // pendingPerCentroid bounds the values that wait to be folded in.
 const pendingPerCentroid = 5
 
-// centroidLists holds lists that centroids are merged in.
+// centroidLists pools scratch slices for merging.
 var centroidLists = sync.Pool{New: func() any { return new([]centroid) }}
 
 func (s *digest) heldBytes() int64 {
@@ -38,7 +37,7 @@ func (s *digest) heldBytes() int64 {
 
 func (s *digest) count() int64 { return s.n + int64(len(s.pending)) + s.low + s.high + s.nan }
 
-// add takes a value; false if there is no room for it.
+// add is the fast path. It returns false if the caller must use addSlow.
 func (s *digest) add(x float64) bool {
 	if x-x != 0 {
 		s.addSpecial(x)
@@ -62,7 +61,7 @@ func (s *digest) addSpecial(x float64) {
 	}
 }
 
-// makeRoom takes a value for which there was no room.
+// addSlow grows or merges the pending buffer and then adds x.
 func (s *digest) makeRoom(x float64, size int) {
 	most := pendingPerCentroid * size
 	if len(s.pending) >= most {
@@ -75,7 +74,7 @@ func (s *digest) makeRoom(x float64, size int) {
 	s.pending = append(s.pending, x)
 }
 
-// fold makes centroids of the pending values.
+// fold merges the pending values into the centroids.
 func (s *digest) fold(size int) {
 	if len(s.pending) == 0 {
 		return
@@ -100,7 +99,7 @@ func (s *digest) fold(size int) {
 	centroidLists.Put(list)
 }
 
-// widen extends the range of the values; it is called before they are counted.
+// widen updates the minimum and maximum. It must be called before s.n is increased.
 func (s *digest) widen(least, greatest float64) {
 	if s.n == 0 {
 		s.least, s.greatest = least, greatest
@@ -108,8 +107,7 @@ func (s *digest) widen(least, greatest float64) {
 	s.least, s.greatest = min(s.least, least), max(s.greatest, greatest)
 }
 
-// compress makes the centroids of those of in, which ascend and hold all n
-// values.
+// compress rebuilds the centroids from in, which must be sorted and have total weight s.n.
 func (s *digest) compress(in []centroid, size int) {
 	out, total := s.centroids[:0], float64(s.n)
 	cur, done := in[0], int64(0)
@@ -133,13 +131,13 @@ func nextQuantile(q float64, size int) float64 {
 	return (math.Sin(min(angle, math.Pi/2)) + 1) / 2
 }
 
-// plus is the centroid of both; other is not below c.
+// plus merges two centroids. other.mean must be >= c.mean.
 func (c centroid) plus(other centroid) centroid {
 	n := c.n + other.n
 	return centroid{between(c.mean, other.mean, float64(other.n)/float64(n)), n}
 }
 
-// between is the point at a fraction of the way from x to y, never beyond.
+// between interpolates linearly, clamping to [x, y].
 func between(x, y, fraction float64) float64 {
 	if x == y {
 		return x
@@ -151,7 +149,7 @@ func between(x, y, fraction float64) float64 {
 	return max(x, min(x+way*fraction, y))
 }
 
-// quantile is the value at a fraction of the way from the first to the last.
+// quantile estimates the p-quantile for p in [0, 1].
 func (s *digest) quantile(p float64) float64 {
 	at := p*float64(s.count()-1) - float64(s.low)
 	switch {
@@ -165,8 +163,8 @@ func (s *digest) quantile(p float64) float64 {
 	return math.NaN()
 }
 
-// finite is the value at a position among the finite ones. The mean of a
-// centroid stands in the middle of its positions; between them it interpolates.
+// finite estimates the value at a rank among the finite values, interpolating between centroid
+// midpoints.
 func (s *digest) finite(at float64) float64 {
 	pos, val := 0.0, s.least
 	before := int64(0)

@@ -72,7 +72,7 @@ type theta struct {
 type thetaSketch struct {
 	slots []uint64
 	n     int
-	// theta is the least hash that is known not to count, 0 for none.
+	// theta is the exclusive upper bound on retained hashes, or 0 if there is none.
 	theta uint64
 }
 
@@ -93,7 +93,7 @@ func (a *theta) Update(groups []uint32, n int, args []*column.Vector) error {
 	return nil
 }
 
-// limit is the hash from which on hashes are dropped.
+// limit returns the effective theta.
 func (s *thetaSketch) limit() uint64 {
 	if s.theta == 0 {
 		return math.MaxUint64
@@ -111,7 +111,7 @@ func (s *thetaSketch) addAll(hashes []uint64, k int) {
 	}
 }
 
-// insert puts a hash into the table; false if there is no room.
+// insert adds h to the table. It returns false if the table is full.
 func (s *thetaSketch) insert(h uint64) bool {
 	h = max(h, 1)
 	mask := len(s.slots) - 1
@@ -133,7 +133,7 @@ func (s *thetaSketch) insert(h uint64) bool {
 	}
 }
 
-// add makes room and inserts a hash, if it is below the threshold then.
+// add trims or grows the table, and inserts h if it is still below theta.
 func (s *thetaSketch) add(h uint64, k int) {
 	if s.n >= 2*k || len(s.slots) >= 4*k {
 		s.trim(k)
@@ -257,8 +257,7 @@ func (a *theta) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// estimate is the number of kept hashes over the part of all that are below
-// theta.
+// estimate divides the number of retained hashes by the fraction of the hash space below theta.
 func (s *thetaSketch) estimate(k int) float64 {
 	n := s.n
 	if n > k {

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// tiesDef is what EXPRMIN(x, by, …) and EXPRMAX are made of: the list of x of all rows with the
-// least, or the greatest, values of by; for no rows a list of one NULL. Rows in which one of these
-// is NULL are skipped. States: the list so far and the values of by, NULL for no rows.
+// tiesDef implements EXPRMIN(x, by, …) and EXPRMAX. It returns the list of x for all rows tied
+// for the minimum or maximum by, or a list of one NULL for no rows. Rows with a NULL in by are
+// skipped. States: the list and the by values, NULL for no rows.
 func tiesDef(id ID, name string, sign int) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true,
@@ -38,13 +38,13 @@ type tied struct {
 	values *column.Vector
 }
 
-// tiedBytes is about what a tied takes beside its values.
+// tiedBytes estimates the overhead of a tied, excluding its values.
 const tiedBytes = 512
 
 func (a *ties) Grow(n int)   { a.st = extend(a.st, n) }
 func (a *ties) Bytes() int64 { return int64(cap(a.st))*32 + a.bytes }
 
-// admits reports whether row i is as good as the best of its group, which it replaces if it is better.
+// admits reports whether row i ties or beats the group's best. A better row resets the group.
 func (a *ties) admits(t *tied, by []*column.Vector, i int) bool {
 	order := 0
 	for k, v := range by {

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// wideSums are a sum × 10^scale and a sum of squares × 10^2scale of any length. They are
-// never changed.
+// wideSums is an immutable, arbitrary-precision sum × 10^scale and sum of squares ×
+// 10^(2·scale).
 type wideSums struct {
 	sum, sq *big.Int
 	scale   int
@@ -18,13 +18,13 @@ func squareOf(n column.Numeric) *wideSums {
 	return &wideSums{sum: n.Coef, sq: new(big.Int).Mul(n.Coef, n.Coef), scale: n.Scale}
 }
 
-// sumsFrom makes sums of their states.
+// sumsFrom is the inverse of states.
 func sumsFrom(sum, sq column.Numeric) *wideSums {
 	scale := max(sum.Scale, (sq.Scale+1)/2)
 	return &wideSums{sum: sum.Scaled(scale), sq: sq.Scaled(2 * scale), scale: scale}
 }
 
-// states returns the sums as numerics, which fails for those that no numeric holds.
+// states returns the sums as numerics, or an error on overflow.
 func (w *wideSums) states() (sum, sq column.Numeric, err error) {
 	if sum, err = (column.Numeric{Coef: w.sum, Scale: w.scale}).Checked(); err != nil {
 		return sum, sq, err

@@ -1,6 +1,5 @@
-// Package batchcodec turns batches into Arrow IPC streams of one record batch
-// and back: how rows and partial groups travel between roles. It knows vectors
-// and Arrow; it knows nothing of plans.
+// Package batchcodec encodes a batch as an Arrow IPC stream with one record batch. It is the format
+// of rows and partial aggregates on the wire and in spill files.
 //
 // Kinds map to Arrow as follows; the logical type travels in the field's
 // metadata under "alluvium.type" (id, precision, scale, list, length).
@@ -33,8 +32,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ErrMalformed is returned (wrapped) by Decode for bytes that Encode cannot
-// have written.
+// ErrMalformed is returned, possibly wrapped, by Decode for invalid input.
 var ErrMalformed = errors.New("malformed batch")
 
 // ErrTooLarge is returned (wrapped) by Encode for a column of more than 2 GiB.
@@ -42,7 +40,7 @@ var ErrTooLarge = errors.New("batch is too large to encode")
 
 const typeKey = "alluvium.type"
 
-// digitsType stands for a type where the digits of the column before follow.
+// digitsType marks an auxiliary column with the wide-numeric digits of the preceding column.
 const digitsType = "digits"
 
 // Widths of the kinds that Arrow has no type for.
@@ -51,7 +49,7 @@ const (
 	intervalBytes = 16
 )
 
-// Encode returns b as an Arrow IPC stream. b is not kept.
+// Encode returns b as an Arrow IPC stream. It does not retain b.
 func Encode(b *column.Batch) ([]byte, error) {
 	fields := make([]arrow.Field, 0, len(b.Cols))
 	cols := make([]arrow.Array, 0, len(b.Cols))
@@ -89,8 +87,7 @@ func Encode(b *column.Batch) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// encodedBytes is about how long columns are when they are encoded: the buffer that takes them
-// need not grow.
+// encodedBytes estimates the encoded size, for preallocation.
 func encodedBytes(cols []arrow.Array) int {
 	n := 1 << 10
 	for _, c := range cols {
@@ -104,7 +101,7 @@ func encodedBytes(cols []arrow.Array) int {
 	return n
 }
 
-// digitsOf returns the digits of the numerics of more than 38, those of lists too.
+// digitsOf returns the digit buffer of numerics with more than 38 digits, looking inside lists.
 func digitsOf(v *column.Vector) []byte {
 	if v.Kind() == schema.KindList {
 		return digitsOf(v.Elems)
@@ -144,7 +141,7 @@ func arrowType(t schema.Type) (arrow.DataType, error) {
 	return nil, fmt.Errorf("could not encode batch: no encoding for type %s", t)
 }
 
-// maxMore is how many dimensions an array has beyond its first.
+// maxMore is the maximum number of array dimensions beyond the first.
 const maxMore = 5
 
 // typeText writes a logical type for the field's metadata.

@@ -139,7 +139,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 	return b, nil
 }
 
-// decodeDigits gives the last column of b the digits of its long numerics.
+// decodeDigits attaches a wide-numeric digit buffer to the last column of b.
 func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 	if !arrow.TypeEqual(f.Type, arrow.BinaryTypes.Binary) || len(b.Cols) == 0 {
 		return fmt.Errorf("%w: a numeric digit buffer does not belong to any column", ErrMalformed)

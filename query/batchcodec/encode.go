@@ -42,7 +42,7 @@ func encodeVector(v *column.Vector, t arrow.DataType) (arrow.ArrayData, error) {
 	return array.NewData(t, v.N, buffers, children, nullCount(v), 0), nil
 }
 
-// encodeDigits makes a column of n values: the digits and empty ones.
+// encodeDigits returns an n-row binary column with d in the first row and the others empty.
 func encodeDigits(d []byte, n int) arrow.ArrayData {
 	offsets := make([]int32, n+1)
 	for i := range offsets[1:] {
@@ -61,8 +61,7 @@ func nullCount(v *column.Vector) int {
 	return kernel.CountRange(v.Nulls, 0, v.N)
 }
 
-// validity returns Arrow's bitmap of values that are not NULL, nil when none
-// is.
+// validity returns Arrow's validity bitmap, or nil if v has no NULLs.
 func validity(v *column.Vector) *memory.Buffer {
 	if !v.HasNulls() {
 		return nil

@@ -5,13 +5,12 @@ import (
 	"fmt"
 )
 
-// The Arrow library trusts the flatbuffers that describe a stream and takes
-// memory for whatever counts they hold. verifier walks them first: it checks
-// that every table, vector and string that the library reads lies within the
-// bytes, and refuses what Encode never writes (dictionaries, compression).
+// verifier validates FlatBuffers metadata before the Arrow library, which trusts its counts when
+// allocating, reads it. It bounds-checks every table, vector and string, and rejects features that
+// Encode never uses (dictionaries, compression).
 type verifier struct {
 	b    []byte
-	left int // tables that may still be visited: shared ones must not multiply
+	left int // remaining table visits; bounds the work on shared references
 	bad  bool
 }
 
@@ -100,8 +99,7 @@ func (v *verifier) batch(t int) {
 	}
 }
 
-// within reports whether n bytes at position p exist; otherwise the buffer is
-// bad.
+// within reports whether [p, p+n) is in bounds, and sets v.bad if not.
 func (v *verifier) within(p, n int) bool {
 	if p < 0 || n < 0 || p > len(v.b) || n > len(v.b)-p {
 		v.bad = true

@@ -1,5 +1,5 @@
-// Package columnar writes rows as Arrow streams and Parquet files, in types that other
-// programs know. It knows vectors; it knows nothing of queries or segments.
+// Package columnar exports vectors as Arrow IPC streams and Parquet files, using standard types
+// that other programs can read. For the internal wire format, see package batchcodec.
 package columnar
 
 import (
@@ -19,8 +19,8 @@ type Column struct {
 	Type schema.Type
 }
 
-// builder makes records of vectors. Types without a form of their own (unbounded decimals,
-// intervals, UUIDs, JSON) are text.
+// builder converts vectors to Arrow records. Types without a mapping (large decimals, intervals,
+// UUIDs, JSON) become strings.
 type builder struct {
 	*array.RecordBuilder
 	buf []byte

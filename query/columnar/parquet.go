@@ -17,9 +17,8 @@ type ParquetWriter struct {
 	rows *builder
 }
 
-// latch keeps the first error of its writer and pretends success: the Parquet
-// library panics where it cannot write. It has no Close, so that the library
-// does not close the output.
+// stickyErrorWriter records the first write error and reports success, because the Parquet library
+// panics on write errors. It has no Close method, so the library cannot close the output.
 type latch struct {
 	w   io.Writer
 	err error
@@ -55,7 +54,7 @@ func (p *ParquetWriter) Group(cols []*column.Vector, rows int) error {
 	return p.out.err
 }
 
-// Add writes flat vectors to the row group under way, or to another one if that is full.
+// Add appends flat vectors to the current row group, starting a new one when it is full.
 func (p *ParquetWriter) Add(cols []*column.Vector, rows int) error {
 	rec := p.rows.record(cols, rows)
 	defer rec.Release()

@@ -18,7 +18,7 @@ type call struct {
 	vecs []*column.Vector
 	out  column.Vector
 	sel  column.Bitmap
-	held resource.Share // by out, if it is large
+	held resource.Share // memory charged for a large out
 }
 
 func compileCall(e *plan.Call, h scope) (node, error) {
@@ -69,8 +69,8 @@ func (x *call) result(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// constant tells that one row stands for all: the arguments are constant and
-// the function gives the same for each.
+// constant reports whether one evaluation serves all rows: the arguments are constant and the
+// function is not volatile.
 func (x *call) constant() bool {
 	if x.fn.Volatility == fn.Volatile {
 		return false
@@ -96,7 +96,7 @@ func (x *call) apply(fr *frame, n int) error {
 	}
 	x.drop()
 	among := sel
-	if x.fn.Volatility == fn.Volatile { // what it has done must not be done twice
+	if x.fn.Volatility == fn.Volatile { // a retry would repeat side effects
 		among = nil
 	}
 	if err := forWanted(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {

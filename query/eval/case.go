@@ -21,7 +21,7 @@ type caseWhen struct {
 	branch          []uint16 // per row: 1 + the index into results, 0 for NULL
 	results         []*column.Vector
 	out             column.Vector
-	wide            []column.Vector // of results that came as scaled numbers
+	wide            []column.Vector // buffers for converting scaled results to Decimals
 	plain           column.Vector
 }
 
@@ -92,8 +92,8 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// oneScale returns a type that all results have: that of scaled numbers, or else that
-// of the CASE.
+// oneScale returns the scaled type common to all branch results. If there is none, it converts them
+// to Decimals and returns the type of the CASE.
 func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
 	t := x.typ
 	for _, v := range x.results {
@@ -108,7 +108,7 @@ func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
 	return t, nil
 }
 
-// widen brings all results to the form of a numeric.
+// widen converts all branch results to Decimals.
 func (x *caseWhen) widen(fr *frame) error {
 	for len(x.wide) < len(x.results) {
 		x.wide = append(x.wide, column.Vector{})

@@ -16,7 +16,6 @@ type scope struct {
 	variables *variable // of the innermost Let, nil outside of one
 }
 
-// compile makes the node of an expression.
 func compile(e plan.Expr, h scope) (node, error) {
 	switch e := e.(type) {
 	case *plan.ColRef:
@@ -86,10 +85,9 @@ func (x *colRef) eval(fr *frame) (*column.Vector, error) {
 	return fr.in.Cols[x.index], nil
 }
 
-// constant is a constant.
 type constant struct {
 	v *column.Vector
-	// whole is the scaled form of v, or v itself; nil until someone asks.
+	// whole caches scaledConst(v).
 	whole *column.Vector
 }
 
@@ -108,9 +106,8 @@ func (x *constant) scaled(fr *frame) (*column.Vector, error) {
 	return x.whole, nil
 }
 
-// folded is an expression over constants alone: it is computed when a row
-// first asks for it and kept for the rest of the statement. An error is raised
-// only if a row asks.
+// folded is a lazily folded constant expression. It is evaluated for the first selected row and
+// cached for the statement, so it cannot fail if no row reaches it.
 type folded struct {
 	x   node
 	ctx *fn.Context
@@ -147,7 +144,8 @@ func (x *folded) scaled(fr *frame) (*column.Vector, error) {
 	return x.constant.scaled(fr)
 }
 
-// known computes the constant unless it is there. It returns a vector if no row asks.
+// compute fills the cache and returns nil. If the cache is empty and no row is selected, it returns
+// a placeholder result instead.
 func (x *folded) known(fr *frame) (*column.Vector, error) {
 	if x.constant != nil && x.ctx == fr.ctx {
 		return nil, nil
@@ -185,7 +183,6 @@ func (x *outer) eval(fr *frame) (*column.Vector, error) {
 	return column.NewConst(v, fr.n), nil
 }
 
-// subquery is a subquery in an expression.
 type subquery struct {
 	sq  *plan.Subquery
 	arg node

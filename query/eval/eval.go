@@ -1,7 +1,5 @@
-// Package eval compiles typed plan expressions into programs that compute
-// whole vectors. It knows expressions, vectors and the rules of NULL; it knows
-// nothing of segments, and reaches subqueries and outer rows only through
-// Hooks.
+// Package eval compiles typed plan expressions into vectorized programs with SQL NULL semantics. It
+// is independent of storage, and reaches subqueries and outer rows only through Hooks.
 package eval
 
 import (
@@ -15,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Hooks compute what needs more than the input rows. They are implemented by
-// the operators that run whole plans.
+// Hooks evaluates subqueries and outer references. Package rel implements it.
 type Hooks interface {
 	// Subquery computes sq for the rows of in that sel marks (nil: all). arg
 	// is the value of sq.Arg for SubqueryAny and SubqueryAll, nil otherwise;
@@ -27,8 +24,8 @@ type Hooks interface {
 	OuterRef(ref *plan.OuterRef) (column.Value, error)
 }
 
-// Program is a compiled expression. It owns buffers that each evaluation uses
-// again, so one goroutine uses it at a time; compile once per goroutine.
+// Program is a compiled expression. It reuses buffers and is not safe for concurrent use, so
+// compile one per goroutine.
 type Program struct {
 	root node
 	typ  schema.Type
@@ -37,7 +34,7 @@ type Program struct {
 	wide wide
 }
 
-// frame is one evaluation: the rows and which of them are wanted.
+// frame is the input batch and selection of one evaluation.
 type frame struct {
 	ctx *fn.Context
 	in  *column.Batch
@@ -45,7 +42,7 @@ type frame struct {
 	sel column.Bitmap // nil: all rows
 }
 
-// none reports whether no row is wanted.
+// none reports whether the selection is empty.
 func (fr *frame) none() bool { return fr.n == 0 || fr.sel != nil && !fr.sel.Any() }
 
 // node computes one expression. The result has fr.n rows, or is Const, and is
@@ -54,8 +51,8 @@ type node interface {
 	eval(fr *frame) (*column.Vector, error)
 }
 
-// truther is a node that computes a boolean as bitmaps: t gets the rows that
-// are TRUE, null those that are NULL, both limited to fr.sel.
+// predicateNode evaluates a boolean directly into bitmaps of the TRUE and NULL rows, both limited
+// to fr.sel.
 type truther interface {
 	truth(fr *frame, t, null column.Bitmap) error
 }
@@ -103,8 +100,7 @@ func (p *Program) Eval(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*c
 	return v, err
 }
 
-// EvalScaled is Eval for who also takes numerics as whole numbers of one scale, in a
-// vector of type schema.ScaledNumeric.
+// EvalScaled is like Eval but may return numerics as scaled integers (schema.ScaledNumeric).
 func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	x, ok := p.root.(scaler)
 	if !ok || p.wide.rows > 0 {

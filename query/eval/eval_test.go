@@ -34,7 +34,7 @@ var div = &fn.Func{Name: "/", Args: []schema.Type{schema.Int32, schema.Int32}, R
 		return nil
 	}}
 
-// orZero is a function that sees NULL.
+// orZero is a non-strict function.
 var orZero = &fn.Func{Name: "orzero", Args: []schema.Type{schema.Int32}, Ret: schema.Int32, NullCall: true,
 	Eval: func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Int32)
@@ -157,7 +157,7 @@ func TestEval(t *testing.T) {
 	f(&plan.OuterRef{Depth: 1, Typ: schema.Int32}, "a reference to an outer query in this context is not supported")
 }
 
-// TestErrorsOnlyForWantedRows guards divisions in every way that SQL has.
+// TestErrorsOnlyForSelectedRows guards a division with CASE, AND, OR and a selection.
 func TestErrorsOnlyForWantedRows(t *testing.T) {
 	a := ref(0, schema.Int32)
 	nonZero := &plan.In{Arg: a, List: column.NewConst(column.IntValue(schema.Int32, 0), 1).Flatten(), Negated: true}
@@ -178,7 +178,7 @@ func TestErrorsOnlyForWantedRows(t *testing.T) {
 	f(&plan.Case{Typ: schema.Int32, Whens: []plan.When{{Cond: never, Then: apply(div, num(1), num(0))}}, Else: num(4)}, nil, "4 4 4 4 4 4 4")
 }
 
-// A function that looks at rows which are not wanted does not fail by them.
+// A function that ignores the selection must not fail on unselected rows.
 func TestErrorsOfHeedlessFunctions(t *testing.T) {
 	heedless := *div
 	heedless.Eval = func(ctx *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
@@ -218,7 +218,7 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// hooks answers subqueries with the number of rows wanted.
+// hooks returns the argument's row count for every subquery.
 type hooks struct{}
 
 func (hooks) Subquery(_ *fn.Context, sq *plan.Subquery, arg *column.Vector, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {

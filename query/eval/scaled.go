@@ -7,12 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// scaler is a node of type numeric that may have its values as whole numbers of one
-// scale. A vector of numerics holds a Decimal per row, each with a scale of its own.
-// But nearly all numerics come from columns of type NUMERIC(p,s), and so have one
-// scale; sums, differences and products of such do too, as PostgreSQL shows them.
-// Computing with whole numbers costs a tenth. Who asks by scaled takes both forms,
-// and eval always gives Decimals, so that no one else has to know.
+// scaledNode is a numeric node that can return int64 values with a common scale instead of one
+// Decimal per row. Most numerics come from NUMERIC(p,s) columns, whose sums, differences and
+// products also have a fixed scale, and integer arithmetic is about ten times faster. Callers opt
+// in by calling scaled and must accept both forms; eval always returns Decimals.
 type scaler interface {
 	node
 	// scaled is eval, but the result may be of type schema.ScaledNumeric. It is
@@ -45,8 +43,7 @@ func scaledConst(v *column.Vector) *column.Vector {
 	return column.NewConst(column.IntValue(schema.ScaledNumeric(x.D.Scale), int64(x.D.Coef.Lo)), v.N)
 }
 
-// scaledCast makes numerics of whole numbers and of NUMERIC(p,s), which are the same
-// numbers already.
+// scaledCast casts integers and NUMERIC(p,s) to numeric without converting them to Decimals.
 type scaledCast struct {
 	cast
 	whole column.Vector // shares the argument's memory, unless that has 32 bits
@@ -78,11 +75,10 @@ func (x *scaledCast) scaled(fr *frame) (*column.Vector, error) {
 	return &x.wide, nil
 }
 
-// scaledCall calls a function that also knows scaled numbers, as arithmetic and
-// comparisons do.
+// scaledCall calls a function that has a scaled-integer variant, such as arithmetic or comparison.
 type scaledCall struct {
 	call
-	wide  []column.Vector // arguments that came as scaled numbers
+	wide  []column.Vector // buffers for converting scaled arguments to Decimals
 	plain column.Vector
 }
 

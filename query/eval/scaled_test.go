@@ -23,7 +23,7 @@ func (n *exactNumber) at(scale int) *big.Int {
 	return up.Mul(up, n.coef)
 }
 
-// exactExpr is an expression beside the way to compute it for one row.
+// exactExpr pairs an expression with a row-at-a-time reference implementation.
 type exactExpr struct {
 	expr plan.Expr
 	row  func(i int) *exactNumber
@@ -169,8 +169,7 @@ func operator(t *testing.T, name string, args ...plan.Expr) plan.Expr {
 	return apply(f, args...)
 }
 
-// TestScaledExpressions compares expressions over numerics, in both forms, with what
-// big integers give, digit by digit.
+// TestScaledExpressions checks Eval and EvalScaled against big-integer arithmetic.
 func TestScaledExpressions(t *testing.T) {
 	r := rand.New(rand.NewPCG(71, 72))
 	scaledResults := 0

@@ -8,10 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// That an error is of a wanted row is what keeps the rows behind a policy out of messages. So it is not left to each of
-// a thousand functions: one that fails is asked again, and then has no other values to fail by.
+// Errors must only come from selected rows, or messages could leak rows hidden by row-level
+// security. Instead of trusting every function to honor the selection, a failed call is retried
+// with the unselected values masked.
 
-// forWanted has f compute n rows of a type into out. If it fails, it gets the arguments of the rows of sel (nil: all) alone.
+// evalSelected calls f to compute n rows into out. If f fails and sel is not nil, it retries with
+// only the values of selected rows.
 func forWanted(args []*column.Vector, n int, sel column.Bitmap, typ schema.Type, out *column.Vector, f func(args []*column.Vector) error) error {
 	err := f(args)
 	if err == nil || sel == nil || errors.Is(err, fn.ErrWide) {
@@ -29,7 +31,7 @@ func forWanted(args []*column.Vector, n int, sel column.Bitmap, typ schema.Type,
 	return nil
 }
 
-// onlyWanted returns copies of vectors in which one row of sel stands in the place of all that are not in it.
+// maskUnselected copies args, replacing each unselected row with the selected row one.
 func onlyWanted(args []*column.Vector, n int, sel column.Bitmap, one int) []*column.Vector {
 	out := make([]*column.Vector, len(args))
 	for k, v := range args {

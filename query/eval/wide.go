@@ -9,17 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wide computes a program for some rows at a time, because functions in it make
-// values that are too wide for a whole batch (fn.ErrWide).
+// wide evaluates a program in slices when its values are too large for a full batch (fn.ErrWide).
 type wide struct {
-	rows int // at a time; 0 means that all rows may be computed together
+	rows int // slice size; 0 disables slicing
 	out  column.Vector
 	held resource.Share
 }
 
-// parts computes the rows of a batch some at a time and puts the results
-// together. Fewer are taken while that is too many, and more again while it is
-// not.
+// parts evaluates a batch in slices and concatenates the results. The slice size shrinks on
+// fn.ErrWide and doubles on success.
 func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	w := &p.wide
 	w.out.Reset(p.typ)
@@ -38,7 +36,7 @@ func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*
 	return &w.out, err
 }
 
-// filterParts is Filter for some rows at a time.
+// filterParts is the sliced version of Filter.
 func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	out := make(column.Bitmap, len(dst))
 	err := p.wide.each(in, sel, func(part *column.Batch, sel column.Bitmap, from int) error {
@@ -56,7 +54,7 @@ func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column
 	return err
 }
 
-// each calls f for parts of a batch, which begin at from.
+// each calls f with each slice of in and its starting row.
 func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
 	for from := 0; from < in.N; {
 		to := min(from+w.rows, in.N)
@@ -74,7 +72,7 @@ func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Bat
 	return nil
 }
 
-// reserve announces a copy of the n rows of v.
+// reserve charges memory for a copy of n rows of v.
 func (w *wide) reserve(ctx *fn.Context, v *column.Vector, n int) error {
 	w.held.Account = ctx.Memory
 	size := v.MemoryBytes()
@@ -110,11 +108,10 @@ func bitsOf(sel column.Bitmap, from, to int) column.Bitmap {
 	return out
 }
 
-// largeResult is the size from which on the result of a function counts against
-// the statement's memory.
+// largeResult is the size in bytes at which a function result is charged to the statement.
 const largeResult = 1 << 20
 
-// settle counts what a function's result takes while it is kept for reuse.
+// chargeResult accounts for a large result buffer while it is retained.
 func (x *call) settle(ctx *fn.Context) error {
 	n := x.out.MemoryBytes()
 	if n < largeResult && x.held.Held() == 0 {
@@ -124,10 +121,10 @@ func (x *call) settle(ctx *fn.Context) error {
 	return x.held.Set(n)
 }
 
-// drop forgets a large result of the call before.
+// releaseResult frees the previous result if it was charged.
 func (x *call) drop() {
 	if x.held.Held() > 0 {
 		x.out = column.Vector{}
-		_ = x.held.Set(0) // less never fails
+		_ = x.held.Set(0) // releasing cannot fail
 	}
 }

@@ -12,31 +12,31 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Outlet takes rows for one receiver.
+// Outlet sends rows to one receiver.
 type Outlet interface {
-	// Put sends a batch, which belongs to the outlet then. ErrEnough tells that the
-	// receiver wants no more.
+	// Put sends b and takes ownership of it. It returns ErrReceiverDone if the receiver needs no
+	// more rows.
 	Put(b *column.Batch) error
-	// End tells the receiver that it has all rows, or with an error that it does not. It is
-	// called once and waits until the receiver knows.
+	// End closes the stream, as failed if err is not nil, and waits until the receiver is notified.
+	// It must be called once.
 	End(err error) error
 }
 
-// Rows are sent together until there are so many, or so many bytes: a message has its bounds.
+// A receiver's buffer is flushed at either threshold, to bound message size.
 const (
 	sentRows  = 4096
 	sentBytes = 4 << 20
 )
 
-// Divider sends rows to receivers by their keys, or copies to all that want them. It is used by one
-// goroutine.
+// Partitioner distributes rows to receivers by hash, by range or by broadcast. It is not safe for
+// concurrent use.
 type Divider struct {
 	ctx   *fn.Context
 	keys  []*eval.Program
 	split *plan.Split
 	near  []*plan.Near
 	to    []receiver
-	left  int // receivers that want rows
+	left  int // number of receivers that are not done
 
 	hashes []uint64
 }
@@ -45,10 +45,10 @@ type receiver struct {
 	out     Outlet
 	over    bool
 	pos     []uint32      // rows of the current batch
-	waiting *column.Batch // rows that are too few to be sent; nil: none
+	waiting *column.Batch // buffered rows, or nil
 }
 
-// NewDivider returns a divider of rows among outlets, which are those of send.To.
+// NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.
 func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error) {
 	keys, err := eval.CompileAll(send.Keys, nil)
 	if err != nil {
@@ -61,8 +61,8 @@ func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error)
 	return d, nil
 }
 
-// Add sends the rows of a batch, which nobody changes any more. ErrEnough tells that nobody wants
-// more.
+// Add sends the rows of b, which must not be modified afterwards. It returns ErrReceiverDone once
+// all receivers are done.
 func (d *Divider) Add(b *column.Batch) error {
 	if b.N == 0 {
 		return nil
@@ -91,7 +91,7 @@ func (d *Divider) Add(b *column.Batch) error {
 	return nil
 }
 
-// copies gives each receiver all rows that it wants.
+// broadcast assigns every row to each receiver, subject to the receiver's range filter.
 func (d *Divider) copies(b *column.Batch) error {
 	for i, n := range d.near {
 		r := &d.to[i]
@@ -105,21 +105,21 @@ func (d *Divider) copies(b *column.Batch) error {
 	return nil
 }
 
-// byHash gives each receiver the rows whose keys have certain hashes.
+// byHash hash-partitions the rows.
 func (d *Divider) byHash(b *column.Batch) error {
 	if err := d.hash(b); err != nil {
 		return err
 	}
 	n := uint64(len(d.to))
 	for i, h := range d.hashes {
-		// The receiver's tables use the hash as it is: this must say nothing of it.
+		// Rehash so that partitioning is independent of the receiver's hash tables.
 		r := &d.to[kernel.HashWord(^h)>>32*n>>32]
 		r.pos = append(r.pos, uint32(i))
 	}
 	return nil
 }
 
-// bySplit gives each receiver the rows with its numbers.
+// bySplit range-partitions the rows. NULLs go to the first range.
 func (d *Divider) bySplit(b *column.Batch) error {
 	v, err := d.keys[d.split.Key].Eval(d.ctx, b, nil)
 	if err != nil {
@@ -159,7 +159,7 @@ func (d *Divider) hash(b *column.Batch) error {
 	return nil
 }
 
-// add sends a receiver its rows of a batch, or keeps them until there are more.
+// add sends or buffers the rows of b assigned to r.
 func (d *Divider) add(r *receiver, b *column.Batch) error {
 	if len(r.pos) == 0 || r.over {
 		return nil
@@ -215,8 +215,8 @@ func (d *Divider) put(r *receiver, b *column.Batch) error {
 	return nil
 }
 
-// End sends what is left and ends all outlets. err is that of the sender, nil if it gave all
-// its rows; it is returned, or else the first that comes up here.
+// End flushes the buffers, unless the sender failed with err, and ends all outlets. It returns err
+// or else the first new error. ErrReceiverDone counts as success.
 func (d *Divider) End(err error) error {
 	if errors.Is(err, ErrEnough) {
 		err = nil

@@ -47,7 +47,7 @@ func read(t *testing.T, p *Port) (out []int64) {
 	}
 }
 
-// What is sent before anyone reads never waits: it goes to files when memory is short.
+// Senders never block before the first read; the port spills instead.
 func TestPortKeepsWhatComesEarly(t *testing.T) {
 	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
 	if err != nil {
@@ -101,7 +101,7 @@ func TestPortKeepsWhatComesEarly(t *testing.T) {
 	}
 }
 
-// A sender waits for a reader that is slower, and ends with either of them.
+// A slow reader blocks the sender, and canceling the sender fails the reader.
 func TestPortHoldsSendersBack(t *testing.T) {
 	var h Hub
 	memory := resource.NewAccount(0)
@@ -148,7 +148,7 @@ func TestPortHoldsSendersBack(t *testing.T) {
 	}
 }
 
-// What is too much without files fails at the reader, who has the statement's memory.
+// Without spilling, the out-of-memory error goes to the reader.
 func TestPortOutOfMemory(t *testing.T) {
 	var h Hub
 	s, err := h.Open(t.Context(), "s", Config{Senders: []int{1}, Memory: resource.NewAccount(1000)})
@@ -169,10 +169,10 @@ func TestPortOutOfMemory(t *testing.T) {
 	}
 }
 
-// outbox keeps what it gets.
+// outbox is an Outlet that counts rows by key.
 type outbox struct {
 	rows  map[string]int
-	most  int // rows that are wanted, 0 for all
+	most  int // row limit, or 0 for none
 	n     int
 	ended error
 }
@@ -192,7 +192,6 @@ func (o *outbox) End(err error) error {
 	return nil
 }
 
-// Rows that lie apart already are divided as they lie.
 func TestDividerSplits(t *testing.T) {
 	a, b := &counter{}, &counter{}
 	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{100, 250}, Owners: []int{0, 1, 0}}}
@@ -213,7 +212,7 @@ func TestDividerSplits(t *testing.T) {
 	}
 }
 
-// counter counts the numbers that it gets.
+// counter is an Outlet that records row counts and the value range.
 type counter struct{ rows, nulls, least, most int64 }
 
 func (c *counter) Put(b *column.Batch) error {
@@ -289,7 +288,7 @@ func TestDivider(t *testing.T) {
 	}
 }
 
-// sizes is an outlet that notes the bytes of what it gets.
+// sizes is an Outlet that records its largest batch.
 type sizes struct {
 	rows int
 	most int64
@@ -302,7 +301,7 @@ func (s *sizes) Put(b *column.Batch) error {
 
 func (s *sizes) End(error) error { return nil }
 
-// Wide rows are sent before they are too many bytes for a message.
+// The byte threshold triggers a flush before the row threshold does.
 func TestDividerSendsWideRowsEarly(t *testing.T) {
 	to := []*sizes{{}, {}}
 	d, err := NewDivider(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})

@@ -1,6 +1,8 @@
-// Package exchange moves rows between operators that run on different servers: it divides
-// them by their keys, and keeps what arrives until it is read. It knows batches, memory and
-// temporary files; how bytes get from one server to another is its users' business.
+// Package exchange shuffles and broadcasts rows between servers. It partitions outgoing rows,
+// buffers incoming rows with backpressure and spilling, and runs the operators of a stage. Callers
+// provide the network transport. See DESIGN.md.
+//
+// Hub.mu and Port.mu are never held together.
 package exchange
 
 import (
@@ -12,23 +14,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// ErrEnough tells a sender that its receiver wants no more rows: it has ended, or needs none
-// to give its answer.
+// ErrReceiverDone is returned to a sender whose receiver has finished or needs no more rows.
 var ErrEnough = errors.New("the receiver needs no more rows")
 
-// Hub has the stages that run in a process and get rows from others. It is safe for
-// concurrent use; the zero value is ready.
+// Hub is the registry of the stages running in a process. It is safe for concurrent use, and the
+// zero value is ready to use.
 type Hub struct {
 	mu     sync.Mutex
 	stages map[string]*Stage
 }
 
-// Config says how a stage gets its rows.
+// Config describes the inputs of a stage.
 type Config struct {
-	// Senders says for each port how many send to it.
+	// Senders is the number of senders for each port.
 	Senders []int
-	// Memory is the statement's account, Spill takes what that does not hold; nil: nothing
-	// does.
+	// Memory is the statement's account. A nil Spill disables spilling.
 	Memory *resource.Account
 	Spill  *resource.Spill
 }
@@ -40,10 +40,10 @@ type Stage struct {
 
 	hub  *Hub
 	id   string
-	wake func() bool // ends the watch over the context
+	wake func() bool // unregisters the cancellation callback
 }
 
-// Open makes a stage known under its id. It ends with ctx, and must be closed.
+// Open registers a stage under id. Canceling ctx aborts the stage. The caller must close it.
 func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	s := &Stage{hub: h, id: id}
 	for _, n := range cfg.Senders {
@@ -67,7 +67,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	return s, nil
 }
 
-// Close gives back what the stage holds and tells its senders that it is over.
+// Close unregisters the stage and releases its buffers. Senders then get ErrReceiverDone.
 func (s *Stage) Close() {
 	s.hub.mu.Lock()
 	delete(s.hub.stages, s.id)
@@ -85,7 +85,7 @@ func (h *Hub) Running() int {
 	return len(h.stages)
 }
 
-// Inlet is the way of one sender into a port. It is used by one goroutine.
+// Inlet is one sender's connection to a port. It is not safe for concurrent use.
 type Inlet struct {
 	ctx  context.Context
 	port *Port
@@ -93,8 +93,8 @@ type Inlet struct {
 	from string
 }
 
-// Inlet lets a sender, which errors name, send to a stage until ctx ends. Brokers start
-// stages before those who send to them: one that is not there is over, which is ErrEnough.
+// Inlet connects a sender, named from in errors, to a port until ctx is canceled. The broker starts
+// receivers before senders, so an unknown stage has already finished and yields ErrReceiverDone.
 func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*Inlet, error) {
 	h.mu.Lock()
 	s := h.stages[stage]
@@ -109,11 +109,10 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 	return &Inlet{ctx: ctx, port: p, wake: context.AfterFunc(ctx, p.wake), from: from}, nil
 }
 
-// Put hands rows over, which belong to the port then. It waits while the reader is far
-// behind.
+// Put transfers ownership of r to the port. It blocks under backpressure.
 func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
 
-// End says that the sender has given all its rows, or with an error that it has not.
+// End marks the sender as finished. A non-nil err fails the reader.
 func (i *Inlet) End(err error) {
 	i.wake()
 	if err != nil {

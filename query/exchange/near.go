@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Near keeps the rows whose value, a whole number, lies in one of some ranges, which are ascending
-// and apart. It changes rows.
+// FilterRanges filters rows in place, keeping those whose integer value in v falls in one of the
+// sorted, disjoint intervals.
 func Near(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 {
 	if len(in) == 0 {
 		return rows[:0]
@@ -22,10 +22,10 @@ func Near(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 {
 	return within(v.Int64s, rows, in)
 }
 
-// within does the work of Near. Neighbours often lie in the same range, or between the same two.
+// within caches the last interval or gap, because consecutive values often share one.
 func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval) []uint32 {
 	out := rows[:0]
-	lo, hi, inside := int64(1), int64(0), false // where the last one lay
+	lo, hi, inside := int64(1), int64(0), false // initially empty
 	for _, row := range rows {
 		x := int64(vals[row])
 		if x < lo || x > hi {
@@ -38,7 +38,7 @@ func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval) []uint
 	return out
 }
 
-// stretch returns the range that a number lies in, or the gap between two of them.
+// enclosingRange returns the interval, or the gap between intervals, that contains x.
 func stretch(in []plan.Interval, x int64) (lo, hi int64, inside bool) {
 	i, _ := slices.BinarySearchFunc(in, x, func(r plan.Interval, x int64) int { return cmp.Compare(r.Max, x) })
 	if i < len(in) && x >= in[i].Min {

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// Rows is a batch, as it is or as batchcodec encodes it.
+// Rows is a batch, either in memory or encoded by batchcodec.
 type Rows struct {
 	Batch   *column.Batch
 	Encoded []byte // if Batch is nil
@@ -35,16 +35,15 @@ func (r *Rows) decode() (*column.Batch, error) {
 	return batchcodec.Decode(r.Encoded)
 }
 
-// aheadBytes is how much waits for the reader of a port before its senders do.
+// maxQueuedBytes is the queue size at which senders to an active port block.
 const aheadBytes = 8 << 20
 
-// Port is an input of a stage: it keeps what is sent until it is read.
+// Port is the queue for one input of a stage.
 //
-// A stage reads its ports one after the other, and each of its servers at its own pace.
-// Senders of a port that is being read wait for its reader. Those of one whose turn has not
-// come never do: the same sender may have rows for a server that is further, and if it
-// waited here, both servers might wait for each other. So what comes before the first read
-// is kept, on disk where memory is short.
+// A stage reads its ports in sequence, and servers progress at different rates. Backpressure
+// applies only after the first read of a port. Blocking earlier could deadlock, because the sender
+// may also have rows that another server is waiting for. Rows that arrive earlier are buffered, and
+// spill under memory pressure.
 type Port struct {
 	ctx    context.Context
 	memory *resource.Account
@@ -52,15 +51,15 @@ type Port struct {
 
 	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
-	senders int // that have not ended
+	senders int // number still active
 	waiting []Rows
-	bytes   int64               // of waiting
-	file    *resource.SpillFile // what came before the first read and had no room; nil: nothing
+	bytes   int64               // size of waiting
+	file    *resource.SpillFile // rows spilled before the first read, or nil
 	reading bool                // the first read has begun, after which nothing is written to file
 	closed  bool
-	err     error // of a sender
+	err     error // sender or buffering error, returned to the reader
 
-	at int64 // the reader's place in file
+	at int64 // read offset in file
 }
 
 func newPort(ctx context.Context, senders int, cfg *Config) *Port {
@@ -94,14 +93,14 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	} else if err = p.memory.Take(n); err == nil {
 		p.waiting, p.bytes = append(p.waiting, r), p.bytes+n
 	}
-	if err != nil { // the reader says so
+	if err != nil { // reported to the reader, not the sender
 		p.err, err = err, ErrEnough
 	}
 	p.changed.Broadcast()
 	return err
 }
 
-// write appends rows to the file, behind their length in 4 bytes. p.mu is held.
+// write spills r with a 4-byte length prefix. p.mu must be held.
 func (p *Port) write(r *Rows) (err error) {
 	if r.Batch != nil {
 		if r.Encoded, err = batchcodec.Encode(r.Batch); err != nil {
@@ -179,13 +178,13 @@ func (p *Port) read() (*Rows, error) {
 	if p.at += 4; p.at+n > p.file.Size() {
 		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
 	}
-	r := &Rows{Encoded: make([]byte, n)} // the batch refers to these bytes
+	r := &Rows{Encoded: make([]byte, n)}
 	_, err := p.file.ReadAt(r.Encoded, p.at)
 	p.at += n
 	return r, err
 }
 
-// Close forgets what is there: no more rows are wanted. It may be called again.
+// Close discards buffered rows and rejects further ones. It is idempotent.
 func (p *Port) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

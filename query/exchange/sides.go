@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// OpenSides makes tables of the build sides that other servers send for a fragment's leaf, whose
-// joins belong to the caller. The first batch that emit gets is empty: it tells the broker that the
-// others may begin.
+// ReceiveBuildSides receives the build sides of f's leaf from other servers and stores their hash
+// tables in joins. It first emits an empty batch, which signals the broker to start the senders.
 func (h *Hub) OpenSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin, spill *resource.Spill, emit func(*column.Batch) error) error {
 	cfg := Config{Memory: ctx.Memory, Spill: spill}
 	for _, s := range f.Inputs.Sides {
@@ -41,7 +40,7 @@ func (h *Hub) OpenSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin
 	return nil
 }
 
-// all returns the rows of a build side as one batch, for whose memory it accounts.
+// readBuildSide drains p into one batch, which stays charged to ctx.Memory.
 func all(ctx *fn.Context, p *Port, s *plan.Input) (*column.Batch, error) {
 	parts, bytes := []*column.Batch{emptyBatch(s)}, int64(0)
 	for {
@@ -62,7 +61,7 @@ func all(ctx *fn.Context, p *Port, s *plan.Input) (*column.Batch, error) {
 		}
 		parts, bytes = append(parts, b), bytes+n
 	}
-	if err := ctx.Memory.Take(bytes); err != nil { // they are there twice for a moment
+	if err := ctx.Memory.Take(bytes); err != nil { // concatenation briefly holds a second copy
 		return nil, err
 	}
 	defer ctx.Memory.Give(bytes)

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestSidesAreCopied has two leaves get the rows of a build side that they may need.
+// TestBuildSideBroadcast sends a build side to two leaves, one with a range filter.
 func TestSidesAreCopied(t *testing.T) {
 	var h Hub
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}
@@ -75,7 +75,6 @@ func TestSidesAreCopied(t *testing.T) {
 	}
 }
 
-// TestSidesThatBreakOff demands that a leaf whose build side is not whole fails.
 func TestSidesThatBreakOff(t *testing.T) {
 	var h Hub
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}

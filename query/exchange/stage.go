@@ -13,18 +13,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Ways opens the way to a receiver of rows.
+// Dialer opens an Outlet to a port of a receiver.
 type Ways func(to plan.Receiver, port int) (Outlet, error)
 
-// Sink is where the rows of a fragment go: to the broker, or divided among servers.
+// Sink sends a fragment's output to the broker or partitions it among servers.
 type Sink struct {
 	emit    func(*column.Batch) error
-	divider *Divider // instead
+	divider *Divider // if not nil, used instead of emit
 	rows    int64
 }
 
-// NewSink returns the sink of a fragment, whose End must be called. emit gives a batch, which
-// is the receiver's to keep, to the broker.
+// NewSink returns a fragment's sink. If send is nil, batches go to emit, which takes ownership. The
+// caller must call End.
 func NewSink(ctx *fn.Context, send *plan.Send, ways Ways, emit func(*column.Batch) error) (*Sink, error) {
 	if send == nil {
 		return &Sink{emit: emit}, nil
@@ -50,7 +50,7 @@ func NewSink(ctx *fn.Context, send *plan.Send, ways Ways, emit func(*column.Batc
 	return &Sink{divider: d}, nil
 }
 
-// Put takes a batch, which belongs to the sink then.
+// Put sends b and takes ownership of it.
 func (k *Sink) Put(b *column.Batch) error {
 	k.rows += int64(b.N)
 	if k.divider == nil {
@@ -59,7 +59,8 @@ func (k *Sink) Put(b *column.Batch) error {
 	return k.divider.Add(b)
 }
 
-// End says how the fragment ended, nil for well, and returns what the broker is told.
+// End closes the sink with the fragment's error, if any, and returns the error to report to the
+// broker.
 func (k *Sink) End(err error) error {
 	if k.divider == nil {
 		return err
@@ -67,11 +68,11 @@ func (k *Sink) End(err error) error {
 	return k.divider.End(err)
 }
 
-// Rows returns how many rows there were.
+// Rows returns the number of rows passed to Put.
 func (k *Sink) Rows() int64 { return k.rows }
 
-// Run runs the stage of a fragment: operators over rows that other servers send. The first
-// batch that emit gets is empty: it tells the broker that these may begin.
+// Run executes f's stage over rows received from other servers. It first emits an empty batch,
+// which signals the broker to start the senders.
 func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways Ways, emit func(*column.Batch) error) (st stats.Leaf, err error) {
 	in, err := h.Open(ctx, f.Stage.ID, Config{Senders: f.Stage.Senders, Memory: ctx.Memory, Spill: spill})
 	if err != nil {
@@ -101,8 +102,8 @@ func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways
 	return st, err
 }
 
-// send gives all rows to where they belong. Nothing is sent before there is a row, and so
-// before all stages are open.
+// send forwards the stage's output. It connects to receivers only after the first Next returns,
+// when all stages are open.
 func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Ways, emit func(*column.Batch) error) error {
 	first, err := rows.Next()
 	if err != nil {
@@ -115,7 +116,7 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Ways, emit func
 	return to.End(give(first, rows, to))
 }
 
-// give hands copies of all rows to a sink.
+// copyToSink sends copies of b and the remaining batches, because rows reuses its buffers.
 func give(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
 	for ; b != nil && err == nil; b, err = rows.Next() {
 		if err := to.Put(reduce.Concat([]*column.Batch{b})); err != nil {
@@ -125,7 +126,7 @@ func give(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
 	return err
 }
 
-// tracer notes what the operators of a stage did.
+// tracer collects operator statistics.
 type tracer struct {
 	mu sync.Mutex
 	m  map[plan.Node]rel.Stats
@@ -150,7 +151,7 @@ func (t *tracer) operators(root plan.Node) (out []stats.Operator) {
 	return out
 }
 
-// Way returns the way to a stage of the same process; from is who sends.
+// DialLocal returns an Outlet to a stage in this process. from names the sender in errors.
 func (h *Hub) Way(ctx *fn.Context, stage string, port int, from string) (Outlet, error) {
 	in, err := h.Inlet(ctx, stage, port, from)
 	if errors.Is(err, ErrEnough) {
@@ -159,7 +160,7 @@ func (h *Hub) Way(ctx *fn.Context, stage string, port int, from string) (Outlet,
 	return local{in}, err
 }
 
-// over is a receiver that has ended.
+// closedOutlet stands in for a receiver that has finished.
 type over struct{}
 
 func (over) Put(*column.Batch) error { return ErrEnough }

@@ -4,13 +4,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// builder fills a table's index with its rows. It goes through them from the end, so
-// that the first row of a key is put last and the others follow in their order.
+// builder fills a table's index. It inserts rows last to first, so that each key's chain is in row
+// order.
 type builder struct {
 	t *Table
 }
 
-// chain notes that next comes after row i; next is 1 + a row, 0 for none.
+// chain links row i to the previous head of its chain. next is 1 + that row, or 0 for a new key.
 func (b *builder) chain(i int, next uint32) {
 	t := b.t
 	if next == 0 {
@@ -26,8 +26,7 @@ func (b *builder) chain(i int, next uint32) {
 	t.next[i] = next - 1
 }
 
-// eachWord calls put with the number of every row whose key has no NULL, from the
-// last row to the first.
+// eachWord calls put with the packed key of each row, last to first, skipping NULL keys.
 func (b *builder) eachWord(put func(i int, w uint64)) {
 	var room [chunk]uint64
 	n := b.t.rows.N
@@ -42,17 +41,17 @@ func (b *builder) eachWord(put func(i int, w uint64)) {
 	}
 }
 
-// words picks the index for the table's numbers and fills it.
+// words builds the index that suits the density of the packed keys.
 func (b *builder) words() words {
 	n := uint64(b.t.rows.N)
-	last := uint64(0) // the greatest number
+	last := uint64(0) // upper bound on packed keys
 	for _, p := range b.t.packing {
 		last |= p.span << (p.shift & 63)
 	}
 	switch {
 	case last < 8*n+256:
 		return b.direct(last)
-	case last/4 < 36*n+uint64(rankedBytes(b.t.rows.N)): // 16 bytes for 64 numbers
+	case last/4 < 36*n+uint64(rankedBytes(b.t.rows.N)): // the bitmap takes 16 bytes per 64 keys
 		return b.ranked(last)
 	}
 	return b.hashed()

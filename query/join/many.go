@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// FirstOfMany is First for the values of a large dictionary, which ascend: the few rows of
-// the table are looked for among them, not they in the table. It returns false where that
-// is not possible, or not faster.
+// FirstOfSorted is First for the sorted, distinct values of a large dictionary. It searches vals
+// for each build row instead of probing with each value. It returns false if that is unsupported or
+// not faster.
 func (t *Table) FirstOfMany(vals *column.Vector, dst []uint32) bool {
 	if t.words == nil || len(t.cols) != 1 || vals.Const || t.cols[0].Const || 8*t.rows.N > vals.N {
 		return false
@@ -34,9 +34,8 @@ func ofMany[V int32 | int64](t *Table, vals []V, dst []uint32) bool {
 	return false
 }
 
-// placeRows finds each row of the table among the values. The place of a value is at most
-// its distance from the least one, and less than that by no more than the values that are
-// left out between the least and the greatest.
+// placeRows binary-searches vals for each key. The index of k is between k-least-gaps and k-least,
+// where gaps counts the integers missing from the range, so dense dictionaries need few steps.
 func placeRows[V, K int32 | int64](t *Table, vals []V, keys []K, dst []uint32) bool {
 	least, most := int64(vals[0]), int64(vals[len(vals)-1])
 	gaps := uint64(most) - uint64(least) - uint64(len(vals)-1)
@@ -47,7 +46,7 @@ func placeRows[V, K int32 | int64](t *Table, vals []V, keys []K, dst []uint32) b
 		dst[i] = None
 	}
 	nulls := t.cols[0].Nulls
-	for i := len(keys) - 1; i >= 0; i-- { // the first row of a key comes last
+	for i := len(keys) - 1; i >= 0; i-- { // backward, so that a key's first row wins
 		k := int64(keys[i])
 		if k < least || k > most || nulls.Get(i) {
 			continue

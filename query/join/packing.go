@@ -8,18 +8,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// packing makes one number of the columns of a key. The number of a key with a value
-// that no row of the table has may be any that no row has.
+// packing encodes a multi-column key as one uint64. An out-of-range probe key maps to some value
+// that no build row has.
 type packing []packed
 
-// packed is the part of a column: its value less the least one, shifted.
+// packedColumn encodes one key column as (value - least) << shift.
 type packed struct {
 	least int64
-	span  uint64 // from the least to the greatest value
+	span  uint64 // maximum minus minimum
 	shift uint
 }
 
-// packingOf returns the packing of the keys in n rows, if they have one.
+// packingOf returns the packing for n rows, or false if the key does not fit in 64 bits.
 func packingOf(cols []*column.Vector, n int) (packing, bool) {
 	p := make(packing, len(cols))
 	used := 0
@@ -31,12 +31,12 @@ func packingOf(cols []*column.Vector, n int) (packing, bool) {
 		p[i] = packed{least: least, span: uint64(most) - uint64(least), shift: uint(used)}
 		used += bits.Len64(p[i].span)
 	}
-	// One column may use all bits; several must leave free the number whose bits are all set.
+	// Multi-column keys reserve all ones for out-of-range values.
 	return p, len(cols) == 1 || used < 64
 }
 
-// bounds returns the least and greatest word of a column's values that are not NULL,
-// 0 and 0 if there are none; ok is false for kinds that are no words.
+// bounds returns the minimum and maximum kernel.WordKey of the non-NULL values, or zeros if there
+// are none. ok is false for kinds wider than 64 bits.
 func bounds(v *column.Vector, n int) (least, most int64, ok bool) {
 	if v.Const {
 		n = min(n, 1)
@@ -91,8 +91,7 @@ func boundsOf[T int32 | int64](vals []T, nulls column.Bitmap) (least, most int64
 	return int64(lo), int64(hi)
 }
 
-// pack sets dst to the numbers of rows from, from+1, … of keys. Those of NULLs are
-// any.
+// pack packs len(dst) keys starting at row from. Entries for NULL keys are undefined.
 func (p packing) pack(dst []uint64, keys []*column.Vector, from int) {
 	if len(p) == 1 {
 		p[0].set(dst, keys[0], from)
@@ -104,7 +103,7 @@ func (p packing) pack(dst []uint64, keys []*column.Vector, from int) {
 	}
 }
 
-// set makes the numbers of a key of one column, whatever its bounds.
+// set packs a single-column key, which needs no range check.
 func (p packed) set(dst []uint64, v *column.Vector, from int) {
 	if v.Const {
 		w := p.word(v, 0)
@@ -126,7 +125,7 @@ func (p packed) set(dst []uint64, v *column.Vector, from int) {
 }
 
 func (p packed) word(v *column.Vector, i int) uint64 {
-	w, _ := kernel.WordKey(v, i) // only words are packed
+	w, _ := kernel.WordKey(v, i) // always ok for packed kinds
 	return uint64(w) - uint64(p.least)
 }
 
@@ -136,7 +135,7 @@ func setWords[T int32 | int64](dst []uint64, vals []T, least int64) {
 	}
 }
 
-// add adds the part of a column to the numbers of a key of several.
+// add ORs one column into multi-column packed keys.
 func (p packed) add(dst []uint64, v *column.Vector, from int) {
 	if v.Const {
 		w := p.part(p.word(v, 0))
@@ -163,8 +162,8 @@ func addWords[T int32 | int64](dst []uint64, vals []T, p packed) {
 	}
 }
 
-// part is the shifted word, or one with all bits set if the word is out of bounds, which
-// stays so whatever is added.
+// part shifts w into position. If w is out of range it returns all ones, which survives further
+// ORs.
 func (p packed) part(w uint64) uint64 {
 	_, beyond := bits.Sub64(p.span, w, 0)
 	return w<<(p.shift&63) | -beyond

@@ -1,6 +1,5 @@
-// Package join holds the rows of a join's build side by their keys. It knows
-// vectors and nothing of plans, operators or segments: leaves probe its tables on
-// servers, operators at the broker.
+// Package join implements the hash table of a hash join. Both leaves on servers and the operators
+// of package rel probe it. It does not depend on plans or segments.
 package join
 
 import (
@@ -15,35 +14,33 @@ const None = kernel.NoRow
 // chunk is the number of rows that are looked up together.
 const chunk = 512
 
-// Table holds the rows of a build side by key. It is read-only once it is built and
-// safe for concurrent probes, which allocate nothing.
+// Table indexes the build side of a hash join. It is immutable, and probes are safe for concurrent
+// use and do not allocate.
 //
-// Keys that fit 64 bits together, counted from the least value of each column, are
-// one number (packing). Numbers close together are places of an array (direct) or
-// set bits (ranked), others are hashed (hashed). All other keys are hashed by column
-// and compared with the rows themselves (wide), so that no key is stored twice.
+// If the value ranges of the key columns fit in 64 bits together, each key is packed into an
+// integer. Dense keys use an array (directIndex), sparser keys a ranked bitmap (bitmapIndex), and
+// the rest a hash table (hashIndex). Other keys use wideIndex, which compares against the build
+// rows instead of storing keys.
 type Table struct {
 	rows *column.Batch
-	keys []int // columns of rows
+	keys []int // indexes of the key columns
 	cols []*column.Vector
 
-	packing packing // of words; unused with wide
-	words   words   // nil: wide
+	packing packing // unused if wide is set
+	words   words   // nil if wide is set
 	wide    *wide
 
-	next     []uint32 // per row: the next one of its key; nil when keys are unique
+	next     []uint32 // next row with the same key; nil if keys are unique
 	distinct int
 	hasNull  bool
 }
 
-// words is direct, *ranked or hashed: what finds the first row of keys that are
-// numbers. Their find sets dst[i] to the first row of keys[i], None where there is
-// none, for at most chunk keys.
+// packedIndex is directIndex, *bitmapIndex or hashIndex. Each has a find method that sets dst[i] to
+// the first row with keys[i], or None, for at most chunk keys.
 type words interface{ bytes() int64 }
 
-// Build makes a table of rows, which it takes over; keys are the columns of the key.
-// A row whose key has a NULL is found by no probe. What Build allocates is at most
-// Need.
+// Build indexes rows by the columns in keys and takes ownership of rows. Keys containing NULL never
+// match. It allocates at most MaxBuildBytes.
 func Build(rows *column.Batch, keys []int) *Table {
 	t := &Table{rows: rows, keys: keys}
 	for _, k := range keys {
@@ -60,17 +57,17 @@ func Build(rows *column.Batch, keys []int) *Table {
 	return t
 }
 
-// Bare returns a table that finds nothing: for rows that are sent to those who look for them.
+// Bare returns a table without an index, for sending rows to servers. It must not be probed.
 func Bare(rows *column.Batch, keys []int) *Table { return &Table{rows: rows, keys: keys} }
 
 // IsBare reports whether Bare made the table.
 func (t *Table) IsBare() bool { return t.words == nil && t.wide == nil }
 
-// Need bounds the memory that Build allocates for so many rows, beside the rows.
+// MaxBuildBytes bounds the memory that Build allocates, excluding the rows.
 func Need(rows int) int64 { return int64(rows)*44 + rankedBytes(rows) + 4<<10 }
 
-// rankedBytes is what a ranked index may take more than others of so many rows: who asks for keys in
-// order finds its bits in the cache.
+// rankedBytes is the extra memory allowed for a bitmapIndex, which is cache-friendly for sorted
+// probes.
 func rankedBytes(rows int) int64 { return min(int64(rows)*32, 1<<20) }
 
 // Rows returns the rows of the build side. Read-only.
@@ -79,16 +76,16 @@ func (t *Table) Rows() *column.Batch { return t.rows }
 // Keys returns the columns of Rows that are the key. Read-only.
 func (t *Table) Keys() []int { return t.keys }
 
-// Unique tells that no key has more than one row.
+// Unique reports whether every key has exactly one row.
 func (t *Table) Unique() bool { return t.next == nil }
 
 // Distinct returns the number of different keys without a NULL.
 func (t *Table) Distinct() int { return t.distinct }
 
-// HasNull tells that the key of some row holds a NULL.
+// HasNull reports whether any key contains a NULL.
 func (t *Table) HasNull() bool { return t.hasNull }
 
-// Bytes returns the memory that the table holds beside the rows.
+// Bytes returns the size of the index, excluding the rows.
 func (t *Table) Bytes() int64 {
 	n := int64(cap(t.next)) * 4
 	if t.wide != nil {
@@ -97,9 +94,8 @@ func (t *Table) Bytes() int64 {
 	return n + t.words.bytes()
 }
 
-// Range returns the least and the greatest value of the key's column k (counted in
-// Keys). It is known where all columns of the key are short and k holds whole
-// numbers.
+// Range returns the minimum and maximum of key column k, an index into Keys. ok is true only for an
+// integer column of a packed key in a table with at least one non-NULL key.
 func (t *Table) Range(k int) (lo, hi int64, ok bool) {
 	if t.words == nil || t.distinct == 0 {
 		return 0, 0, false
@@ -112,9 +108,8 @@ func (t *Table) Range(k int) (lo, hi int64, ok bool) {
 	return 0, 0, false
 }
 
-// First sets dst[i] to the first row whose key equals row i of keys, None where there
-// is none or the key holds a NULL. keys are of the kinds of the table's key columns;
-// whole numbers may be of another width.
+// First sets dst[i] to the first build row that matches row i of keys, or None. NULL keys never
+// match. keys must have the kinds of the build keys, except that integer widths may differ.
 func (t *Table) First(keys []*column.Vector, dst []uint32) {
 	var room [chunk]uint64
 	for from := 0; from < len(dst); from += chunk {
@@ -132,8 +127,7 @@ func (t *Table) First(keys []*column.Vector, dst []uint32) {
 	}
 }
 
-// findWords calls the index by its type: the keys, which lie on the stack, would
-// escape through an interface.
+// findWords uses a type switch because an interface call would make keys escape to the heap.
 func (t *Table) findWords(keys []uint64, dst []uint32) {
 	switch x := t.words.(type) {
 	case direct:
@@ -145,7 +139,7 @@ func (t *Table) findWords(keys []uint64, dst []uint32) {
 	}
 }
 
-// dropNulls gives rows whose key is NULL no partner.
+// dropNulls sets dst to None where v is NULL.
 func dropNulls(v *column.Vector, dst []uint32) {
 	if !v.HasNulls() {
 		return
@@ -170,18 +164,16 @@ func (t *Table) Next(r uint32) uint32 {
 	return t.next[r]
 }
 
-// Cursor is a place among the pairs of some probed rows; the zero value is before the
-// first.
+// Cursor is the iteration state of Pairs. The zero value is the start.
 type Cursor struct {
 	probe int
-	row   uint32 // 1 + the row of the table that comes next for probe, 0 for its first
+	row   uint32 // 1 + the next build row for probe, or 0 to start its chain
 }
 
-// Done tells that no row after the cursor is left of n probed ones.
+// Done reports whether all n probe rows have been consumed.
 func (c *Cursor) Done(n int) bool { return c.probe >= n }
 
-// Skip passes over what is left of the pairs of rows that are matched, up to the next
-// row that is not.
+// Skip advances to the first probe row, from the current one on, that is not set in matched.
 func (c *Cursor) Skip(matched column.Bitmap) {
 	for matched.Get(c.probe) {
 		c.probe++
@@ -189,9 +181,8 @@ func (c *Cursor) Skip(matched column.Bitmap) {
 	}
 }
 
-// Pairs lists, from the cursor on, the pairs of probed rows and their partners, as
-// many as probe and row have room for, and returns their number. first is what First
-// gave. With outer a row without a partner is a pair with None.
+// Pairs fills probe and row with matching pairs, advances c, and returns the number of pairs. first
+// is the output of First. If outer is true, unmatched probe rows are paired with None.
 func (t *Table) Pairs(first []uint32, c *Cursor, outer bool, probe, row []uint32) int {
 	if t.next == nil {
 		return pairsOfUnique(first, c, outer, probe, row)
@@ -226,7 +217,7 @@ func pairsOfUnique(first []uint32, c *Cursor, outer bool, probe, row []uint32) i
 	return n
 }
 
-// one is 1 for true; the compiler makes it no branch.
+// boolToInt compiles to branch-free code.
 func one(b bool) int {
 	if b {
 		return 1

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// BenchmarkTable builds and probes tables of the shapes that star joins have, beside
-// a map of the keys' bytes. Half of the probes have a partner.
+// BenchmarkTable measures typical star join tables against a Go map. Half of the probes match.
 func BenchmarkTable(b *testing.B) {
 	const probes = 1 << 20
 	text := func(x int64) column.Value {

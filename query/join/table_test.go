@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// mapTable is what a Table must be equal to: a map of the keys' bytes.
+// mapTable is the reference implementation of Table.
 type mapTable map[string][]uint32
 
 func newMapTable(cols []*column.Vector, n int) mapTable {
@@ -35,8 +35,7 @@ func rowKey(dst []byte, cols []*column.Vector, i int) (key []byte, null bool) {
 	return dst, false
 }
 
-// spread makes n values of a type; spread says how many different ones there are and
-// how far apart they lie.
+// spread draws n values from distinct multiples of step.
 func spread(r *rand.Rand, t schema.Type, n int, distinct int, step int64, nulls bool) *column.Vector {
 	v := column.New(t, n)
 	for range n {
@@ -66,8 +65,8 @@ func spread(r *rand.Rand, t schema.Type, n int, distinct int, step int64, nulls 
 
 var keyTypes = []schema.Type{schema.Int32, schema.Int64, schema.Bool, schema.Float32, schema.Float64, schema.Text, schema.Numeric, schema.Interval}
 
-// TestTableEqualsMap probes tables of every form with keys that they have and have
-// not, of one to three columns of all kinds.
+// TestTableEqualsMap checks hits and misses for every index type, with keys of one to three
+// columns.
 func TestTableEqualsMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	forms := map[string]int{}
@@ -153,7 +152,7 @@ func checkTable(t *testing.T, name string, table *Table, want mapTable, probe []
 	}
 }
 
-// TestTableExtremes has keys at the ends of int64, whose distance has no int64.
+// TestTableExtremes uses a key range that overflows int64.
 func TestTableExtremes(t *testing.T) {
 	v := column.New(schema.Int64, 0)
 	v.Int64s = []int64{-1 << 63, 0, 1<<63 - 1, -1}
@@ -167,7 +166,7 @@ func TestTableExtremes(t *testing.T) {
 	if lo, hi, ok := table.Range(0); lo != -1<<63 || hi != 1<<63-1 || !ok {
 		t.Errorf("range %d to %d, %v", lo, hi, ok)
 	}
-	// A number of another width is the same key; one beyond it is none.
+	// Probe keys may have a different integer width.
 	small := column.New(schema.Int32, 0)
 	small.Int32s, small.N = []int32{-1, 5}, 2
 	table.First([]*column.Vector{small}, got[:2])

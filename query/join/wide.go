@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wide is an open-addressing hash table of keys that are no numbers. A place holds
-// the upper half of the hash and, below it, 1 + the first row of the key.
+// wideIndex is an open-addressing hash table for keys that cannot be packed. A slot has a hash tag
+// in its upper 32 bits and 1 + the key's first row in its lower 32.
 type wide struct {
 	places []uint64
 	cols   []*column.Vector
@@ -39,11 +39,10 @@ func hashKeys(h []uint64, keys []*column.Vector, from int) {
 	}
 }
 
-// tag is the part of a hash that tells most keys of a place apart. It is the lower
-// half, for the upper one chose the place.
+// tag uses the low half of the hash, because the high half selects the slot.
 func tag(hash uint64) uint64 { return hash << 32 }
 
-// search returns the place of row i of keys, or the free one where it belongs.
+// search returns the slot of row i of keys, or the empty slot where it belongs.
 func (x *wide) search(hash uint64, keys []*column.Vector, i int, at uint64) uint64 {
 	for {
 		p := x.places[at]
@@ -65,11 +64,11 @@ func sameRow(a []*column.Vector, i int, b []*column.Vector, j int) bool {
 	return true
 }
 
-// find looks rows from, from+1, … of keys up; h has room for their hashes.
+// find probes len(h) keys starting at row from. h is scratch space for their hashes.
 func (x *wide) find(h []uint64, keys []*column.Vector, from int, dst []uint32) {
 	hashKeys(h, keys, from)
-	// All homes are read before the first key is compared, so that the misses of the
-	// cache overlap; a free one is the answer already.
+	// Load all home slots before comparing keys, so that cache misses overlap. An empty slot means
+	// no match.
 	for i, hash := range h {
 		dst[i] = uint32(x.places[home(hash, len(x.places))])
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// direct has 1 + the first row of each number, 0 for none. The last place is one
-// that no row has, for all numbers beyond.
+// directIndex maps a packed key to 1 + its first row, or 0. The last entry is an empty sentinel for
+// out-of-range keys.
 type direct []uint32
 
 func (b *builder) direct(last uint64) words {
@@ -29,16 +29,15 @@ func (d direct) find(keys []uint64, dst []uint32) {
 
 func (d direct) bytes() int64 { return int64(len(d)) * 4 }
 
-// ranked has a bit per number, and for each set bit the first row in the order of
-// the numbers: most of the probes without a partner touch a bit only.
+// bitmapIndex has one bit per possible key. The rank of a set bit indexes rows.
 type ranked struct {
-	bits []rank // the last has no bit, for all numbers beyond
+	bits []rank // ends with an empty sentinel for out-of-range keys
 	// rows has 1 + the first row per set bit; nil if that is the bit's rank, as for rows
 	// in the order of a unique key.
 	rows []uint32
 }
 
-// rank is 64 numbers, with the set bits before them.
+// rank is a 64-bit block of the bitmap and the count of set bits before it.
 type rank struct {
 	set    uint64
 	before uint32
@@ -52,7 +51,7 @@ func (b *builder) ranked(last uint64) words {
 		r.bits[i].before = n
 		n += uint32(bits.OnesCount64(r.bits[i].set))
 	}
-	r.rows = make([]uint32, n+1) // a probe without a partner may read one too far
+	r.rows = make([]uint32, n+1) // a miss may read one entry past the end
 	b.eachWord(func(i int, w uint64) {
 		row := &r.rows[r.bits[w>>6].rank(w)]
 		b.chain(i, *row)
@@ -93,20 +92,19 @@ func (r *ranked) find(keys []uint64, dst []uint32) {
 
 func (r *ranked) bytes() int64 { return int64(len(r.bits))*16 + int64(len(r.rows))*4 }
 
-// hashed is an open-addressing hash table with linear probing. Its size is no power
-// of two but what the keys need.
+// hashIndex is a linear-probing hash table. Its size need not be a power of two.
 type hashed []place
 
-// place has 1 + the first row of a key, 0 when it is free.
+// slot holds a key and 1 + its first row. row is 0 if the slot is empty.
 type place struct {
 	key uint64
 	row uint32
 }
 
-// places is the size of a hash table of so many rows.
+// slotCount sizes a hash table for a load factor of at most 0.6.
 func places(rows int) int { return rows + rows*2/3 + 8 }
 
-// home is the place where the search for a hash begins.
+// home returns the first slot to probe for hash.
 func home(hash uint64, places int) uint64 {
 	at, _ := bits.Mul64(hash, uint64(places))
 	return at
@@ -132,8 +130,8 @@ func (h hashed) after(at uint64) uint64 {
 	return at
 }
 
-// find looks at the home of every key first, without a branch, so that the misses of
-// the cache overlap, and then goes on for those that another key was in the way of.
+// find first checks every home slot without branching, so that cache misses overlap, and then
+// resolves the collisions.
 func (h hashed) find(keys []uint64, dst []uint32) {
 	var late [chunk]uint16
 	n := 0

@@ -1,6 +1,5 @@
-// Package match finds the rows of single segments that fulfil a condition written in
-// SQL. It knows the planner and the leaf executor; it does not know what is done with
-// the rows.
+// Package match evaluates a SQL predicate on individual segments and returns the matching document
+// IDs. It wraps the planner and leaf executor for callers outside the query path.
 package match
 
 import (
@@ -22,16 +21,16 @@ var (
 	errAllRows      = errors.New("the condition must not be true for every row")
 )
 
-// Condition is a condition about the rows of a table, bound to its schema and a time.
-// It is used by one goroutine.
+// Condition is a predicate bound to a table's schema and a fixed value of now(). It is not safe for
+// concurrent use.
 type Condition struct {
 	leaf   *plan.Leaf
 	ctx    fn.Context
 	engine *exec.Engine
 }
 
-// Compile reads what may stand behind WHERE. now is the time, in µs since 1970, that it
-// means by now().
+// Compile compiles the body of a WHERE clause. now is the value of now(), in Unix microseconds. A
+// predicate that is trivially true is rejected.
 func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 	ctx := fn.Context{Context: context.Background(), NowMicros: now}
 	leaf, err := plan.LeafOf(&ctx, t, "SELECT _seq FROM t WHERE ("+where+"\n)")
@@ -43,7 +42,7 @@ func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 		return nil, errNotCondition
 	case leaf.Filter == nil:
 		return nil, errAllRows
-	case leaf.Temporal != nil: // rows are meant as they were written
+	case leaf.Temporal != nil: // match stored rows, without temporal resolution
 		own := *leaf
 		own.Temporal = nil
 		leaf = &own
@@ -51,13 +50,13 @@ func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 	return &Condition{leaf: leaf, ctx: ctx, engine: exec.New(exec.Config{Workers: -1, CacheBytes: -1})}, nil
 }
 
-// Check returns what is wrong with a condition.
+// Check returns the error that Compile would return.
 func Check(t *schema.Table, where string) error {
 	_, err := Compile(t, where, 0)
 	return err
 }
 
-// Docs returns the documents of a segment that fulfil the condition.
+// Docs returns the IDs of the documents in seg that satisfy the predicate.
 func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bitmap, error) {
 	out := roaring.New()
 	run := c.ctx
@@ -72,7 +71,7 @@ func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bit
 	return out, err
 }
 
-// numbered is a segment whose row numbers are its documents.
+// docIDSegment wraps a segment so that _seq equals the document ID.
 type numbered struct {
 	segment.Segment
 	meta segment.Metadata

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// What decides which rows are deleted for good must be one condition and nothing beside.
+// The predicate selects rows for permanent deletion, so injected clauses must be rejected.
 func TestCheck(t *testing.T) {
 	def := schema.NewTable(1, 1, "t", schema.Realtime, &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Int64}}}, &schema.TableConfig{})
 	f := func(where, fault string) {

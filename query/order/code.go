@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// code fills dst with numbers in the order of the values of v; those of NULLs mean
-// nothing.
+// code encodes v as order-preserving integers. Entries for NULL rows are undefined.
 func code(dst []uint64, v *column.Vector) {
 	const sign = 1 << 63
 	switch v.Kind() {
@@ -59,7 +58,7 @@ func floatCode(f float64) uint64 {
 	return b | 1<<63
 }
 
-// codeDecimals does for numerics of one scale whose digits fit 64 bits.
+// codeDecimals encodes numerics that share a scale and fit in 64 bits, and reports success.
 func codeDecimals(dst []uint64, v *column.Vector) bool {
 	scale := -1
 	for i := range dst {
@@ -76,7 +75,7 @@ func codeDecimals(dst []uint64, v *column.Vector) bool {
 	return true
 }
 
-// shortText is the length of texts that a number holds, with their length.
+// shortText is the longest string that fits in a uint64 together with its length.
 const shortText = 7
 
 func codeShort(dst []uint64, v *column.Vector) bool {
@@ -96,7 +95,7 @@ func codeShort(dst []uint64, v *column.Vector) bool {
 	return true
 }
 
-// rank numbers the distinct values and gives each its place among them.
+// rank encodes each value as its dense rank.
 func rank(dst []uint64, v *column.Vector) {
 	table := kernel.NewKeyTable()
 	var key []byte

@@ -1,8 +1,6 @@
-// Package order puts rows in order by several keys. The values of a key become whole
-// numbers of as few bits as their range needs, the numbers of all keys are packed into
-// words, and the words are sorted by their digits: a few steps per row, however many
-// rows there are, and rows are not compared. The words also tell where rows of equal
-// keys begin, which is what partitions and peers of windows are.
+// Package order sorts rows by multiple keys. It encodes each key as an order-preserving integer of
+// minimal width, packs the keys into 64-bit words, and radix-sorts the words. The packed keys also
+// yield the partition and peer group boundaries for window functions.
 package order
 
 import (
@@ -18,27 +16,25 @@ type Key struct {
 	NullsFirst bool
 }
 
-// Order is the order of rows.
+// Order is the result of Sort.
 type Order struct {
-	// Rows are the numbers of the rows in order, rows with equal keys as they stood.
-	// It is nil if the rows were in order.
+	// Rows is the stable sort permutation, or nil if the input was already sorted.
 	Rows  []uint32
 	n     int
 	words []word
 	ends  []place // where each key ends
 }
 
-// word is a number per row, made of the numbers of several keys. The first key has the
-// highest bits.
+// word holds 64 bits of packed keys per row, with the first key in the highest bits.
 type word struct {
 	vals []uint64
 	bits int
 }
 
-// place is a position in the words of an Order: so many of the bits of a word.
+// bitPosition identifies a word and a count of its leading used bits.
 type place struct{ word, bits int }
 
-// BytesPerRow is about what Sort allocates for a row while it runs.
+// BytesPerRow estimates the memory that Sort allocates per row.
 const BytesPerRow = 48
 
 // Sort puts n rows in order.
@@ -53,8 +49,8 @@ func Sort(n int, keys []Key) *Order {
 	return &p.o
 }
 
-// Numbers gives each of n rows a number below count, the same for rows with equal keys and
-// for no others. It fails if count would be greater than most.
+// Numbers returns a perfect hash of the keys: IDs below count that are equal exactly when the keys
+// are. ok is false if count would exceed most.
 func Numbers(n int, keys []Key, most int) (ids []uint32, count int, ok bool) {
 	p := packer{o: Order{n: n}}
 	ids, count = make([]uint32, n), 1
@@ -95,8 +91,8 @@ func (o *Order) ascends() bool {
 	return true
 }
 
-// Starts returns the positions, in the order, of the rows that differ from the one
-// before in one of the first k keys; the first row does. The number of rows follows.
+// Starts returns the sorted positions at which a new value of the first k keys begins, followed by
+// the row count.
 func (o *Order) Starts(k int) []uint32 {
 	if o.n == 0 {
 		return []uint32{0}
@@ -128,7 +124,7 @@ func (o *Order) Starts(k int) []uint32 {
 	return append(out, uint32(o.n))
 }
 
-// mark notes where a word without its last bits changes.
+// mark sets starts wherever vals>>shift changes in sorted order.
 func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 	if shift > 63 {
 		return
@@ -151,13 +147,13 @@ func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 	}
 }
 
-// packer appends the numbers of keys to words.
+// packer packs encoded keys into words.
 type packer struct {
 	o     Order
-	codes []uint64 // of one key
+	codes []uint64 // scratch for one key
 }
 
-// key appends a key: whether it is NULL, if some are, and its value.
+// key packs a NULL bit, if the column has NULLs, and then the value.
 func (p *packer) key(k Key) {
 	defer func() { p.o.ends = append(p.o.ends, p.end()) }()
 	if k.Vec.Const {
@@ -191,7 +187,7 @@ func (p *packer) end() place {
 	return place{i, p.o.words[i].bits}
 }
 
-// append adds numbers of so many bits.
+// append packs codes of the given bit width.
 func (p *packer) append(codes []uint64, width int) {
 	if width == 0 {
 		return
@@ -207,8 +203,8 @@ func (p *packer) append(codes []uint64, width int) {
 	}
 }
 
-// narrow makes numbers as small as their order allows, those of NULLs zero, turns them
-// round for a descending key, and returns the bits that they need.
+// narrow rebases codes to zero, reverses their order if desc, zeroes NULL rows, and returns the bit
+// width needed.
 func narrow(codes []uint64, nulls column.Bitmap, desc bool) int {
 	low, high := ^uint64(0), uint64(0)
 	for i, c := range codes {
@@ -236,7 +232,7 @@ func narrow(codes []uint64, nulls column.Bitmap, desc bool) int {
 	if used == 0 {
 		return 0
 	}
-	// What no number uses at the low end says nothing of their order.
+	// Trailing zero bits common to all codes do not affect the order.
 	if spare := uint(bits.TrailingZeros64(used)); spare > 0 {
 		for i := range codes {
 			codes[i] >>= spare

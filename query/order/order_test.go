@@ -37,8 +37,7 @@ func randomColumn(r *rand.Rand, t schema.Type, n int) *column.Vector {
 	return v
 }
 
-// TestSortRandom compares orders, and where rows begin that differ, with sorting by
-// comparable bytes.
+// TestSortRandom checks Sort and Starts against a comparison sort on byte-encoded keys.
 func TestSortRandom(t *testing.T) {
 	types := []schema.Type{schema.Bool, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text, schema.Interval, schema.Numeric, schema.Timestamp}
 	for seed := range testutil.Scale[uint64](50, 400) {

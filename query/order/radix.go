@@ -6,11 +6,10 @@ import (
 )
 
 const (
-	// digitBits is the size of the digits by which words are sorted: the counts of a
-	// digit's values stay in the nearest cache.
+	// digitBits is the radix width, chosen so that a histogram fits in the L1 cache.
 	digitBits = 11
 	digits    = (64 + digitBits - 1) / digitBits
-	// few is the number of rows up to which comparing them is faster.
+	// radixThreshold is the row count up to which a comparison sort is faster.
 	few = 512
 )
 
@@ -20,8 +19,7 @@ type item struct {
 	row uint32
 }
 
-// sortWords returns the numbers of n rows in the order of their words, the first of
-// which counts most.
+// sortWords returns the sort permutation of n rows. words[0] is the most significant.
 func sortWords(words []word, n int) []uint32 {
 	items, spare := make([]item, n), []item(nil)
 	for i := range items {
@@ -47,8 +45,7 @@ func sortWords(words []word, n int) []uint32 {
 	return rows
 }
 
-// sortDigits sorts by the lowest digit first, each time keeping the order of equal
-// ones. It returns the sorted items and the other slice.
+// sortDigits is a stable LSD radix sort. It returns the sorted slice and the scratch slice.
 func sortDigits(items, spare []item, bits int) (sorted, other []item) {
 	const mask = 1<<digitBits - 1
 	var counts [digits][1 << digitBits]uint32

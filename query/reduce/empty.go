@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Empty returns what a leaf without group columns gives where there is no
-// segment: one row with the states of aggregations that met no row.
+// Empty returns one row of initial states: the result of an ungrouped aggregating leaf over no
+// segments.
 func Empty(aggs []plan.AggCall) (*column.Batch, error) {
 	b := &column.Batch{N: 1}
 	for i := range aggs {

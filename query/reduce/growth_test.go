@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestGrowthBounds demands that what a merger says before a batch covers what it
-// holds more afterwards.
+// TestGrowthBounds checks that Growth is an upper bound on the increase in Bytes.
 func TestGrowthBounds(t *testing.T) {
 	spec, _, err := agg.Resolve("count", nil, false, fn.Postgres)
 	if err != nil {

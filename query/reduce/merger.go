@@ -1,6 +1,5 @@
-// Package reduce merges partial results: groups with aggregation states, and
-// rows in order. It knows batches, aggregations and sort keys; it knows nothing
-// of segments or of where the parts came from.
+// Package reduce merges partial aggregates and sorted batches, and provides batch sorting and
+// concatenation. It does not depend on where the batches came from.
 package reduce
 
 import (
@@ -20,8 +19,8 @@ type Merger struct {
 	types []schema.Type
 	specs []*agg.Spec
 	accs  []agg.Accumulator
-	table *kernel.RowTable // group columns by group
-	n     int              // groups
+	table *kernel.RowTable // group keys
+	n     int              // number of groups
 	grown int
 	gids  []uint32
 }
@@ -53,7 +52,7 @@ func (m *Merger) Bytes() int64 {
 	return n
 }
 
-// Growth bounds what adding rows more rows allocates in large pieces.
+// Growth bounds the bytes of large allocations caused by adding that many rows.
 func (m *Merger) Growth(rows int) int64 {
 	n := int64(0)
 	if len(m.types) > 0 {
@@ -81,8 +80,7 @@ func (m *Merger) ResultBytes() int64 {
 	return n
 }
 
-// Add merges a batch. It keeps nothing of it. A batch that does not have the
-// columns that NewMerger was told of is refused with an internal error.
+// Add merges b without retaining it. It returns an internal error if b has unexpected columns.
 func (m *Merger) Add(b *column.Batch) error {
 	if b.N == 0 {
 		return nil

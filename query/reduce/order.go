@@ -45,7 +45,7 @@ func allRows(n int) []uint32 {
 	return rows
 }
 
-// OrderBytes is about what Order allocates for so many rows.
+// OrderBytes estimates the bytes that Order allocates.
 func OrderBytes(rows int) int64 { return int64(rows) * order.BytesPerRow }
 
 // candidates returns the rows that may be among the first limit ones by the first key.

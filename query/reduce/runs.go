@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Runs merges sorted rows that come batch by batch from several sources, such as parts of
-// a sort on disk. One batch of each is in memory.
+// Runs is a streaming k-way merge of sorted runs. It buffers one batch per run.
 type Runs struct {
 	keys  []SortKey
 	heap  runHeap
@@ -26,7 +25,7 @@ type run struct {
 	at     int
 }
 
-// runHeap has the run of the smallest next row on top, the earlier one among equals.
+// runHeap is a min-heap on each run's next row. Earlier runs win ties.
 type runHeap []*run
 
 func (h runHeap) Len() int { return len(h) }
@@ -44,8 +43,8 @@ func (h *runHeap) Pop() any {
 	return last
 }
 
-// NewRuns merges sources, each of which returns nil at its end. Their batches must stay as
-// they are after the following call.
+// NewRuns merges sources, each of which returns nil at its end. Sources must not reuse their
+// batches.
 func NewRuns(keys []SortKey, sources []func() (*column.Batch, error)) *Runs {
 	r := &Runs{keys: keys}
 	for i, next := range sources {

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// SetsMerger merges partial groups by all group columns into the groups of
-// several grouping sets. It is used by one goroutine.
+// SetsMerger rolls up partial aggregates, grouped by all grouping columns, into several grouping
+// sets. It is not safe for concurrent use.
 type SetsMerger struct {
 	types   []schema.Type
 	sets    [][]int
@@ -37,7 +37,7 @@ func (m *SetsMerger) Bytes() int64 {
 	return n
 }
 
-// Growth bounds what adding rows more rows allocates in large pieces.
+// Growth bounds the bytes of large allocations caused by adding that many rows.
 func (m *SetsMerger) Growth(rows int) int64 {
 	n := int64(0)
 	for _, x := range m.mergers {
@@ -46,8 +46,7 @@ func (m *SetsMerger) Growth(rows int) int64 {
 	return n
 }
 
-// ResultBytes estimates what Finish allocates: the groups of all sets are put
-// together.
+// ResultBytes estimates the bytes that Finish allocates, including the concatenation of all sets.
 func (m *SetsMerger) ResultBytes() int64 {
 	n := int64(0)
 	for _, x := range m.mergers {
@@ -95,8 +94,8 @@ func (m *SetsMerger) Finish(number bool) (*column.Batch, error) {
 	return Concat(parts), nil
 }
 
-// SetRows returns the rows of a grouping set, whose batch begins with the set's
-// columns, with all group columns.
+// SetRows expands the leading key columns of b to all grouping columns, with NULL for those not in
+// set.
 func SetRows(b *column.Batch, types []schema.Type, set []int) *column.Batch {
 	out := &column.Batch{N: b.N}
 	for k, t := range types {
@@ -115,7 +114,7 @@ func setColumn(b *column.Batch, k int, t schema.Type, set []int) *column.Vector 
 	return column.NewConst(column.NullValue(t), b.N).Flatten()
 }
 
-// SetNumber is the column that tells the grouping set of n rows.
+// SetNumber returns an int32 column with n copies of the grouping set index i.
 func SetNumber(i, n int) *column.Vector {
 	return column.NewConst(column.IntValue(schema.Int32, int64(i)), n).Flatten()
 }

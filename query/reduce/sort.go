@@ -42,9 +42,8 @@ func rowKeys(b *column.Batch, keys []SortKey) [][]byte {
 	return out
 }
 
-// Sort returns the first limit rows (all when negative) of a batch in order,
-// which is the batch itself where nothing is to do. Rows with equal keys stay in
-// their order.
+// Sort returns the first limit rows (all if negative) of a stable sort of b. It may return b
+// itself.
 func Sort(b *column.Batch, keys []SortKey, limit int64) *column.Batch {
 	order := Order(b, keys, limit)
 	if len(order) == b.N && slices.IsSorted(order) {
@@ -91,7 +90,7 @@ func Concat(batches []*column.Batch) *column.Batch {
 	return out
 }
 
-// textBytes is what the texts of a column take in all batches.
+// textBytes returns the total string bytes of column k.
 func textBytes(batches []*column.Batch, k int) int {
 	n := 0
 	for _, b := range batches {

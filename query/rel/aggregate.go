@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// mergeAgg merges the partial groups of a leaf, and passes on those that servers have
-// finished, since no other one had rows of them.
+// mergeAgg merges the partial aggregates of a leaf. Groups that a server finalized, because it had
+// all their rows, are passed through.
 type mergeAgg struct {
 	q     *query
 	input operator
@@ -21,12 +21,12 @@ type mergeAgg struct {
 	out   scan
 	ready bool
 
-	done  []*column.Batch // finished groups; they are given before the merged ones
-	kept  int64           // their bytes
-	given int             // batches of done
-	more  *rowFile        // finished groups beyond done; nil: none
+	done  []*column.Batch // finalized groups, returned before the merged ones
+	kept  int64           // bytes reserved for done
+	given int             // number of batches in done already returned
+	more  *rowFile        // spilled overflow of done, or nil
 
-	// As for aggregate: partial groups that came when memory was short.
+	// Spill state, as in aggregate.
 	level int
 	parts *parts
 	rest  *mergeAgg
@@ -58,7 +58,7 @@ func (m *mergeAgg) release() {
 	m.ready, m.done, m.kept, m.given, m.more, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
 }
 
-// drop gives back the memory of merged groups.
+// drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
 	m.q.mem.used -= m.held
 	m.held, m.out = 0, scan{}
@@ -108,10 +108,9 @@ func (m *mergeAgg) nextDone() (*column.Batch, error) {
 	return m.more.next()
 }
 
-// run reads all input: either partial groups, which are merged, or finished
-// ones.
+// run consumes the input, merging partial groups and buffering finalized ones.
 func (m *mergeAgg) run() error {
-	var merger partials // made when it is needed: a single server finishes its groups
+	var merger partials // created lazily, because a single server finalizes its own groups
 	err := m.pushGroups(func(b *column.Batch, finished bool) error {
 		if finished {
 			return m.take(b)
@@ -171,7 +170,7 @@ func (m *mergeAgg) merge(merger *partials, b *column.Batch) error {
 	return m.q.mem.take(grown)
 }
 
-// take keeps a batch of finished groups, on disk if memory is short.
+// take buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) take(b *column.Batch) error {
 	n := batchBytes(b)
 	if m.more == nil && len(m.done) > 0 && m.q.spills() && m.q.mem.pressed(n) {
@@ -188,7 +187,7 @@ func (m *mergeAgg) take(b *column.Batch) error {
 	return m.q.mem.take(n)
 }
 
-// groupPusher is an operator that can give finished groups.
+// groupPusher is an operator that can emit finalized groups as well as partial ones.
 type groupPusher interface {
 	pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
 }
@@ -200,19 +199,19 @@ func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) e
 	return drain(m.q, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
 }
 
-// partials merges partial groups.
+// partialMerger abstracts over reduce.Merger and reduce.SetsMerger.
 type partials struct {
 	add     func(*column.Batch) error
 	bytes   func() int64
 	growth  func(rows int) int64
 	results func() int64
 	finish  func() (*column.Batch, error)
-	// find sets the group of each row, NoRow for one that is new; nil if there is no
-	// telling.
+	// find sets ids to each row's group, or NoRow for an unseen key. It is nil if the merger has no
+	// lookup and therefore cannot spill.
 	find func(b *column.Batch, ids []uint32) error
 }
 
-// split lists the rows whose group is known and the others.
+// split separates the rows of existing groups from the rest.
 func (p *partials) split(b *column.Batch) (known, others []uint32, err error) {
 	ids := make([]uint32, b.N)
 	if err := p.find(b, ids); err != nil {
@@ -222,7 +221,7 @@ func (p *partials) split(b *column.Batch) (known, others []uint32, err error) {
 	return known, others, nil
 }
 
-// splitRows lists the rows that have a number and those that have NoRow.
+// splitRows returns the positions in ids that hold a group ID and those that hold NoRow.
 func splitRows(ids []uint32) (known, others []uint32) {
 	for i, id := range ids {
 		if id == kernel.NoRow {
@@ -249,16 +248,16 @@ func (m *mergeAgg) merger() partials {
 		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets) }}
 }
 
-// aggregate groups and aggregates rows.
+// aggregate is the hash aggregation operator.
 type aggregate struct {
-	sources // of the columns that it groups by
+	sources // input columns of the grouping keys
 	q       *query
 	groupBy []*eval.Program
 	calls   []aggCall
-	sets    [][]int // of groupBy; one with all for plain grouping
-	number  bool    // add the number of the set
+	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
+	number  bool    // append the grouping set number as a column
 	first   int     // number of the first set
-	partial bool    // states in the place of results
+	partial bool    // emit states instead of final results
 	types   []schema.Type
 	inTypes []schema.Type
 
@@ -267,23 +266,23 @@ type aggregate struct {
 	out     scan
 	ready   bool
 
-	// Short of memory, it keeps the groups that it has, and divides the rows of others
-	// among files. What becomes of these follows, one part at a time, by rest.
+	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
+	// partitions. rest then aggregates one partition at a time.
 	level int
 	tight bool
 	set   int
 	rest  *aggregate
 }
 
-// aggCall is one aggregation with its compiled parts.
+// aggCall is a compiled aggregate call.
 type aggCall struct {
 	spec   *agg.Spec
 	args   []*eval.Program
 	filter *eval.Program
-	// keys order the rows within a group; such rows are kept until the end.
+	// keys is the call's ORDER BY. If it is set, rows are buffered until the input ends.
 	keys  []*eval.Program
 	order []reduce.SortKey
-	types []schema.Type // of args, then keys that are no arguments
+	types []schema.Type // types of args, then of keys
 }
 
 func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
@@ -366,7 +365,6 @@ func (a *aggregate) release() {
 	a.grouped, a.rest, a.tight, a.set = nil, nil, false, 0
 }
 
-// dropGroups gives back the memory of the groups.
 func (a *aggregate) dropGroups() {
 	a.q.mem.used -= a.held
 	a.held, a.out = 0, scan{}
@@ -396,7 +394,7 @@ func (a *aggregate) next() (*column.Batch, error) {
 	}
 }
 
-// nextPart begins with the rows of the next file.
+// nextPart opens the next spilled partition and reports whether there was one.
 func (a *aggregate) nextPart() (bool, error) {
 	for ; a.tight && a.set < len(a.sets); a.set++ {
 		in := a.grouped[a.set].parts.take()
@@ -446,11 +444,10 @@ func (a *aggregate) run() error {
 	return nil
 }
 
-// wideInput is what the arguments of aggregations may take for the rows that are
-// folded in together.
+// wideInput is the target maximum, in bytes, of the arguments aggregated in one step.
 const wideInput = 4 << 20
 
-// inputWidth is what the arguments would take if each row had its own.
+// inputWidth returns the bytes of variable-length argument data, with constants expanded.
 func inputWidth(inputs []aggInput, rows int) int64 {
 	n := int64(0)
 	for _, in := range inputs {
@@ -465,8 +462,8 @@ func inputWidth(inputs []aggInput, rows int) int64 {
 	return n
 }
 
-// foldParts folds a batch of wide rows in, so many at a time, and looks at memory
-// and time after each part.
+// foldParts aggregates a batch of wide rows in slices, so that memory and cancellation are checked
+// between slices.
 func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 	for from := 0; from < b.N; from += rows {
 		if err := a.q.check(); err != nil {
@@ -484,7 +481,7 @@ func (a *aggregate) add(b *column.Batch) error {
 	if !a.tight && a.held > 0 && a.q.spills() && a.level < maxLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
-			// Half of what it grows by is given back; results come on top in the end.
+			// Half of the growth is released after resizing; the results need memory too.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
 		a.tight = a.q.mem.pressed(more)
@@ -511,7 +508,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 		return a.foldParts(b, to, max(int(int64(b.N)*wideInput/w), 1))
 	}
 	for _, g := range to {
-		if !a.tight { // there are no new groups otherwise
+		if !a.tight { // no groups are added while spilling
 			if err := a.q.mem.check(g.growth(b.N)); err != nil {
 				return err
 			}
@@ -529,7 +526,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	return a.q.mem.take(grown)
 }
 
-// addKnown folds in the rows whose group is there, and writes the others to files.
+// addKnown aggregates the rows of existing groups and spills the rest.
 func (a *aggregate) addKnown(b *column.Batch) error {
 	for i, g := range a.grouped {
 		if len(g.set) == 0 {
@@ -538,7 +535,7 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 			}
 			continue
 		}
-		// Folding computes the group columns anew: they are those of this batch until then.
+		// Evaluate the keys for every set, because fold overwrites the programs' buffers.
 		groups, err := evalAll(a.q.ctx, a.groupBy, b)
 		if err != nil {
 			return err
@@ -562,8 +559,8 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 	return a.q.check()
 }
 
-// aggInput is what an aggregation reads of a batch: the argument and key
-// vectors, and the rows that its filter passes (nil: all).
+// aggInput holds one call's argument and sort key vectors for a batch, and the rows that pass its
+// FILTER (nil means all).
 type aggInput struct {
 	vecs []*column.Vector
 	rows []uint32
@@ -594,7 +591,8 @@ func (c *aggCall) eval(q *query, b *column.Batch) (aggInput, error) {
 	return in, nil
 }
 
-// read computes an argument, or a key of rows that are kept, which have a type.
+// read evaluates an argument or sort key. Rows buffered for ORDER BY must have the declared type,
+// so they never use the scaled representation.
 func (c *aggCall) read(p *eval.Program, q *query, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.TakesScaled() {
 		return p.EvalScaled(q.ctx, b, sel)

@@ -12,26 +12,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// aside runs an input in a goroutine of its own, from the moment at which it is opened.
-// Inputs that an operator needs before it can begin are so made side by side: two small
-// leaves on two cores, or two requests to servers at a time. What is done waits in
-// memory, unless that is short.
+// prefetcher runs its input in a separate goroutine from the time it is opened, so that independent
+// inputs execute concurrently. Its queue is unbounded until memory pressure applies backpressure.
 type aside struct {
-	q  *query // the goroutine's
+	q  *query // forked for the goroutine
 	op operator
 
-	stop context.CancelFunc // nil: not running
+	stop context.CancelFunc // nil if not running
 	wg   sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
 	waiting []*column.Batch
-	bytes   int64 // of waiting
+	bytes   int64 // size of waiting
 	done    bool
 	err     error
 }
 
-// aside builds a node to run aside if nothing in it has to do with the rest of the plan.
+// prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan.
 func (b *builder) aside(n plan.Node) (operator, error) {
 	if !b.independent(n) {
 		return b.build(n)
@@ -43,9 +41,9 @@ func (b *builder) aside(n plan.Node) (operator, error) {
 	return a, err
 }
 
-// independent reports whether a node asks servers for rows and reads neither rows around it nor
-// common table expressions, whose state belongs to one goroutine. Relations of the catalog are
-// no reason to begin early: what they are joined with tells which of their rows are wanted.
+// independent reports whether n contains a leaf and reads no outer rows or CTEs, whose state is
+// confined to one goroutine. Catalog scans alone do not qualify: starting them early would prevent
+// key pushdown.
 func (b *builder) independent(n plan.Node) bool {
 	if b.sub != nil || !asksServers(n) {
 		return false
@@ -62,7 +60,7 @@ func asksServers(n plan.Node) bool {
 	return slices.ContainsFunc(n.Inputs(), asksServers)
 }
 
-// slow reports whether a node computes much before it gives its first row.
+// isBlocking reports whether n does substantial work before it returns its first row.
 func slow(n plan.Node) bool {
 	switch n := n.(type) {
 	case *plan.Leaf:
@@ -78,8 +76,7 @@ func slow(n plan.Node) bool {
 	return false
 }
 
-// fork returns a query for operators that run in another goroutine. They account for their
-// memory themselves.
+// fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
 	own := *q.ctx
 	f := &query{ctx: &own, env: q.env, mem: budget{share: resource.Share{Account: q.ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: q.top}
@@ -92,7 +89,7 @@ func (a *aside) open() error {
 	inner, stop := context.WithCancel(a.q.top)
 	a.q.ctx.Context, a.stop = inner, stop
 	a.done, a.err = false, nil
-	// Who waits for room in memory does not see the end of the context.
+	// sync.Cond does not observe cancellation, so wake a blocked put.
 	context.AfterFunc(inner, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -110,7 +107,7 @@ func (a *aside) open() error {
 func (a *aside) run() error {
 	defer func() {
 		a.op.close()
-		a.q.mem.take(0) // gives back, which does not fail
+		a.q.mem.take(0) // only releases memory, so it cannot fail
 	}()
 	if err := a.op.open(); err != nil {
 		return err
@@ -123,7 +120,7 @@ func (a *aside) run() error {
 	})
 }
 
-// put hands a batch over. While memory is short it waits until the others are taken.
+// put enqueues b. Under memory pressure it blocks until the queue is empty.
 func (a *aside) put(b *column.Batch) error {
 	n := batchBytes(b)
 	a.mu.Lock()

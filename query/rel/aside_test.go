@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// meeting runs leaves that end only once so many of them run at a time.
+// barrierLeaves blocks each leaf until want leaves are running concurrently.
 type meeting struct {
 	NoServers
 	want int
@@ -67,7 +67,7 @@ func TestBuildSidesAreMadeSideBySide(t *testing.T) {
 	if n != 3 || err != nil {
 		t.Errorf("%d rows, %v", n, err)
 	}
-	// Both sides of a join, where the left one takes its time too.
+	// Both inputs of a join run concurrently if the left one is blocking.
 	join := &plan.Join{Left: leafWithSides(2), Right: leafWithSides(2), Kind: plan.JoinInner,
 		LeftKeys: []plan.Expr{&plan.ColRef{Typ: schema.Int32}}, RightKeys: []plan.Expr{&plan.ColRef{Typ: schema.Int32}}}
 	join.Out = append(join.Left.Columns(), join.Right.Columns()...)
@@ -77,8 +77,7 @@ func TestBuildSidesAreMadeSideBySide(t *testing.T) {
 	}
 }
 
-// TestCloseEndsWhatRunsAside closes a plan whose inputs wait for something that does not
-// come.
+// TestCloseStopsPrefetchers closes a plan whose inputs are blocked indefinitely.
 func TestCloseEndsWhatRunsAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := testContext()

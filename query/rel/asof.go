@@ -6,23 +6,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// asofPartners find at most one partner: of the rows with the same key whose value lies
-// on the wanted side of the left one's, and which fulfil the other conditions of the join, the nearest, and the
-// last of several.
+// asofMatcher implements ASOF JOIN. Among the right rows that satisfy the keys, the inequality and
+// the residual predicate, it picks the one whose value is nearest to the left row's. The last row
+// wins a tie.
 type asofPartners struct {
 	j           *joiner
 	left, right *eval.Program
 	op          string
 
 	sorted *sortedRows
-	first  []uint32 // first row with the left row's key
+	first  []uint32 // per left row, the first right row with its key
 	bound  *column.Vector
 	rows   int
 	l      int
 
-	chosen []uint32 // partners of the left rows, where the join has other conditions
-	places []int    // where the search of each is
-	todo   []uint32 // left rows that still look for one
+	chosen []uint32 // per left row, its match; used only with a residual predicate
+	places []int    // per left row, the index in sorted of its candidate
+	todo   []uint32 // left rows that are still unmatched
 }
 
 func (b *builder) asofPartners(j *joiner) (partners, error) {
@@ -61,8 +61,7 @@ func (p *asofPartners) start(b *column.Batch) error {
 	return p.choose()
 }
 
-// choose finds the partners of a join with other conditions: where the nearest row does not fulfil them, the
-// next one is looked at.
+// choose finds matches under a residual predicate, trying candidates from the nearest outward.
 func (p *asofPartners) choose() error {
 	p.chosen, p.todo, p.places = rowsOf(p.chosen, p.rows), rowsOf(p.todo, p.rows)[:0], p.places[:0]
 	for i := range p.rows {
@@ -93,7 +92,7 @@ func (p *asofPartners) choose() error {
 	return nil
 }
 
-// judge applies the other conditions to the rows that are at hand.
+// testCandidates evaluates the residual predicate on the current candidate of each row in todo.
 func (p *asofPartners) judge() error {
 	j := p.j
 	for from := 0; from < len(p.todo); from += batchRows {
@@ -115,7 +114,7 @@ func (p *asofPartners) judge() error {
 	return nil
 }
 
-// farther returns the place of the row that is next behind that of left row i, -1 if there is none.
+// nextCandidate returns the index in sorted of left row i's next candidate, or -1.
 func (p *asofPartners) farther(i int) int {
 	from, to := p.sorted.group(p.first[i])
 	at := p.places[i]
@@ -123,7 +122,7 @@ func (p *asofPartners) farther(i int) int {
 	case p.op == ">=" || p.op == ">":
 		at--
 	case at > from && kernel.CompareRows(p.sorted.value, int(p.sorted.rows[at-1]), p.sorted.value, int(p.sorted.rows[at])) == 0:
-		at-- // the last of several is looked at first
+		at-- // ties are visited last to first
 	default:
 		at = p.lastEqual(p.sorted.search(at, to, p.sorted.value, int(p.sorted.rows[at]), false), to)
 	}
@@ -133,7 +132,7 @@ func (p *asofPartners) farther(i int) int {
 	return at
 }
 
-// partner returns the partner of left row i, NoRow if there is none.
+// matchFor returns the right row that matches left row i, or NoRow.
 func (p *asofPartners) partner(i int) uint32 {
 	if p.j.residual != nil {
 		return p.chosen[i]
@@ -144,7 +143,7 @@ func (p *asofPartners) partner(i int) uint32 {
 	return kernel.NoRow
 }
 
-// nearest returns the place of the row that is nearest to left row i, -1 if there is none.
+// nearest returns the index in sorted of the row nearest to left row i, or -1.
 func (p *asofPartners) nearest(i int) int {
 	if p.bound.IsNull(i) {
 		return -1
@@ -167,7 +166,7 @@ func (p *asofPartners) nearest(i int) int {
 	return at
 }
 
-// lastEqual returns the last place with the value that is at place at.
+// lastEqual returns the last index before to whose value equals the one at index at.
 func (p *asofPartners) lastEqual(at, to int) int {
 	if at >= to {
 		return to

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// batchRows is the number of rows that operators aim at for a batch.
+// batchRows is the target batch size.
 const batchRows = 4096
 
 func typesOf(cols []plan.OutCol) []schema.Type {
@@ -46,12 +46,12 @@ func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*colum
 	return out, nil
 }
 
-// gatherer picks rows of batches into a batch that it uses again.
+// gatherer copies selected rows into a reusable batch.
 type gatherer struct {
 	out column.Batch
 }
 
-// take returns the rows of b at the positions.
+// take returns the rows of b at pos. The result is valid until the next call.
 func (g *gatherer) take(b *column.Batch, pos []uint32) *column.Batch {
 	for len(g.out.Cols) < len(b.Cols) {
 		g.out.Cols = append(g.out.Cols, &column.Vector{})
@@ -73,7 +73,7 @@ func nulls(types []schema.Type, n int) []*column.Vector {
 	return out
 }
 
-// scan gives a batch that lies ready in pieces.
+// scan iterates over a materialized batch in slices of batchRows.
 type scan struct {
 	batch *column.Batch
 	pos   int

@@ -13,17 +13,16 @@ import (
 // budget counts the bytes that the operators of a query hold.
 type budget struct {
 	used  int64
-	share resource.Share // what the statement's account knows of it
+	share resource.Share // amount charged to the statement's account
 }
 
-// take accounts for n more bytes (fewer when negative).
+// reserve adds n bytes, which may be negative, and updates the statement's account.
 func (b *budget) take(n int64) error {
 	b.used += n
 	return b.share.Set(b.used)
 }
 
-// check fails when n bytes beside those in use, which are about to be
-// allocated, are not to be had.
+// check returns an error if n more bytes would exceed the limit. It does not reserve them.
 func (b *budget) check(n int64) error {
 	if err := b.share.Set(b.used); err != nil {
 		return err
@@ -35,7 +34,7 @@ func (b *budget) check(n int64) error {
 	return nil
 }
 
-// pressed tells that it is time to write to disk instead of taking n more bytes.
+// underPressure reports whether the operator should spill instead of reserving n more bytes.
 func (b *budget) pressed(n int64) bool { return b.share.Account.Pressed(n) }
 
 // batchBytes estimates the memory of a batch.
@@ -110,8 +109,7 @@ func (b *buffer) add(src *column.Batch) error {
 	return nil
 }
 
-// growth bounds what appending the rows of src allocates beside the rows that
-// are there.
+// growth returns an upper bound on the bytes allocated by appending src.
 func (b *buffer) growth(src *column.Batch) int64 {
 	n := int64(0)
 	for _, v := range b.batch.Cols {
@@ -120,7 +118,7 @@ func (b *buffer) growth(src *column.Batch) int64 {
 	return n
 }
 
-// drop forgets the rows and leaves their memory to whoever has it.
+// drop empties the buffer and allocates new vectors, so references to the old rows stay valid.
 func (b *buffer) drop() {
 	b.q.mem.used -= b.held
 	b.held = 0
@@ -131,7 +129,7 @@ func (b *buffer) drop() {
 	b.batch = &column.Batch{Cols: cols}
 }
 
-// free forgets the rows.
+// free empties the buffer and retains its vectors for reuse.
 func (b *buffer) free() {
 	b.q.mem.used -= b.held
 	b.held = 0

@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// buildSide is the right side of a join in memory: its columns, then what its keys are
-// computed to where they are no columns.
+// buildSide is the materialized right input of a join: its columns, followed by any computed keys.
 type buildSide struct {
 	j     *joiner
 	input pile
-	rows  *column.Batch // all of input
-	keys  []int         // columns of rows
+	rows  *column.Batch // input, concatenated
+	keys  []int         // indexes of the key columns in rows
 	table *join.Table
-	held  int64 // beside the rows
+	held  int64 // bytes reserved for indexes
 }
 
 func newBuildSide(j *joiner) *buildSide {
@@ -38,7 +37,7 @@ func newBuildSide(j *joiner) *buildSide {
 	return s
 }
 
-// extraKeys are the right keys that are no columns.
+// extraKeys returns the right keys that are not plain column references.
 func (j *joiner) extraKeys() []*eval.Program {
 	var out []*eval.Program
 	for i, k := range j.node.RightKeys {
@@ -57,7 +56,7 @@ func (s *buildSide) fill(right operator) error {
 		if err != nil {
 			return err
 		}
-		if owned && len(vecs) > 0 { // they belong to the expressions
+		if owned && len(vecs) > 0 { // the programs reuse these vectors
 			vecs = reduce.Concat([]*column.Batch{{N: b.N, Cols: vecs}}).Cols
 		}
 		keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:width:width], vecs...)}
@@ -78,7 +77,7 @@ func (s *buildSide) fill(right operator) error {
 	return err
 }
 
-// index makes the hash table of the keys, if there are any.
+// index builds the hash table if the join has equality keys.
 func (s *buildSide) index() error {
 	if len(s.keys) == 0 {
 		return nil
@@ -90,14 +89,13 @@ func (s *buildSide) index() error {
 	return s.hold(s.table.Bytes())
 }
 
-// hold accounts for n bytes beside the rows instead of those before.
+// hold sets the memory reserved for indexes to n bytes.
 func (s *buildSide) hold(n int64) error {
 	grown := n - s.held
 	s.held = n
 	return s.j.q.mem.take(grown)
 }
 
-// keysOf returns the columns of the key of rows of this side.
 func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
 	out := make([]*column.Vector, len(s.keys))
 	for i, k := range s.keys {

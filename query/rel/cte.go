@@ -16,7 +16,7 @@ const maxRounds = 100_000
 type cteState struct {
 	q    *query
 	node *plan.CTE
-	plan operator // of a plain one
+	plan operator // set if the CTE is not recursive
 	base operator
 	step operator
 	rows *spool
@@ -81,7 +81,7 @@ func (st *cteState) build(b *builder) error {
 	return err
 }
 
-// compute makes the rows.
+// compute materializes the CTE.
 func (st *cteState) compute() error {
 	st.rows.free()
 	var err error
@@ -103,7 +103,7 @@ func (st *cteState) read(op operator, add func(*column.Batch) error) error {
 	return drain(st.q, op, func(b *column.Batch, _ bool) error { return add(b) })
 }
 
-// recurse adds rounds until one gives nothing new.
+// recurse iterates until a round produces no new rows.
 func (st *cteState) recurse() error {
 	var seen *kernel.RowTable
 	if !st.node.All {

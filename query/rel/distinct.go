@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// distinct passes the first row of each group of equal rows, as it comes. Short of
-// memory, it divides rows that it has not seen among files, one of which follows after
-// the other.
+// distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
+// hash partitions and deduplicates them after the input ends.
 type distinct struct {
 	q     *query
 	input operator
-	types []schema.Type   // of the input
+	types []schema.Type   // input types
 	on    []*eval.Program // nil: all columns
 
 	seen *kernel.RowTable
@@ -58,7 +57,7 @@ func (d *distinct) forget() {
 	d.parts, d.rest = nil, nil
 }
 
-// drop gives back the memory of the rows that were seen.
+// drop releases the hash table.
 func (d *distinct) drop() {
 	d.q.mem.used -= d.held
 	d.held, d.seen = 0, nil
@@ -130,7 +129,7 @@ func (d *distinct) add(b *column.Batch) error {
 	return d.q.check()
 }
 
-// nextRest gives the rows of the files.
+// nextRest returns the next batch from the spilled partitions.
 func (d *distinct) nextRest() (*column.Batch, error) {
 	if err := d.parts.flush(); err != nil {
 		return nil, err
@@ -155,18 +154,17 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 	}
 }
 
-// adjacent is DISTINCT ON over rows that are sorted by its expressions: it only compares
-// neighbours.
+// sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type adjacent struct {
 	q     *query
 	input operator
 	on    []*eval.Program
-	last  []*column.Vector // the expressions of the last row; nil: there was none
+	last  []*column.Vector // key of the previous row, or nil
 	pos   []uint32
 	g     gatherer
 }
 
-// sortedBy reports whether a plan sorts its rows by expressions first, in any order.
+// sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
 func sortedBy(n plan.Node, on []plan.Expr) bool {
 	s, ok := n.(*plan.Sort)
 	if !ok || len(s.Keys) < len(on) {

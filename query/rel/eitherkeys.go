@@ -6,15 +6,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// eitherKeys are the keys of a join that has none of its own, but alternatives: of
-// a.x = b.y OR a.x = ANY (b.list) each row has one of these values in x.
+// disjunctKeys derives pushdown keys from an OR in a join without equality keys. For a.x = b.y OR
+// a.x = ANY (b.list), a.x must be in the union of all b.y and b.list.
 type eitherKeys struct {
-	col    int // of the left side
+	col    int // left column
 	values []*eval.Program
 	lists  []bool // which of values are lists
 }
 
-// eitherKeys finds such alternatives among the conditions of a join, nil for none.
+// disjunctKeys finds a suitable OR among the conjuncts of n, or returns nil.
 func (b *builder) eitherKeys(n *plan.Join) (*eitherKeys, error) {
 	if len(n.LeftKeys) > 0 || n.Residual == nil {
 		return nil, nil
@@ -61,8 +61,8 @@ func (b *builder) alternatives(or *plan.Or, left, right int) (*eitherKeys, error
 	return out, nil
 }
 
-// equalAcross takes col = value and col = ANY (value) apart, where the column is of the left
-// side and the value of the right one; col is -1 for any other condition.
+// equalAcross matches col = value or col = ANY (value), where col is a left column and value reads
+// only right columns. Otherwise col is -1.
 func equalAcross(c plan.Expr, left, right int) (col int, value plan.Expr, list bool) {
 	call, ok := c.(*plan.Call)
 	if !ok || len(call.Args) != 2 || call.Fn.Name != "=" && call.Fn.Name != plan.AnyPrefix+"=" {
@@ -85,8 +85,8 @@ func equalAcross(c plan.Expr, left, right int) (col int, value plan.Expr, list b
 	return -1, nil, false
 }
 
-// of returns the keys that the right rows of a join ask for, nil where there are too many or
-// a value fails: the join then says so itself.
+// of evaluates the keys over the build side. It returns nil if there are too many, or on an error,
+// which is left for the join to report.
 func (e *eitherKeys) of(j *joiner) *column.Vector {
 	n := j.side.rows.N
 	b := &column.Batch{N: n}

@@ -204,7 +204,7 @@ func bind(ctx *fn.Context, text string) (plan.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	patient := *ctx // the time of a test is that of its execution
+	patient := *ctx // test deadlines apply to execution, not planning
 	patient.Context = context.Background()
 	q, err := plan.Prepare(&patient, &stmts[0], plan.Options{Catalog: newTestCatalog(), Dialect: ctx.Dialect})
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// apartLeaves has servers that finish the groups with k < 3, since each has all of their rows, and
-// share the others.
+// partitionWiseLeaves returns finalized groups for k < 3 and partial states for the rest.
 type apartLeaves struct{ testLeaves }
 
 func (l *apartLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// gapFill adds rows for the buckets of time in which a series has none.
+// gapFill adds a row for each empty time bucket of each series.
 type gapFill struct {
 	q               *query
 	input           operator
@@ -90,22 +90,22 @@ func (g *gapFill) run() error {
 	return nil
 }
 
-// filler makes the rows of all series.
+// filler builds the output of gapFill.
 type filler struct {
 	q       *query
 	in      *column.Batch
 	time    *column.Vector
 	buckets fn.Buckets
 	from    int64 // the first bucket
-	to      int64 // no bucket begins there, or later
-	empty   bool  // there is no time at all
+	to      int64 // exclusive bound on bucket starts
+	empty   bool  // the time range is undefined
 
-	rows []uint32 // of the input; missing for those that are added
-	of   []uint32 // a row of the same series
-	at   []int64  // the time
+	rows []uint32 // input row of each output row, or missing
+	of   []uint32 // input row that supplies the series columns
+	at   []int64  // time of each output row
 }
 
-// missing stands for no row of the input.
+// missing marks a generated row.
 const missing = ^uint32(0)
 
 func (g *gapFill) filler(in *column.Batch) (*filler, error) {
@@ -140,7 +140,7 @@ func (g *gapFill) filler(in *column.Batch) (*filler, error) {
 	return f, nil
 }
 
-// value computes a constant; NULL for none.
+// value evaluates a constant expression. A nil p yields NULL.
 func (g *gapFill) value(p *eval.Program) (column.Value, error) {
 	if p == nil {
 		return column.Value{Null: true}, nil
@@ -178,8 +178,7 @@ func bounds(v *column.Vector) (low, high int64, any bool) {
 	return low, high, any
 }
 
-// series gives the rows a..b of the order, which are one series by time, and those for
-// the buckets between them.
+// series emits rows [a, b) of o, which form one series in time order, and fills its gaps.
 func (f *filler) series(o *order.Order, a, b uint32) error {
 	next := f.from
 	fill := func(to int64) error {
@@ -222,7 +221,7 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 	f.rows, f.of, f.at = append(f.rows, row), append(f.of, of), append(f.at, t)
 }
 
-// room looks at memory and time while rows are added: an early time asks for many.
+// checkLimits checks cancellation and memory, because a wide time range generates many rows.
 func (f *filler) room() error {
 	if err := f.q.check(); err != nil {
 		return err
@@ -230,8 +229,7 @@ func (f *filler) room() error {
 	return f.q.mem.check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
 }
 
-// batch returns all rows: the series' columns and the time of those that are added, NULL
-// in the others.
+// batch returns the output. Generated rows are NULL except for the series and time columns.
 func (f *filler) batch(types []schema.Type, n *plan.GapFill) *column.Batch {
 	out := &column.Batch{N: len(f.rows), Cols: make([]*column.Vector, len(types))}
 	for _, k := range n.Series {

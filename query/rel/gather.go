@@ -10,14 +10,14 @@ import (
 // Gathering is one execution of a Gather.
 type Gathering struct {
 	Node *plan.Gather
-	// Leaves has those below Node as servers can run them.
+	// Leaves maps each leaf below Node to its resolved form, ready to send to servers.
 	Leaves map[*plan.Leaf]*plan.Leaf
-	// Done is told what the operators below Node did, all servers together; nil: nobody
-	// asks.
+	// Done, if not nil, receives the statistics of each operator below Node, combined across
+	// servers.
 	Done func(n plan.Node, s Stats)
 }
 
-// gather has servers run a part of the plan.
+// gather runs a distributed subplan on the servers and collects its output.
 type gather struct {
 	remote
 	q      *query
@@ -30,8 +30,8 @@ func (b *builder) gather(n *plan.Gather) (operator, error) {
 	return g, b.sent(n.Input, g.leaves)
 }
 
-// sent makes operators of the leaves below the operators of servers. They do not run here,
-// but what they depend on does.
+// collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
+// subqueries and build sides run here.
 func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 	for _, p := range plan.Ports(n) {
 		l, ok := p.Input.(*plan.Leaf)
@@ -50,7 +50,7 @@ func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 	return nil
 }
 
-// settle makes the build sides of the leaves, side by side.
+// resolve resolves all leaves, computing their build sides concurrently.
 func (g *gather) settle() (*Gathering, error) {
 	for _, l := range g.leaves {
 		if err := l.beginSides(); err != nil {
@@ -106,15 +106,15 @@ func (g *gather) close() {
 	}
 }
 
-// Source gives the rows that others send to an operator.
+// Source is the receiving end of an exchange.
 type Source interface {
 	// Next returns the next batch, which belongs to the caller; nil at the end.
 	Next() (*column.Batch, error)
-	// Close tells that no more rows are wanted.
+	// Close signals that no more rows are needed.
 	Close()
 }
 
-// receive reads what servers send to this one.
+// receive is the operator that reads from an exchange.
 type receive struct {
 	q    *query
 	from Source

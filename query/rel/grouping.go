@@ -12,15 +12,15 @@ import (
 type grouping struct {
 	a     *aggregate
 	set   []int
-	table *kernel.RowTable // of the set's columns; unused without any
-	parts *parts           // rows of groups that came when memory was short; nil: none
+	table *kernel.RowTable // group keys; unused for the empty set
+	parts *parts           // spilled rows, or nil
 	accs  []agg.Accumulator
 	kept  []*buffer // per aggregation with ORDER BY: group, arguments, keys
 	n     int
 	grown int
 	ids   []uint32
 	sub   []uint32
-	cols  []*column.Vector // of the set, in the current batch
+	cols  []*column.Vector // key columns of the current batch
 }
 
 func newGrouping(a *aggregate, set []int) *grouping {
@@ -34,7 +34,7 @@ func newGrouping(a *aggregate, set []int) *grouping {
 		spec := c.spec
 		var kept *buffer
 		if c.order != nil {
-			if spec.Distinct { // replay drops the repeated rows
+			if spec.Distinct { // replay removes the duplicates
 				once := *spec
 				once.Distinct = false
 				spec = &once
@@ -59,7 +59,7 @@ func (g *grouping) bytes() int64 {
 	return n
 }
 
-// growth bounds what adding rows more rows allocates in large pieces.
+// growth bounds the bytes of large allocations caused by adding that many rows.
 func (g *grouping) growth(rows int) int64 {
 	n, groups := int64(0), 0
 	if len(g.set) > 0 {
@@ -135,7 +135,7 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 	return nil
 }
 
-// columns returns the set's columns of all group columns.
+// columns selects this set's keys from all grouping columns.
 func (g *grouping) columns(groups []*column.Vector) []*column.Vector {
 	g.cols = g.cols[:0]
 	for _, k := range g.set {
@@ -164,7 +164,7 @@ func (g *grouping) pick(rows []uint32) []uint32 {
 	return g.sub
 }
 
-// keep stores rows for an aggregation that wants them in order.
+// keep buffers rows for aggregate i, which has an ORDER BY.
 func (g *grouping) keep(i int, ids []uint32, vecs []*column.Vector, n int) error {
 	group := column.New(schema.Int64, n)
 	for _, id := range ids[:n] {
@@ -210,7 +210,7 @@ func statesOf(s *agg.Spec, n int) []*column.Vector {
 	return out
 }
 
-// replay feeds the kept rows of an aggregation in its order.
+// replay sorts the buffered rows of aggregate i and feeds them to its accumulator.
 func (g *grouping) replay(i int) error {
 	c := &g.a.calls[i]
 	b := reduce.Sort(g.kept[i].batch, c.order, -1)

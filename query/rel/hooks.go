@@ -78,8 +78,8 @@ func (h *hooks) subquery(sq *plan.Subquery) (*subquery, error) {
 	return s, err
 }
 
-// settleLeaf returns the leaf with constants in the place of outer references
-// and subqueries: servers know neither.
+// resolveLeaf replaces outer references and subqueries, which servers cannot evaluate, with their
+// values.
 func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	if !leafNeedsBroker(n) {
 		return n, nil

@@ -8,14 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// joiner joins two inputs: it keeps the right side in memory and streams the left one
-// past it. For each left batch its partners give pairs of positions in chunks; the
-// residual condition is applied to these, and which rows of either side found a partner
-// is noted where the kind of the join asks for it.
+// joiner executes all non-lateral joins. It materializes the right (build) side and streams the
+// left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
+// predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
 	q           *query
 	node        *plan.Join
-	flipped     bool // a semi or anti join that chooses among the rows of its right side
+	flipped     bool // right semi or right anti join
 	left, right operator
 	leftTypes   []schema.Type
 	rightTypes  []schema.Type
@@ -24,45 +23,45 @@ type joiner struct {
 	rightKeys []*eval.Program
 	residual  *eval.Program
 	read      []int       // columns of a pair that residual reads
-	either    *eitherKeys // nil for none
+	either    *eitherKeys // may be nil
 
 	side     *buildSide // nil until the right side is read
 	partners partners
-	parts    *joinParts // instead, if the right side does not fit in memory
-	level    int        // of parts
+	parts    *joinParts // set if the build side has spilled
+	level    int        // repartitioning depth
 
 	begun        *column.Batch // the first left batch, if it was read before the right side
 	batch        *column.Batch // current left batch
-	leftMatched  column.Bitmap // of batch; with a residual
+	leftMatched  column.Bitmap // matched rows of batch
 	rightMatched column.Bitmap // for RIGHT and FULL
-	ended        bool          // the left side is read
-	tail         int           // next right row to look at for RIGHT and FULL
+	ended        bool          // the left input is exhausted
+	tail         int           // next right row to check in rest
 
-	looked    int64   // pairs without keys
-	ahead     *buffer // left rows that were read first; nil: none
+	looked    int64   // limited by maxPairs in joins without keys
+	ahead     *buffer // left rows read ahead for key pushdown, or nil
 	aheadScan scan
-	aheadAll  bool // there are no others
+	aheadAll  bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
-	pair       column.Batch // what residual reads
+	pair       column.Batch // input of residual
 	cond       column.Bitmap
 	out        column.Batch
-	cols       []*column.Vector // memory of out
+	cols       []*column.Vector // reusable vectors for out
 }
 
-// partners finds the rows of the right side that rows of the left one may join with.
+// matcher is a join algorithm: it finds the candidate right rows for each left row.
 type partners interface {
-	// index prepares for the rows of the right side, which are there.
+	// index is called once the build side is complete.
 	index() error
-	// start takes a left batch.
+	// start begins probing with a left batch.
 	start(b *column.Batch) error
-	// match marks the left rows that have a partner: all that a semi join without further
-	// conditions asks for.
+	// match marks the left rows that have a match. Semi and anti joins without a residual predicate
+	// call it instead of next.
 	match(matched column.Bitmap)
 	// next fills left and right with further pairs of rows and returns their number, 0 at
 	// the end of the batch. Pairs are in the order of the left rows.
 	next(left, right []uint32) int
-	// skip passes over what is left of the pairs of a left row, if next is there.
+	// skip discards the remaining candidates of the current left row if it has already matched.
 	skip(matched column.Bitmap)
 }
 
@@ -85,10 +84,10 @@ func (b *builder) join(n *plan.Join) (operator, error) {
 	return &moved{operator: j, first: left}, nil
 }
 
-// moved puts the last columns of its input first.
+// columnSwap restores the column order of a join whose inputs were swapped.
 type moved struct {
 	operator
-	first int // their number
+	first int // number of trailing columns to move to the front
 	out   column.Batch
 }
 
@@ -133,7 +132,7 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 	return j, err
 }
 
-// columnsRead lists the columns of n that an expression reads.
+// columnsRead returns which of the n input columns e reads, in ascending order.
 func columnsRead(e plan.Expr, n int) []int {
 	used := make([]bool, n)
 	var look func(e plan.Expr)
@@ -186,13 +185,12 @@ func (j *joiner) release() {
 	j.side, j.ahead, j.parts, j.aheadAll = nil, nil, nil, false
 }
 
-// semi reports whether the join only chooses left rows.
+// semi reports whether this is a left semi or left anti join.
 func (j *joiner) semi() bool {
 	return !j.flipped && (j.node.Kind == plan.JoinSemi || j.node.Kind == plan.JoinAnti)
 }
 
-// keepsLeft and keepsRight report whether rows without a partner stay. marksRight reports
-// whether it matters which right rows have one.
+// keepsLeft reports whether unmatched left rows are preserved.
 func (j *joiner) keepsLeft() bool {
 	return j.node.Kind == plan.JoinLeft || j.node.Kind == plan.JoinFull
 }
@@ -201,13 +199,13 @@ func (j *joiner) keepsRight() bool {
 }
 func (j *joiner) marksRight() bool { return j.flipped || j.keepsRight() }
 
-// fruitless reports whether no left row can give anything, since there is no right one.
+// isEmpty reports whether an empty build side makes the result empty.
 func (j *joiner) fruitless() bool {
 	return j.side.rows.N == 0 && !j.keepsLeft() && (j.flipped || j.node.Kind != plan.JoinAnti)
 }
 
-// outer reports whether partners give left rows without a partner beside join's None:
-// those of a join without further conditions are known at once.
+// outer reports whether the matcher itself emits unmatched left rows, paired with join.None. That
+// is only possible without a residual predicate.
 func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
 func (j *joiner) next() (*column.Batch, error) {
@@ -253,7 +251,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 // build reads the right side.
 func (j *joiner) build() error {
 	if _, ok := j.right.(*aside); ok {
-		// It is on its way: the left side may begin as well.
+		// The right side is being prefetched, so start the left side too.
 		b, err := j.left.next()
 		if err != nil {
 			return err
@@ -317,8 +315,7 @@ func (j *joiner) advance() (bool, error) {
 	return true, j.partners.start(j.batch)
 }
 
-// step joins up to batchRows candidates; at the end of the left batch it gives what the
-// kind of join wants of rows by whether they matched.
+// step processes up to batchRows candidate pairs, or finishes the left batch if none remain.
 func (j *joiner) step() (*column.Batch, error) {
 	if j.semi() && j.residual == nil {
 		j.partners.match(j.leftMatched)
@@ -417,7 +414,6 @@ func (j *joiner) pairs() *column.Batch {
 	return &j.out
 }
 
-// room makes the vectors of the output.
 func (j *joiner) room() {
 	n := len(j.leftTypes) + len(j.rightTypes)
 	for len(j.cols) < n {
@@ -446,7 +442,7 @@ func (j *joiner) endBatch() *column.Batch {
 	b := j.batch
 	j.batch = nil
 	switch {
-	case j.flipped: // its rows come at the end
+	case j.flipped: // rest emits the result
 	case j.node.Kind == plan.JoinSemi:
 		return j.leftRows(b, j.leftMatched.Positions(0, j.lpos[:0]))
 	case j.node.Kind == plan.JoinAnti:
@@ -477,8 +473,8 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 	return out
 }
 
-// rest gives the right rows without a partner for RIGHT and FULL, and those that a
-// flipped join chooses.
+// rest returns the right rows due after probing: the unmatched rows of a RIGHT or FULL join, or the
+// result of a right semi or anti join.
 func (j *joiner) rest() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
@@ -503,7 +499,7 @@ func (j *joiner) rest() *column.Batch {
 	return nil
 }
 
-// rightRows returns those of the right rows from..to that rest is to give.
+// rightRows returns the rows in [from, to) that rest must emit.
 func (j *joiner) rightRows(from, to int) []uint32 {
 	if !j.flipped || j.node.Kind == plan.JoinAnti {
 		return unset(j.rightMatched, from, to, nil)

@@ -16,7 +16,7 @@ import (
 // joinTypes are the columns of both sides in these tests: keys k and t, numbers v and w.
 var joinTypes = []schema.Type{schema.Int32, schema.Text, schema.Int64, schema.Float64}
 
-// joinSide makes rows of few different values, some NULL.
+// joinSide generates low-cardinality rows with some NULLs.
 func joinSide(r *rand.Rand, n int) *column.Batch {
 	b := &column.Batch{N: n}
 	for c, t := range joinTypes {
@@ -82,7 +82,7 @@ func (c pairCond) test(l, r *column.Batch, i, j int) (yes, unknown bool) {
 	return d >= 0, false
 }
 
-// naiveJoin is what a join must give, pair by pair, as sorted lines.
+// naiveJoin computes the expected result with a nested loop, as sorted lines.
 func naiveJoin(n *plan.Join, l, r *column.Batch, keys, rest []pairCond) []string {
 	var out []string
 	rightMatched := make([]bool, r.N)
@@ -169,15 +169,14 @@ var joinConds = []struct{ keys, rest []pairCond }{
 	{rest: []pairCond{{2, 2, "<>"}}},
 	{rest: []pairCond{{2, 2, "<"}}},
 	{rest: []pairCond{{3, 3, ">="}}},
-	{rest: []pairCond{{1, 1, "<"}, {1, 1, ">="}}}, // nothing
+	{rest: []pairCond{{1, 1, "<"}, {1, 1, ">="}}}, // never true
 	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}}}, // a point in intervals
 	{rest: []pairCond{{2, 2, "<="}, {3, 3, ">"}}}, // the other way round
 	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}, {0, 0, ">"}}},
 	{rest: []pairCond{{1, 1, ">"}, {2, 2, "<>"}}},
 }
 
-// TestJoinsEqualPairs compares joins of all kinds and conditions with looking at each
-// pair of rows.
+// TestJoinsMatchNestedLoop checks every join kind and predicate against naiveJoin.
 func TestJoinsEqualPairs(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	kinds := []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinRight, plan.JoinFull, plan.JoinSemi, plan.JoinAnti}
@@ -187,7 +186,7 @@ func TestJoinsEqualPairs(t *testing.T) {
 		for c, conds := range joinConds {
 			for _, kind := range append(kinds, plan.JoinAnti) {
 				n := joinNode(t, kind, left, right, conds.keys, conds.rest)
-				// The last time the anti join is NOT IN.
+				// Some anti joins use NOT IN semantics.
 				n.NullAware = kind == plan.JoinAnti && r.IntN(2) == 0 && len(conds.keys) > 0
 				n.BuildLeft = !n.NullAware && r.IntN(2) == 0
 				got, err := readAll(testContext(), n, Env{})
@@ -202,7 +201,7 @@ func TestJoinsEqualPairs(t *testing.T) {
 	}
 }
 
-// difference tells the first line in which two answers differ.
+// difference describes the first mismatch between two results.
 func difference(got, want []string) string {
 	i := 0
 	for i < min(len(got), len(want)) && got[i] == want[i] {
@@ -233,7 +232,6 @@ func joinNode(t *testing.T, kind plan.JoinKind, left, right *column.Batch, keys,
 	return n
 }
 
-// TestAsofEqualsPairs compares ASOF joins with a search through all rows.
 func TestAsofEqualsPairs(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for range testutil.Scale(1, 10) {
@@ -269,7 +267,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 				yes, _ := c.test(l, r, i, j)
 				ok = ok && yes
 			}
-			// The nearest is on the same side of all others; the last of equals wins.
+			// Keep the nearest row; the last one wins a tie.
 			further := pairCond{near.r, near.r, map[byte]string{'>': "<", '<': ">"}[near.op[0]]}
 			if ok && best >= 0 {
 				worse, _ := further.test(r, r, j, best)
@@ -287,8 +285,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 	return out
 }
 
-// TestRangeJoinLooksAtFewPairs joins points with intervals that are too many for a
-// nested loop.
+// TestRangeJoinComparesFewPairs uses inputs too large for a nested loop.
 func TestRangeJoinLooksAtFewPairs(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()

@@ -5,28 +5,28 @@ import (
 	"github.com/alluviumdb/alluvium/query/join"
 )
 
-// joinParts is a join whose right side did not fit in memory: the rows of both sides lie
-// in files by the hash of their keys, and pairs of files are joined one after the other.
+// graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
+// hash-partitioned to disk and joined one pair of partitions at a time.
 type joinParts struct {
 	j             *joiner
 	lefts, rights *parts
-	read          bool // the left side is in its files
+	read          bool // the left input has been partitioned
 	part          int
 	rest          *joiner
-	empty         bool // NOT IN of rows with a NULL key is true for none
+	empty         bool // NOT IN found a NULL build key, so the result is empty
 }
 
-// divides reports whether the right side is to be divided before more rows come.
+// shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) divides(b *column.Batch) bool {
 	j := s.j
 	if j.parts != nil || len(s.keys) == 0 || s.input.rows == 0 || !j.q.spills() || j.level == maxLevel {
 		return false
 	}
-	// The rows are copied once more when they are all there.
+	// Allow for the copy made when the batches are concatenated.
 	return j.q.mem.pressed(s.input.held/2 + join.Need(s.input.rows+b.N))
 }
 
-// divide moves the right rows that are there to files.
+// startSpilling moves the buffered build rows to disk.
 func (j *joiner) divide() error {
 	j.parts = &joinParts{j: j, lefts: j.q.newParts("join", j.leftTypes, j.level), rights: j.q.newParts("join", j.rightTypes, j.level)}
 	for _, b := range j.side.input.parts {
@@ -43,7 +43,7 @@ func (p *joinParts) addRight(b *column.Batch, keys []*column.Vector) error {
 	return p.rights.add(b, keys)
 }
 
-// readLeft divides the left side.
+// readLeft partitions the left input.
 func (p *joinParts) readLeft() error {
 	j := p.j
 	p.read = true
@@ -76,7 +76,7 @@ func (p *joinParts) addLeft(b *column.Batch) error {
 	if !p.j.node.NullAware {
 		return p.lefts.add(b, keys)
 	}
-	var known []uint32 // a NULL may be any of the right rows
+	var known []uint32 // NULL NOT IN a non-empty set is never true
 	for i := range b.N {
 		if !keys[0].IsNull(i) {
 			known = append(known, uint32(i))
@@ -122,10 +122,10 @@ func (p *joinParts) close() {
 	}
 }
 
-// over returns the same join over parts of its inputs.
+// over returns a copy of the join that reads one pair of partitions.
 func (j *joiner) over(left, right operator) *joiner {
 	node := *j.node
-	node.NullAware = false // which joinParts has seen to
+	node.NullAware = false // graceJoin has already handled NULL keys
 	sub := &joiner{q: j.q, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
 		leftKeys: j.leftKeys, rightKeys: j.rightKeys, residual: j.residual, read: j.read, level: j.level + 1}
 	if p, ok := j.partners.(*asofPartners); ok {

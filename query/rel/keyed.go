@@ -6,20 +6,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// A relation of the catalog may have a million rows where a statement wants the fifty of
-// one table. So scans of virtual relations are told the keys that rows must have, by their
-// own conditions and by what they are joined with, and ask the relation for those rows
-// alone if it can find them. Others may still come: conditions and joins see to them.
+// This file pushes keys down into scans of virtual relations. A catalog relation can have a million
+// rows when a statement needs only the fifty of one table. A scan collects keys from its own
+// predicates and from joins above it, and looks them up if the relation supports that. Pushdown is
+// best effort, so predicates and joins are still evaluated.
 
-// maxKeys is the number of rows up to which the keys of one side limit the other.
+// maxKeys is the maximum number of keys that a join pushes down.
 const maxKeys = 4096
 
-// narrowed is an operator whose rows can be limited by keys.
+// keyFilterable is an operator that supports key pushdown.
 type narrowed interface {
-	// weight is about how many rows are read that could be limited, 0 for none.
+	// weight estimates the number of scanned rows that pushdown could filter.
 	weight() int
-	// limit asks for no rows but those that have one of the keys in a column. It is
-	// called after open and before next, and tells whether that leaves out any.
+	// limit requests only rows whose column col is in keys, and reports whether the filter was
+	// accepted. It must be called between open and the first next.
 	limit(col int, keys *column.Vector) bool
 }
 
@@ -30,7 +30,7 @@ func weightOf(op operator) int {
 	return 0
 }
 
-// keyLimit is a column of a virtual relation with the keys that are wanted of it.
+// keyLimit restricts a column of a virtual relation to a set of keys.
 type keyLimit struct {
 	col  int
 	keys *column.Vector
@@ -64,14 +64,13 @@ func (j *joiner) weight() int {
 	return max(weightOf(j.left), weightOf(j.right))
 }
 
-// limit passes keys on to the side that has the column, if rows that are left out there
-// change nothing for those that remain.
+// limit forwards keys to the input that has col, unless that could change the remaining rows.
 func (j *joiner) limit(col int, keys *column.Vector) bool {
 	side, kind, onRight := j.left, j.node.Kind, col >= len(j.leftTypes)
 	switch {
 	case j.flipped || kind == plan.JoinFull || onRight != (kind == plan.JoinRight) && kind != plan.JoinInner && kind != plan.JoinCross:
 		return false
-	case onRight && j.node.Asof != nil: // the nearest row would be another one
+	case onRight && j.node.Asof != nil: // filtering would change which row is nearest
 		return false
 	case onRight:
 		side, col = j.right, col-len(j.leftTypes)
@@ -94,7 +93,7 @@ func (m *moved) limit(col int, keys *column.Vector) bool {
 	return j.limit(col, keys)
 }
 
-// sources are the columns of an input that an operator's first columns are; -1 for others.
+// sources maps an operator's leading output columns to input columns, or -1 if computed.
 type sources struct {
 	input operator
 	cols  []int
@@ -117,8 +116,8 @@ func (s *sources) limit(col int, keys *column.Vector) bool {
 	return ok && col < len(s.cols) && s.cols[col] >= 0 && l.limit(s.cols[col], keys)
 }
 
-// limitRight reads the left side first and asks the right one for the partners of its rows
-// alone, where the planner says so.
+// limitRight reads the left input first and pushes its keys into the right input, if the planner
+// chose that direction.
 func (j *joiner) limitRight() error {
 	if j.node.Ask != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
@@ -147,7 +146,7 @@ func (j *joiner) limitRight() error {
 		if !ok {
 			continue
 		}
-		if rows.batch.N == 0 { // no row of the right side has a partner
+		if rows.batch.N == 0 { // no right row can match
 			j.right.(narrowed).limit(c, column.New(k.Type(), 0))
 			continue
 		}
@@ -160,7 +159,7 @@ func (j *joiner) limitRight() error {
 	return nil
 }
 
-// limitLeft asks the left side for the partners of the right rows alone.
+// limitLeft pushes the build keys into the left input.
 func (j *joiner) limitLeft() {
 	l, ok := j.left.(narrowed)
 	if !ok || l.weight() <= maxKeys || j.side.rows.N > maxKeys || j.ahead != nil || j.begun != nil || j.ended ||
@@ -188,22 +187,20 @@ func ownVector(v *column.Vector, n int) *column.Vector {
 	return out
 }
 
-// ownLimit is a condition of a scan that says which keys a column has: col = value, or
-// col = ANY (values), where no column is in the value.
+// ownLimit is a scan predicate col = value or col = ANY (value), where value reads no column.
 type ownLimit struct {
 	col   int
 	value *eval.Program
 	list  bool
 }
 
-// keyPick is a condition of a scan on one column by which rows are found. It picks some of the
-// keys that the relation lists.
+// keyPick is any other single-column scan predicate. It is evaluated on the relation's key list.
 type keyPick struct {
 	col  int
 	cond *eval.Program
 }
 
-// ownLimits finds such conditions in the filter of a scan.
+// ownLimits extracts the conjuncts of filter that can drive key lookups.
 func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPick, err error) {
 	conds := []plan.Expr{filter}
 	if and, ok := filter.(*plan.And); ok {
@@ -230,7 +227,7 @@ func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPic
 	return limits, picks, nil
 }
 
-// equalTo takes col = value and col = ANY (values) apart; col is -1 for any other condition.
+// equalTo matches col = value, col IN (...) or col = ANY (value). Otherwise col is -1.
 func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 	if in, ok := c.(*plan.In); ok && !in.Negated {
 		if col, ok := columnOf(in.Arg); ok {
@@ -253,7 +250,7 @@ func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 	return col, value, list
 }
 
-// wanted returns the limits of a scan: those of its own conditions first.
+// wanted returns the scan's key filters: first from its predicates, then from joins.
 func (v *virtualScan) wanted() ([]keyLimit, error) {
 	var out []keyLimit
 	for _, o := range v.own {
@@ -293,7 +290,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	b.Cols[p.col] = all
 	bits := make(column.Bitmap, column.Words(all.N))
 	if p.cond.Filter(v.q.ctx, b, nil, bits) != nil {
-		return nil // where it fails for a row the scan says so
+		return nil // leave the error to the scan's filter
 	}
 	found := bits.Positions(0, nil)
 	if len(found) > maxKeys {
@@ -306,8 +303,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	return keys
 }
 
-// begin finds out how the rows are read: those with wanted keys alone if the relation can find
-// them, else all, at once or as they are made.
+// begin chooses the access path: predicate pushdown, key lookup, streaming scan or full scan.
 func (v *virtualScan) begin() (err error) {
 	if v.rel.Where != nil {
 		v.batches, err = v.rel.Where(v.q.ctx, v.need, v.where)

@@ -69,7 +69,7 @@ func (l *lateral) next() (*column.Batch, error) {
 	for out.N < batchRows {
 		if l.batch == nil || l.row >= l.batch.N {
 			if l.batch != nil && out.N > 0 {
-				// The left batch must not be replaced while rows wait to be given.
+				// Return pending output before advancing to the next left batch.
 				l.batch = nil
 				return out, nil
 			}
@@ -111,7 +111,7 @@ func (l *lateral) advance() (bool, error) {
 	return true, err
 }
 
-// expand appends the rows that the current left row becomes.
+// expand appends the join output for the current left row.
 func (l *lateral) expand(out *column.Batch) error {
 	matched := false
 	semi := l.kind == plan.JoinSemi || l.kind == plan.JoinAnti
@@ -173,7 +173,7 @@ func (l *lateral) matches(b *column.Batch) ([]uint32, error) {
 	return l.filter(b, rows)
 }
 
-// filter applies the residual to the left row beside rows of the right batch.
+// filter evaluates the residual predicate on the current left row paired with each of rows.
 func (l *lateral) filter(b *column.Batch, rows []uint32) ([]uint32, error) {
 	pair := &column.Batch{N: b.N}
 	for _, v := range l.batch.Cols[:len(l.leftTypes)] {

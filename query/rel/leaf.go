@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// leaf runs a leaf of the plan on servers. Read to its end by an operator that
-// needs all rows it runs in the caller's goroutine; pulled batch by batch it
-// runs in one of its own, which close waits for.
+// leaf runs a plan leaf on the servers. push uses the caller's goroutine; next starts a goroutine,
+// which close waits for.
 type leaf struct {
 	remote
 	q    *query
 	h    *hooks
 	node *plan.Leaf
-	// sides are those that servers join the leaf's rows with.
+	// sides has the build side of each join pushed into the leaf.
 	sides []*side
 }
 
@@ -32,8 +31,8 @@ func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 	return l, nil
 }
 
-// settle returns the leaf as servers can run it: without subqueries and outer
-// references, and with the tables that its rows are joined with.
+// resolve returns the leaf ready to send, with subqueries and outer references substituted and
+// build sides attached.
 func (l *leaf) settle() (*plan.Leaf, error) {
 	node, err := l.h.settleLeaf(l.node)
 	if err != nil || len(l.sides) == 0 {
@@ -59,7 +58,7 @@ func (l *leaf) settle() (*plan.Leaf, error) {
 	return &out, nil
 }
 
-// beginSides has the build sides made side by side.
+// beginSides opens all build sides so that they can run concurrently.
 func (l *leaf) beginSides() error {
 	for _, s := range l.sides {
 		if err := s.begin(); err != nil {
@@ -74,7 +73,7 @@ func (l *leaf) open() error {
 	return nil
 }
 
-// push runs the leaf here.
+// push implements pusher.
 func (l *leaf) push(emit func(*column.Batch) error) error {
 	node, err := l.settle()
 	if err != nil {
@@ -88,7 +87,7 @@ func (l *leaf) push(emit func(*column.Batch) error) error {
 	})
 }
 
-// pushGroups runs an aggregating leaf here.
+// pushGroups implements groupPusher.
 func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
 	node, err := l.settle()
 	if err != nil {

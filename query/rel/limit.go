@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// limiter skips rows and ends after a count.
+// limiter implements OFFSET and LIMIT.
 type limiter struct {
 	q             *query
 	input         operator
@@ -41,7 +41,7 @@ func (l *limiter) open() error {
 	return l.input.open()
 }
 
-// number evaluates a bound; NULL and none mean missing.
+// number evaluates LIMIT or OFFSET. It returns missing if the clause is absent or NULL.
 func (l *limiter) number(p *eval.Program, missing int64, clause string) (int64, error) {
 	if p == nil {
 		return missing, nil
@@ -82,7 +82,7 @@ func (l *limiter) next() (*column.Batch, error) {
 		}
 	}
 	if !l.ended {
-		// Enough rows: what still runs below may stop.
+		// The limit is reached, so stop the input early.
 		l.ended = true
 		l.input.close()
 	}

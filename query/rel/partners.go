@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// columnOf returns the column that an expression is.
+// columnOf returns the column index if e is a plain column reference.
 func columnOf(e plan.Expr) (int, bool) {
 	c, ok := e.(*plan.ColRef)
 	if !ok {
@@ -17,7 +17,7 @@ func columnOf(e plan.Expr) (int, bool) {
 	return c.Index, true
 }
 
-// partners picks the way in which a join finds them.
+// matcher selects the join algorithm.
 func (b *builder) partners(j *joiner) (partners, error) {
 	switch {
 	case j.node.Asof != nil:
@@ -32,7 +32,7 @@ func (b *builder) partners(j *joiner) (partners, error) {
 	return &allPartners{j: j}, nil
 }
 
-// hashPartners are the rows with the same key.
+// hashMatcher probes the hash table of a hash join.
 type hashPartners struct {
 	j     *joiner
 	first []uint32
@@ -53,7 +53,7 @@ func (p *hashPartners) start(b *column.Batch) error {
 	return nil
 }
 
-// rowsOf returns a slice of n row numbers, dst if it has room.
+// rowsOf returns a slice of length n, reusing dst if possible.
 func rowsOf(dst []uint32, n int) []uint32 {
 	if cap(dst) < n {
 		return make([]uint32, n)
@@ -63,7 +63,7 @@ func rowsOf(dst []uint32, n int) []uint32 {
 
 func (p *hashPartners) match(matched column.Bitmap) {
 	if p.j.node.NullAware && p.j.side.rows.N > 0 {
-		// A NULL on either side may be anything: NOT IN is not true.
+		// NOT IN is never true if there is a NULL on either side.
 		if p.j.side.table.HasNull() {
 			matched.SetAll(len(p.first))
 			return
@@ -92,16 +92,16 @@ func (p *hashPartners) next(left, right []uint32) int {
 
 func (p *hashPartners) skip(matched column.Bitmap) { p.at.Skip(matched) }
 
-// allPartners are all rows of the right side: a nested loop.
+// nestedLoopMatcher pairs every left row with every right row.
 type allPartners struct {
 	j    *joiner
-	rows int // of the left batch
+	rows int // size of the left batch
 	l, r int
 }
 
-// maxPairs bounds the pairs that a join without keys looks at: at some hundred million
-// a second that is a minute or more. It isn't foretold from the sizes of both sides: who
-// set a statement_timeout, or cancels, is to get the error of that. Tests lower it.
+// maxPairs limits the pairs compared by a join without keys to a minute or more of work. It is
+// enforced while running, not predicted from input sizes, so that an earlier timeout or
+// cancellation reports its own error. Tests lower it.
 var maxPairs int64 = 20_000_000_000
 
 func (p *allPartners) index() error { return nil }
@@ -111,7 +111,7 @@ func (p *allPartners) start(b *column.Batch) error {
 	return nil
 }
 
-// look counts pairs that a join without keys has looked at.
+// countPairs enforces maxPairs.
 func (j *joiner) look(pairs int) error {
 	j.looked += int64(pairs)
 	if len(j.leftKeys) > 0 || j.looked <= maxPairs {
@@ -152,7 +152,7 @@ func (p *allPartners) next(left, right []uint32) int {
 	return n
 }
 
-// alone gives the left rows without a partner, if the join keeps them.
+// unmatched emits the left rows of an outer join whose build side is empty.
 func (p *allPartners) alone(left, right []uint32) int {
 	n := 0
 	for ; p.j.outer() && p.l < p.rows && n < len(left); n++ {

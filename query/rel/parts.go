@@ -6,9 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// parts divides rows among files by the hash of a key: rows with equal keys share a file.
-// An operator that is short of memory does its work for one of them after the other; one
-// that is still too large is divided again, at the next level.
+// spillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
+// spilling operator processes one partition at a time and repartitions any that is still too large.
 type parts struct {
 	q     *query
 	owner string
@@ -23,8 +22,8 @@ type parts struct {
 
 const (
 	partCount = 16
-	// maxLevel bounds how often rows are divided: 16 to the fourth parts are enough, and
-	// rows with the same key stay together however often.
+	// maxLevel limits recursive repartitioning: 16^4 partitions are enough, and no depth can split
+	// a single key.
 	maxLevel = 4
 )
 
@@ -46,7 +45,7 @@ func (p *parts) add(b *column.Batch, keys []*column.Vector) error {
 		p.pos[i] = p.pos[i][:0]
 	}
 	for i, h := range p.hashes {
-		// The hash tables of a part use the hash as it is.
+		// Rehash, because the partition's hash tables use the original hash.
 		k := kernel.HashWord(h+uint64(p.level)) % partCount
 		p.pos[k] = append(p.pos[k], uint32(i))
 	}
@@ -81,7 +80,6 @@ func (p *parts) addSome(b *column.Batch, keys []*column.Vector, pos []uint32) er
 	return p.add(rows.take(b, pos), of.take(&column.Batch{N: b.N, Cols: keys}, pos).Cols)
 }
 
-// flush writes what waits in memory.
 func (p *parts) flush() error {
 	if p == nil {
 		return nil
@@ -97,7 +95,7 @@ func (p *parts) flush() error {
 	return nil
 }
 
-// take returns the next part that has rows, which the caller closes; nil at the end.
+// take returns the next non-empty partition, or nil. The caller closes it.
 func (p *parts) take() operator {
 	if p == nil {
 		return nil
@@ -130,7 +128,6 @@ func (p *parts) close() {
 	}
 }
 
-// none is an operator without rows.
 type none struct{}
 
 func (none) open() error                  { return nil }

@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// pile collects the rows of an operator, which become one batch when all are there. A
-// buffer has one all the time and copies its rows whenever it grows; a pile copies them
-// once, and has no column twice but one.
+// batchAccumulator collects batches and concatenates them at the end. Unlike buffer, it avoids
+// recopying all rows as it grows, and it duplicates only one column at a time.
 type pile struct {
 	q     *query
 	types []schema.Type
@@ -20,10 +19,10 @@ type pile struct {
 	tail  bool // the last part is a copy that may grow
 }
 
-// tailRows is the number of rows up to which batches are copied together.
+// tailRows is the size up to which copied batches are coalesced.
 const tailRows = 1 << 14
 
-// add keeps a batch, itself if it is owned and not small.
+// add appends b, without copying if b is owned and large enough.
 func (p *pile) add(b *column.Batch, owned bool) error {
 	n := batchBytes(b)
 	p.held += n
@@ -50,7 +49,7 @@ func (p *pile) add(b *column.Batch, owned bool) error {
 	return nil
 }
 
-// batch returns all rows as one batch, which stays part of the pile.
+// batch returns all rows as one batch, which the accumulator still owns.
 func (p *pile) batch() (*column.Batch, error) {
 	if len(p.parts) == 1 {
 		return p.parts[0], nil
@@ -82,7 +81,7 @@ func (p *pile) batch() (*column.Batch, error) {
 	return all, nil
 }
 
-// giveAway gives the rows to f, part by part, and forgets them.
+// drainTo passes each batch to f, releasing its memory first.
 func (p *pile) giveAway(f func(*column.Batch) error) error {
 	for i, part := range p.parts {
 		n := p.held / int64(len(p.parts)-i)
@@ -97,20 +96,17 @@ func (p *pile) giveAway(f func(*column.Batch) error) error {
 	return nil
 }
 
-// replace has other rows instead.
 func (p *pile) replace(b *column.Batch) error {
 	p.free()
 	return p.add(b, true)
 }
 
-// free forgets the rows.
 func (p *pile) free() {
 	p.q.mem.used -= p.held
 	p.held, p.rows, p.parts, p.tail = 0, 0, nil, false
 }
 
-// arrange puts vectors in the order of rows, one by one, so that no more than one is there
-// twice.
+// permute reorders cols by rows, one column at a time to limit peak memory.
 func (q *query) arrange(cols []*column.Vector, rows []uint32) error {
 	for i, v := range cols {
 		if err := q.mem.check(vectorBytes(v)); err != nil {

@@ -121,7 +121,7 @@ func (p *projectSet) next() (*column.Batch, error) {
 	return out, nil
 }
 
-// advance reads the next input batch and computes what does not multiply.
+// advance reads the next input batch and evaluates scalar columns and function arguments.
 func (p *projectSet) advance() (bool, error) {
 	b, err := p.input.next()
 	if err != nil || b == nil {
@@ -143,7 +143,7 @@ func (p *projectSet) advance() (bool, error) {
 	return true, nil
 }
 
-// expand appends the rows that one input row becomes.
+// expand appends the output for the current input row.
 func (p *projectSet) expand(out *column.Batch) error {
 	sets := make([]*column.Batch, len(p.cols))
 	n := 0

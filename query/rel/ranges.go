@@ -9,25 +9,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// rangePartners are the rows of the right side that inequalities leave over. The rows
-// are sorted by one value, so that a range of them remains for each left row: of
-// "e.at BETWEEN w.start AND w.end" those with start <= at. A second value, here end,
-// jumps over parts of the range in which no row reaches what the left row asks for.
-// The residual decides on the rest.
+// rangeMatcher implements inequality joins. The build side is sorted by one expression, so each
+// left row's candidates form a range: for "e.at BETWEEN w.start AND w.end", the rows with start <=
+// at. A maxTree over a second expression, here end, skips blocks that cannot match. The residual
+// predicate makes the exact check.
 type rangePartners struct {
 	j      *joiner
-	value  *eval.Program // of the right rows
-	lo, hi *limit        // of value; nil: none
-	other  *eval.Program // the second value of the right rows; nil: none
-	least  *limit        // what other must reach
-	below  bool          // other must stay at or below least instead
+	value  *eval.Program // sort key of the right rows
+	lo, hi *limit        // optional bounds on value
+	other  *eval.Program // optional second expression over right rows
+	least  *limit        // lower bound on other
+	below  bool          // least is an upper bound instead
 
 	sorted *sortedRows
 	jumps  jumps
 
 	rows int
 	l    int
-	at   int // next place for l, -1 before the first
+	at   int // next index in sorted for left row l; -1 before enter
 	to   int
 }
 
@@ -52,7 +51,7 @@ func (l *limit) eval(q *query, b *column.Batch) error {
 
 func (l *limit) null(i int) bool { return l != nil && l.vec.IsNull(i) }
 
-// rangePartners returns nil for a join without inequalities.
+// rangeMatcher returns nil for a join without inequalities.
 func (b *builder) rangePartners(j *joiner) (partners, error) {
 	conds := j.node.Inequalities()
 	if len(conds) == 0 {
@@ -87,8 +86,7 @@ func (b *builder) rangePartners(j *joiner) (partners, error) {
 	return p, nil
 }
 
-// mainInequality picks the value to sort by: one with a limit on both sides if there is
-// one.
+// mainInequality picks the sort expression, preferring one with both a lower and an upper bound.
 func mainInequality(conds []plan.Inequality) int {
 	for i, a := range conds {
 		for _, b := range conds[i+1:] {
@@ -128,7 +126,7 @@ func (p *rangePartners) index() error {
 	return nil
 }
 
-// reach turns a limit from above into one from below.
+// reach inverts w if necessary, so that an upper bound acts as a lower bound.
 func (p *rangePartners) reach(w uint64) uint64 {
 	if p.below {
 		return ^w
@@ -185,7 +183,7 @@ func (p *rangePartners) next(left, right []uint32) int {
 	return n
 }
 
-// match is not called: there is a residual.
+// match is never called, because range joins always have a residual predicate.
 func (p *rangePartners) match(column.Bitmap) {}
 
 func (p *rangePartners) skip(matched column.Bitmap) {
@@ -195,8 +193,8 @@ func (p *rangePartners) skip(matched column.Bitmap) {
 	}
 }
 
-// jumps finds the next of some numbers that is large enough: each level has the greatest
-// of jumpWidth numbers of the one before.
+// maxTree finds the next value at or above a threshold. Level 0 holds the values; each higher entry
+// is the maximum of maxTreeFanout entries below it.
 type jumps [][]uint64
 
 const jumpWidth = 16
@@ -214,13 +212,13 @@ func newJumps(words []uint64) jumps {
 	return j
 }
 
-// next returns the first place from at on with at least least, or one from to on.
+// next returns the first index in [at, to) whose value is >= least, or to.
 func (j jumps) next(at, to int, least uint64) int {
 	level, width := 0, 1
 	for at < to {
 		if j[level][at/width] < least {
 			at += width
-			// Where a wider group begins, it may be passed over as a whole.
+			// At a block boundary, move up to skip larger blocks.
 			for level+1 < len(j) && at%(width*jumpWidth) == 0 {
 				level++
 				width *= jumpWidth

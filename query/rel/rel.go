@@ -1,6 +1,7 @@
-// Package rel runs the broker's part of a plan: pull operators over batches
-// that merge, join, sort and group what leaves deliver. It knows plans,
-// expressions and aggregations; where leaves run is the business of Leaves.
+// Package rel implements the relational operators above the leaves of a plan, such as joins,
+// aggregation, sorts, windows and subqueries. They are vectorized pull operators that spill under
+// memory pressure. They run on the broker, and on servers in exchange stages. Table scans are
+// delegated to an implementation of Leaves. See DESIGN.md.
 package rel
 
 import (
@@ -16,28 +17,25 @@ import (
 
 // Leaves runs the leaves of a plan on servers.
 type Leaves interface {
-	// RunLeaf runs leaf and hands each batch to emit, one at a time; emit
-	// keeps the batch. It returns when all is delivered, when emit fails (with
-	// that error), or when the context of ctx ends.
+	// RunLeaf runs leaf and calls emit serially for each batch, transferring ownership. It returns
+	// early if emit fails, with that error, or if ctx is canceled.
 	RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error
-	// RunGroups is RunLeaf for an aggregating leaf. A batch with finished set
-	// holds group columns and results, of which at least those that are wanted
-	// are given, and groups that no other batch has; the others hold group
-	// columns and states.
+	// RunGroups is RunLeaf for an aggregating leaf. If finished is true, the batch has keys and
+	// final results, its groups occur in no other batch, and groups excluded by want may be
+	// omitted. Otherwise it has keys and partial states.
 	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
-	// SendsSides reports whether the rows of build had better not come here on their way to the
-	// servers that read leaf. If so, RunLeaf and RunGroups get a leaf that has plan.LeafJoin.From.
+	// SendsSides reports whether servers should send the rows of build directly to the servers that
+	// run leaf. If so, the leaf passed to RunLeaf or RunGroups has plan.LeafJoin.From set.
 	SendsSides(leaf, build *plan.Leaf) bool
-	// MakesTables reports whether servers make tables of the rows of build sides themselves. Those
-	// of plan.LeafJoin.Table need find nothing then.
+	// MakesTables reports whether servers build join hash tables themselves, so that
+	// plan.LeafJoin.Table only needs to carry the rows.
 	MakesTables() bool
-	// NoteSides says who is told what leaves that give such rows did.
+	// NoteSides registers a callback for the statistics of build sides sent between servers.
 	NoteSides(done func(n plan.Node, s Stats))
-	// Near reports whether a leaf is read in this process, and so quickly that it does not need a
-	// goroutine of its own.
+	// Near reports whether leaf runs in this process and is too cheap to justify a goroutine.
 	Near(leaf *plan.Leaf) bool
 }
 
@@ -76,30 +74,28 @@ func (NoServers) NoteSides(func(plan.Node, Stats)) {}
 // Near implements Leaves.
 func (NoServers) Near(*plan.Leaf) bool { return false }
 
-// Env is what a plan runs in. What the operators hold is taken from the memory of
-// the context; beyond its limit the query fails with 53200.
+// Env is the execution environment of a plan. Operators charge memory to the context's account;
+// exceeding its limit fails the query with SQLSTATE 53200.
 type Env struct {
 	// Leaves may be nil, which means NoServers.
 	Leaves Leaves
-	// Ports give what other servers send to the operators of a stage, by plan.Redistribute's
-	// Port.
+	// Ports are the exchange inputs of a stage, indexed by plan.Redistribute.Port.
 	Ports []Source
-	// Spill takes what operators cannot hold in memory; nil: they fail.
+	// Spill provides temporary files. If it is nil, spilling is disabled.
 	Spill *resource.Spill
-	// OnDone, when not nil, is called when an operator is exhausted or closed,
-	// with the rows that it gave.
+	// OnDone, if not nil, receives each operator's statistics when it is first closed. Calls are
+	// serialized.
 	OnDone func(n plan.Node, s Stats)
-	// Stop, when not nil, ends the context of the plan: Rows.Close calls it. Without it
-	// the plan has a context of its own.
+	// Stop, if not nil, cancels the plan's context and is called by Rows.Close. Otherwise Run
+	// derives a cancelable context.
 	Stop context.CancelFunc
 }
 
-// Stats is what one operator did.
+// Stats holds the execution statistics of one operator.
 type Stats struct {
 	Rows    int64
 	Batches int64
-	// Time is how long its rows were waited for, and PeakBytes the most memory that was
-	// held meanwhile; both with its inputs.
+	// Time is wall-clock time and PeakBytes is peak memory. Both include the operator's inputs.
 	Time      time.Duration
 	PeakBytes int64
 }
@@ -111,7 +107,6 @@ type Rows interface {
 	// Next returns the next batch, nil at the end. The batch is the caller's
 	// until the following call of Next.
 	Next() (*column.Batch, error)
-	// Close ends the plan and waits for what it started. It may be called at
-	// any time and more than once.
+	// Close cancels the plan and waits for its goroutines. It is idempotent.
 	Close()
 }

@@ -117,7 +117,7 @@ func TestOperators(t *testing.T) {
 	f("select id, rank() over (order by grp), dense_rank() over (order by grp) from a where id in (0, 1, 3, 9) order by id", "0 1 1,1 3 2,3 1 1,9 4 3")
 	f("select id, sum(id) over (order by id) from a where id < 4 order by id", "0 0,1 1,2 3,3 6")
 	f("select id, count(*) over (partition by grp), sum(id) over () from a where id < 4 order by id", "0 2 6,1 1 6,2 1 6,3 2 6")
-	// Sets.
+	// Set-returning functions.
 	f("select unnest(array[1, 2]), 'x'", "1 x,2 x")
 	f("select generate_series(1, 2), generate_series(1, 3)", "1 1,2 2,null 3")
 	f("select * from generate_series(1, 2) with ordinality as t(a, b)", "1 1,2 2")
@@ -126,7 +126,7 @@ func TestOperators(t *testing.T) {
 	f("select 1 / (id - id) from a", "22012")
 }
 
-// limited is a context of a statement with that much memory.
+// limited returns a context with the given memory limit.
 func limited(bytes int64) *fn.Context {
 	ctx := testContext()
 	ctx.Memory = resource.NewAccount(bytes)

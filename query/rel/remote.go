@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// remote pulls batches from what pushes them: it runs in a goroutine, which close waits
+// remote adapts a push-based producer to the pull interface using a goroutine, which close waits
 // for.
 type remote struct {
 	batches chan *column.Batch // nil: not running
@@ -18,7 +18,7 @@ type remote struct {
 	err     error // set before batches is closed
 }
 
-// start begins to run f, which hands each batch to emit and ends when that fails.
+// start runs f in a goroutine. f must return when emit fails.
 func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*column.Batch) error) error) {
 	inner, stop := context.WithCancel(ctx.Context)
 	own := *ctx

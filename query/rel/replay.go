@@ -8,16 +8,15 @@ import (
 // maxReplayed bounds the rows that a replay keeps.
 const maxReplayed = 65_536
 
-// replay is a part of a subplan that gives the same rows for every row around it.
-// It keeps them, so that servers are asked once. A part with more rows than it may
-// keep is run again each time.
+// replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
+// input with more than maxReplayed rows is re-executed each time.
 type replay struct {
 	q     *query
 	input operator
 	kept  *buffer
 	scan  scan
 	state replayState
-	few   bool // this time few rows are wanted, which are found again at once
+	few   bool // keys were pushed down for this run, so bypass the cache
 }
 
 type replayState uint8
@@ -25,11 +24,10 @@ type replayState uint8
 const (
 	replayFresh replayState = iota // nothing was read
 	replayWhole                    // kept has all rows
-	replayLarge                    // there are more
+	replayLarge                    // the input is too large to cache
 )
 
-// replays reports whether a node is to be replayed: it reads tables, and nothing in
-// it depends on the rows around.
+// replays reports whether n should be cached: it reads tables and is invariant across outer rows.
 func (b *builder) replays(n plan.Node) bool {
 	if b.sub == nil || !b.sub.repeats || b.replayed || !readsTable(n) {
 		return false
@@ -103,7 +101,7 @@ func (r *replay) next() (*column.Batch, error) {
 	return r.input.next()
 }
 
-// fill reads the rows, up to what may be kept.
+// fill caches the input until it ends or exceeds maxReplayed.
 func (r *replay) fill() error {
 	r.state = replayLarge
 	for r.kept.batch.N <= maxReplayed {

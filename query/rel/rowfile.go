@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// rowFile is rows on disk in their order: written first, then read as often as wanted. It
-// is a list of batches, each behind its length in 4 bytes.
+// rowFile is a spill file that is written once and can be read repeatedly. It stores encoded
+// batches, each prefixed with a 4-byte little-endian length.
 type rowFile struct {
 	q    *query
 	file *resource.SpillFile
@@ -19,8 +19,8 @@ type rowFile struct {
 	own  rowReader
 }
 
-// blockBytes is the size of the batches of a rowFile, roughly: less where memory is so
-// scarce that what waits for all parts of an operator matters.
+// blockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
+// every partition has a write buffer.
 func (q *query) blockBytes() int64 {
 	const most, least = 256 << 10, 4 << 10
 	limit := q.mem.share.Account.Limit()
@@ -30,7 +30,6 @@ func (q *query) blockBytes() int64 {
 	return min(max(limit/256, least), most)
 }
 
-// spills reports whether operators may write to disk.
 func (q *query) spills() bool { return q.env.Spill != nil }
 
 // newRowFile makes a file for an operator. It is closed with the query at the latest.
@@ -58,7 +57,7 @@ func (f *rowFile) add(b *column.Batch) error {
 	return f.flush()
 }
 
-// flush writes what waits; it comes before the first read.
+// flush writes buffered rows. It must be called before reading.
 func (f *rowFile) flush() error {
 	if f.wait.batch.N == 0 {
 		return nil
@@ -98,7 +97,7 @@ func (f *rowFile) next() (*column.Batch, error) { return f.own.next() }
 // rowReader reads a file from its beginning.
 type rowReader struct {
 	f  *rowFile
-	at int64 // of the next batch
+	at int64 // offset of the next batch
 }
 
 func (r *rowReader) next() (*column.Batch, error) {
@@ -114,7 +113,6 @@ func (r *rowReader) next() (*column.Batch, error) {
 	if r.at += 4; r.at+n > file.Size() {
 		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
 	}
-	// Batches refer to the bytes that they were read from.
 	data := make([]byte, n)
 	if _, err := file.ReadAt(data, r.at); err != nil {
 		return nil, err

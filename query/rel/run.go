@@ -15,17 +15,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// operator is a running node. open may be called again after the rows are
-// read or given up: a subquery is run many times. A batch that next returns is
-// valid until the following call; nil is the end.
+// operator executes a plan node. open may be called again to rescan, as subqueries do. next returns
+// a batch that is valid until the next call, or nil at the end.
 type operator interface {
 	open() error
 	next() (*column.Batch, error)
 	close()
 }
 
-// pusher is an operator that would need a goroutine to be pulled; who reads it
-// to its end pushes instead. The receiver keeps the batches.
+// pusher is an operator that can push all its output, which saves a goroutine or a copy compared
+// with next. emit takes ownership of each batch.
 type pusher interface {
 	push(emit func(*column.Batch) error) error
 }
@@ -38,10 +37,9 @@ type query struct {
 	env  Env
 	mem  budget
 	ctes map[*plan.CTE]*cteState
-	// files are the temporary ones that are open.
+	// files is the set of open spill files.
 	files map[*rowFile]struct{}
-	// forks are the parts of the plan that run in goroutines of their own, top the
-	// context that all of them end with.
+	// forks are the queries of prefetchers. top is their parent context.
 	forks []*query
 	top   context.Context
 }
@@ -56,7 +54,7 @@ func (q *query) closeFiles() {
 	}
 }
 
-// check reports that the query was cancelled.
+// check returns an error if the query was canceled or timed out.
 func (q *query) check() error {
 	err := q.ctx.Err()
 	switch {
@@ -138,12 +136,12 @@ func (r *rows) Close() {
 	r.q.closeFiles()
 }
 
-// builder makes operators of nodes. sub is the running subquery or lateral
-// side that they belong to, nil for the statement itself.
+// builder creates operators from plan nodes. sub is the enclosing subquery or lateral input, or nil
+// at the top level.
 type builder struct {
 	q   *query
 	sub *subplan
-	// replayed tells that the nodes are below a replay.
+	// replayed is true below a replay operator.
 	replayed bool
 }
 
@@ -162,7 +160,7 @@ func (b *builder) compileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 	return eval.CompileAll(exprs, b.hooks())
 }
 
-// build makes the operator of a node and counts its rows when asked.
+// build creates the operator for n, instrumented if Env.OnDone is set.
 func (b *builder) build(n plan.Node) (operator, error) {
 	if b.replays(n) {
 		return b.replay(n)
@@ -243,12 +241,12 @@ func drain(q *query, op operator, emit func(b *column.Batch, owned bool) error) 
 	}
 }
 
-// counted tells Env.OnDone what an operator gave.
+// instrumentedOperator collects statistics for Env.OnDone.
 type counted struct {
 	operator
 	node  plan.Node
 	q     *query
-	held  int64 // when it was opened
+	held  int64 // bytes in use at open
 	stats Stats
 	told  bool
 }

@@ -32,7 +32,7 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	return &distinct{q: b.q, input: all, types: types}, nil
 }
 
-// union gives the rows of one input after those of the other.
+// union implements UNION ALL.
 type union struct {
 	left, right operator
 	onRight     bool
@@ -62,9 +62,9 @@ func (u *union) next() (*column.Batch, error) {
 	return u.right.next()
 }
 
-// intersect is INTERSECT and EXCEPT: it counts the rows of the right side and passes the
-// left ones by the counts. Short of memory, it divides the rows of both sides that it has
-// no count of among files, a pair of which follows after the other.
+// intersect implements INTERSECT and EXCEPT by counting right rows in a hash table and probing it
+// with left rows. Under memory pressure, rows of either side that are not in the table spill to
+// hash partitions.
 type intersect struct {
 	q           *query
 	left, right operator
@@ -72,8 +72,8 @@ type intersect struct {
 	except, all bool
 
 	table *kernel.RowTable
-	count []int64 // per row: those of the right side not yet used
-	seen  []bool  // per row: given already (without ALL)
+	count []int64 // per distinct row: unconsumed right occurrences
+	seen  []bool  // per distinct row: already emitted (without ALL)
 	held  int64
 	ids   []uint32
 	pos   []uint32
@@ -105,7 +105,7 @@ func (x *intersect) forget() {
 	x.lefts, x.rights, x.rest, x.part, x.leftIsRead = nil, nil, nil, 0, false
 }
 
-// drop gives back the memory of the counts.
+// drop releases the hash table.
 func (x *intersect) drop() {
 	x.q.mem.used -= x.held
 	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
@@ -132,8 +132,7 @@ func (x *intersect) build() error {
 	})
 }
 
-// number sets ids to the numbers of the rows of a batch. Once memory is short there are no
-// new ones.
+// number sets ids to each row's ID in the table. While spilling, unseen rows get NoRow.
 func (x *intersect) number(b *column.Batch) error {
 	x.ids = rowsOf(x.ids, b.N)
 	cols := b.Cols[:len(x.types)]
@@ -158,7 +157,7 @@ func (x *intersect) number(b *column.Batch) error {
 	return x.q.mem.take(grown)
 }
 
-// divide writes the rows without a number to the files of their side.
+// spill writes the rows that have no ID to disk.
 func (x *intersect) divide(b *column.Batch, to *parts) error {
 	if to == nil {
 		return x.q.check()
@@ -209,7 +208,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 	return x.nextPart()
 }
 
-// nextPart gives the rows of the files.
+// nextPart returns the next batch from the spilled partitions.
 func (x *intersect) nextPart() (*column.Batch, error) {
 	for {
 		if x.rest != nil {
@@ -232,7 +231,7 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 	}
 }
 
-// wanted decides on a left row with number k.
+// wanted consumes a left row with ID k and reports whether to emit it.
 func (x *intersect) wanted(k uint32) bool {
 	inRight := x.count[k] > 0
 	if x.all {

@@ -5,23 +5,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// side makes the table of a build side, with which servers join the rows of a leaf.
+// broadcastInput computes the build side of a join that servers execute inside a leaf.
 type side struct {
 	q     *query
 	input operator
 	rows  pile
 	keys  []int
 	table *jointable.Table // nil until it is needed
-	held  int64            // by the table beside the rows
+	held  int64            // bytes reserved for the table, excluding rows
 	begun bool             // input is open
-	// lasts tells that the rows are the same however often the leaf runs.
+	// invariant is true if the table can be reused across runs of the leaf.
 	lasts bool
-	// from, when not nil, gives the rows: servers send them where they are needed.
+	// from is set if the rows travel directly between servers.
 	from *leaf
 }
 
-// side returns a build side of a leaf. One of several is made beside the others, unless it is made
-// at once.
+// side creates one build side of n. If n has several, the expensive ones are prefetched.
 func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*side, error) {
 	if b.sendsSide(n, j) {
 		from, err := b.leaf(j.Build.(*plan.Leaf))
@@ -41,20 +40,20 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*side, error) {
 	return s, err
 }
 
-// sendsSide reports whether servers send the rows of a build side to each other. Those of a subquery
-// that runs again and again are kept here.
+// sendsSide reports whether the build side travels directly between servers. In a subquery it does
+// not, so that it can be cached here.
 func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	build, ok := j.Build.(*plan.Leaf)
 	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.SendsSides(n, build)
 }
 
-// near reports whether a node is a leaf that takes less time than a goroutine of its own.
+// near reports whether n is a local leaf too cheap to prefetch.
 func (b *builder) near(n plan.Node) bool {
 	leaf, ok := n.(*plan.Leaf)
 	return ok && len(leaf.Joins) == 0 && b.q.env.Leaves.Near(leaf)
 }
 
-// begin opens the input of a table that is not there.
+// begin opens the input unless the table is cached.
 func (s *side) begin() error {
 	if s.from != nil {
 		return s.from.beginSides()
@@ -73,7 +72,7 @@ func (s *side) end() {
 	}
 }
 
-// build returns the table, which it makes unless it is there.
+// build returns the table, building it on first use.
 func (s *side) build() (*jointable.Table, error) {
 	if s.table != nil {
 		return s.table, nil
@@ -89,7 +88,7 @@ func (s *side) build() (*jointable.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, v := range rows.Cols { // leaves read the columns as they are
+	for i, v := range rows.Cols { // leaves require flat vectors
 		rows.Cols[i] = v.Flatten()
 	}
 	if s.q.env.Leaves.MakesTables() {
@@ -104,7 +103,7 @@ func (s *side) build() (*jointable.Table, error) {
 	return s.table, s.q.mem.take(s.held)
 }
 
-// free forgets the table when the leaf has run.
+// free releases the table after a run, unless it is invariant.
 func (s *side) free() {
 	if s.from != nil {
 		s.from.close()

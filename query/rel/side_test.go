@@ -65,7 +65,7 @@ func TestBuildSidesOfLeaves(t *testing.T) {
 	if got := leaves.ran[0].Planned(); got != leaf {
 		t.Errorf("the leaf that ran does not know its plan")
 	}
-	// A build side that is the same for all rows around is made once.
+	// An uncorrelated build side is built once.
 	outer := &plan.Values{Out: leaf.Out, Rows: joinedLeaf(3).Joins[0].Build.(*plan.Values).Rows}
 	inner := joinedLeaf(4)
 	inner.Filter = &plan.IsNull{Arg: &plan.OuterRef{Depth: 1, Typ: schema.Int32}, Negated: true}

@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// sorter orders all rows, or keeps the first of them. The keys are extra
-// columns behind the input's while it collects. Short of memory, it writes what it has
-// in order to a file, and merges such runs in the end.
+// sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
+// memory pressure it becomes an external merge sort.
 type sorter struct {
 	q     *query
 	input operator
@@ -23,11 +22,11 @@ type sorter struct {
 	runs  []*rowFile
 	ready bool
 
-	rows   []uint32 // those of buf in order, given up to at; unused with runs
+	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
 	at     int
 	merged *reduce.Runs
-	given  int64 // of merged
-	held   int64 // for rows
+	given  int64 // rows returned from merged
+	held   int64 // bytes reserved for rows
 	g      gatherer
 }
 
@@ -137,7 +136,7 @@ func (s *sorter) collect() error {
 	return s.settle()
 }
 
-// settle begins to give the rows in order, once all are there.
+// finishInput sorts the buffer, or starts merging the spilled runs.
 func (s *sorter) settle() error {
 	s.ready = true
 	if len(s.runs) > 0 {
@@ -168,7 +167,7 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 	return s.buf.add(keyed)
 }
 
-// prune cuts what a top-N holds to its N best rows once it has many more.
+// prune trims a top-N buffer to N rows once it is much larger than N.
 func (s *sorter) prune() error {
 	if s.limit < 0 || int64(s.buf.batch.N) < 2*s.limit+4*batchRows {
 		return nil
@@ -181,7 +180,7 @@ func (s *sorter) prune() error {
 	return s.buf.add(best)
 }
 
-// writeRun writes the rows that are there to a file, in order.
+// writeRun spills the buffer as a sorted run.
 func (s *sorter) writeRun() error {
 	f, err := s.q.newRowFile("sort", s.types)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// sortedRows are the rows of a build side in the order of a value, apart for each key if
-// the join has keys. Rows with a NULL in either are left out.
+// sortedRows orders a build side by join key, if any, and then by a value. Rows with a NULL key or
+// value are omitted.
 type sortedRows struct {
-	value *column.Vector // of all rows
+	value *column.Vector // indexed by build row
 	rows  []uint32
-	words []uint64 // of rows: the order of their values, equal for some that differ
-	// from and to are the places of a key's rows by the key's first row; nil without
-	// keys.
+	words []uint64 // order-preserving prefixes of the values, parallel to rows
+	// from and to give each key's range in rows, indexed by the key's first build row. They are nil
+	// without keys.
 	from, to []uint32
 }
 
-// sortedRowBytes is what a row takes in sortedRows and while they are sorted.
+// sortedRowBytes is the memory per row, including sort scratch space.
 const sortedRowBytes = 4 + 8 + 8 + 4 + 16
 
 type sortItem struct {
@@ -75,7 +75,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	return out, nil
 }
 
-// group returns the places of the rows of a key by its first row.
+// group returns the range in rows of the key whose first build row is first.
 func (s *sortedRows) group(first uint32) (from, to int) {
 	switch {
 	case s.from == nil:
@@ -86,8 +86,7 @@ func (s *sortedRows) group(first uint32) (from, to int) {
 	return int(s.from[first]), int(s.to[first])
 }
 
-// search returns the first place in from..to whose value is above that of row i of v, or
-// at least as large with orEqual.
+// search returns the first index in [from, to) whose value is > v[i], or >= with orEqual.
 func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool) int {
 	most := 0
 	if orEqual {

@@ -29,7 +29,7 @@ func newSpill(t *testing.T, limit int64) *resource.Spill {
 	return s
 }
 
-// answer runs a statement and returns its rows as lines, in their order.
+// queryLines runs a statement and returns one line per row, in result order.
 func answer(ctx *fn.Context, text string, env Env) ([]string, error) {
 	root, err := bind(ctx, text)
 	if err != nil {
@@ -52,7 +52,7 @@ func answer(ctx *fn.Context, text string, env Env) ([]string, error) {
 	}
 }
 
-// spillQueries need far more memory than they get. Those that are sorted keep their order.
+// spillQueries exceed the test's memory limit. Row order is checked if they have an ORDER BY.
 var spillQueries = []string{
 	"select g, 'text ' || g % 1000 from generate_series(1, 60000) g order by g % 1000 desc, g",
 	"select g % 20011 as k, count(*), sum(g), min('t' || g) from generate_series(1, 60000) g group by k",
@@ -79,7 +79,6 @@ var spillQueries = []string{
 	"select g from generate_series(1, 30000) g where not exists (select 1 from generate_series(10000, 70000) h where h = g)",
 }
 
-// TestSpilledAnswersAreTheSame runs statements with little memory and with enough.
 func TestSpilledAnswersAreTheSame(t *testing.T) {
 	for i := 0; i < len(spillQueries); i += testutil.Scale(4, 1) {
 		text := spillQueries[i]
@@ -96,7 +95,7 @@ func TestSpilledAnswersAreTheSame(t *testing.T) {
 		if spill.Files() == 0 {
 			t.Errorf("%s: nothing was written to disk", text)
 		}
-		if strings.LastIndex(text, "order by") < strings.LastIndex(text, ")") { // that of a window
+		if strings.LastIndex(text, "order by") < strings.LastIndex(text, ")") { // no top-level ORDER BY
 			slices.Sort(want)
 			slices.Sort(got)
 		}
@@ -119,7 +118,7 @@ func TestSpillErrors(t *testing.T) {
 	f("select g from generate_series(1, 100000) g order by -g", small, sqlerr.DiskFull, "sort")
 	f("select count(*) from generate_series(1, 100000) g join generate_series(1, 100000) h on g = h", small, sqlerr.DiskFull, "join")
 	f("select g, count(*) from generate_series(1, 100000) g group by g", small, sqlerr.DiskFull, "aggregation")
-	// One key has all rows: no division helps.
+	// All rows share one key, so repartitioning cannot help.
 	f("select count(*) from generate_series(1, 400000) g join generate_series(1, 400000) h on g * 0 = h * 0 and g + h < 0",
 		newSpill(t, 1<<30), sqlerr.OutOfMemory, "join")
 }

@@ -5,12 +5,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// spool keeps rows that are read several times, on disk if memory is short.
+// spool materializes rows for repeated reading, spilling under memory pressure.
 type spool struct {
 	q     *query
 	owner string
 	rows  *buffer
-	file  *rowFile // has all rows if it is there
+	file  *rowFile // if not nil, holds all rows
 }
 
 func newSpool(q *query, owner string, types []schema.Type) *spool {
@@ -35,14 +35,13 @@ func (s *spool) add(b *column.Batch) error {
 	return inOperator(s.rows.add(b), s.owner)
 }
 
-// free forgets the rows.
 func (s *spool) free() {
 	s.rows.free()
 	s.file.close()
 	s.file = nil
 }
 
-// reader returns what reads the rows from the first on, beside other readers.
+// reader returns an independent reader positioned at the first row.
 func (s *spool) reader() (*spoolReader, error) {
 	if s.file == nil {
 		return &spoolReader{scan: scan{batch: s.rows.batch}}, nil
@@ -52,7 +51,7 @@ func (s *spool) reader() (*spoolReader, error) {
 
 type spoolReader struct {
 	scan scan
-	file *rowReader // instead of scan if it is there
+	file *rowReader // if not nil, used instead of scan
 }
 
 func (r *spoolReader) next() (*column.Batch, error) {

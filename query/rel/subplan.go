@@ -5,9 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// subplan is a plan that runs once per row of an enclosing operator: a
-// correlated subquery or the right side of a lateral join. It is built once
-// and opened anew for each row.
+// subplan is a correlated subquery or the right side of a lateral join. It is built once and
+// reopened for each outer row.
 type subplan struct {
 	q      *query
 	parent *subplan // the plan that the enclosing operator belongs to
@@ -17,7 +16,7 @@ type subplan struct {
 	runs   uint64 // how often run was called
 	// ctes are those that the plan defines and that depend on an outer row or a work table.
 	ctes map[*plan.CTE]*cteState
-	// repeats tells that the plan runs for many rows.
+	// repeats is true if the plan runs for many outer rows.
 	repeats bool
 }
 
@@ -30,7 +29,7 @@ func newSubplan(q *query, parent *subplan, root plan.Node, repeats bool) (*subpl
 
 func (s *subplan) builder() *builder { return &builder{q: s.q, sub: s} }
 
-// run runs the plan for a row until emit says that it has enough.
+// run executes the plan for one outer row, stopping early if emit returns false.
 func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (more bool, err error)) error {
 	oldBatch, oldRow := s.batch, s.row
 	s.batch, s.row = batch, row
@@ -91,7 +90,7 @@ func (e epoch) now() (sum uint64) {
 	return sum
 }
 
-// outerValue returns a column of the row that encloses depth levels up.
+// outerValue returns a column of the outer row depth levels up.
 func (s *subplan) outerValue(depth, index int) (column.Value, bool) {
 	if s = s.ancestor(depth - 1); s == nil || s.batch == nil || index >= len(s.batch.Cols) {
 		return column.Value{}, false

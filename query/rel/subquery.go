@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// maxMemo bounds the results that a correlated subquery remembers.
+// maxMemo limits the memoized results of a correlated subquery.
 const maxMemo = 20_000
 
 // subquery is a subquery of an expression in execution. One without outer
@@ -40,12 +40,11 @@ type subquery struct {
 // outerKey is a column of an enclosing row, seen from inside the subquery.
 type outerKey struct{ depth, index int }
 
-// subResult is what a run gave: value for scalar, EXISTS and ARRAY; the column
-// for ANY and ALL.
+// subResult is a subquery result: value for scalar, EXISTS and ARRAY, or col for ANY and ALL.
 type subResult struct {
 	value   column.Value
 	col     *column.Vector
-	keys    *join.Table // of col, when the operator is equality
+	keys    *join.Table // hash table over col, for = ANY and <> ALL
 	hasNull bool
 }
 
@@ -172,12 +171,12 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 		r.keys = join.Build(&column.Batch{N: r.col.N, Cols: []*column.Vector{r.col}}, []int{0})
 	}
 	if len(s.refs) > 0 {
-		return r, nil // one of many that come and go
+		return r, nil // correlated results are transient and not charged
 	}
 	return r, s.q.mem.take(vectorBytes(r.col) + join.Need(r.col.N))
 }
 
-// equality tells that ANY asks for = or ALL for <>: a look-up answers.
+// equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.
 func (s *subquery) equality() bool {
 	sameKind := s.node.Arg != nil && s.node.Arg.Type().Kind() == s.node.Plan.Columns()[0].Type.Kind()
 	padded := s.node.Arg != nil && s.node.Arg.Type().ID == schema.TypeChar

@@ -7,9 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// walker finds what the plan of a subquery takes from outside of it.
+// walker collects the external dependencies of a subplan.
 type walker struct {
-	refs []outerKey // each once; depth counts from the plan itself
+	refs []outerKey // deduplicated; depth is relative to the plan
 	// workTables are the enclosing recursive CTEs whose previous round the plan reads.
 	workTables []*plan.CTE
 	volatile   bool
@@ -192,7 +192,7 @@ func eachExpr(n plan.Node, f func(plan.Expr)) {
 	}
 }
 
-// leafNeedsBroker reports whether a leaf holds what servers cannot compute.
+// leafNeedsBroker reports whether n contains outer references or subqueries.
 func leafNeedsBroker(n *plan.Leaf) bool {
 	found := false
 	var look func(e plan.Expr)

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// windows adds a column per window function. It keeps all rows, which it sorts for each
-// order that its functions ask for, and gives them in the last one.
+// windows appends one column per window function. It buffers its input and sorts it once per
+// distinct ordering. The output is in the order of the last sort.
 type windows struct {
 	q      *query
 	input  operator
@@ -23,22 +23,21 @@ type windows struct {
 	out    scan
 	ready  bool
 	limits windowLimits
-	// top tells that only the first rows of partitions are needed, by a ranking function.
+	// top is set for a per-partition top-N; ranking names its ranking function.
 	top     *plan.WindowTop
 	ranking string
 	divided windowParts
-	chain   *windowChain // nil: all rows fit, or are divided
+	chain   *windowChain // set when streaming over an external sort
 }
 
-// windowSort is an order with the functions that see the rows in it.
+// windowSort groups the calls that share PARTITION BY and ORDER BY.
 type windowSort struct {
-	node  *plan.WindowCall // one of them
+	node  *plan.WindowCall // a representative call
 	keys  []*eval.Program  // partition, then order
 	calls []windowCall
 }
 
-// windowCall is one window function with its compiled parts. Number is its place among
-// the results.
+// windowCall is a compiled window function call. number is its index among the results.
 type windowCall struct {
 	node   *plan.WindowCall
 	number int
@@ -68,7 +67,7 @@ func (b *builder) window(n *plan.Window) (operator, error) {
 		}
 		s.calls = append(s.calls, c)
 	}
-	// What is sorted by more keys is often in order for fewer.
+	// Sort by longer keys first, which often satisfies the shorter ones too.
 	slices.SortStableFunc(w.sorts, func(a, b windowSort) int { return len(b.keys) - len(a.keys) })
 	w.divided.keys = sharedKeys(w.sorts)
 	return w, nil
@@ -189,8 +188,8 @@ func (r *windowResults) add(c *windowCall, v *column.Vector) {
 	r.cols, r.numbers = append(r.cols, v), append(r.numbers, c.number)
 }
 
-// computeSort computes the functions of an order. The rows, and the results that are
-// there, are sorted unless only aggregations of whole partitions are asked for.
+// computeSort evaluates the calls of s. It reorders in and the earlier results, unless all calls
+// are whole-partition aggregates that need no sort.
 func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults) error {
 	ids, count, ok, err := s.numbers(w.q, in)
 	if err != nil {
@@ -229,7 +228,7 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 	return nil
 }
 
-// order finds the order of the rows for some functions.
+// order sorts by the partition and order keys.
 func (s *windowSort) order(q *query, in *column.Batch) (*order.Order, error) {
 	if err := q.mem.check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
 		return nil, err
@@ -244,7 +243,7 @@ func (s *windowSort) order(q *query, in *column.Batch) (*order.Order, error) {
 	return order.Sort(in.N, keys), nil
 }
 
-// sortKeys computes the partition and the order of rows.
+// sortKeys evaluates the partition and order keys.
 func (s *windowSort) sortKeys(q *query, in *column.Batch) ([]order.Key, error) {
 	vecs, err := evalAll(q.ctx, s.keys, in)
 	if err != nil {
@@ -284,7 +283,7 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 	return out, w.hold(out)
 }
 
-// arguments computes what a call reads, and the rows that it reads; nil for all.
+// arguments evaluates the call's arguments and its FILTER bitmap, which is nil without FILTER.
 func (c *windowCall) arguments(q *query, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
 	var filter column.Bitmap
 	if c.filter != nil {
@@ -308,14 +307,14 @@ func (c *windowCall) arguments(q *query, in *column.Batch) ([]*column.Vector, co
 	return args, filter, nil
 }
 
-// hold counts the memory of a result.
+// hold reserves memory for a result.
 func (w *windows) hold(v *column.Vector) error {
 	n := vectorBytes(v)
 	w.held += n
 	return w.q.mem.take(n)
 }
 
-// windowLimits are what the statement allows. They are asked from several goroutines.
+// windowLimits implements window.Limits. It is safe for concurrent use.
 type windowLimits struct{ q *query }
 
 func (l windowLimits) Check() error { return l.q.check() }

@@ -20,12 +20,12 @@ func TestWindowsBesidePostgres(t *testing.T) {
 		"7 null 1 null,8 1 2 null,9 2 2 null")
 	f("select id, count(distinct grp) over (order by id rows 1 preceding) from a where id in (0, 3, 4, 9) order by 1", "0 1,3 1,4 2,9 1")
 	f("select id, interpolate(case when id % 3 = 0 then id * id end, id) over (order by id) from a where id < 5 order by 1", "0 0,1 3,2 6,3 9,4 null")
-	// The first rows of each partition, by each way to rank them and to ask.
+	// Per-partition top-N, with each ranking function and predicate form.
 	f("select grp, id from (select grp, id, row_number() over (partition by grp order by id desc) n from a) x where n < 3 order by 1, 2", "0 3,0 6,1 4,1 7,2 5,2 8,null 9")
 	f("select id, n from (select id, rank() over (order by grp) n from a) x where 4 >= n order by 2, 1", "0 1,3 1,6 1,1 4,4 4,7 4")
 	f("select count(*) from (select rank() over (order by grp) n, dense_rank() over (order by grp) d from a) x where d = 2", "3")
 	f("select count(*) from (select row_number() over (order by id) n from a) x where n <= 0", "0")
-	// QUALIFY filters what windows gave, also by the names of outputs.
+	// QUALIFY filters window results and can use output aliases.
 	f("select id from a qualify row_number() over (partition by grp order by id desc) = 1 order by id", "6,7,8,9")
 	f("select id, rank() over (order by grp) r from a where id < 9 qualify r <= 3 order by 1", "0 1,3 1,6 1")
 	f("select grp, count(*) from a group by grp qualify count(*) > avg(count(*)) over () order by 1 limit 2", "0 3,1 3")
@@ -36,7 +36,7 @@ func TestWindowsBesidePostgres(t *testing.T) {
 	f("select id as qualify from a where id = 1", "1")
 	f("select id from a qualify sum(id) over ( > 3", "plan: 42601")
 	f("select grp from a group by rollup(grp) qualify count(*) over () > 1", "plan: 0A000")
-	// A condition on the partition is one on the rows, another is not.
+	// Only predicates on partition keys may be pushed below the window.
 	f("select id, n from (select id, grp, count(*) over (partition by grp) n from a) x where grp = 1 and id > 3 order by 1", "4 3,7 3")
 	f("select v, n from (select v, k, sum(v) over (partition by k order by v) n from events) x where k = 1 and v < 10 order by 1", "1 1,5 6,9 15")
 }
@@ -51,13 +51,13 @@ func TestGapFill(t *testing.T) {
 	const hours = "select to_char(time_bucket_gapfill('1 hour', t), 'HH24') from " + series
 	f("select extract(hour from h)::int, n, x, y from (select time_bucket_gapfill('1 hour', t) h, sum(v) n, locf(sum(v)) x, interpolate(sum(v)) y from "+series+" where k = 'a' group by 1) s order by 1",
 		"0 1 1 1,1 null 1 3.333333333333333,2 null 1 5.666666666666666,3 8 8 8")
-	// Each series has all buckets of the time that is asked for.
+	// Each series gets every bucket in the requested range.
 	f("select k, extract(hour from h)::int, n from (select k, time_bucket_gapfill('1 hour', t) h, count(*) n from "+series+" where t >= '2024-01-01 01:30' and t < '2024-01-01 04:00' group by k, h) s order by 1, 2",
 		"a 1 null,a 2 null,a 3 2,b 1 null,b 2 1,b 3 null")
 	f("select extract(day from d)::int, n from (select time_bucket_gapfill('1 day', t, '2023-12-31', '2024-01-02') d, count(*) n from "+series+" group by d) s order by d", "31 null,1 4")
 	f("select extract(month from d)::int from (select time_bucket_gapfill('1 month', t, '2023-12-31', '2024-03-01') d from "+series+" group by d) s order by d", "12,1,2")
 	f("select b, sum(v) from (select time_bucket_gapfill(10, id) b, count(*) v from b where id between 0 and 39 group by 1) s group by b order by b", "0 10,10 10,20 null,30 null")
-	// Without rows there is a series only if nothing tells series apart.
+	// Empty input yields a series only if there are no series columns.
 	f("select time_bucket_gapfill(1, id, 1, 3), count(*) from a where false group by 1 order by 1", "1 null,2 null")
 	f("select time_bucket_gapfill(1, id, 1, 3), name, count(*) from a where false group by 1, 2", "")
 	f("select time_bucket_gapfill(1, id), count(*) from a where false group by 1", "")
@@ -68,8 +68,8 @@ func TestGapFill(t *testing.T) {
 	f("select time_bucket_gapfill(1, id), count(*) from a group by rollup(1)", "plan: 0A000")
 }
 
-// TestPinotGapFill: rows keep their times, gaps take the previous value where they are told
-// to, else the type's default.
+// TestPinotGapFill checks that existing rows keep their times and that gaps get the previous value
+// if requested, or else the type's default.
 func TestPinotGapFill(t *testing.T) {
 	ctx := testContext()
 	ctx.Dialect = fn.Pinot
@@ -91,13 +91,13 @@ func TestPinotGapFill(t *testing.T) {
 	f("select k"+from+" where GAPFILL(t, '1:MILLISECONDS:EPOCH', '0', '1', '1:HOURS', TIMESERIESON(k)) > 0", "plan: 42601")
 }
 
-// TestFirstOfEachInLittleMemory: the rows that nobody needs are not kept.
+// TestPerPartitionTopNMemory checks that rows outside the top N are discarded early.
 func TestFirstOfEachInLittleMemory(t *testing.T) {
 	const text = "select sum(g) from (select g, row_number() over (partition by g % 5 order by g desc) n from generate_series(1, 1000000) g) x where n <= 2"
 	if got := result(limited(12<<20), text, Env{}); got != "9999955" {
 		t.Errorf("got %s", got)
 	}
-	// A far end of time is too much at once, and no endless loop.
+	// A huge time range hits the memory limit instead of looping.
 	const far = "select time_bucket_gapfill('1 sec', t, '1000-01-01', '9000-01-01'), count(*) from " + series + " group by 1"
 	if got := result(limited(12<<20), far, Env{}); got != "53200" {
 		t.Errorf("got %.80s", got)

@@ -8,16 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// windowChain is how windows computes functions over rows that neither fit in memory nor
-// can be divided by what partitions share: for one order after the other the rows are
-// sorted, which has files, and the functions follow as they come.
+// windowChain evaluates window functions over input that neither fits in memory nor can be
+// hash-partitioned. It chains an external sort and a windowStream for each ordering.
 type windowChain struct {
 	first   *sorter
 	last    operator
-	numbers []int // of the calls by column
+	numbers []int // call number of each result column
 }
 
-// streams reports whether all functions can be computed so.
+// streams reports whether a windowChain can evaluate all calls.
 func (w *windows) streams() bool {
 	for i := range w.sorts {
 		if slices.ContainsFunc(w.sorts[i].calls, func(c windowCall) bool { return c.streams() == notStreamed }) {
@@ -27,7 +26,7 @@ func (w *windows) streams() bool {
 	return w.top == nil
 }
 
-// beginStream gives the rows that are there to a chain.
+// beginStream creates the chain and moves the buffered rows into it.
 func (w *windows) beginStream() error {
 	c := &windowChain{}
 	w.chain = c
@@ -48,7 +47,6 @@ func (w *windows) beginStream() error {
 	return w.rows.giveAway(c.first.addKeyed)
 }
 
-// sorterFor sorts rows by the keys of an order.
 func (q *query) sorterFor(w *windowSort, input operator, types []schema.Type) *sorter {
 	s := &sorter{q: q, input: input, width: len(types), keys: w.keys, limit: -1, types: slices.Clone(types)}
 	for i, p := range w.keys {

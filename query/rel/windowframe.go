@@ -17,7 +17,7 @@ type windowFrame struct {
 	start, end frameEnd
 }
 
-// frameEnd is an end of a frame; name is how errors call it.
+// frameEnd is a frame bound. name is used in error messages.
 type frameEnd struct {
 	name       string
 	kind       window.Bound
@@ -47,8 +47,7 @@ func (b *builder) frameEnd(name string, n *plan.FrameBound) (frameEnd, error) {
 	return e, err
 }
 
-// settle computes the offsets of the frame, and for RANGE where the frame of each row
-// begins and ends.
+// resolve evaluates the frame offsets and, for RANGE, the boundary values of each row.
 func (f *windowFrame) settle(q *query, in *column.Batch) (window.Frame, error) {
 	out := window.Frame{Mode: f.node.Mode, Start: f.start.kind, End: f.end.kind, Exclude: f.node.Exclude}
 	start, err := f.start.value(q, in.N, f.key != nil)
@@ -72,8 +71,8 @@ func (f *windowFrame) settle(q *query, in *column.Batch) (window.Frame, error) {
 	return out, err
 }
 
-// value computes an offset, which must not be negative; one of RANGE may be if there are
-// no rows, as in PostgreSQL.
+// value evaluates the offset and rejects NULL or negative values. As in PostgreSQL, a negative
+// RANGE offset is accepted on empty input.
 func (e *frameEnd) value(q *query, rows int, isRange bool) (column.Value, error) {
 	if e.offset == nil {
 		return column.Value{}, nil

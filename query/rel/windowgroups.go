@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// mostGroups bounds the numbers of partitions that are aggregated without sorting.
+// maxUnsortedPartitions limits the partition IDs for aggregation without sorting.
 const mostGroups = 1 << 20
 
 // whole reports whether all functions of an order aggregate whole partitions, so that the
@@ -24,8 +24,8 @@ func (s *windowSort) whole() bool {
 	return true
 }
 
-// numbers gives each partition a number below count; ok is false if these would be too
-// many.
+// numbers assigns each row a partition ID below count. ok is false if the calls need sorted input
+// or count would be too large.
 func (s *windowSort) numbers(q *query, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
 	if !s.whole() {
 		return nil, 0, false, nil
@@ -41,8 +41,7 @@ func (s *windowSort) numbers(q *query, in *column.Batch) (ids []uint32, count in
 	return ids, count, ok, nil
 }
 
-// overPartitions aggregates by the numbers of the partitions, and gives each row the result
-// of its own.
+// overPartitions aggregates by partition ID and copies each result to the partition's rows.
 func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, count int) (*column.Vector, error) {
 	args, filter, err := c.arguments(w.q, in)
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// windowParts are the rows of window functions that do not fit in memory, in files by the
-// keys that all of their partitions have: each file has whole partitions.
+// windowSpill hash-partitions window input by the PARTITION BY keys common to all calls, so that
+// each file holds complete window partitions.
 type windowParts struct {
-	keys  []*eval.Program // none: there is no way to divide the rows
+	keys  []*eval.Program // empty if there is no common key
 	level int
 	parts *parts // nil: all rows fit so far
 	rest  *windows
 }
 
-// sharedKeys returns the expressions by which every function divides the rows.
+// sharedKeys returns the PARTITION BY expressions common to all calls.
 func sharedKeys(sorts []windowSort) []*eval.Program {
 	var out []*eval.Program
 	for i, e := range sorts[0].node.PartitionBy {
@@ -33,7 +33,7 @@ func sharedKeys(sorts []windowSort) []*eval.Program {
 	return out
 }
 
-// add keeps a batch of input, in memory or in the files.
+// add buffers or spills an input batch.
 func (w *windows) add(b *column.Batch, owned bool) error {
 	d := &w.divided
 	if w.chain != nil {
@@ -42,7 +42,7 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 	if d.parts == nil {
 		whole := len(d.keys) == 0 || d.level == maxLevel
 		if w.rows.rows == 0 || whole && !w.streams() || !w.q.spills() ||
-			// The results may take as much as the rows.
+			// The results may need as much memory as the input.
 			!w.q.mem.pressed(batchBytes(b)+w.rows.held+int64(w.rows.rows)*order.BytesPerRow) {
 			return w.rows.add(b, owned)
 		}
@@ -71,7 +71,7 @@ func (w *windows) divide(b *column.Batch) error {
 	return w.divided.parts.add(b, keys)
 }
 
-// nextPart gives the rows of the files.
+// nextPart returns the next batch from the spilled partitions.
 func (w *windows) nextPart() (*column.Batch, error) {
 	d := &w.divided
 	for {

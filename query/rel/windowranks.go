@@ -10,7 +10,8 @@ import (
 // streamedRanks counts the rows and the peers of a partition so far.
 type streamedRanks struct{ rows, rank, dense int64 }
 
-// of returns what a ranking function gives for rows that peers divide, and counts them.
+// of evaluates a ranking function and advances the counters. peers holds peer group boundaries;
+// samePeers is true if the first group continues from the previous call.
 func (r *streamedRanks) of(function string, peers []uint32, samePeers bool) *column.Vector {
 	from := peers[0]
 	v := column.New(schema.Int64, 0)

@@ -10,20 +10,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// windowStream computes the functions of an order over rows that come in it, some at a
-// time: ranks and aggregations of all rows so far need nothing but a state. A partition
-// whose aggregations as a whole are asked for is written to a file until they are known.
+// windowStream evaluates window functions incrementally over sorted input. Ranks and running
+// aggregates need only their state. For whole-partition aggregates, a partition that spans batches
+// is spilled until its totals are known.
 type windowStream struct {
 	q     *query
 	input operator // a sort
 	sort  *windowSort
 	calls []streamedCall
-	peers bool // a result is that of the last of some peers
+	peers bool // some frame extends to the current row's last peer
 
 	wait  *buffer          // rows that are not computed yet
-	last  []*column.Vector // the keys of the last row that was; nil at first
+	last  []*column.Vector // keys of the last processed row, or nil
 	ranks streamedRanks
-	part  *rowFile // the beginning of the partition, nil for none
+	part  *rowFile // spilled prefix of the current partition, or nil
 	ended bool
 	queue []streamedRows
 }
@@ -33,13 +33,12 @@ type streamedCall struct {
 	*windowCall
 	how streamed
 	acc agg.Accumulator
-	// in are the arguments for the rows that are being computed, passes those that
-	// FILTER leaves, nil for all.
+	// in and passes are the arguments and FILTER bitmap (nil means all rows) of the current batch.
 	in     []*column.Vector
 	passes column.Bitmap
 }
 
-// streamed says how a function follows from the rows that come.
+// streamed classifies how a call is evaluated incrementally.
 type streamed uint8
 
 const (
@@ -53,7 +52,7 @@ const (
 type streamedRows struct {
 	rows   scan
 	file   *rowFile
-	totals []*column.Vector // of one row
+	totals []*column.Vector // single-row vectors
 }
 
 func (c *windowCall) streams() streamed {
@@ -78,7 +77,7 @@ func (q *query) newWindowStream(input operator, s *windowSort) *windowStream {
 		w.peers = w.peers || c.how == streamedRunning && c.node.Frame.Mode != window.RowsMode
 		w.calls = append(w.calls, c)
 	}
-	// Totals come last, behind what is written to files.
+	// Totals go last because they are appended to the spilled columns.
 	slices.SortStableFunc(w.calls, func(a, b streamedCall) int { return int(a.how) - int(b.how) })
 	return w
 }
@@ -167,8 +166,8 @@ func (w *windowStream) read() error {
 	}
 }
 
-// compute computes the functions for rows that wait: all but the last peers, which may go
-// on. It returns false if there are no others.
+// compute processes buffered rows, holding back the last peer group if frames depend on it and it
+// may be incomplete. It returns false if it needs more input to make progress.
 func (w *windowStream) compute(in *column.Batch) (bool, error) {
 	if in.N == 0 {
 		return true, w.endPartition()
@@ -196,13 +195,14 @@ func (w *windowStream) compute(in *column.Batch) (bool, error) {
 	return true, err
 }
 
-// cutStarts returns the first rows of partitions, or of peers, among the first n rows, and n.
+// cutStarts truncates a list of group boundaries at row n.
 func cutStarts(starts []uint32, n int) []uint32 {
 	i, _ := slices.BinarySearch(starts, uint32(n))
 	return append(slices.Clone(starts[:i]), uint32(n))
 }
 
-// goesOn reports whether the first row has the same first n keys as the one before.
+// continuesGroup reports whether the batch's first row shares its first n keys with the previous
+// row.
 func (w *windowStream) goesOn(keys []order.Key, n int) bool {
 	if w.last == nil {
 		return false
@@ -260,8 +260,8 @@ func (w *windowStream) beginPartition() {
 	}
 }
 
-// partition computes the functions for rows of a partition, which peers divide. Some of its
-// first peers may have come before; whole tells that no row of it follows.
+// partition processes a slice of one partition, given as peer group boundaries. samePeers is true
+// if the first group began earlier, and whole if the slice ends the partition.
 func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, whole bool) error {
 	from, to := int(peers[0]), int(peers[len(peers)-1])
 	out := &column.Batch{N: to - from, Cols: slices.Clone(in.Slice(from, to).Cols)}

@@ -5,8 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/order"
 )
 
-// fill reads the input. Where only the first rows of each partition are needed, the
-// others are dropped whenever there are many more.
+// fill reads the input, pruning it periodically for a per-partition top-N.
 func (w *windows) fill() error {
 	if w.top == nil {
 		return drain(w.q, w.input, w.add)
@@ -25,7 +24,7 @@ func (w *windows) fill() error {
 	})
 }
 
-// prune keeps the rows that are among the first of their partitions so far.
+// prune keeps only the current top N rows of each partition.
 func (w *windows) prune() error {
 	s := &w.sorts[0]
 	all, err := w.rows.batch()
@@ -46,8 +45,7 @@ func (w *windows) prune() error {
 	return w.rows.replace(&column.Batch{N: len(first), Cols: all.Cols})
 }
 
-// firstRows returns the rows of each partition whose rank by a function is at most
-// most.
+// firstRows returns the rows whose rank within their partition is <= most.
 func firstRows(o *order.Order, partition, keys int, ranking string, most int64) []uint32 {
 	parts, peers := o.Starts(partition), o.Starts(keys)
 	var out []uint32

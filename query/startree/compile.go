@@ -1,7 +1,6 @@
-// Package startree binds the aggregations that a table's config wants in
-// star-trees, and gives each aggregation, configured or asked, the key by which
-// queries find it in a tree. It knows SQL expressions and aggregations; it does
-// not know how trees are built, stored or searched.
+// Package startree connects star-tree indexes to SQL. It compiles the configured aggregates,
+// derives the canonical keys that match them to queries, and derives a tree configuration from a
+// query. It does not build, store or search trees.
 package startree
 
 import (
@@ -54,20 +53,19 @@ type metric struct {
 	call *plan.AggCall
 	cols []plan.LeafCol
 	key  string
-	// progs computes the arguments that are no bare columns.
+	// progs has one program per argument.
 	progs []*eval.Program
 	ctx   *fn.Context
 	in    column.Batch
 	args  []*column.Vector
 }
 
-// compile plans the aggregation as a query over the whole table: what comes out
-// is what queries will ask.
+// compile plans m as a query over t, so that it gets the same casts and key as in user queries.
 func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 	ctx := &fn.Context{Context: context.Background()}
 	text := "SELECT " + m.String() + " FROM t"
 	leaf, err := plan.LeafOf(ctx, t, text)
-	if err != nil { // some aggregations, such as SUMMV, only Pinot's dialect has
+	if err != nil { // some aggregates, such as SUMMV, exist only in Pinot's dialect
 		pinot := &fn.Context{Context: ctx.Context, Dialect: fn.Pinot}
 		if l, other := plan.PinotLeafOf(pinot, t, text); other == nil {
 			ctx, leaf, err = pinot, l, nil

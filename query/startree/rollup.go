@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Rollup returns the table that a query aggregates and the star-tree from which segments of
-// it answer the query. The error says why there is no such tree.
+// Rollup returns the table that a query aggregates and a star-tree configuration that covers the
+// query. The error explains why no tree can.
 func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeConfig, error) {
 	leaf := plan.OnlyLeaf(root)
 	switch {
@@ -45,14 +45,14 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	return r.table, &r.tree, nil
 }
 
-// rollup gathers what a star-tree needs to have.
+// rollup collects the dimensions and metrics that a query needs.
 type rollup struct {
 	ctx   *fn.Context
 	leaf  *plan.Leaf
 	table *schema.Table
 	tree  schema.StarTreeConfig
 	times []string // dimensions that are truncated times
-	err   error    // the first
+	err   error    // first error
 }
 
 func (r *rollup) fail(format string, args ...any) {
@@ -61,8 +61,8 @@ func (r *rollup) fail(format string, args ...any) {
 	}
 }
 
-// filter takes a condition of the rows. One on times as they are needs no dimension: it holds
-// for most segments as a whole.
+// filter adds the dimensions of a predicate. A conjunct on one untruncated time column needs none,
+// because it is usually constant across a segment.
 func (r *rollup) filter(e plan.Expr) {
 	if e == nil {
 		return
@@ -80,10 +80,10 @@ func (r *rollup) filter(e plan.Expr) {
 
 func isTime(t schema.Type) bool { return schema.CheckTimestampIndex(t) == nil }
 
-// told is a column, or its times truncated to a unit, that an expression needs.
+// dimensionRef is a column reference, optionally truncated to a time unit.
 type told struct {
 	ref  *plan.ColRef
-	unit schema.Granularity // 0: the values as they are
+	unit schema.Granularity // 0 if not truncated
 }
 
 func columns(ctx *fn.Context, e plan.Expr) (out []told) {
@@ -109,7 +109,7 @@ func columns(ctx *fn.Context, e plan.Expr) (out []told) {
 	return out
 }
 
-// key takes an expression whose values the records must tell apart.
+// key adds the columns of e as dimensions.
 func (r *rollup) key(e plan.Expr) {
 	for _, c := range columns(r.ctx, e) {
 		lc := &r.leaf.Cols[c.ref.Index]
@@ -139,7 +139,7 @@ func (r *rollup) add(list *[]string, name string) {
 	}
 }
 
-// metric takes an aggregation. Its text must mean the same to who builds the tree.
+// metric adds an aggregate, after checking that its SQL text compiles back to the same key.
 func (r *rollup) metric(call *plan.AggCall) {
 	if len(call.Args) == 0 && !call.Spec.Distinct {
 		return // count(*) is in every tree
@@ -179,8 +179,8 @@ func metricFor(call *plan.AggCall) schema.StarTreeMetric {
 	return m
 }
 
-// Answers tells whether segments answer a leaf from a tree. Times are conditions for whole
-// segments, as in Rollup.
+// Covers reports whether star-tree t can serve leaf. As in Rollup, predicates on untruncated time
+// columns are assumed constant per segment.
 func Answers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 	if !leaf.Aggregate || len(leaf.Joins) > 0 || leaf.Sample != nil || leaf.Temporal != nil {
 		return false
@@ -198,7 +198,7 @@ func Answers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 		if !call.Spec.DistinctInput() || call.Spec.OrderSensitive() {
 			return false
 		}
-		for _, a := range call.Args { // the dimensions themselves will do
+		for _, a := range call.Args { // duplicate-insensitive aggregates can read dimensions
 			r.key(a)
 		}
 	}
@@ -206,7 +206,7 @@ func Answers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 		!slices.ContainsFunc(r.times, func(n string) bool { return !finer(t.Dimensions, n) })
 }
 
-// has tells whether a tree has an aggregation, or those that it follows from.
+// has reports whether t stores call, or metrics from which it can be derived.
 func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	same := func(function string) bool {
 		m := metricFor(call)
@@ -229,7 +229,7 @@ func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	return name == "COUNT" && full || name == "SUM" && same("AVG") || name == "AVG" && same("SUM") && (full || same("COUNT"))
 }
 
-// finer tells whether truncated times follow from one of the dimensions.
+// finer reports whether the truncated time want can be derived from one of dimensions.
 func finer(dimensions []string, want string) bool {
 	column, unit, _ := schema.ParseTruncated(want)
 	return slices.ContainsFunc(dimensions, func(n string) bool {

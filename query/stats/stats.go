@@ -1,5 +1,4 @@
-// Package stats holds what leaves of a query cost: servers tell it, brokers add
-// it up and show it.
+// Package stats defines the query execution statistics that servers report and brokers aggregate.
 package stats
 
 import (
@@ -7,57 +6,53 @@ import (
 	"time"
 )
 
-// Leaf says what a leaf cost. Those of several servers are merged by Merge and
-// travel as JSON.
+// Leaf holds the execution statistics of a leaf. It is sent as JSON and combined with Merge.
 type Leaf struct {
-	// DocsScanned counts rows that passed the filter and were read further;
-	// TotalDocs the rows of all segments asked, pruned ones included.
+	// DocsScanned counts rows read after passing the filter. TotalDocs counts the rows of all
+	// queried segments, including pruned ones.
 	DocsScanned int64 `json:"docsScanned"`
 	TotalDocs   int64 `json:"totalDocs"`
-	// EntriesScannedInFilter counts values looked at to filter (none for what
-	// an index answered), EntriesScannedPostFilter the values read of rows
-	// that passed.
+	// EntriesScannedInFilter counts values scanned by the filter, excluding index lookups.
+	// EntriesScannedPostFilter counts values read from matching rows.
 	EntriesScannedInFilter   int64 `json:"entriesScannedInFilter"`
 	EntriesScannedPostFilter int64 `json:"entriesScannedPostFilter"`
-	// Segments asked, opened, with at least one matching row, and skipped by
-	// their metadata.
+	// The numbers of segments queried, opened, with a matching row, and pruned by metadata.
 	SegmentsQueried   int64 `json:"segmentsQueried"`
 	SegmentsProcessed int64 `json:"segmentsProcessed"`
 	SegmentsMatched   int64 `json:"segmentsMatched"`
 	SegmentsPruned    int64 `json:"segmentsPruned"`
-	// SegmentsCached counts those whose part of the result was known; they count
-	// as processed, matched or pruned as they were then.
+	// SegmentsCached counts result cache hits. They also count as processed, matched or pruned, as
+	// in the original execution.
 	SegmentsCached int64 `json:"segmentsCached,omitempty"`
 	// The same for views of consuming segments.
 	ConsumingQueried   int64 `json:"consumingQueried"`
 	ConsumingProcessed int64 `json:"consumingProcessed"`
 	ConsumingMatched   int64 `json:"consumingMatched"`
-	// MinConsumingFreshnessMillis is the oldest freshness, in ms since 1970,
-	// of the consuming segments asked; 0 when none was. The server fills it:
-	// segments do not know it.
+	// MinConsumingFreshnessMillis is the oldest freshness timestamp of the queried consuming
+	// segments, in Unix milliseconds, or 0 if there were none. The server sets it.
 	MinConsumingFreshnessMillis int64 `json:"minConsumingFreshnessMillis"`
-	// Work is the time of the workers, of all cores together.
+	// Work is the execution time summed over all workers.
 	Work time.Duration `json:"workNanos,omitempty"`
 	// PeakBytes is the largest memory held for groups, heaps and buffers.
 	PeakBytes int64 `json:"peakBytes"`
-	// AnswerBytes is the size of the values that servers handed on. The server fills it.
+	// AnswerBytes is the size of the values that servers returned. The server sets it.
 	AnswerBytes int64 `json:"answerBytes,omitempty"`
-	// Remote is what segments cost that are read from the deep store.
+	// Remote covers segments read from the deep store.
 	Remote Remote `json:"remote,omitzero"`
-	// Shown says how far the answer went in the partitions that the fragment named.
+	// Shown has the read watermark of each partition named in the fragment.
 	Shown []Shown `json:"shown,omitempty"`
-	// Segments has one entry per segment when a trace was asked for.
+	// Segments has one entry per segment if tracing is enabled.
 	Segments []Segment `json:"segments,omitempty"`
-	// Operators are those of a stage, in the order of plan.Operators, or the one that sends
-	// the rows of a leaf. They are told when a trace was asked for.
+	// Operators is set if tracing is enabled. It covers a stage's operators in the order of
+	// plan.Operators, or a leaf's exchange sender.
 	Operators []Operator `json:"operators,omitempty"`
 }
 
-// Remote is what reading segments from the deep store cost.
+// Remote holds statistics on deep store reads.
 type Remote struct {
-	// Segments counts those that were asked, pruned ones included.
+	// Segments counts queried segments, including pruned ones.
 	Segments int64 `json:"segments"`
-	// Requests went to the deep store, and brought Bytes.
+	// Requests and Bytes count fetches from the deep store.
 	Requests int64 `json:"requests"`
 	Bytes    int64 `json:"bytes"`
 	// DiskBytes and MemoryBytes were found in the caches.
@@ -65,7 +60,7 @@ type Remote struct {
 	MemoryBytes int64 `json:"memoryBytes"`
 }
 
-// String is the figures as EXPLAIN ANALYZE shows them.
+// String formats r for EXPLAIN ANALYZE.
 func (r Remote) String() string {
 	return fmt.Sprintf("%d segments, %d requests, %d kB fetched; cache hits: %d kB from disk, %d kB from memory",
 		r.Segments, r.Requests, kB(r.Bytes), kB(r.DiskBytes), kB(r.MemoryBytes))
@@ -82,7 +77,7 @@ func (r *Remote) Add(o Remote) {
 	r.MemoryBytes += o.MemoryBytes
 }
 
-// Operator is what an operator did on one server.
+// Operator holds the statistics of one operator on one server.
 type Operator struct {
 	Rows      int64         `json:"rows"`
 	Batches   int64         `json:"batches"`
@@ -90,7 +85,8 @@ type Operator struct {
 	PeakBytes int64         `json:"peakBytes"`
 }
 
-// Shown is how many rows of a partition an answer has seen, from its very first.
+// Shown is a read watermark: the number of rows, from the start of a partition, that were visible
+// to a query.
 type Shown struct {
 	Partition uint32 `json:"p"`
 	Rows      uint64 `json:"n"`

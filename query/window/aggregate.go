@@ -34,11 +34,11 @@ func (r *run) aggregate() (*column.Vector, error) {
 	return all, nil
 }
 
-// rowBytes is about what the frames of a row and what is folded for it take.
+// rowBytes estimates the working memory per row.
 const rowBytes = 64
 
-// method is a way to compute an aggregation over frames; strict ones do not see rows
-// with NULL.
+// method is an algorithm for aggregating over frames. If strict is set, rows with NULL arguments
+// are removed first.
 type method struct {
 	compute func(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	strict  bool
@@ -73,7 +73,7 @@ func counts(r *run, f *frames, _ []*column.Vector) (*column.Vector, error) {
 	return out, nil
 }
 
-// finish makes results of states.
+// finish converts aggregate states to final results.
 func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	acc := r.Agg.New()
 	acc.Grow(n)
@@ -84,8 +84,7 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	return out, acc.Final(0, n, out)
 }
 
-// wholeSums computes sum and avg of whole and decimal numbers as differences of running
-// sums, which are exact.
+// exactSums computes sum and avg of integers and decimals from prefix sums.
 func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	vals, scale, ok := wholeNumbers(args[0])
 	if !ok {
@@ -123,8 +122,8 @@ func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	return r.finish(states, f.n)
 }
 
-// wholeNumbers returns numbers of one scale as int64; ok is false if they differ in it,
-// or if the sum of all might not fit.
+// scaledInts returns v as int64 values with a common scale. ok is false if scales differ or the
+// total could overflow.
 func wholeNumbers(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	if v.Type.ID == schema.TypeNumeric {
 		scale = v.Type.Scale
@@ -154,8 +153,8 @@ func wholeNumbers(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	return vals, scale, over == 0 && most <= math.MaxInt64
 }
 
-// floatSums computes sum and avg of floats. They are added in the order of the rows as
-// far as frames only grow.
+// floatSums computes sum and avg of floats. Values are added in row order only while the frame
+// start is fixed.
 func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	at := func(i uint32) float64 { return v.Float64s[i] }
@@ -175,8 +174,7 @@ func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	return r.finish(states[:len(r.Agg.StateTypes())], f.n)
 }
 
-// extremes computes min and max: it finds the row that has it. Of equal values the last
-// one counts.
+// extremes computes min and max by tracking the winning row. The last row wins a tie.
 func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	rows := make([]uint32, f.n)
@@ -199,8 +197,7 @@ func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) 
 	return out, acc.Final(0, f.n, out)
 }
 
-// further returns a function that chooses the row with the greater value of two, or
-// with the smaller one.
+// extremeRow returns a function that picks the row with the greater or the smaller value.
 func further(v *column.Vector, greater bool) func(a, b uint32) uint32 {
 	switch v.Kind() {
 	case schema.KindInt32:

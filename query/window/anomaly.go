@@ -11,15 +11,15 @@ import (
 const (
 	// forestTrees is the number of trees whose scores are averaged.
 	forestTrees = 50
-	// forestSample is the number of points that a tree remembers, unless told.
+	// forestSample is the default sample size per tree.
 	forestSample = 256
 	mostSample   = 1 << 16
 	mostShingle  = 64
-	// forestRows is the number of rows that every tree takes before the next does.
+	// forestRows is the number of rows passed to the trees at a time.
 	forestRows = 2048
 )
 
-// scored resolves anomaly_score(value [, sample [, shingle]]).
+// resolveAnomalyScore resolves anomaly_score(value [, sample [, shingle]]).
 func scored(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) == 0 || len(args) > 3 || args[0].ID != schema.TypeUnknown && !args[0].IsNumeric() {
 		return nil, schema.Type{}, false
@@ -28,9 +28,9 @@ func scored(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	return append([]schema.Type{schema.Float64}, counts...), schema.Float64, assignable(args[1:], counts)
 }
 
-// anomalyScore compares each row with a sample of those before it, by a forest of random
-// cuts. Rows without a value have no score and teach nothing. Equal rows have equal
-// scores each time: chance depends on nothing but the number of the tree.
+// anomalyScore scores each row against a sample of earlier rows with a random cut forest. NULL and
+// non-finite values get a NULL score and are not sampled. Scores are deterministic because each
+// tree is seeded with its index.
 func anomalyScore(r *run) (*column.Vector, error) {
 	out := r.numbers()
 	var failed error
@@ -101,7 +101,7 @@ func (r *run) forestSize(arg, row, otherwise, least, most int, name string) (int
 	return n, nil
 }
 
-// learn scores points, each of so many numbers, and takes them in.
+// learn scores each dims-dimensional point in vals and then offers it to the sample.
 func (t *cutTree) learn(vals []float64, dims int) []float64 {
 	out := make([]float64, 0, len(vals)/dims)
 	for ; len(vals) > 0; vals = vals[dims:] {
@@ -112,13 +112,14 @@ func (t *cutTree) learn(vals []float64, dims int) []float64 {
 	return out
 }
 
-// shingles makes points of the last values, so that a forest knows patterns.
+// shingles turns the last size values into one point, so that the forest can detect unusual
+// sequences.
 type shingles struct {
 	size  int
 	last  []float64 // the last size-1 values
 	rows  []int
 	whole []bool    // the row has a point
-	vals  []float64 // of all points
+	vals  []float64 // coordinates of all points, concatenated
 }
 
 // points makes the points of the rows from..to.

@@ -27,8 +27,7 @@ func scoresOf(t *testing.T, vals []float64, sample, shingle int) *column.Vector 
 	return out
 }
 
-// TestAnomalyScoreOfSine: a sine that leaves its range for 19 points has its highest
-// scores there, each time the same.
+// TestAnomalyScoreOfSine checks that 19 outliers in a sine wave score highest, deterministically.
 func TestAnomalyScoreOfSine(t *testing.T) {
 	vals := make([]float64, 6000)
 	for i := range vals {
@@ -57,7 +56,7 @@ func TestAnomalyScoreOfSine(t *testing.T) {
 	}
 }
 
-// TestAnomalyScoreOfPattern: with shingles a value may be usual and its place odd.
+// TestAnomalyScoreOfPattern checks that shingles detect a normal value in an unusual position.
 func TestAnomalyScoreOfPattern(t *testing.T) {
 	vals := make([]float64, 3000)
 	for i := range vals {
@@ -75,7 +74,7 @@ func TestAnomalyScoreOfPattern(t *testing.T) {
 	}
 }
 
-// TestCutTreeStaysWhole adds and removes points and checks counts and boxes.
+// TestCutTreeInvariants checks counts and bounding boxes after insertions and removals.
 func TestCutTreeStaysWhole(t *testing.T) {
 	tree := newCutTree(1, 40, 2)
 	r := rand.New(rand.NewPCG(1, 1))

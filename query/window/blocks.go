@@ -2,17 +2,17 @@ package window
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// blockRows is the number of rows, or of smaller blocks, whose states are merged into one.
+// blockRows is the fanout of the segment tree.
 const blockRows = 16
 
-// blocks merges frames from states of blocks of rows, of blocks of those, and so on: a
-// frame is then a few dozen states and rows, however long it is.
+// segmentTree aggregates each frame from a tree of partial states, in time logarithmic in the frame
+// size (Leis et al., "Efficient Processing of Window Functions in Analytical SQL Queries", 2015).
 func (m *merger) blocks() error {
 	levels, err := m.levels()
 	if err != nil {
 		return err
 	}
-	const frames = 1024 // at a time
+	const frames = 1024 // frames per step
 	parts := make([]picked, len(levels)+1)
 	for from := 0; from < m.f.n; from += frames {
 		to := min(from+frames, m.f.n)
@@ -48,8 +48,7 @@ func (m *merger) blocks() error {
 	return nil
 }
 
-// cover picks the rows at the edges of a frame, the blocks at the edges of what is
-// between them, and so on.
+// cover adds the tree nodes that exactly cover [lo, hi) to parts, which has one entry per level.
 func cover(parts []picked, group, lo, hi uint32) {
 	for k := range parts {
 		first, last := (lo+blockRows-1)/blockRows, hi/blockRows
@@ -63,7 +62,7 @@ func cover(parts []picked, group, lo, hi uint32) {
 	}
 }
 
-// levels returns the states of the blocks, the smallest ones first.
+// levels builds the segment tree, lowest level first.
 func (m *merger) levels() ([][]*column.Vector, error) {
 	var levels [][]*column.Vector
 	n := m.args[0].N

@@ -5,18 +5,17 @@ import (
 	"math/rand/v2"
 )
 
-// cutTree is a tree of random cuts over a sample of points. A cut divides the bounding
-// box of a node's points, in a direction that is the likelier the longer the box is in
-// it, at a uniform place. Points far from the others are cut off early, near the root.
+// cutTree is a robust random cut tree over a sample of points. Each cut picks a dimension with
+// probability proportional to the bounding box's extent, and then a uniform position. Outliers tend
+// to be isolated near the root.
 //
-// Adding and removing points keep the tree distributed as if it had been made of its
-// points anew (Guha, Mishra, Roy, Schrijvers: Robust Random Cut Forest Based Anomaly
-// Detection on Streams, 2016).
+// Insertion and deletion preserve the distribution of a tree built from scratch (Guha, Mishra, Roy
+// and Schrijvers, "Robust Random Cut Forest Based Anomaly Detection on Streams", 2016).
 type cutTree struct {
 	r      *rand.Rand
 	dims   int
 	nodes  []cutNode
-	boxes  []float64 // of each node: its lowest corner, then its highest
+	boxes  []float64 // per node: minimum corner, then maximum corner
 	free   []int32   // nodes that are not in use
 	root   int32
 	sample []int32 // leaves of the points of the sample
@@ -27,7 +26,7 @@ type cutTree struct {
 type cutNode struct {
 	parent, left, right int32 // left is noNode for a leaf
 	dim                 int32
-	cut                 float64 // points up to it are on the left
+	cut                 float64 // coordinates <= cut go left
 	points              int32
 }
 
@@ -53,8 +52,8 @@ func (t *cutTree) newNode(n cutNode) int32 {
 	return int32(len(t.nodes) - 1)
 }
 
-// offer takes a point into the sample, in the place of another once the sample is full.
-// Newer points are the likelier in it: of those more than ten samples old few are left.
+// offer performs reservoir sampling. The acceptance probability never drops below 1/10, which
+// biases the sample toward recent points.
 func (t *cutTree) offer(p []float64) {
 	t.seen++
 	size := cap(t.sample)
@@ -98,7 +97,7 @@ func (t *cutTree) leaf(p []float64, parent int32) int32 {
 	return n
 }
 
-// side returns the child of a node on whose side of the cut a point is.
+// side returns the child of n that p falls into.
 func (t *cutTree) side(n int32, p []float64) int32 {
 	if x := &t.nodes[n]; p[x.dim] <= x.cut {
 		return x.left
@@ -114,8 +113,7 @@ func (t *cutTree) cover(n int32, p []float64) {
 	}
 }
 
-// randomCut cuts the box that holds a node and a point, and tells whether that sets them
-// apart.
+// randomCut draws a cut in the bounding box of n and p, and reports whether it separates them.
 func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart bool) {
 	low, high := t.box(n)
 	at := t.r.Float64() * t.around(n, p)
@@ -125,8 +123,7 @@ func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart b
 		if from == to {
 			continue
 		}
-		// Rounding may lead to the end, or beyond the last side: the beginning of a
-		// side is a cut, too.
+		// Rounding can push the cut to or past the upper edge, so default to the lower edge.
 		dim, cut = d, from
 		if at < to-from {
 			if from+at < to {
@@ -137,12 +134,12 @@ func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart b
 		at -= to - from
 	}
 	if dim < 0 {
-		return 0, 0, false // the point is the node's only one
+		return 0, 0, false // p equals all points of the node
 	}
 	return dim, cut, cut < low[dim] || cut >= high[dim]
 }
 
-// around is the sum of the sides of the box that holds a node and a point.
+// around returns the sum of the side lengths of the bounding box of n and p.
 func (t *cutTree) around(n int32, p []float64) float64 {
 	low, high := t.box(n)
 	sum := 0.0
@@ -172,7 +169,7 @@ func (t *cutTree) split(n int32, p []float64, dim int, cut float64) int32 {
 	return leaf
 }
 
-// replace puts another child, or root, in the place of one.
+// replace replaces a child of parent, or the root if parent is noNode.
 func (t *cutTree) replace(parent, old, now int32) {
 	switch {
 	case parent == noNode:
@@ -184,7 +181,7 @@ func (t *cutTree) replace(parent, old, now int32) {
 	}
 }
 
-// remove takes a point of a leaf out.
+// remove deletes one occurrence of a leaf's point.
 func (t *cutTree) remove(leaf int32) {
 	up := leaf
 	if t.nodes[leaf].points == 1 {
@@ -198,7 +195,7 @@ func (t *cutTree) remove(leaf int32) {
 	}
 }
 
-// drop removes a leaf and the cut above it, and returns what was above that.
+// drop removes a leaf and its parent, and returns the grandparent.
 func (t *cutTree) drop(leaf int32) int32 {
 	parent := t.nodes[leaf].parent
 	t.free = append(t.free, leaf)
@@ -227,13 +224,13 @@ func (t *cutTree) join(n, a, b int32) {
 	}
 }
 
-// score tells how early a point would be cut off from the others: about 1 for one among
-// many, more for one that is far from them.
+// score measures how early random cuts would isolate p: about 1 for a typical point and higher for
+// an outlier.
 func (t *cutTree) score(p []float64) float64 {
 	if t.root == noNode {
 		return 0
 	}
-	sum, left := 0.0, 1.0 // probability that the point is not apart yet
+	sum, left := 0.0, 1.0 // left is the probability that p is not yet isolated
 	n, depth := t.root, 0.0
 	for ; ; depth++ {
 		if all := t.around(n, p); all > 0 {

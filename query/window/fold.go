@@ -1,21 +1,19 @@
 package window
 
-// folder folds the values of a frame that moves forward, in a few steps per row however
-// large the frame is, without taking anything back. The frame has two parts. Of the
-// front, the fold from each row to the end is known; of the back, the fold as a whole.
-// Rows come in at the back and leave at the front. Once the front is used up, the back
-// becomes the front.
+// slidingFold is the two-stacks sliding-window aggregation: amortized O(1) per row, with no inverse
+// operation. Rows enter at the back, which keeps one running aggregate, and leave at the front,
+// which keeps suffix aggregates. When the front is empty, the back becomes the front.
 type folder[T any] struct {
 	at     func(row uint32) T
 	join   func(a, b T) T
-	suffix []T // of the rows from..mid: the fold from there to mid
+	suffix []T // suffix[i] aggregates rows [i, mid)
 	mid    uint32
 	end    uint32
-	back   T // of the rows mid..end, if there are any
+	back   T // aggregate of rows [mid, end), if not empty
 }
 
-// move returns the fold of the rows lo..hi, which are at least those of the call before;
-// ok is false if there are none.
+// move returns the aggregate of rows [lo, hi), or false if the range is empty. Neither bound may
+// decrease between calls.
 func (f *folder[T]) move(lo, hi uint32, rows int) (x T, ok bool) {
 	if lo > f.mid {
 		f.turn(lo, rows)
@@ -38,7 +36,7 @@ func (f *folder[T]) move(lo, hi uint32, rows int) (x T, ok bool) {
 	return f.join(f.suffix[lo], f.back), true
 }
 
-// turn makes the rows from lo on the front.
+// flip rebuilds the front from rows [lo, end).
 func (f *folder[T]) turn(lo uint32, rows int) {
 	if lo >= f.end {
 		f.mid, f.end = lo, lo
@@ -56,7 +54,7 @@ func (f *folder[T]) turn(lo uint32, rows int) {
 	f.mid = f.end
 }
 
-// fold folds each frame over so many rows and gives the result to emit.
+// fold calls emit with the aggregate of each frame. rows is the input size.
 func fold[T any](f *frames, rows int, at func(row uint32) T, join func(a, b T) T, emit func(i int, x T, any bool)) {
 	folders := make([]folder[T], len(f.spans))
 	for k := range folders {

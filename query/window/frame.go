@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Mode is the unit in which the offsets of a frame count.
+// Mode is the frame mode: RANGE, ROWS or GROUPS.
 type Mode uint8
 
 // The modes of frames.
@@ -15,10 +15,10 @@ const (
 	Groups
 )
 
-// Bound is a kind of end of a frame.
+// Bound is the kind of a frame boundary.
 type Bound uint8
 
-// The ends of frames, from the first row of a partition to the last.
+// Frame boundaries, in partition order.
 const (
 	UnboundedPreceding Bound = iota
 	Preceding
@@ -27,10 +27,10 @@ const (
 	UnboundedFollowing
 )
 
-// Exclude says which rows near the current one a frame leaves out.
+// Exclude is a frame's EXCLUDE clause.
 type Exclude uint8
 
-// What frames exclude.
+// Frame exclusion options.
 const (
 	ExcludeNothing Exclude = iota
 	ExcludeCurrentRow
@@ -38,14 +38,14 @@ const (
 	ExcludeTies
 )
 
-// Frame is the rows that a function sees from each row.
+// Frame is a window frame with evaluated offsets.
 type Frame struct {
 	Mode       Mode
 	Start, End Bound
 	// StartOffset and EndOffset count rows or groups for Preceding and Following.
 	StartOffset, EndOffset int64
 	Exclude                Exclude
-	Range                  *RangeKey // of Range with offsets
+	Range                  *RangeKey // set for RANGE with offsets
 }
 
 // RangeKey is the sort key of RANGE with offsets, and for each row the values at which
@@ -69,10 +69,11 @@ func (k *RangeKey) slice(from, to int) *RangeKey {
 	return &out
 }
 
-// span is for each row a range of rows: lo[i] up to before hi[i]. Neither ever falls.
+// span holds a row range [lo[i], hi[i]) per frame. Both bounds are non-decreasing.
 type span struct{ lo, hi []uint32 }
 
-// frames are the frames of rows: the rows of all spans, which follow each other.
+// frames represents frame i as the ordered union of range i of each span. There are several spans
+// only with EXCLUDE.
 type frames struct {
 	n     int
 	spans []span
@@ -93,7 +94,7 @@ func (r *run) frames() frames {
 	return frames{n: n, spans: r.exclude(s)}
 }
 
-// bound fills dst with the first rows of frames, or with the rows after their last.
+// bound fills dst with frame starts, or with exclusive frame ends if end is true.
 func (r *run) bound(dst []uint32, b Bound, offset int64, end bool) {
 	switch {
 	case b == UnboundedPreceding:
@@ -128,7 +129,7 @@ func fill(dst []uint32, x uint32) {
 	}
 }
 
-// rowBound counts in rows.
+// rowBound computes a ROWS boundary.
 func (r *run) rowBound(dst []uint32, b Bound, offset int64, end bool) {
 	move := int(min(offset, int64(r.rows.N)))
 	switch b {
@@ -147,13 +148,13 @@ func (r *run) rowBound(dst []uint32, b Bound, offset int64, end bool) {
 	})
 }
 
-// groupBound counts in groups of peers.
+// groupBound computes a boundary that is move peer groups from the current row's.
 func (r *run) groupBound(dst []uint32, move int, end bool) {
 	if end {
 		move++
 	}
 	peers := r.rows.Peers
-	first := 0 // group of the partition
+	first := 0 // first peer group of the partition
 	r.eachPartition(func(from, to uint32) {
 		last := first
 		for peers[last] < to {
@@ -166,8 +167,8 @@ func (r *run) groupBound(dst []uint32, move int, end bool) {
 	})
 }
 
-// rangeBound finds the first row whose key reaches the bound of each row, or the first
-// one beyond it. The frames of rows whose key is NULL are those rows.
+// rangeBound computes a RANGE boundary with an offset. Rows with a NULL key are bounded by their
+// peer group.
 func (r *run) rangeBound(dst []uint32, end bool) {
 	k := r.Frame.Range
 	at := k.Start
@@ -219,7 +220,7 @@ func (k *RangeKey) values(from, to int) (first, last int) {
 	return from, to
 }
 
-// exclude takes out the rows near the current one.
+// exclude applies the EXCLUDE clause by splitting s.
 func (r *run) exclude(s span) []span {
 	if r.Frame.Exclude == ExcludeNothing {
 		return []span{s}
@@ -252,7 +253,7 @@ func (r *run) exclude(s span) []span {
 	return []span{before, after}
 }
 
-// distinct gives consecutive rows with the same frame one frame.
+// distinct deduplicates consecutive identical frames, in place.
 func (f frames) distinct() frames {
 	same := func(i int) bool {
 		for _, s := range f.spans {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// function is a window function that is no aggregation.
+// function is a non-aggregate window function.
 type function struct {
 	// resolve returns the types to which the arguments are cast and the type of the
 	// result; ok is false if there is no such form.
@@ -39,17 +39,16 @@ func init() {
 	}
 }
 
-// Exists reports whether there is a window function of that name that is no
-// aggregation.
+// Exists reports whether name is a non-aggregate window function.
 func Exists(name string) bool { return functions[name] != nil }
 
-// Names returns the names of the window functions that are no aggregations, sorted.
+// Names returns the sorted names of the non-aggregate window functions.
 func Names() []string { return slices.Sorted(maps.Keys(functions)) }
 
 // Framed reports whether the results of a function depend on the frame.
 func Framed(name string) bool { return functions[name].framed }
 
-// TakesNulls reports whether a function may be told to IGNORE NULLS.
+// TakesNulls reports whether a function supports IGNORE NULLS.
 func TakesNulls(name string) bool { return functions[name].nullable }
 
 // Resolve returns the types to which the arguments of a function are cast, and the type
@@ -59,14 +58,14 @@ func Resolve(name string, args []schema.Type) (castTo []schema.Type, result sche
 	return functions[name].resolve(args)
 }
 
-// plain takes the given arguments.
+// plain returns a resolver for a fixed signature.
 func plain(result schema.Type, want ...schema.Type) func([]schema.Type) ([]schema.Type, schema.Type, bool) {
 	return func(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 		return want, result, len(args) == len(want) && assignable(args, want)
 	}
 }
 
-// valueOf takes a value of any type and further arguments.
+// valueOf returns a resolver for a function whose result has the type of its first argument.
 func valueOf(more ...schema.Type) func([]schema.Type) ([]schema.Type, schema.Type, bool) {
 	return func(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 		if len(args) != 1+len(more) || !assignable(args[1:], more) {
@@ -84,7 +83,7 @@ func settled(t schema.Type) schema.Type {
 	return t
 }
 
-// assignable reports whether arguments that count something are whole numbers that fit.
+// assignable reports whether each argument is untyped or an integer of the wanted kind.
 func assignable(args, want []schema.Type) bool {
 	for i, t := range args {
 		if t.ID != schema.TypeUnknown && !(t.IsInteger() && t.Kind() == want[i].Kind()) {
@@ -94,8 +93,8 @@ func assignable(args, want []schema.Type) bool {
 	return true
 }
 
-// ranking fills numbers in, group by group of each partition. f gets the rows from..to
-// of the partition and a..b of the group, whose number is given.
+// ranking calls f for each peer group [a, b) of each partition [from, to). group starts at 1 in
+// each partition.
 func (r *run) ranking(f func(from, to, a, b uint32, group int)) {
 	peers, g := r.rows.Peers, 0
 	r.eachPartition(func(from, to uint32) {
@@ -160,8 +159,8 @@ func cumeDist(r *run) (*column.Vector, error) {
 	return out, nil
 }
 
-// ntile divides a partition into as many buckets as its first row says; the first ones
-// are larger by a row where it does not come out even.
+// ntile reads the bucket count from the partition's first row. The leading buckets absorb the
+// remainder.
 func ntile(r *run) (*column.Vector, error) {
 	out := r.numbers()
 	arg := r.Args[0]

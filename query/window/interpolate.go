@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// interpolated resolves interpolate(value, position): numbers over a time or a number.
+// resolveInterpolate resolves interpolate(value, position), where position is a time or a number.
 func interpolated(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) != 2 || args[0].ID != schema.TypeUnknown && !args[0].IsNumeric() {
 		return nil, schema.Type{}, false
@@ -20,8 +20,8 @@ func interpolated(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	return []schema.Type{schema.Float64, at}, schema.Float64, true
 }
 
-// interpolate gives rows without a value the one on the line between the nearest rows
-// that have one. Before the first and after the last there is none.
+// interpolate fills NULLs by linear interpolation. Leading and trailing NULLs of a partition
+// remain.
 func interpolate(r *run) (*column.Vector, error) {
 	vals, out := r.Args[0], r.numbers()
 	position := positions(r.Args[1])

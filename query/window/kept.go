@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// kept are the rows that a function sees. The others are taken out, so that frames and
-// distances count only these.
+// rowSubset is the rows that remain after FILTER and NULL skipping. It translates frames and
+// offsets to positions within the subset.
 type kept struct {
 	rows   []uint32 // nil: all
-	before []uint32 // kept rows before each row, and their number
+	before []uint32 // before[i] counts the selected rows before row i; has n+1 entries
 }
 
-// keep returns the rows of n that filter marks (nil: all) and in which no vector of
-// notNull is NULL.
+// selectRows returns the rows that pass filter (nil means all) and are not NULL in any of notNull.
 func keep(n int, filter column.Bitmap, notNull ...*column.Vector) kept {
 	some := filter != nil
 	for _, v := range notNull {
@@ -40,7 +39,7 @@ func keep(n int, filter column.Bitmap, notNull ...*column.Vector) kept {
 	return k
 }
 
-// take returns the kept rows of a vector.
+// take returns the selected rows of v.
 func (k *kept) take(v *column.Vector) *column.Vector {
 	if k.rows == nil {
 		return v
@@ -50,7 +49,7 @@ func (k *kept) take(v *column.Vector) *column.Vector {
 	return out
 }
 
-// frames counts frames in kept rows. The frames are changed.
+// frames translates f to subset positions, in place.
 func (k *kept) frames(f frames) frames {
 	if k.rows == nil {
 		return f
@@ -66,7 +65,7 @@ func (k *kept) frames(f frames) frames {
 // none stands for no row.
 const none = ^uint32(0)
 
-// Pick returns the rows of v at the positions, NULL for the largest number.
+// Pick gathers rows of v. Position math.MaxUint32 yields NULL.
 func Pick(v *column.Vector, rows []uint32) *column.Vector {
 	out := &column.Vector{}
 	if v.N == 0 || v.Const || v.Kind() == schema.KindBytes || v.Kind() == schema.KindList {

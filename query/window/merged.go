@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// partRows is the number of rows that are folded in together.
+	// partRows is the target number of rows per Update call.
 	partRows = 1 << 15
-	// shortFrame is the number of rows of a frame up to which folding them all is as
-	// good as anything.
+	// shortFrame is the average frame size up to which frames are aggregated naively.
 	shortFrame = 24
 )
 
-// merged computes any aggregation by its accumulators: the rows of short frames one by
-// one; of frames that only grow the new ones; of others states of blocks of rows.
+// genericAggregate evaluates any aggregate through its Accumulator: naively for short frames,
+// incrementally for growing frames, and otherwise with a segment tree. Order-sensitive aggregates
+// cannot use the tree.
 func merged(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	total, grows := 0, len(f.spans) == 1
 	for i := range f.n {
@@ -44,7 +44,7 @@ type merger struct {
 	part picked
 }
 
-// picked are rows, or states, and the groups to which they go.
+// picked lists input rows or states with their target groups.
 type picked struct {
 	groups, rows []uint32
 	vecs         []*column.Vector
@@ -69,7 +69,7 @@ func (p *picked) take(from []*column.Vector) []*column.Vector {
 	return p.vecs[:len(from)]
 }
 
-// proceed looks at time and memory between parts.
+// checkLimits checks cancellation and memory.
 func (m *merger) proceed(acc agg.Accumulator) error {
 	if err := m.limits.Check(); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (m *merger) all() error {
 	return nil
 }
 
-// growing folds the rows by which each frame is larger than the one before.
+// growing aggregates incrementally, restarting whenever the frame start moves.
 func (m *merger) growing() error {
 	s := m.f.spans[0]
 	var acc agg.Accumulator

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Shift returns the values at which frames end that reach a distance before or behind
-// bigint or double precision keys; end tells which end it is. What is beyond the type is
-// its last value, so that a frame reaches to the end of the partition instead of failing.
+// Shift returns the RANGE boundary values at distance before or after each bigint or double
+// precision key. end selects the frame's end or start. Overflow saturates, so the frame extends to
+// the partition edge instead of failing.
 func (k *RangeKey) Shift(distance column.Value, preceding, end bool) *column.Vector {
 	keys := k.Key.Flatten()
 	out := column.New(keys.Type, 0)
@@ -27,7 +27,7 @@ func (k *RangeKey) Shift(distance column.Value, preceding, end bool) *column.Vec
 	if subtract {
 		d = -d
 	}
-	// Infinity less infinity is no place at all: such a frame has all rows.
+	// Infinity minus infinity is NaN; treat that boundary as unbounded.
 	everything := math.Inf(-1)
 	if end != k.Desc {
 		everything = math.Inf(1)
@@ -53,5 +53,5 @@ func shiftInt(x, distance int64, subtract bool) int64 {
 	return x + distance
 }
 
-// Negative reports whether an interval is less than none.
+// Negative reports whether iv is less than zero.
 func Negative(iv column.Interval) bool { return kernel.CompareIntervals(iv, column.Interval{}) < 0 }

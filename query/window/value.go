@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// seen returns the rows that a function of values sees.
+// inputRows applies IGNORE NULLS.
 func (r *run) seen() kept {
 	if r.IgnoreNulls {
 		return keep(r.rows.N, nil, r.Args[0])
@@ -16,7 +16,7 @@ func (r *run) seen() kept {
 	return kept{}
 }
 
-// row returns the row of a table that is number i among the kept ones.
+// row maps a subset position to its input row.
 func (k *kept) row(i uint32) uint32 {
 	if k.rows == nil {
 		return i
@@ -79,8 +79,7 @@ func (f *frames) nth(i int, n uint32) uint32 {
 	return none
 }
 
-// shifted resolves lag and lead: a value, how far away it is, and what stands in where
-// there is no such row.
+// resolveLagLead resolves (value [, offset [, default]]).
 func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) == 0 || len(args) > 3 || len(args) > 1 && !assignable(args[1:2], []schema.Type{schema.Int32}) {
 		return nil, schema.Type{}, false
@@ -99,8 +98,7 @@ func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 func lag(r *run) (*column.Vector, error)  { return r.shift(-1) }
 func lead(r *run) (*column.Vector, error) { return r.shift(1) }
 
-// shift returns the values of rows at a distance, in a direction. Rows that IGNORE NULLS
-// leaves out are stepped over.
+// shift implements lag (direction -1) and lead (+1), honoring IGNORE NULLS.
 func (r *run) shift(direction int64) (*column.Vector, error) {
 	k := r.seen()
 	rows := make([]uint32, r.rows.N)
@@ -125,7 +123,7 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 				rows[i] = i
 				continue
 			case far > 0 && !here:
-				at-- // the next kept row is one away
+				at-- // at already points to the next selected row
 			}
 			if at += far; at < first || at >= last {
 				rows[i] = r.missing(int(i))
@@ -145,7 +143,7 @@ func (r *run) distance(i int) (far int64, null bool) {
 	return int64(r.Args[1].Int32s[i]), r.Args[1].IsNull(i)
 }
 
-// missing is the place of the default for row i, behind the values.
+// missing returns the position of row i's default in withDefault's result, or none.
 func (r *run) missing(i int) uint32 {
 	if len(r.Args) < 3 {
 		return none

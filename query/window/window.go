@@ -1,16 +1,10 @@
-// Package window computes window functions over rows that are sorted: by partition
-// first, then by the order of the window.
+// Package window evaluates window functions over rows already sorted by partition and order keys.
+// Package rel does the sorting and spilling.
 //
-// Almost all of it is a question of frames, which are ranges of sorted rows. The frames
-// of consecutive rows never move backwards, and that is what makes every function cheap:
-// sums of whole numbers are differences of running sums, other sums and extremes are
-// folded from two ends (see folder), and what cannot be done so is merged from states of
-// blocks of rows (see blocks). Rows that a function does not see, because of FILTER or
-// IGNORE NULLS or because an aggregation skips NULLs, are taken out first, and the frames
-// are counted in the rows that stay.
-//
-// The package knows vectors and aggregations; it knows nothing of plans or of how rows
-// came into their order.
+// Frame boundaries never move backward from one row to the next. Exact sums use prefix sums; float
+// sums, min and max use slidingFold; other aggregates fall back to genericAggregate. Rows skipped
+// by FILTER, IGNORE NULLS or a strict aggregate are removed first, and frames are translated to the
+// remaining rows.
 package window
 
 import (
@@ -24,16 +18,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Rows says how sorted rows belong together.
+// Rows describes the partitions and peer groups of N sorted rows.
 type Rows struct {
 	N int
-	// Partitions are the first rows of the partitions, and N.
+	// Partitions holds the first row of each partition, followed by N.
 	Partitions []uint32
-	// Peers are the first rows of those that are equal in the order too, and N.
+	// Peers holds the first row of each peer group, followed by N.
 	Peers []uint32
 }
 
-// Call is a window function and what it reads, in the order of the rows.
+// Call is a window function call whose arguments are evaluated over the sorted rows.
 type Call struct {
 	// Func is the name of a function of this package; "" for an aggregation.
 	Func string
@@ -47,21 +41,20 @@ type Call struct {
 	Type        schema.Type // of the result
 }
 
-// Limits is what a computation asks while it runs.
+// Limits provides cancellation and memory checks. It must be safe for concurrent use.
 type Limits interface {
-	// Check fails when the computation should end.
+	// Check returns an error if the query was canceled.
 	Check() error
-	// Room fails when so many bytes are not to be had. They are asked for before
-	// they are allocated, and are no longer in use when the computation ends.
+	// CheckMemory returns an error if that many bytes of temporary memory are not available.
 	Room(bytes int64) error
 }
 
-// sectionRows is the number of rows that are computed together, if partitions allow it:
-// what they need beside the result stays in the processor's caches.
+// sectionRows is the target size of a run of whole partitions, chosen so that its working set fits
+// in the CPU cache.
 const sectionRows = 1 << 15
 
-// Compute returns the values of a function for all rows, of which there are some. Partitions are computed side by
-// side.
+// Compute returns the function's value for each row. rows must not be empty. Partitions are
+// processed in parallel.
 func (c *Call) Compute(rows *Rows, limits Limits) (*column.Vector, error) {
 	sections := rows.sections(sectionRows)
 	if len(sections) == 1 {
@@ -121,13 +114,13 @@ func sliceBits(b column.Bitmap, from, to int) column.Bitmap {
 	return out
 }
 
-// section is the rows from..to and where their partitions and peers stand in Rows.
+// section is the row range [from, to) and its index ranges in Rows.Partitions and Rows.Peers.
 type section struct {
 	from, to     int
 	parts, peers [2]int
 }
 
-// sections divides rows into runs of whole partitions with at least so many rows.
+// sections splits r into runs of whole partitions. All but the last have least rows or more.
 func (r *Rows) sections(least int) []section {
 	var out []section
 	peer := 0
@@ -145,7 +138,7 @@ func (r *Rows) sections(least int) []section {
 	return out
 }
 
-// rows describes the rows of a section by themselves.
+// rows returns the section's boundaries relative to its first row.
 func (s *section) rows(all *Rows) *Rows {
 	rebase := func(list []uint32) []uint32 {
 		out := make([]uint32, len(list))
@@ -161,8 +154,7 @@ func (s *section) rows(all *Rows) *Rows {
 	}
 }
 
-// sideBySide calls f for 0..n-1 on as many goroutines as there are processors, and
-// returns the first error.
+// parallelFor calls f for 0..n-1 on up to one goroutine per core, and returns the first error.
 func sideBySide(n int, f func(i int) error) error {
 	var (
 		mu     sync.Mutex

@@ -19,11 +19,11 @@ type noLimits struct{}
 func (noLimits) Check() error     { return nil }
 func (noLimits) Room(int64) error { return nil }
 
-// sample is sorted rows with a key, whose peers are equal in it, and values.
+// sample is sorted test input with its partitions, peer groups and sort key.
 type sample struct {
 	rows  Rows
 	part  []int
-	group []int // of peers, counted over all partitions
+	group []int // peer group of each row, numbered across partitions
 	key   *column.Vector
 }
 
@@ -103,8 +103,7 @@ func randomValues(r *rand.Rand, t schema.Type, n int) *column.Vector {
 	return v
 }
 
-// TestAggregatesOverFrames compares every way to aggregate with folding the rows that
-// are in a frame by definition.
+// TestAggregatesOverFrames checks every algorithm against naive aggregation of each frame.
 func TestAggregatesOverFrames(t *testing.T) {
 	names := []string{"count", "sum", "avg", "min", "max", "stddev", "mode", "string_agg", "bool_or"}
 	types := []schema.Type{schema.Int32, schema.Int64, schema.Float64, schema.Numeric, {ID: schema.TypeNumeric, Precision: 9, Scale: 2}, schema.Text}
@@ -188,7 +187,7 @@ func TestValuesOfFrames(t *testing.T) {
 		far := 1 + r.IntN(4)
 		if c.Func != "first_value" && c.Func != "last_value" {
 			if c.Func != "nth_value" {
-				far -= 2 // also forth and back
+				far -= 2 // include zero and negative offsets
 			}
 			c.Args = append(c.Args, column.NewConst(column.IntValue(schema.Int32, int64(far)), s.rows.N))
 			if c.Func != "nth_value" && r.IntN(2) == 0 {
@@ -220,7 +219,7 @@ func TestValuesOfFrames(t *testing.T) {
 
 // choose returns the row whose value a function gives for row i, -1 for none.
 func (s *sample) choose(c *Call, i, far int) int {
-	var rows []int // that may be chosen, in order
+	var rows []int // candidates, in order
 	for j := range s.rows.N {
 		shift := c.Func == "lag" || c.Func == "lead"
 		if s.part[j] == s.part[i] && (shift || s.inFrame(&c.Frame, i, j)) && !(c.IgnoreNulls && c.Args[0].IsNull(j)) {
@@ -247,7 +246,7 @@ func (s *sample) choose(c *Call, i, far int) int {
 	return rows[at]
 }
 
-// step goes so many rows forth, or back, from row i, which need not be among them.
+// step returns the element of rows that is far steps from row i, or -1. i need not be in rows.
 func step(rows []int, i, far int) int {
 	if far == 0 {
 		return i
@@ -271,7 +270,7 @@ func step(rows []int, i, far int) int {
 	return -1
 }
 
-// stopping ends a computation after so many looks.
+// cancelingLimits fails after a given number of checks.
 type stopping struct{ left *int }
 
 var errStopped = errors.New("stopped")
@@ -284,7 +283,7 @@ func (s stopping) Check() error {
 }
 func (s stopping) Room(int64) error { return nil }
 
-// TestLongFramesCanBeStopped: an aggregation that takes long asks whether it should.
+// TestLongFramesCanBeStopped checks that slow aggregates poll for cancellation.
 func TestLongFramesCanBeStopped(t *testing.T) {
 	const n = 20000
 	spec, _, err := agg.Resolve("mode", []schema.Type{schema.Int32}, false, fn.Postgres)

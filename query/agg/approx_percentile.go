@@ -102,7 +102,7 @@ func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
 			continue
 		}
 		if g := group(groups, i); !a.st[g].add(x) {
-			a.change(g, func(s *digest) { s.makeRoom(x, a.size) })
+			a.change(g, func(s *digest) { s.addSlow(x, a.size) })
 		}
 	}
 	return nil

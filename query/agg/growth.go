@@ -88,7 +88,7 @@ func (a *stringAgg) Growth(groups, rows int) int64 {
 func (a *stringAgg) Entries() int { return len(a.text) }
 
 // Growth implements Grower.
-func (a *counted) Growth(groups, rows int) int64 {
+func (a *valueCounts) Growth(groups, rows int) int64 {
 	n := extendGrowth(cap(a.st), groups, 72)
 	if a.wide != nil {
 		n += a.wide.ids.Growth(rows) + kernel.VectorGrowth(a.wide.vals, rows)
@@ -97,7 +97,7 @@ func (a *counted) Growth(groups, rows int) int64 {
 }
 
 // Entries implements Grower.
-func (a *counted) Entries() int {
+func (a *valueCounts) Entries() int {
 	if a.wide != nil {
 		return a.wide.vals.N
 	}

@@ -17,12 +17,12 @@ type kllSketch struct {
 	levels          [][]uint64
 	n               int64
 	least, greatest uint64
-	room            int // size of level 0 that triggers compaction
+	level0Limit     int // size of level 0 that triggers compaction
 }
 
 const (
 	// kllMinCapacity is the minimum capacity of a level.
-	kllLeast = 8
+	kllMinCapacity = 8
 	// kllMaxLevels bounds the levels of a state: sums of weights stay in range.
 	kllMaxLevels = 48
 )
@@ -41,7 +41,7 @@ func (s *kllSketch) add(w uint64) bool {
 		return false
 	}
 	l := s.levels[0]
-	if len(l) == cap(l) || len(l) >= s.room {
+	if len(l) == cap(l) || len(l) >= s.level0Limit {
 		return false
 	}
 	s.levels[0] = append(l, w)
@@ -51,22 +51,22 @@ func (s *kllSketch) add(w uint64) bool {
 }
 
 // addSlow grows or compacts the sketch and then adds w.
-func (s *kllSketch) makeRoom(w uint64, k int) {
+func (s *kllSketch) addSlow(w uint64, k int) {
 	if s.n == 0 {
-		s.levels, s.least, s.greatest, s.room = make([][]uint64, 1), w, w, k
+		s.levels, s.least, s.greatest, s.level0Limit = make([][]uint64, 1), w, w, k
 	}
-	if len(s.levels[0]) >= s.room {
+	if len(s.levels[0]) >= s.level0Limit {
 		s.compact(k)
 	}
 	if l := s.levels[0]; len(l) == cap(l) {
-		s.levels[0] = append(make([]uint64, 0, max(4, min(2*len(l), s.room))), l...)
+		s.levels[0] = append(make([]uint64, 0, max(4, min(2*len(l), s.level0Limit))), l...)
 	}
 	s.add(w)
 }
 
 // kllCapacity returns the capacity of a level in a sketch with the given number of levels.
 func kllCapacity(level, levels, k int) int {
-	return max(kllLeast, int(math.Ceil(float64(k)*math.Pow(2.0/3, float64(levels-1-level)))))
+	return max(kllMinCapacity, int(math.Ceil(float64(k)*math.Pow(2.0/3, float64(levels-1-level)))))
 }
 
 // compact compacts levels until the sketch is below capacity.
@@ -78,7 +78,7 @@ func (s *kllSketch) compact(k int) {
 			most += kllCapacity(h, len(s.levels), k)
 		}
 		if items < most {
-			s.room = len(s.levels[0]) + most - items
+			s.level0Limit = len(s.levels[0]) + most - items
 			return
 		}
 		for h := range s.levels {

@@ -33,7 +33,7 @@ func (a *wideExtreme) Update(groups []uint32, n int, args []*column.Vector) erro
 		g := group(groups, i)
 		if !a.seen[g] || compareWide(x, a.val[g])*a.sign > 0 {
 			a.digits -= int64(cap(a.val[g].B))
-			a.val[g], a.seen[g] = keep(a.val[g], x), true
+			a.val[g], a.seen[g] = copyInto(a.val[g], x), true
 			a.digits += int64(cap(a.val[g].B))
 		}
 	}

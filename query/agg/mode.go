@@ -21,7 +21,7 @@ var modeDef = definition{
 	},
 	result: argType,
 	states: fixedStates(schema.Bytea),
-	open:   func(s *Spec) Accumulator { return newCounted(s, appendMode) },
+	open:   func(s *Spec) Accumulator { return newValueCounts(s, appendMode) },
 }
 
 func appendMode(dst *column.Vector, r ranking) error {

@@ -136,7 +136,7 @@ func (a *numerics) State(from, to int, dst []*column.Vector) error {
 	if p := a.only(); p != nil {
 		return p.state(from, to, dst)
 	}
-	all, err := a.settle()
+	all, err := a.consolidate()
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (a *numerics) Final(from, to int, dst *column.Vector) error {
 	if p := a.only(); p != nil {
 		return p.final(from, to, dst)
 	}
-	all, err := a.settle()
+	all, err := a.consolidate()
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (a *numerics) only() *scaledPart {
 }
 
 // consolidate merges all parts into the Decimal accumulator.
-func (a *numerics) settle() (Accumulator, error) {
+func (a *numerics) consolidate() (Accumulator, error) {
 	all := a.decimals()
 	for i := range a.parts {
 		if err := a.parts[i].foldInto(all, a.spec, a.groups); err != nil {

@@ -87,7 +87,7 @@ func (a *kll) Update(groups []uint32, n int, args []*column.Vector) error {
 			continue
 		}
 		if g, w := group(groups, i), orderFloat(x); !a.st[g].add(w) {
-			a.change(g, func(s *kllSketch) { s.makeRoom(w, a.size) })
+			a.change(g, func(s *kllSketch) { s.addSlow(w, a.size) })
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func init() {
 		momentDef(idSkewness, "skewness", powerSums.skewness), momentDef(idKurtosis, "kurtosis", powerSums.kurtosis),
 		sumArrayDef(idSumArrayLong, "sumarraylong", schema.Int64, int64s), sumArrayDef(idSumArrayDouble, "sumarraydouble", schema.Float64, float64s),
 	)
-	definitions = append(definitions, ofStoredSketches...)
+	definitions = append(definitions, storedSketchDefs...)
 }
 
 // InPinot returns the name of the aggregation that a name means in Pinot's dialect, where
@@ -69,7 +69,7 @@ var pinotNames = sync.OnceValue(func() map[string]string {
 })
 
 // wrapDefinition returns a definition that delegates to of, with the spec translated by inner.
-func guise(id ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
+func wrapDefinition(id ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
 	d := &definition{
 		id: id, names: []string{name}, pinotOnly: true, rowArgs: of.rowArgs, paramTypes: of.paramTypes, bind: of.bind, inner: inner,
 		result: func(s *Spec) schema.Type { return inner(s).ResultType() },
@@ -85,14 +85,14 @@ func guise(id ID, name string, of *definition, inner func(*Spec) *Spec) *definit
 // exactOf wraps an aggregate to use PostgreSQL's result type instead of Pinot's DOUBLE, for MINLONG
 // and similar functions.
 func exactOf(id ID, name string, of *definition) *definition {
-	d := guise(id, name, of, func(s *Spec) *Spec { return &Spec{ID: of.id, Name: of.names[0], Args: s.Args, Dialect: fn.Postgres} })
+	d := wrapDefinition(id, name, of, func(s *Spec) *Spec { return &Spec{ID: of.id, Name: of.names[0], Args: s.Args, Dialect: fn.Postgres} })
 	d.ignoresDistinct = of.ignoresDistinct
 	return d
 }
 
 // overElements is an aggregation of the elements of a multi-value column.
 func overElements(id ID, name string, of *definition, distinct bool) *definition {
-	d := guise(id, name, of, func(s *Spec) *Spec {
+	d := wrapDefinition(id, name, of, func(s *Spec) *Spec {
 		return &Spec{ID: of.id, Name: of.names[0], Distinct: distinct, Args: []schema.Type{s.Args[0].Elem()}, Params: s.Params, Dialect: s.Dialect}
 	})
 	d.bind = func(args []schema.Type, dialect fn.Dialect) ([]schema.Type, bool) {

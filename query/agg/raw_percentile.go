@@ -13,17 +13,17 @@ import (
 // Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is
 // skipped. The first parameter is the percentile.
 var (
-	kllKind = rawKind{counts: countedAs(schema.Float64, schema.Type.IsNumeric), weighs: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
+	kllKind = rawKind{inputType: countedAs(schema.Float64, schema.Type.IsNumeric), duplicateSensitive: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
 		open: func(p []column.Value) raw.Sketch { return &rawKLL{k: int(p[1].I), minK: int(p[1].I)} }}
-	digestKind = rawKind{counts: kllKind.counts, weighs: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
+	digestKind = rawKind{inputType: kllKind.inputType, duplicateSensitive: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
 		open: func(p []column.Value) raw.Sketch { return &rawDigest{size: int(p[1].I)} }}
-	qdigestKind = rawKind{counts: wholeOrFloat, weighs: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
+	qdigestKind = rawKind{inputType: intOrFloat, duplicateSensitive: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
 		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
 )
 
 var errTooMany = fmt.Errorf("%w: the combined count exceeds %d values", raw.ErrMalformed, maxCount)
 
-func wholeOrFloat(t schema.Type) (schema.Type, bool) {
+func intOrFloat(t schema.Type) (schema.Type, bool) {
 	if t.IsInteger() {
 		return schema.Int64, !t.List
 	}
@@ -37,7 +37,7 @@ var (
 		}).at(params[0].F / 100)
 		return column.Value{Type: schema.Float64, F: x, Null: !ok}
 	}}
-	wholeQuantile = rawResult{schema.Int64, func(s raw.Sketch, params []column.Value) column.Value {
+	intQuantile = rawResult{schema.Int64, func(s raw.Sketch, params []column.Value) column.Value {
 		x, ok := s.(*raw.QDigest).Quantile(params[0].F / 100)
 		return column.Value{Type: schema.Int64, I: x, Null: !ok}
 	}}
@@ -51,7 +51,7 @@ type rawKLL struct {
 
 func (s *rawKLL) Add(v *column.Vector, i int) {
 	if x := v.Value(i).F; !math.IsNaN(x) && !s.add(orderFloat(x)) {
-		s.makeRoom(orderFloat(x), s.k)
+		s.addSlow(orderFloat(x), s.k)
 	}
 }
 
@@ -106,7 +106,7 @@ type rawDigest struct {
 
 func (s *rawDigest) Add(v *column.Vector, i int) {
 	if x := v.Value(i).F; !math.IsNaN(x) && !s.add(x) {
-		s.makeRoom(x, s.size)
+		s.addSlow(x, s.size)
 	}
 }
 

@@ -34,7 +34,7 @@ var (
 
 	// storedSketchDefs aggregate columns of serialized sketches. The planner uses faster aggregates
 	// for other columns.
-	ofStoredSketches = []*definition{
+	storedSketchDefs = []*definition{
 		hllKind.def(idStoredHLL, "distinctcountstoredhll", estimated),
 		thetaKind.def(idStoredTheta, "distinctcountstoredthetasketch", estimated),
 		plusKind.def(idStoredPlus, "distinctcounthllplus", estimated),
@@ -42,7 +42,7 @@ var (
 		cpcKind.def(idStoredCPC, "distinctcountstoredcpcsketch", estimated),
 		kllKind.def(idStoredKLL, "percentilestoredkll", floatQuantile),
 		digestKind.def(idStoredTDigest, "percentilestoredtdigest", floatQuantile),
-		qdigestKind.def(idStoredEst, "percentilestoredest", wholeQuantile),
+		qdigestKind.def(idStoredEst, "percentilestoredest", intQuantile),
 		tupleKind.def(idRawTuple, "distinctcountrawintegersumtuplesketch", inBase64),
 		tupleKind.def(idTupleCount, "distinctcounttuplesketch", ofSample(func(keys, _, part float64) float64 { return keys / part })),
 		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", ofSample(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
@@ -53,33 +53,33 @@ var (
 // rawKind describes a sketch family.
 type rawKind struct {
 	// inputType returns the type to cast input to, and whether the input is accepted.
-	counts func(schema.Type) (schema.Type, bool)
+	inputType func(schema.Type) (schema.Type, bool)
 	// duplicateSensitive is true if repeated values affect the result.
-	weighs     bool
-	paramTypes []schema.Type
-	params     func(s *Spec, params []column.Value) ([]column.Value, error)
-	open       func(params []column.Value) raw.Sketch
+	duplicateSensitive bool
+	paramTypes         []schema.Type
+	params             func(s *Spec, params []column.Value) ([]column.Value, error)
+	open               func(params []column.Value) raw.Sketch
 }
 
 var (
-	hllKind = rawKind{counts: hashed, paramTypes: hllDef.paramTypes, params: hllParams,
+	hllKind = rawKind{inputType: hashed, paramTypes: hllDef.paramTypes, params: hllParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewHLL(intParam(p, 0, raw.DefaultLog2m)) }}
-	thetaKind = rawKind{counts: hashed, params: thetaParams,
+	thetaKind = rawKind{inputType: hashed, params: thetaParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewTheta(intParam(p, 0, raw.DefaultEntries)) }}
-	plusKind = rawKind{counts: hashed, paramTypes: []schema.Type{schema.Int32, schema.Int32}, params: plusParams, open: func(p []column.Value) raw.Sketch {
+	plusKind = rawKind{inputType: hashed, paramTypes: []schema.Type{schema.Int32, schema.Int32}, params: plusParams, open: func(p []column.Value) raw.Sketch {
 		return raw.NewHLLPlus(intParam(p, 0, raw.DefaultPlusPrecision), intParam(p, 1, 0))
 	}}
-	ullKind = rawKind{counts: hashed, paramTypes: hllDef.paramTypes, params: sizeParams("precision", raw.MinULLPrecision, raw.MaxULLPrecision),
+	ullKind = rawKind{inputType: hashed, paramTypes: hllDef.paramTypes, params: sizeParams("precision", raw.MinULLPrecision, raw.MaxULLPrecision),
 		open: func(p []column.Value) raw.Sketch { return raw.NewULL(intParam(p, 0, raw.DefaultULLPrecision)) }}
-	cpcKind = rawKind{counts: hashed, params: cpcParams,
+	cpcKind = rawKind{inputType: hashed, params: cpcParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewCPC(intParam(p, 0, raw.DefaultLgK)) }}
-	tupleKind = rawKind{counts: func(t schema.Type) (schema.Type, bool) { return t, false }, weighs: true, params: tupleParams,
+	tupleKind = rawKind{inputType: func(t schema.Type) (schema.Type, bool) { return t, false }, duplicateSensitive: true, params: tupleParams,
 		open: func(p []column.Value) raw.Sketch {
 			return raw.NewTuple(intParam(p, 0, raw.DefaultTupleEntries), raw.Sum)
 		}}
-	longsKind = rawKind{counts: countedAs(schema.Int64, schema.Type.IsInteger), weighs: true, paramTypes: hllDef.paramTypes, params: frequentParams,
+	longsKind = rawKind{inputType: countedAs(schema.Int64, schema.Type.IsInteger), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentLongs(intParam(p, 0, raw.DefaultMapSize)) }}
-	stringsKind = rawKind{counts: countedAs(schema.Text, schema.Type.IsText), weighs: true, paramTypes: hllDef.paramTypes, params: frequentParams,
+	stringsKind = rawKind{inputType: countedAs(schema.Text, schema.Type.IsText), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) }}
 )
 
@@ -201,11 +201,11 @@ func ofSample(f func(keys, sum, part float64) float64) rawResult {
 
 func (k *rawKind) def(id ID, name string, result rawResult) *definition {
 	return &definition{
-		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.weighs,
+		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.duplicateSensitive,
 		bind: func(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
 			castTo, ok := one(func(schema.Type) bool { return true })(args, d)
 			if ok && castTo[0] != schema.Bytea {
-				castTo[0], ok = k.counts(castTo[0])
+				castTo[0], ok = k.inputType(castTo[0])
 			}
 			return castTo, ok
 		},
@@ -261,14 +261,14 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // A sketch can adopt the size of one merged into it, which Growth cannot predict: a few input bytes
 // can cost a megabyte per group. A batch may therefore exceed its prediction by at most
 // growthSlackBytes plus maxExpansion times its input size.
-const unannouncedBytes, mostExpanded = 256 << 20, 128
+const growthSlackBytes, maxExpansion = 256 << 20, 128
 
 var errTooLarge = errors.New("the input sketches are too large for the parameters of the aggregate")
 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)
 	if encoded {
-		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + unannouncedBytes + mostExpanded*int64(len(v.Data))
+		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + growthSlackBytes + maxExpansion*int64(len(v.Data))
 	}
 	for i := range n {
 		if v.IsNull(i) || encoded && len(v.Bytes(i)) == 0 {

@@ -102,7 +102,7 @@ func TestRawDigestKeepsInfinities(t *testing.T) {
 }
 
 // Growth must include the sketches of new groups.
-func TestRawSketchesTellTheirGrowth(t *testing.T) {
+func TestRawSketchesPredictGrowth(t *testing.T) {
 	if got := Growth(pinotSpec(t, "distinctcountrawull", schema.Int64, 20).New(), 0, 1000, 1000); got < 1000<<20 {
 		t.Errorf("%d bytes", got)
 	}
@@ -117,7 +117,7 @@ func TestRawSketchesAreBoundedInABatch(t *testing.T) {
 	}
 	acc := pinotSpec(t, "distinctcountrawhllplus", schema.Bytea).New()
 	acc.Grow(n / 2)
-	if err := acc.Update(groups, n, []*column.Vector{vec(schema.Bytea, values...)}); err == nil || acc.Bytes() > 2*unannouncedBytes {
+	if err := acc.Update(groups, n, []*column.Vector{vec(schema.Bytea, values...)}); err == nil || acc.Bytes() > 2*growthSlackBytes {
 		t.Errorf("error %v, %d bytes", err, acc.Bytes())
 	}
 }

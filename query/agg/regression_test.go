@@ -43,7 +43,7 @@ func TestRegression(t *testing.T) {
 	}
 }
 
-func TestRegressionRefusesNegativeCount(t *testing.T) {
+func TestRegressionRejectsNegativeCount(t *testing.T) {
 	s := resolve(t, "corr", false, fn.Postgres, schema.Float64, schema.Float64)
 	acc := s.New()
 	acc.Grow(1)

@@ -15,16 +15,16 @@ import (
 // squared deviations (float64). For exact types, they are the count, sum and sum of squares
 // (numeric).
 var (
-	stddevSampDef = spreadDef(idStddevSamp, spread{root: true, sample: true}, "stddev_samp", "stddev")
-	stddevPopDef  = spreadDef(idStddevPop, spread{root: true}, "stddev_pop")
-	varSampDef    = spreadDef(idVarSamp, spread{sample: true}, "var_samp", "variance")
-	varPopDef     = spreadDef(idVarPop, spread{}, "var_pop")
+	stddevSampDef = varianceDef(idStddevSamp, varianceKind{root: true, sample: true}, "stddev_samp", "stddev")
+	stddevPopDef  = varianceDef(idStddevPop, varianceKind{root: true}, "stddev_pop")
+	varSampDef    = varianceDef(idVarSamp, varianceKind{sample: true}, "var_samp", "variance")
+	varPopDef     = varianceDef(idVarPop, varianceKind{}, "var_pop")
 )
 
 // varianceKind selects variance or standard deviation (root), of a sample or a population.
-type spread struct{ root, sample bool }
+type varianceKind struct{ root, sample bool }
 
-func spreadDef(id ID, sp spread, names ...string) definition {
+func varianceDef(id ID, sp varianceKind, names ...string) definition {
 	return definition{
 		id:    id,
 		names: names,
@@ -43,15 +43,15 @@ func spreadDef(id ID, sp spread, names ...string) definition {
 		},
 		open: func(s *Spec) Accumulator {
 			if isFloat(s.Args[0]) {
-				return &floatSpread{spec: s, spread: sp}
+				return &floatVariance{spec: s, varianceKind: sp}
 			}
-			return &exactSpread{spec: s, spread: sp}
+			return &exactVariance{spec: s, varianceKind: sp}
 		},
 	}
 }
 
 // enough reports whether the statistic is defined for n values.
-func (sp spread) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
+func (sp varianceKind) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
 // moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
@@ -96,16 +96,16 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 	}
 }
 
-type floatSpread struct {
-	spread
+type floatVariance struct {
+	varianceKind
 	spec *Spec
 	st   []moments
 }
 
-func (a *floatSpread) Grow(n int)   { a.st = extend(a.st, n) }
-func (a *floatSpread) Bytes() int64 { return int64(cap(a.st)) * 24 }
+func (a *floatVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *floatVariance) Bytes() int64 { return int64(cap(a.st)) * 24 }
 
-func (a *floatSpread) Update(groups []uint32, n int, args []*column.Vector) error {
+func (a *floatVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := flat(args[0])
 	if v.Kind() == schema.KindFloat32 {
 		addMoments(a.st, groups, v, v.Float32s[:n])
@@ -115,7 +115,7 @@ func (a *floatSpread) Update(groups []uint32, n int, args []*column.Vector) erro
 	return nil
 }
 
-func (a *floatSpread) Merge(groups []uint32, n int, states []*column.Vector) error {
+func (a *floatVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
 	if err := a.spec.checkStates(groups, n, states); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (a *floatSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-func (a *floatSpread) State(from, to int, dst []*column.Vector) error {
+func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 	for _, m := range a.st[from:to] {
 		dst[0].Int64s = append(dst[0].Int64s, m.n)
 		dst[1].Float64s = append(dst[1].Float64s, m.sx)
@@ -141,7 +141,7 @@ func (a *floatSpread) State(from, to int, dst []*column.Vector) error {
 	return nil
 }
 
-func (a *floatSpread) Final(from, to int, dst *column.Vector) error {
+func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	for _, m := range a.st[from:to] {
 		if !a.enough(m.n) {
 			dst.AppendNull()
@@ -152,7 +152,7 @@ func (a *floatSpread) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-func (sp spread) measure(sxx, n float64) float64 {
+func (sp varianceKind) measure(sxx, n float64) float64 {
 	if sp.sample {
 		n--
 	}
@@ -171,17 +171,17 @@ type exactSums struct {
 }
 
 // exactVariance aggregates integers and decimals, rounding only the final result.
-type exactSpread struct {
-	spread
+type exactVariance struct {
+	varianceKind
 	spec *Spec
 	st   []exactSums
 	wide int64 // bytes of the wide sums
 }
 
-func (a *exactSpread) Grow(n int)   { a.st = extend(a.st, n) }
-func (a *exactSpread) Bytes() int64 { return int64(cap(a.st))*72 + a.wide }
+func (a *exactVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *exactVariance) Bytes() int64 { return int64(cap(a.st))*72 + a.wide }
 
-func (a *exactSpread) Update(groups []uint32, n int, args []*column.Vector) error {
+func (a *exactVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
 	for i := range n {
 		if v.IsNull(i) {
@@ -216,7 +216,7 @@ func exactValue(x column.Value) column.Decimal {
 	return column.DecimalFromInt64(x.I, 0)
 }
 
-func (a *exactSpread) add(g uint32, o exactSums) {
+func (a *exactVariance) add(g uint32, o exactSums) {
 	s := &a.st[g]
 	if s.sum.IsSpecial() || o.sum.IsSpecial() {
 		a.wide -= s.wide.bytes()
@@ -236,7 +236,7 @@ func (a *exactSpread) add(g uint32, o exactSums) {
 	*s = exactSums{n: s.n + o.n, wide: sums}
 }
 
-func (a *exactSpread) Merge(groups []uint32, n int, states []*column.Vector) error {
+func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
 	if err := a.spec.checkStates(groups, n, states); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (a *exactSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-func (a *exactSpread) State(from, to int, dst []*column.Vector) error {
+func (a *exactVariance) State(from, to int, dst []*column.Vector) error {
 	for _, s := range a.st[from:to] {
 		dst[0].Append(column.IntValue(dst[0].Type, s.n))
 		if s.wide == nil {
@@ -272,7 +272,7 @@ func (a *exactSpread) State(from, to int, dst []*column.Vector) error {
 	return nil
 }
 
-func (a *exactSpread) Final(from, to int, dst *column.Vector) error {
+func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 	for _, s := range a.st[from:to] {
 		if !a.enough(s.n) {
 			dst.AppendNull()
@@ -293,7 +293,7 @@ func (a *exactSpread) Final(from, to int, dst *column.Vector) error {
 
 // exactMeasure is (n·Σx² − (Σx)²) / (n·n or n·(n−1)), or its root, with
 // PostgreSQL's number of digits.
-func (sp spread) exactMeasure(s exactSums) column.Numeric {
+func (sp varianceKind) exactMeasure(s exactSums) column.Numeric {
 	if s.sum.IsSpecial() || s.sq.IsSpecial() {
 		return column.Numeric{}
 	}

@@ -62,7 +62,7 @@ func (s *digest) addSpecial(x float64) {
 }
 
 // addSlow grows or merges the pending buffer and then adds x.
-func (s *digest) makeRoom(x float64, size int) {
+func (s *digest) addSlow(x float64, size int) {
 	most := pendingPerCentroid * size
 	if len(s.pending) >= most {
 		s.fold(size)

@@ -109,7 +109,7 @@ func TestNoColumns(t *testing.T) {
 	}
 }
 
-func TestEncodeRefusesUnknownType(t *testing.T) {
+func TestEncodeRejectsUnknownType(t *testing.T) {
 	if _, err := Encode(&column.Batch{Cols: []*column.Vector{{}}}); err == nil {
 		t.Error("a vector without a type was encoded")
 	}

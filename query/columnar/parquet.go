@@ -13,18 +13,18 @@ import (
 // ParquetWriter writes a Parquet file, compressed with ZSTD and with dictionaries.
 type ParquetWriter struct {
 	w    *pqarrow.FileWriter
-	out  *latch
+	out  *stickyErrorWriter
 	rows *builder
 }
 
 // stickyErrorWriter records the first write error and reports success, because the Parquet library
 // panics on write errors. It has no Close method, so the library cannot close the output.
-type latch struct {
+type stickyErrorWriter struct {
 	w   io.Writer
 	err error
 }
 
-func (l *latch) Write(b []byte) (int, error) {
+func (l *stickyErrorWriter) Write(b []byte) (int, error) {
 	if l.err == nil {
 		_, l.err = l.w.Write(b)
 	}
@@ -33,7 +33,7 @@ func (l *latch) Write(b []byte) (int, error) {
 
 // NewParquet begins a file whose row groups have at most groupRows rows.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
-	rows, out := newBuilder(cols), &latch{w: w}
+	rows, out := newBuilder(cols), &stickyErrorWriter{w: w}
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd),
 		parquet.WithDictionaryDefault(true), parquet.WithMaxRowGroupLength(groupRows))
 	pw, err := pqarrow.NewFileWriter(rows.Schema(), out, props, pqarrow.DefaultWriterProps())

@@ -94,15 +94,15 @@ func (x *call) apply(fr *frame, n int) error {
 	} else if !x.fn.NullCall {
 		sel = liveRows(fr, x.vecs, &x.sel)
 	}
-	x.drop()
+	x.releaseResult()
 	among := sel
 	if x.fn.Volatility == fn.Volatile { // a retry would repeat side effects
 		among = nil
 	}
-	if err := forWanted(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
+	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
 		return err
 	}
-	if err := x.settle(fr.ctx); err != nil {
+	if err := x.chargeResult(fr.ctx); err != nil {
 		return err
 	}
 	if x.constant() {
@@ -184,7 +184,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		return &x.out, nil
 	}
 	sel := liveRows(fr, x.vec[:], &x.sel)
-	if err := forWanted(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return fn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
+	if err := evalSelected(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return fn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
 		return nil, err
 	}
 	x.out.Type = x.typ

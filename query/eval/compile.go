@@ -131,14 +131,14 @@ func foldable(x node, vol fn.Volatility, inputs ...node) node {
 }
 
 func (x *folded) eval(fr *frame) (*column.Vector, error) {
-	if v, err := x.known(fr); v != nil || err != nil {
+	if v, err := x.compute(fr); v != nil || err != nil {
 		return v, err
 	}
 	return x.constant.eval(fr)
 }
 
 func (x *folded) scaled(fr *frame) (*column.Vector, error) {
-	if v, err := x.known(fr); v != nil || err != nil {
+	if v, err := x.compute(fr); v != nil || err != nil {
 		return v, err
 	}
 	return x.constant.scaled(fr)
@@ -146,7 +146,7 @@ func (x *folded) scaled(fr *frame) (*column.Vector, error) {
 
 // compute fills the cache and returns nil. If the cache is empty and no row is selected, it returns
 // a placeholder result instead.
-func (x *folded) known(fr *frame) (*column.Vector, error) {
+func (x *folded) compute(fr *frame) (*column.Vector, error) {
 	if x.constant != nil && x.ctx == fr.ctx {
 		return nil, nil
 	}

@@ -53,7 +53,7 @@ type node interface {
 
 // predicateNode evaluates a boolean directly into bitmaps of the TRUE and NULL rows, both limited
 // to fr.sel.
-type truther interface {
+type predicateNode interface {
 	truth(fr *frame, t, null column.Bitmap) error
 }
 
@@ -102,7 +102,7 @@ func (p *Program) Eval(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*c
 
 // EvalScaled is like Eval but may return numerics as scaled integers (schema.ScaledNumeric).
 func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
-	x, ok := p.root.(scaler)
+	x, ok := p.root.(scaledNode)
 	if !ok || p.wide.rows > 0 {
 		return p.Eval(ctx, in, sel)
 	}
@@ -159,7 +159,7 @@ func Value(ctx *fn.Context, e plan.Expr) (column.Value, error) {
 
 // truth computes a boolean node as bitmaps.
 func truth(x node, fr *frame, t, null column.Bitmap) error {
-	if tr, ok := x.(truther); ok {
+	if tr, ok := x.(predicateNode); ok {
 		return tr.truth(fr, t, null)
 	}
 	v, err := x.eval(fr)

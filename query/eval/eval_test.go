@@ -158,7 +158,7 @@ func TestEval(t *testing.T) {
 }
 
 // TestErrorsOnlyForSelectedRows guards a division with CASE, AND, OR and a selection.
-func TestErrorsOnlyForWantedRows(t *testing.T) {
+func TestErrorsOnlyForSelectedRows(t *testing.T) {
 	a := ref(0, schema.Int32)
 	nonZero := &plan.In{Arg: a, List: column.NewConst(column.IntValue(schema.Int32, 0), 1).Flatten(), Negated: true}
 	risky := apply(div, num(10), a)
@@ -179,7 +179,7 @@ func TestErrorsOnlyForWantedRows(t *testing.T) {
 }
 
 // A function that ignores the selection must not fail on unselected rows.
-func TestErrorsOfHeedlessFunctions(t *testing.T) {
+func TestFunctionsThatIgnoreSelection(t *testing.T) {
 	heedless := *div
 	heedless.Eval = func(ctx *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		return div.Eval(ctx, args, n, nil, out)

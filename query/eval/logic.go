@@ -15,7 +15,7 @@ type logic struct {
 }
 
 // vector turns the bitmaps that tr computes into a vector.
-func (l *logic) vector(tr truther, fr *frame) (*column.Vector, error) {
+func (l *logic) vector(tr predicateNode, fr *frame) (*column.Vector, error) {
 	l.t, l.null = words(l.t, fr.n), words(l.null, fr.n)
 	if err := tr.truth(fr, l.t, l.null); err != nil {
 		return nil, err

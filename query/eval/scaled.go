@@ -11,7 +11,7 @@ import (
 // Decimal per row. Most numerics come from NUMERIC(p,s) columns, whose sums, differences and
 // products also have a fixed scale, and integer arithmetic is about ten times faster. Callers opt
 // in by calling scaled and must accept both forms; eval always returns Decimals.
-type scaler interface {
+type scaledNode interface {
 	node
 	// scaled is eval, but the result may be of type schema.ScaledNumeric. It is
 	// valid until the next call of either.
@@ -20,7 +20,7 @@ type scaler interface {
 
 // scaled computes a node in the form that is cheaper.
 func scaled(x node, fr *frame) (*column.Vector, error) {
-	if s, ok := x.(scaler); ok {
+	if s, ok := x.(scaledNode); ok {
 		return s.scaled(fr)
 	}
 	return x.eval(fr)

@@ -112,7 +112,7 @@ func bitsOf(sel column.Bitmap, from, to int) column.Bitmap {
 const largeResult = 1 << 20
 
 // chargeResult accounts for a large result buffer while it is retained.
-func (x *call) settle(ctx *fn.Context) error {
+func (x *call) chargeResult(ctx *fn.Context) error {
 	n := x.out.MemoryBytes()
 	if n < largeResult && x.held.Held() == 0 {
 		return nil
@@ -122,7 +122,7 @@ func (x *call) settle(ctx *fn.Context) error {
 }
 
 // releaseResult frees the previous result if it was charged.
-func (x *call) drop() {
+func (x *call) releaseResult() {
 	if x.held.Held() > 0 {
 		x.out = column.Vector{}
 		_ = x.held.Set(0) // releasing cannot fail

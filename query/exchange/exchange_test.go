@@ -48,7 +48,7 @@ func read(t *testing.T, p *Port) (out []int64) {
 }
 
 // Senders never block before the first read; the port spills instead.
-func TestPortKeepsWhatComesEarly(t *testing.T) {
+func TestPortSpillsBeforeFirstRead(t *testing.T) {
 	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestPortKeepsWhatComesEarly(t *testing.T) {
 }
 
 // A slow reader blocks the sender, and canceling the sender fails the reader.
-func TestPortHoldsSendersBack(t *testing.T) {
+func TestPortBackpressure(t *testing.T) {
 	var h Hub
 	memory := resource.NewAccount(0)
 	s, err := h.Open(t.Context(), "s", Config{Senders: []int{1}, Memory: memory})
@@ -127,7 +127,7 @@ func TestPortHoldsSendersBack(t *testing.T) {
 		if b, err := s.Ports[0].Next(); err != nil || b.N != rows {
 			t.Fatal(b, err)
 		}
-		if n := memory.Peak(); n > aheadBytes+rows*16 {
+		if n := memory.Peak(); n > maxQueuedBytes+rows*16 {
 			t.Fatalf("%d bytes wait", n)
 		}
 	}
@@ -192,7 +192,7 @@ func (o *outbox) End(err error) error {
 	return nil
 }
 
-func TestDividerSplits(t *testing.T) {
+func TestPartitionerByRange(t *testing.T) {
 	a, b := &counter{}, &counter{}
 	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{100, 250}, Owners: []int{0, 1, 0}}}
 	d, err := NewDivider(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
@@ -232,7 +232,7 @@ func (c *counter) Put(b *column.Batch) error {
 
 func (c *counter) End(error) error { return nil }
 
-func TestDivider(t *testing.T) {
+func TestPartitionerByHash(t *testing.T) {
 	key := &plan.ColRef{Index: 1, Typ: schema.Text}
 	f := func(most ...int) (outs []*outbox, err error) {
 		t.Helper()
@@ -302,7 +302,7 @@ func (s *sizes) Put(b *column.Batch) error {
 func (s *sizes) End(error) error { return nil }
 
 // The byte threshold triggers a flush before the row threshold does.
-func TestDividerSendsWideRowsEarly(t *testing.T) {
+func TestPartitionerFlushesWideRows(t *testing.T) {
 	to := []*sizes{{}, {}}
 	d, err := NewDivider(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
 	if err != nil {
@@ -323,7 +323,7 @@ func TestDividerSendsWideRowsEarly(t *testing.T) {
 	if to[0].rows+to[1].rows != rows || to[0].rows == 0 || to[1].rows == 0 {
 		t.Errorf("%d and %d rows of %d", to[0].rows, to[1].rows, rows)
 	}
-	if most := max(to[0].most, to[1].most); most > 4*sentBytes {
+	if most := max(to[0].most, to[1].most); most > 4*maxBatchBytes {
 		t.Errorf("%d bytes were sent together", most)
 	}
 }

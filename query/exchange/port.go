@@ -36,7 +36,7 @@ func (r *Rows) decode() (*column.Batch, error) {
 }
 
 // maxQueuedBytes is the queue size at which senders to an active port block.
-const aheadBytes = 8 << 20
+const maxQueuedBytes = 8 << 20
 
 // Port is the queue for one input of a stage.
 //
@@ -78,7 +78,7 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	n := r.bytes()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.closed && ctx.Err() == nil && p.ctx.Err() == nil && p.reading && p.bytes > 0 && (p.bytes+n > aheadBytes || p.memory.Pressed(n)) {
+	for !p.closed && ctx.Err() == nil && p.ctx.Err() == nil && p.reading && p.bytes > 0 && (p.bytes+n > maxQueuedBytes || p.memory.Pressed(n)) {
 		p.changed.Wait()
 	}
 	switch {

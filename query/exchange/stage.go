@@ -113,11 +113,11 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Ways, emit func
 	if err != nil {
 		return err
 	}
-	return to.End(give(first, rows, to))
+	return to.End(copyToSink(first, rows, to))
 }
 
 // copyToSink sends copies of b and the remaining batches, because rows reuses its buffers.
-func give(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
+func copyToSink(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
 	for ; b != nil && err == nil; b, err = rows.Next() {
 		if err := to.Put(reduce.Concat([]*column.Batch{b})); err != nil {
 			return err
@@ -155,22 +155,22 @@ func (t *tracer) operators(root plan.Node) (out []stats.Operator) {
 func (h *Hub) Way(ctx *fn.Context, stage string, port int, from string) (Outlet, error) {
 	in, err := h.Inlet(ctx, stage, port, from)
 	if errors.Is(err, ErrEnough) {
-		return over{}, nil
+		return closedOutlet{}, nil
 	}
-	return local{in}, err
+	return localOutlet{in}, err
 }
 
 // closedOutlet stands in for a receiver that has finished.
-type over struct{}
+type closedOutlet struct{}
 
-func (over) Put(*column.Batch) error { return ErrEnough }
-func (over) End(error) error         { return nil }
+func (closedOutlet) Put(*column.Batch) error { return ErrEnough }
+func (closedOutlet) End(error) error         { return nil }
 
-type local struct{ in *Inlet }
+type localOutlet struct{ in *Inlet }
 
-func (l local) Put(b *column.Batch) error { return l.in.Put(Rows{Batch: b}) }
+func (l localOutlet) Put(b *column.Batch) error { return l.in.Put(Rows{Batch: b}) }
 
-func (l local) End(err error) error {
+func (l localOutlet) End(err error) error {
 	l.in.End(err)
 	return nil
 }

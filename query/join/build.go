@@ -42,7 +42,7 @@ func (b *builder) eachWord(put func(i int, w uint64)) {
 }
 
 // words builds the index that suits the density of the packed keys.
-func (b *builder) words() words {
+func (b *builder) words() packedIndex {
 	n := uint64(b.t.rows.N)
 	last := uint64(0) // upper bound on packed keys
 	for _, p := range b.t.packing {

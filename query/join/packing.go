@@ -10,10 +10,10 @@ import (
 
 // packing encodes a multi-column key as one uint64. An out-of-range probe key maps to some value
 // that no build row has.
-type packing []packed
+type packing []packedColumn
 
 // packedColumn encodes one key column as (value - least) << shift.
-type packed struct {
+type packedColumn struct {
 	least int64
 	span  uint64 // maximum minus minimum
 	shift uint
@@ -28,7 +28,7 @@ func packingOf(cols []*column.Vector, n int) (packing, bool) {
 		if !ok {
 			return nil, false
 		}
-		p[i] = packed{least: least, span: uint64(most) - uint64(least), shift: uint(used)}
+		p[i] = packedColumn{least: least, span: uint64(most) - uint64(least), shift: uint(used)}
 		used += bits.Len64(p[i].span)
 	}
 	// Multi-column keys reserve all ones for out-of-range values.
@@ -104,7 +104,7 @@ func (p packing) pack(dst []uint64, keys []*column.Vector, from int) {
 }
 
 // set packs a single-column key, which needs no range check.
-func (p packed) set(dst []uint64, v *column.Vector, from int) {
+func (p packedColumn) set(dst []uint64, v *column.Vector, from int) {
 	if v.Const {
 		w := p.word(v, 0)
 		for i := range dst {
@@ -124,7 +124,7 @@ func (p packed) set(dst []uint64, v *column.Vector, from int) {
 	}
 }
 
-func (p packed) word(v *column.Vector, i int) uint64 {
+func (p packedColumn) word(v *column.Vector, i int) uint64 {
 	w, _ := kernel.WordKey(v, i) // always ok for packed kinds
 	return uint64(w) - uint64(p.least)
 }
@@ -136,7 +136,7 @@ func setWords[T int32 | int64](dst []uint64, vals []T, least int64) {
 }
 
 // add ORs one column into multi-column packed keys.
-func (p packed) add(dst []uint64, v *column.Vector, from int) {
+func (p packedColumn) add(dst []uint64, v *column.Vector, from int) {
 	if v.Const {
 		w := p.part(p.word(v, 0))
 		for i := range dst {
@@ -156,7 +156,7 @@ func (p packed) add(dst []uint64, v *column.Vector, from int) {
 	}
 }
 
-func addWords[T int32 | int64](dst []uint64, vals []T, p packed) {
+func addWords[T int32 | int64](dst []uint64, vals []T, p packedColumn) {
 	for i, x := range vals[:len(dst)] {
 		dst[i] |= p.part(uint64(int64(x)) - uint64(p.least))
 	}
@@ -164,7 +164,7 @@ func addWords[T int32 | int64](dst []uint64, vals []T, p packed) {
 
 // part shifts w into position. If w is out of range it returns all ones, which survives further
 // ORs.
-func (p packed) part(w uint64) uint64 {
+func (p packedColumn) part(w uint64) uint64 {
 	_, beyond := bits.Sub64(p.span, w, 0)
 	return w<<(p.shift&63) | -beyond
 }

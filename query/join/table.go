@@ -26,9 +26,9 @@ type Table struct {
 	keys []int // indexes of the key columns
 	cols []*column.Vector
 
-	packing packing // unused if wide is set
-	words   words   // nil if wide is set
-	wide    *wide
+	packing packing     // unused if wide is set
+	words   packedIndex // nil if wide is set
+	wide    *wideIndex
 
 	next     []uint32 // next row with the same key; nil if keys are unique
 	distinct int
@@ -37,7 +37,7 @@ type Table struct {
 
 // packedIndex is directIndex, *bitmapIndex or hashIndex. Each has a find method that sets dst[i] to
 // the first row with keys[i], or None, for at most chunk keys.
-type words interface{ bytes() int64 }
+type packedIndex interface{ bytes() int64 }
 
 // Build indexes rows by the columns in keys and takes ownership of rows. Keys containing NULL never
 // match. It allocates at most MaxBuildBytes.
@@ -130,11 +130,11 @@ func (t *Table) First(keys []*column.Vector, dst []uint32) {
 // findWords uses a type switch because an interface call would make keys escape to the heap.
 func (t *Table) findWords(keys []uint64, dst []uint32) {
 	switch x := t.words.(type) {
-	case direct:
+	case directIndex:
 		x.find(keys, dst)
-	case *ranked:
+	case *bitmapIndex:
 		x.find(keys, dst)
-	case hashed:
+	case hashIndex:
 		x.find(keys, dst)
 	}
 }
@@ -195,13 +195,13 @@ func (t *Table) Pairs(first []uint32, c *Cursor, outer bool, probe, row []uint32
 		}
 		probe[n], row[n] = uint32(c.probe), r
 		if r == None {
-			n += one(outer)
+			n += boolToInt(outer)
 			c.probe++
 			continue
 		}
 		n++
 		c.row = t.next[r] + 1
-		c.probe += one(c.row == 0)
+		c.probe += boolToInt(c.row == 0)
 	}
 	return n
 }
@@ -211,14 +211,14 @@ func pairsOfUnique(first []uint32, c *Cursor, outer bool, probe, row []uint32) i
 	for c.probe < len(first) && n < len(probe) {
 		r := first[c.probe]
 		probe[n], row[n] = uint32(c.probe), r
-		n += one(outer || r != None)
+		n += boolToInt(outer || r != None)
 		c.probe++
 	}
 	return n
 }
 
 // boolToInt compiles to branch-free code.
-func one(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}

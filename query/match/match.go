@@ -61,7 +61,7 @@ func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bit
 	out := roaring.New()
 	run := c.ctx
 	run.Context = ctx
-	_, err := c.engine.RunLeaf(&run, c.leaf, []segment.Segment{number(seg)}, exec.Options{}, func(b *column.Batch) error {
+	_, err := c.engine.RunLeaf(&run, c.leaf, []segment.Segment{newDocIDSegment(seg)}, exec.Options{}, func(b *column.Batch) error {
 		docs := b.Cols[0].Flatten()
 		for _, doc := range docs.Int64s[:docs.N] {
 			out.Add(uint32(doc))
@@ -72,22 +72,22 @@ func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bit
 }
 
 // docIDSegment wraps a segment so that _seq equals the document ID.
-type numbered struct {
+type docIDSegment struct {
 	segment.Segment
 	meta segment.Metadata
 }
 
-func number(seg segment.Segment) *numbered {
-	n := &numbered{Segment: seg, meta: *seg.Metadata()}
+func newDocIDSegment(seg segment.Segment) *docIDSegment {
+	n := &docIDSegment{Segment: seg, meta: *seg.Metadata()}
 	n.meta.Streamed, n.meta.FirstSeq = true, 0
 	return n
 }
 
 // Metadata implements segment.Segment.
-func (n *numbered) Metadata() *segment.Metadata { return &n.meta }
+func (n *docIDSegment) Metadata() *segment.Metadata { return &n.meta }
 
 // Column implements segment.Segment.
-func (n *numbered) Column(id uint32) (segment.Column, error) {
+func (n *docIDSegment) Column(id uint32) (segment.Column, error) {
 	if id == segment.SeqColumnID {
 		return nil, nil
 	}

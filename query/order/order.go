@@ -22,7 +22,7 @@ type Order struct {
 	Rows  []uint32
 	n     int
 	words []word
-	ends  []place // where each key ends
+	ends  []bitPosition // where each key ends
 }
 
 // word holds 64 bits of packed keys per row, with the first key in the highest bits.
@@ -32,7 +32,7 @@ type word struct {
 }
 
 // bitPosition identifies a word and a count of its leading used bits.
-type place struct{ word, bits int }
+type bitPosition struct{ word, bits int }
 
 // BytesPerRow estimates the memory that Sort allocates per row.
 const BytesPerRow = 48
@@ -179,12 +179,12 @@ func (p *packer) key(k Key) {
 	p.append(codes, narrow(codes, nulls, k.Desc))
 }
 
-func (p *packer) end() place {
+func (p *packer) end() bitPosition {
 	if len(p.o.words) == 0 {
 		p.o.words = append(p.o.words, word{vals: make([]uint64, p.o.n)})
 	}
 	i := len(p.o.words) - 1
-	return place{i, p.o.words[i].bits}
+	return bitPosition{i, p.o.words[i].bits}
 }
 
 // append packs codes of the given bit width.

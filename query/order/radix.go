@@ -10,7 +10,7 @@ const (
 	digitBits = 11
 	digits    = (64 + digitBits - 1) / digitBits
 	// radixThreshold is the row count up to which a comparison sort is faster.
-	few = 512
+	radixThreshold = 512
 )
 
 // item is a row with the word by which it is being sorted.
@@ -29,7 +29,7 @@ func sortWords(words []word, n int) []uint32 {
 		for i := range items {
 			items[i].val = words[k].vals[items[i].row]
 		}
-		if n <= few {
+		if n <= radixThreshold {
 			slices.SortStableFunc(items, func(a, b item) int { return cmp.Compare(a.val, b.val) })
 			continue
 		}

@@ -105,7 +105,7 @@ func TestMergerWithoutGroups(t *testing.T) {
 	}
 }
 
-func TestMergerRefusesOtherColumns(t *testing.T) {
+func TestMergerRejectsWrongColumns(t *testing.T) {
 	f := func(b *column.Batch) {
 		t.Helper()
 		m := NewMerger(1, []schema.Type{schema.Text}, aggs(t))

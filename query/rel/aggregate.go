@@ -28,7 +28,7 @@ type mergeAgg struct {
 
 	// Spill state, as in aggregate.
 	level int
-	parts *parts
+	parts *spillPartitions
 	rest  *mergeAgg
 }
 
@@ -110,7 +110,7 @@ func (m *mergeAgg) nextDone() (*column.Batch, error) {
 
 // run consumes the input, merging partial groups and buffering finalized ones.
 func (m *mergeAgg) run() error {
-	var merger partials // created lazily, because a single server finalizes its own groups
+	var merger partialMerger // created lazily, because a single server finalizes its own groups
 	err := m.pushGroups(func(b *column.Batch, finished bool) error {
 		if finished {
 			return m.take(b)
@@ -141,10 +141,10 @@ func (m *mergeAgg) run() error {
 }
 
 // merge merges a batch of partial groups.
-func (m *mergeAgg) merge(merger *partials, b *column.Batch) error {
+func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.spills() && m.level < maxLevel && m.q.mem.pressed(growth/2) {
-		m.parts = m.q.newParts("aggregation", m.types, m.level)
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.canSpill() && m.level < maxLevel && m.q.mem.underPressure(growth/2) {
+		m.parts = m.q.newSpillPartitions("aggregation", m.types, m.level)
 	}
 	if m.parts != nil {
 		known, others, err := merger.split(b)
@@ -167,13 +167,13 @@ func (m *mergeAgg) merge(merger *partials, b *column.Batch) error {
 	}
 	grown := merger.bytes() - m.held
 	m.held += grown
-	return m.q.mem.take(grown)
+	return m.q.mem.reserve(grown)
 }
 
 // take buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) take(b *column.Batch) error {
 	n := batchBytes(b)
-	if m.more == nil && len(m.done) > 0 && m.q.spills() && m.q.mem.pressed(n) {
+	if m.more == nil && len(m.done) > 0 && m.q.canSpill() && m.q.mem.underPressure(n) {
 		var err error
 		if m.more, err = m.q.newRowFile("aggregation", typesOf(m.node.Columns())); err != nil {
 			return err
@@ -184,7 +184,7 @@ func (m *mergeAgg) take(b *column.Batch) error {
 	}
 	m.done = append(m.done, b)
 	m.kept += n
-	return m.q.mem.take(n)
+	return m.q.mem.reserve(n)
 }
 
 // groupPusher is an operator that can emit finalized groups as well as partial ones.
@@ -200,7 +200,7 @@ func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) e
 }
 
 // partialMerger abstracts over reduce.Merger and reduce.SetsMerger.
-type partials struct {
+type partialMerger struct {
 	add     func(*column.Batch) error
 	bytes   func() int64
 	growth  func(rows int) int64
@@ -212,7 +212,7 @@ type partials struct {
 }
 
 // split separates the rows of existing groups from the rest.
-func (p *partials) split(b *column.Batch) (known, others []uint32, err error) {
+func (p *partialMerger) split(b *column.Batch) (known, others []uint32, err error) {
 	ids := make([]uint32, b.N)
 	if err := p.find(b, ids); err != nil {
 		return nil, nil, err
@@ -233,18 +233,18 @@ func splitRows(ids []uint32) (known, others []uint32) {
 	return known, others
 }
 
-func (m *mergeAgg) merger() partials {
+func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
 		x := reduce.NewMerger(n.Groups, m.types, n.Aggs)
-		p := partials{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, finish: x.Finish}
+		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, finish: x.Finish}
 		if n.Groups > 0 {
 			p.find = x.Find
 		}
 		return p
 	}
 	x := reduce.NewSetsMerger(n.GroupingSets, m.types[:n.Groups], n.Aggs)
-	return partials{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
+	return partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
 		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets) }}
 }
 
@@ -268,10 +268,10 @@ type aggregate struct {
 
 	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
 	// partitions. rest then aggregates one partition at a time.
-	level int
-	tight bool
-	set   int
-	rest  *aggregate
+	level    int
+	spilling bool
+	set      int
+	rest     *aggregate
 }
 
 // aggCall is a compiled aggregate call.
@@ -362,7 +362,7 @@ func (a *aggregate) release() {
 	if a.rest != nil {
 		a.rest.close()
 	}
-	a.grouped, a.rest, a.tight, a.set = nil, nil, false, 0
+	a.grouped, a.rest, a.spilling, a.set = nil, nil, false, 0
 }
 
 func (a *aggregate) dropGroups() {
@@ -396,7 +396,7 @@ func (a *aggregate) next() (*column.Batch, error) {
 
 // nextPart opens the next spilled partition and reports whether there was one.
 func (a *aggregate) nextPart() (bool, error) {
-	for ; a.tight && a.set < len(a.sets); a.set++ {
+	for ; a.spilling && a.set < len(a.sets); a.set++ {
 		in := a.grouped[a.set].parts.take()
 		if in == nil {
 			continue
@@ -478,15 +478,15 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 
 // add folds a batch into every grouping set.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.tight && a.held > 0 && a.q.spills() && a.level < maxLevel && len(a.groupBy) > 0 {
+	if !a.spilling && a.held > 0 && a.q.canSpill() && a.level < maxLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Half of the growth is released after resizing; the results need memory too.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
-		a.tight = a.q.mem.pressed(more)
+		a.spilling = a.q.mem.underPressure(more)
 	}
-	if a.tight {
+	if a.spilling {
 		return a.addKnown(b)
 	}
 	return a.fold(b, a.grouped)
@@ -508,7 +508,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 		return a.foldParts(b, to, max(int(int64(b.N)*wideInput/w), 1))
 	}
 	for _, g := range to {
-		if !a.tight { // no groups are added while spilling
+		if !a.spilling { // no groups are added while spilling
 			if err := a.q.mem.check(g.growth(b.N)); err != nil {
 				return err
 			}
@@ -523,7 +523,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	}
 	grown := total - a.held
 	a.held = total
-	return a.q.mem.take(grown)
+	return a.q.mem.reserve(grown)
 }
 
 // addKnown aggregates the rows of existing groups and spills the rest.
@@ -544,7 +544,7 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 		g.table.Find(g.columns(groups), ids)
 		known, others := splitRows(ids)
 		if g.parts == nil {
-			g.parts = a.q.newParts("aggregation", a.inTypes, a.level)
+			g.parts = a.q.newSpillPartitions("aggregation", a.inTypes, a.level)
 		}
 		if err := g.parts.addSome(b, g.cols, others); err != nil {
 			return err

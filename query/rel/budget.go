@@ -17,7 +17,7 @@ type budget struct {
 }
 
 // reserve adds n bytes, which may be negative, and updates the statement's account.
-func (b *budget) take(n int64) error {
+func (b *budget) reserve(n int64) error {
 	b.used += n
 	return b.share.Set(b.used)
 }
@@ -35,7 +35,7 @@ func (b *budget) check(n int64) error {
 }
 
 // underPressure reports whether the operator should spill instead of reserving n more bytes.
-func (b *budget) pressed(n int64) bool { return b.share.Account.Pressed(n) }
+func (b *budget) underPressure(n int64) bool { return b.share.Account.Pressed(n) }
 
 // batchBytes estimates the memory of a batch.
 func batchBytes(b *column.Batch) int64 {
@@ -96,7 +96,7 @@ func newBuffer(q *query, types []schema.Type) *buffer {
 func (b *buffer) add(src *column.Batch) error {
 	n := batchBytes(src)
 	b.held += n
-	if err := b.q.mem.take(n); err != nil {
+	if err := b.q.mem.reserve(n); err != nil {
 		return err
 	}
 	if err := b.q.mem.check(b.growth(src)); err != nil {

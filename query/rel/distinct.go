@@ -23,7 +23,7 @@ type distinct struct {
 	g    gatherer
 
 	level int
-	parts *parts
+	parts *spillPartitions
 	rest  *distinct
 }
 
@@ -38,17 +38,17 @@ func (b *builder) distinct(n *plan.Distinct) (operator, error) {
 	}
 	on, err := b.compileAll(n.On)
 	if err == nil && sortedBy(n.Input, n.On) {
-		return &adjacent{q: b.q, input: input, on: on}, nil
+		return &sortedDistinct{q: b.q, input: input, on: on}, nil
 	}
 	return &distinct{q: b.q, input: input, types: types, on: on}, err
 }
 
 func (d *distinct) open() error {
-	d.forget()
+	d.release()
 	return d.input.open()
 }
 
-func (d *distinct) forget() {
+func (d *distinct) release() {
 	d.drop()
 	d.parts.close()
 	if d.rest != nil {
@@ -65,7 +65,7 @@ func (d *distinct) drop() {
 
 func (d *distinct) close() {
 	d.input.close()
-	d.forget()
+	d.release()
 }
 
 func (d *distinct) next() (*column.Batch, error) {
@@ -104,8 +104,8 @@ func (d *distinct) add(b *column.Batch) error {
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.q.spills() && d.level < maxLevel && d.q.mem.pressed(growth/2) {
-		d.parts = d.q.newParts("DISTINCT", d.types, d.level)
+	if d.parts == nil && d.seen.Len() > 0 && d.q.canSpill() && d.level < maxLevel && d.q.mem.underPressure(growth/2) {
+		d.parts = d.q.newSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
 		d.seen.Find(cols, d.ids)
@@ -123,7 +123,7 @@ func (d *distinct) add(b *column.Batch) error {
 	d.pos = kernel.Fresh(d.ids, before, d.pos)
 	grown := d.seen.Bytes() - d.held
 	d.held += grown
-	if err := d.q.mem.take(grown); err != nil {
+	if err := d.q.mem.reserve(grown); err != nil {
 		return err
 	}
 	return d.q.check()
@@ -155,7 +155,7 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 }
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
-type adjacent struct {
+type sortedDistinct struct {
 	q     *query
 	input operator
 	on    []*eval.Program
@@ -182,14 +182,14 @@ func sortedBy(n plan.Node, on []plan.Expr) bool {
 	return true
 }
 
-func (a *adjacent) open() error {
+func (a *sortedDistinct) open() error {
 	a.last = nil
 	return a.input.open()
 }
 
-func (a *adjacent) close() { a.input.close() }
+func (a *sortedDistinct) close() { a.input.close() }
 
-func (a *adjacent) next() (*column.Batch, error) {
+func (a *sortedDistinct) next() (*column.Batch, error) {
 	for {
 		b, err := a.input.next()
 		if err != nil || b == nil {

@@ -17,7 +17,7 @@ type gapFill struct {
 	node            *plan.GapFill
 	types           []schema.Type
 	width, from, to *eval.Program
-	rows            pile
+	rows            batchAccumulator
 	out             scan
 	ready           bool
 }
@@ -28,7 +28,7 @@ func (b *builder) gapFill(n *plan.GapFill) (operator, error) {
 		return nil, err
 	}
 	g := &gapFill{q: b.q, input: input, node: n, types: typesOf(n.Columns())}
-	g.rows = pile{q: b.q, types: g.types}
+	g.rows = batchAccumulator{q: b.q, types: g.types}
 	if g.width, err = b.compile(n.Width); err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (f *filler) series(o *order.Order, a, b uint32) error {
 		for ; next < to; next = f.buckets.Next(next) {
 			f.add(missing, a, next, o)
 			if len(f.rows)&(batchRows-1) == 0 {
-				if err := f.room(); err != nil {
+				if err := f.checkLimits(); err != nil {
 					return err
 				}
 			}
@@ -222,7 +222,7 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 }
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
-func (f *filler) room() error {
+func (f *filler) checkLimits() error {
 	if err := f.q.check(); err != nil {
 		return err
 	}

@@ -27,16 +27,16 @@ type gather struct {
 
 func (b *builder) gather(n *plan.Gather) (operator, error) {
 	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
-	return g, b.sent(n.Input, g.leaves)
+	return g, b.collectLeaves(n.Input, g.leaves)
 }
 
 // collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
 // subqueries and build sides run here.
-func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
+func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 	for _, p := range plan.Ports(n) {
 		l, ok := p.Input.(*plan.Leaf)
 		if !ok {
-			if err := b.sent(p.Input, leaves); err != nil {
+			if err := b.collectLeaves(p.Input, leaves); err != nil {
 				return err
 			}
 			continue
@@ -51,7 +51,7 @@ func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 }
 
 // resolve resolves all leaves, computing their build sides concurrently.
-func (g *gather) settle() (*Gathering, error) {
+func (g *gather) resolve() (*Gathering, error) {
 	for _, l := range g.leaves {
 		if err := l.beginSides(); err != nil {
 			return nil, err
@@ -60,7 +60,7 @@ func (g *gather) settle() (*Gathering, error) {
 	run := &Gathering{Node: g.node, Leaves: map[*plan.Leaf]*plan.Leaf{}, Done: g.q.env.OnDone}
 	for n, l := range g.leaves {
 		var err error
-		if run.Leaves[n], err = l.settle(); err != nil {
+		if run.Leaves[n], err = l.resolve(); err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +74,7 @@ func (g *gather) open() error {
 
 // push implements pusher.
 func (g *gather) push(emit func(*column.Batch) error) error {
-	run, err := g.settle()
+	run, err := g.resolve()
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (g *gather) push(emit func(*column.Batch) error) error {
 
 func (g *gather) next() (*column.Batch, error) {
 	if g.batches == nil {
-		run, err := g.settle()
+		run, err := g.resolve()
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,7 @@ type grouping struct {
 	a     *aggregate
 	set   []int
 	table *kernel.RowTable // group keys; unused for the empty set
-	parts *parts           // spilled rows, or nil
+	parts *spillPartitions // spilled rows, or nil
 	accs  []agg.Accumulator
 	kept  []*buffer // per aggregation with ORDER BY: group, arguments, keys
 	n     int

@@ -80,7 +80,7 @@ func (h *hooks) subquery(sq *plan.Subquery) (*subquery, error) {
 
 // resolveLeaf replaces outer references and subqueries, which servers cannot evaluate, with their
 // values.
-func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
+func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	if !leafNeedsBroker(n) {
 		return n, nil
 	}

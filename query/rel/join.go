@@ -22,13 +22,13 @@ type joiner struct {
 	leftKeys  []*eval.Program
 	rightKeys []*eval.Program
 	residual  *eval.Program
-	read      []int       // columns of a pair that residual reads
-	either    *eitherKeys // may be nil
+	read      []int         // columns of a pair that residual reads
+	either    *disjunctKeys // may be nil
 
-	side     *buildSide // nil until the right side is read
-	partners partners
-	parts    *joinParts // set if the build side has spilled
-	level    int        // repartitioning depth
+	side    *buildSide // nil until the right side is read
+	matcher matcher
+	parts   *graceJoin // set if the build side has spilled
+	level   int        // repartitioning depth
 
 	begun        *column.Batch // the first left batch, if it was read before the right side
 	batch        *column.Batch // current left batch
@@ -37,10 +37,10 @@ type joiner struct {
 	ended        bool          // the left input is exhausted
 	tail         int           // next right row to check in rest
 
-	looked    int64   // limited by maxPairs in joins without keys
-	ahead     *buffer // left rows read ahead for key pushdown, or nil
-	aheadScan scan
-	aheadAll  bool // ahead holds the entire left input
+	pairsCompared int64   // limited by maxPairs in joins without keys
+	ahead         *buffer // left rows read ahead for key pushdown, or nil
+	aheadScan     scan
+	aheadAll      bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
 	pair       column.Batch // input of residual
@@ -50,7 +50,7 @@ type joiner struct {
 }
 
 // matcher is a join algorithm: it finds the candidate right rows for each left row.
-type partners interface {
+type matcher interface {
 	// index is called once the build side is complete.
 	index() error
 	// start begins probing with a left batch.
@@ -81,17 +81,17 @@ func (b *builder) join(n *plan.Join) (operator, error) {
 	if err != nil || semi {
 		return j, err
 	}
-	return &moved{operator: j, first: left}, nil
+	return &columnSwap{operator: j, first: left}, nil
 }
 
 // columnSwap restores the column order of a join whose inputs were swapped.
-type moved struct {
+type columnSwap struct {
 	operator
 	first int // number of trailing columns to move to the front
 	out   column.Batch
 }
 
-func (m *moved) next() (*column.Batch, error) {
+func (m *columnSwap) next() (*column.Batch, error) {
 	b, err := m.operator.next()
 	if err != nil || b == nil {
 		return nil, err
@@ -107,8 +107,8 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 	if j.left, err = b.build(n.Left); err != nil {
 		return nil, err
 	}
-	if n.Ask != plan.RightSide && slow(n.Left) {
-		j.right, err = b.aside(n.Right)
+	if n.Ask != plan.RightSide && isBlocking(n.Left) {
+		j.right, err = b.prefetch(n.Right)
 	} else {
 		j.right, err = b.build(n.Right)
 	}
@@ -125,10 +125,10 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 		return nil, err
 	}
 	j.read = columnsRead(n.Residual, len(j.leftTypes)+len(j.rightTypes))
-	if j.either, err = b.eitherKeys(n); err != nil {
+	if j.either, err = b.disjunctKeys(n); err != nil {
 		return nil, err
 	}
-	j.partners, err = b.partners(j)
+	j.matcher, err = b.matcher(j)
 	return j, err
 }
 
@@ -161,7 +161,7 @@ func columnsRead(e plan.Expr, n int) []int {
 
 func (j *joiner) open() error {
 	j.release()
-	j.batch, j.begun, j.ended, j.tail, j.looked = nil, nil, false, 0, 0
+	j.batch, j.begun, j.ended, j.tail, j.pairsCompared = nil, nil, false, 0, 0
 	if err := j.left.open(); err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (j *joiner) keepsRight() bool {
 func (j *joiner) marksRight() bool { return j.flipped || j.keepsRight() }
 
 // isEmpty reports whether an empty build side makes the result empty.
-func (j *joiner) fruitless() bool {
+func (j *joiner) isEmpty() bool {
 	return j.side.rows.N == 0 && !j.keepsLeft() && (j.flipped || j.node.Kind != plan.JoinAnti)
 }
 
@@ -222,7 +222,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 	if j.parts != nil {
 		return j.parts.next()
 	}
-	if j.fruitless() {
+	if j.isEmpty() {
 		return nil, nil
 	}
 	for {
@@ -250,7 +250,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 
 // build reads the right side.
 func (j *joiner) build() error {
-	if _, ok := j.right.(*aside); ok {
+	if _, ok := j.right.(*prefetcher); ok {
 		// The right side is being prefetched, so start the left side too.
 		b, err := j.left.next()
 		if err != nil {
@@ -272,7 +272,7 @@ func (j *joiner) build() error {
 	if err := side.index(); err != nil {
 		return err
 	}
-	return j.partners.index()
+	return j.matcher.index()
 }
 
 // nextLeft reads the left side.
@@ -312,23 +312,23 @@ func (j *joiner) advance() (bool, error) {
 		j.leftMatched = j.leftMatched[:w]
 		j.leftMatched.Reset()
 	}
-	return true, j.partners.start(j.batch)
+	return true, j.matcher.start(j.batch)
 }
 
 // step processes up to batchRows candidate pairs, or finishes the left batch if none remain.
 func (j *joiner) step() (*column.Batch, error) {
 	if j.semi() && j.residual == nil {
-		j.partners.match(j.leftMatched)
+		j.matcher.match(j.leftMatched)
 		return j.endBatch(), nil
 	}
 	if j.lpos == nil {
 		j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
 	}
-	n := j.partners.next(j.lpos[:batchRows], j.rpos[:batchRows])
+	n := j.matcher.next(j.lpos[:batchRows], j.rpos[:batchRows])
 	if n == 0 {
 		return j.endBatch(), nil
 	}
-	if err := j.look(n); err != nil {
+	if err := j.countPairs(n); err != nil {
 		return nil, err
 	}
 	j.lpos, j.rpos = j.lpos[:n], j.rpos[:n]
@@ -343,7 +343,7 @@ func (j *joiner) step() (*column.Batch, error) {
 		}
 	}
 	if j.semi() {
-		j.partners.skip(j.leftMatched)
+		j.matcher.skip(j.leftMatched)
 		return nil, nil
 	}
 	if j.marksRight() {
@@ -391,7 +391,7 @@ func (j *joiner) applyResidual() error {
 
 // pairs returns the joined rows.
 func (j *joiner) pairs() *column.Batch {
-	j.room()
+	j.allocOutput()
 	j.out.N = len(j.lpos)
 	whole := everyRow(j.lpos, j.batch.N)
 	for i, v := range j.batch.Cols {
@@ -414,7 +414,7 @@ func (j *joiner) pairs() *column.Batch {
 	return &j.out
 }
 
-func (j *joiner) room() {
+func (j *joiner) allocOutput() {
 	n := len(j.leftTypes) + len(j.rightTypes)
 	for len(j.cols) < n {
 		j.cols = append(j.cols, &column.Vector{})
@@ -465,7 +465,7 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 		out.Cols = append(out.Cols, b.Cols...)
 		return out
 	}
-	j.room()
+	j.allocOutput()
 	for i, v := range b.Cols {
 		kernel.Gather(v, pos, j.cols[i])
 		out.Cols = append(out.Cols, j.cols[i])
@@ -484,7 +484,7 @@ func (j *joiner) rest() *column.Batch {
 		if len(pos) == 0 {
 			continue
 		}
-		j.room()
+		j.allocOutput()
 		out := &column.Batch{N: len(pos)}
 		if !j.flipped {
 			out.Cols = nulls(j.leftTypes, len(pos))

@@ -177,7 +177,7 @@ var joinConds = []struct{ keys, rest []pairCond }{
 }
 
 // TestJoinsMatchNestedLoop checks every join kind and predicate against naiveJoin.
-func TestJoinsEqualPairs(t *testing.T) {
+func TestJoinsMatchNestedLoop(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	kinds := []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinRight, plan.JoinFull, plan.JoinSemi, plan.JoinAnti}
 	for round := range testutil.Scale(4, 12) {
@@ -232,7 +232,7 @@ func joinNode(t *testing.T, kind plan.JoinKind, left, right *column.Batch, keys,
 	return n
 }
 
-func TestAsofEqualsPairs(t *testing.T) {
+func TestAsofMatchesNestedLoop(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for range testutil.Scale(1, 10) {
 		left, right := joinSide(r, 60), joinSide(r, 80)
@@ -286,7 +286,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 }
 
 // TestRangeJoinComparesFewPairs uses inputs too large for a nested loop.
-func TestRangeJoinLooksAtFewPairs(t *testing.T) {
+func TestRangeJoinComparesFewPairs(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		if got := result(testContext(), text, Env{}); got != want {

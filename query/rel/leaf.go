@@ -16,7 +16,7 @@ type leaf struct {
 	h    *hooks
 	node *plan.Leaf
 	// sides has the build side of each join pushed into the leaf.
-	sides []*side
+	sides []*broadcastInput
 }
 
 func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
@@ -33,8 +33,8 @@ func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 
 // resolve returns the leaf ready to send, with subqueries and outer references substituted and
 // build sides attached.
-func (l *leaf) settle() (*plan.Leaf, error) {
-	node, err := l.h.settleLeaf(l.node)
+func (l *leaf) resolve() (*plan.Leaf, error) {
+	node, err := l.h.resolveLeaf(l.node)
 	if err != nil || len(l.sides) == 0 {
 		return node, err
 	}
@@ -46,7 +46,7 @@ func (l *leaf) settle() (*plan.Leaf, error) {
 	for i, s := range l.sides {
 		j := &out.Joins[i]
 		if j.Build = nil; s.from != nil {
-			j.From, err = s.from.settle()
+			j.From, err = s.from.resolve()
 		} else {
 			j.Table, err = s.build()
 		}
@@ -75,7 +75,7 @@ func (l *leaf) open() error {
 
 // push implements pusher.
 func (l *leaf) push(emit func(*column.Batch) error) error {
-	node, err := l.settle()
+	node, err := l.resolve()
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (l *leaf) push(emit func(*column.Batch) error) error {
 
 // pushGroups implements groupPusher.
 func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
-	node, err := l.settle()
+	node, err := l.resolve()
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished
 
 func (l *leaf) next() (*column.Batch, error) {
 	if l.batches == nil {
-		node, err := l.settle()
+		node, err := l.resolve()
 		if err != nil {
 			return nil, err
 		}

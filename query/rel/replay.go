@@ -81,7 +81,7 @@ func (r *replay) weight() int {
 }
 
 func (r *replay) limit(col int, keys *column.Vector) bool {
-	l, ok := r.input.(narrowed)
+	l, ok := r.input.(keyFilterable)
 	r.few = r.state != replayWhole && ok && l.limit(col, keys) || r.few
 	return r.few
 }

@@ -169,7 +169,7 @@ func (b *builder) build(n plan.Node) (operator, error) {
 	if err != nil || b.q.env.OnDone == nil {
 		return op, err
 	}
-	return &counted{operator: op, node: n, q: b.q}, nil
+	return &instrumentedOperator{operator: op, node: n, q: b.q}, nil
 }
 
 func (b *builder) operator(n plan.Node) (operator, error) {
@@ -242,22 +242,22 @@ func drain(q *query, op operator, emit func(b *column.Batch, owned bool) error) 
 }
 
 // instrumentedOperator collects statistics for Env.OnDone.
-type counted struct {
+type instrumentedOperator struct {
 	operator
-	node  plan.Node
-	q     *query
-	held  int64 // bytes in use at open
-	stats Stats
-	told  bool
+	node     plan.Node
+	q        *query
+	held     int64 // bytes in use at open
+	stats    Stats
+	reported bool
 }
 
-func (c *counted) open() error {
+func (c *instrumentedOperator) open() error {
 	c.held = c.q.mem.used
 	defer c.since(time.Now())
 	return c.operator.open()
 }
 
-func (c *counted) next() (*column.Batch, error) {
+func (c *instrumentedOperator) next() (*column.Batch, error) {
 	defer c.since(time.Now())
 	b, err := c.operator.next()
 	if b != nil {
@@ -266,18 +266,18 @@ func (c *counted) next() (*column.Batch, error) {
 	return b, err
 }
 
-func (c *counted) add(b *column.Batch) {
+func (c *instrumentedOperator) add(b *column.Batch) {
 	c.stats.Rows += int64(b.N)
 	c.stats.Batches++
 }
 
-func (c *counted) since(start time.Time) {
+func (c *instrumentedOperator) since(start time.Time) {
 	c.stats.Time += time.Since(start)
 	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.mem.used-c.held)
 }
 
 // pushGroups implements groupPusher if the operator does.
-func (c *counted) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
+func (c *instrumentedOperator) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
 	count := func(b *column.Batch, finished bool) error {
 		c.add(b)
 		return emit(b, finished)
@@ -289,10 +289,10 @@ func (c *counted) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finis
 	return drain(c.q, c.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
-func (c *counted) close() {
+func (c *instrumentedOperator) close() {
 	c.operator.close()
-	if !c.told {
-		c.told = true
+	if !c.reported {
+		c.reported = true
 		c.q.env.OnDone(c.node, c.stats)
 	}
 }

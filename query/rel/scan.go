@@ -131,7 +131,7 @@ func (f *functionScan) rows() (*column.Batch, error) {
 	}
 	out := &column.Batch{N: b.N, Cols: cols}
 	f.held = batchBytes(out)
-	return out, f.q.mem.take(f.held)
+	return out, f.q.mem.reserve(f.held)
 }
 
 // call1 calls the function once, for its arguments have no input columns.

@@ -13,8 +13,8 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 		return nil, err
 	}
 	var right operator
-	if slow(n.Left) && slow(n.Right) {
-		right, err = b.aside(n.Right)
+	if isBlocking(n.Left) && isBlocking(n.Right) {
+		right, err = b.prefetch(n.Right)
 	} else {
 		right, err = b.build(n.Right)
 	}
@@ -80,22 +80,22 @@ type intersect struct {
 	g     gatherer
 
 	level      int
-	lefts      *parts
-	rights     *parts
+	lefts      *spillPartitions
+	rights     *spillPartitions
 	part       int
 	rest       *intersect
 	leftIsRead bool
 }
 
 func (x *intersect) open() error {
-	x.forget()
+	x.release()
 	if err := x.left.open(); err != nil {
 		return err
 	}
 	return x.right.open()
 }
 
-func (x *intersect) forget() {
+func (x *intersect) release() {
 	x.drop()
 	x.lefts.close()
 	x.rights.close()
@@ -114,7 +114,7 @@ func (x *intersect) drop() {
 func (x *intersect) close() {
 	x.left.close()
 	x.right.close()
-	x.forget()
+	x.release()
 }
 
 func (x *intersect) build() error {
@@ -128,7 +128,7 @@ func (x *intersect) build() error {
 				x.count[id]++
 			}
 		}
-		return x.divide(b, x.rights)
+		return x.spill(b, x.rights)
 	})
 }
 
@@ -137,9 +137,9 @@ func (x *intersect) number(b *column.Batch) error {
 	x.ids = rowsOf(x.ids, b.N)
 	cols := b.Cols[:len(x.types)]
 	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
-	if x.lefts == nil && x.table.Len() > 0 && x.q.spills() && x.level < maxLevel && x.q.mem.pressed(growth/2) {
-		x.lefts = x.q.newParts("set operation", x.types, x.level)
-		x.rights = x.q.newParts("set operation", x.types, x.level)
+	if x.lefts == nil && x.table.Len() > 0 && x.q.canSpill() && x.level < maxLevel && x.q.mem.underPressure(growth/2) {
+		x.lefts = x.q.newSpillPartitions("set operation", x.types, x.level)
+		x.rights = x.q.newSpillPartitions("set operation", x.types, x.level)
 	}
 	if x.lefts != nil {
 		x.table.Find(cols, x.ids)
@@ -154,11 +154,11 @@ func (x *intersect) number(b *column.Batch) error {
 	}
 	grown := x.table.Bytes() + int64(cap(x.count))*9 - x.held
 	x.held += grown
-	return x.q.mem.take(grown)
+	return x.q.mem.reserve(grown)
 }
 
 // spill writes the rows that have no ID to disk.
-func (x *intersect) divide(b *column.Batch, to *parts) error {
+func (x *intersect) spill(b *column.Batch, to *spillPartitions) error {
 	if to == nil {
 		return x.q.check()
 	}
@@ -198,7 +198,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 				x.pos = append(x.pos, uint32(i))
 			}
 		}
-		if err := x.divide(b, x.lefts); err != nil {
+		if err := x.spill(b, x.lefts); err != nil {
 			return nil, err
 		}
 		if len(x.pos) > 0 {

@@ -133,17 +133,17 @@ func (s *sorter) collect() error {
 	if err != nil {
 		return err
 	}
-	return s.settle()
+	return s.finishInput()
 }
 
 // finishInput sorts the buffer, or starts merging the spilled runs.
-func (s *sorter) settle() error {
+func (s *sorter) finishInput() error {
 	s.ready = true
 	if len(s.runs) > 0 {
 		return s.merge()
 	}
 	s.held = reduce.OrderBytes(s.buf.batch.N)
-	if err := s.q.mem.take(s.held); err != nil {
+	if err := s.q.mem.reserve(s.held); err != nil {
 		return err
 	}
 	s.rows = reduce.Order(s.buf.batch, s.order, s.limit)
@@ -159,7 +159,7 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		return err
 	}
 	keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:s.width:s.width], vecs...)}
-	if s.buf.batch.N > 0 && s.q.spills() && s.q.mem.pressed(s.buf.growth(keyed)/2+reduce.OrderBytes(s.buf.batch.N)) {
+	if s.buf.batch.N > 0 && s.q.canSpill() && s.q.mem.underPressure(s.buf.growth(keyed)/2+reduce.OrderBytes(s.buf.batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func newSpill(t *testing.T, limit int64) *resource.Spill {
 }
 
 // queryLines runs a statement and returns one line per row, in result order.
-func answer(ctx *fn.Context, text string, env Env) ([]string, error) {
+func queryLines(ctx *fn.Context, text string, env Env) ([]string, error) {
 	root, err := bind(ctx, text)
 	if err != nil {
 		return nil, err
@@ -79,15 +79,15 @@ var spillQueries = []string{
 	"select g from generate_series(1, 30000) g where not exists (select 1 from generate_series(10000, 70000) h where h = g)",
 }
 
-func TestSpilledAnswersAreTheSame(t *testing.T) {
+func TestSpillingPreservesResults(t *testing.T) {
 	for i := 0; i < len(spillQueries); i += testutil.Scale(4, 1) {
 		text := spillQueries[i]
-		want, err := answer(testContext(), text, Env{})
+		want, err := queryLines(testContext(), text, Env{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 		spill := newSpill(t, 1<<30)
-		got, err := answer(limited(3<<20), text, Env{Spill: spill})
+		got, err := queryLines(limited(3<<20), text, Env{Spill: spill})
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -108,7 +108,7 @@ func TestSpilledAnswersAreTheSame(t *testing.T) {
 func TestSpillErrors(t *testing.T) {
 	f := func(text string, spill *resource.Spill, code, what string) {
 		t.Helper()
-		_, err := answer(limited(3<<20), text, Env{Spill: spill})
+		_, err := queryLines(limited(3<<20), text, Env{Spill: spill})
 		var e *sqlerr.Error
 		if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message+e.Detail, what) || e.Hint == "" {
 			t.Errorf("%s: %v, want %s with %q and a hint", text, err, code, what)

@@ -18,7 +18,7 @@ func newSpool(q *query, owner string, types []schema.Type) *spool {
 }
 
 func (s *spool) add(b *column.Batch) error {
-	if s.file == nil && s.rows.batch.N > 0 && s.q.spills() && s.q.mem.pressed(s.rows.growth(b)/2) {
+	if s.file == nil && s.rows.batch.N > 0 && s.q.canSpill() && s.q.mem.underPressure(s.rows.growth(b)/2) {
 		f, err := s.q.newRowFile(s.owner, vectorTypes(s.rows.batch.Cols))
 		if err != nil {
 			return err

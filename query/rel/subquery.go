@@ -157,7 +157,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	r := &subResult{col: column.New(s.node.Plan.Columns()[0].Type, 0)}
 	err := s.plan.run(in, i, func(b *column.Batch) (bool, error) {
 		appendAll(r.col, b.Cols[0])
-		return true, s.q.mem.take(0)
+		return true, s.q.mem.reserve(0)
 	})
 	if err != nil {
 		return nil, err
@@ -173,7 +173,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	if len(s.refs) > 0 {
 		return r, nil // correlated results are transient and not charged
 	}
-	return r, s.q.mem.take(vectorBytes(r.col) + join.Need(r.col.N))
+	return r, s.q.mem.reserve(vectorBytes(r.col) + join.Need(r.col.N))
 }
 
 // equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.

@@ -18,7 +18,7 @@ type windows struct {
 	input  operator
 	types  []schema.Type
 	sorts  []windowSort
-	rows   pile
+	rows   batchAccumulator
 	held   int64 // bytes of the results
 	out    scan
 	ready  bool
@@ -26,7 +26,7 @@ type windows struct {
 	// top is set for a per-partition top-N; ranking names its ranking function.
 	top     *plan.WindowTop
 	ranking string
-	divided windowParts
+	spill   windowSpill
 	chain   *windowChain // set when streaming over an external sort
 }
 
@@ -52,7 +52,7 @@ func (b *builder) window(n *plan.Window) (operator, error) {
 		return nil, err
 	}
 	w := &windows{q: b.q, input: input, types: typesOf(n.Input.Columns()), limits: windowLimits{b.q}}
-	w.rows = pile{q: b.q, types: w.types}
+	w.rows = batchAccumulator{q: b.q, types: w.types}
 	if w.top = n.Top; w.top != nil {
 		w.ranking = n.Calls[w.top.Call].Func
 	}
@@ -69,7 +69,7 @@ func (b *builder) window(n *plan.Window) (operator, error) {
 	}
 	// Sort by longer keys first, which often satisfies the shorter ones too.
 	slices.SortStableFunc(w.sorts, func(a, b windowSort) int { return len(b.keys) - len(a.keys) })
-	w.divided.keys = sharedKeys(w.sorts)
+	w.spill.keys = sharedKeys(w.sorts)
 	return w, nil
 }
 
@@ -126,7 +126,7 @@ func (w *windows) close() {
 func (w *windows) free() {
 	w.q.mem.used -= w.held
 	w.held = 0
-	w.divided.close()
+	w.spill.close()
 	w.chain.close()
 	w.chain = nil
 	w.rows.free()
@@ -143,7 +143,7 @@ func (w *windows) next() (*column.Batch, error) {
 	case w.chain != nil:
 		b, err := w.chain.next()
 		return b, inOperator(err, "window functions")
-	case w.divided.parts != nil:
+	case w.spill.parts != nil:
 		return w.nextPart()
 	}
 	return w.out.next(), nil
@@ -156,9 +156,9 @@ func (w *windows) run() error {
 	}
 	switch {
 	case w.chain != nil:
-		return w.chain.first.settle()
-	case w.divided.parts != nil:
-		return w.divided.parts.flush()
+		return w.chain.first.finishInput()
+	case w.spill.parts != nil:
+		return w.spill.parts.flush()
 	}
 	in, err := w.rows.batch()
 	if err != nil {
@@ -210,10 +210,10 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 		return err
 	}
 	if o.Rows != nil {
-		if err := w.q.arrange(in.Cols, o.Rows); err != nil {
+		if err := w.q.permute(in.Cols, o.Rows); err != nil {
 			return err
 		}
-		if err := w.q.arrange(r.cols, o.Rows); err != nil {
+		if err := w.q.permute(r.cols, o.Rows); err != nil {
 			return err
 		}
 	}
@@ -265,7 +265,7 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	frame, err := c.frame.settle(q, in)
+	frame, err := c.frame.resolve(q, in)
 	if err != nil || in.N == 0 {
 		return column.New(c.node.Typ, 0), err
 	}
@@ -311,7 +311,7 @@ func (c *windowCall) arguments(q *query, in *column.Batch) ([]*column.Vector, co
 func (w *windows) hold(v *column.Vector) error {
 	n := vectorBytes(v)
 	w.held += n
-	return w.q.mem.take(n)
+	return w.q.mem.reserve(n)
 }
 
 // windowLimits implements window.Limits. It is safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 // series are readings of two sensors with gaps.
 const series = "(values ('a', timestamp '2024-01-01 00:10', 1), ('a', '2024-01-01 03:20', 7), ('a', '2024-01-01 03:30', 1), ('b', '2024-01-01 02:00', 5)) s(k, t, v)"
 
-func TestWindowsBesidePostgres(t *testing.T) {
+func TestWindowExtensions(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		if got := result(testContext(), text, Env{Leaves: &testLeaves{}}); got != want {
@@ -92,7 +92,7 @@ func TestPinotGapFill(t *testing.T) {
 }
 
 // TestPerPartitionTopNMemory checks that rows outside the top N are discarded early.
-func TestFirstOfEachInLittleMemory(t *testing.T) {
+func TestPerPartitionTopNMemory(t *testing.T) {
 	const text = "select sum(g) from (select g, row_number() over (partition by g % 5 order by g desc) n from generate_series(1, 1000000) g) x where n <= 2"
 	if got := result(limited(12<<20), text, Env{}); got != "9999955" {
 		t.Errorf("got %s", got)

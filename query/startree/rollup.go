@@ -81,27 +81,27 @@ func (r *rollup) filter(e plan.Expr) {
 func isTime(t schema.Type) bool { return schema.CheckTimestampIndex(t) == nil }
 
 // dimensionRef is a column reference, optionally truncated to a time unit.
-type told struct {
+type dimensionRef struct {
 	ref  *plan.ColRef
 	unit schema.Granularity // 0 if not truncated
 }
 
-func columns(ctx *fn.Context, e plan.Expr) (out []told) {
+func columns(ctx *fn.Context, e plan.Expr) (out []dimensionRef) {
 	if e == nil {
 		return nil
 	}
-	x := told{}
+	x := dimensionRef{}
 	if ref, ok := e.(*plan.ColRef); ok {
 		x.ref = ref
 	} else if ref, unit, ok := plan.TruncatedTime(ctx, e); ok {
-		x = told{ref, unit}
+		x = dimensionRef{ref, unit}
 	}
 	if x.ref != nil {
-		return []told{x}
+		return []dimensionRef{x}
 	}
 	plan.EachChild(e, func(c plan.Expr) {
 		for _, x := range columns(ctx, c) {
-			if !slices.ContainsFunc(out, func(o told) bool { return o.ref.Index == x.ref.Index && o.unit == x.unit }) {
+			if !slices.ContainsFunc(out, func(o dimensionRef) bool { return o.ref.Index == x.ref.Index && o.unit == x.unit }) {
 				out = append(out, x)
 			}
 		}

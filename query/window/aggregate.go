@@ -19,7 +19,7 @@ func (r *run) aggregate() (*column.Vector, error) {
 	if how.strict {
 		strict = r.Args
 	}
-	k := keep(r.rows.N, r.Filter, strict...)
+	k := selectRows(r.rows.N, r.Filter, strict...)
 	f := k.frames(r.frames()).distinct()
 	args := make([]*column.Vector, len(r.Args))
 	for i, v := range r.Args {
@@ -46,7 +46,7 @@ type method struct {
 
 func (r *run) method() method {
 	if r.Agg.Distinct {
-		return method{merged, false}
+		return method{genericAggregate, false}
 	}
 	switch r.Agg.Name {
 	case "count":
@@ -54,14 +54,14 @@ func (r *run) method() method {
 	case "sum", "avg":
 		switch r.Args[0].Kind() {
 		case schema.KindInt32, schema.KindInt64, schema.KindDecimal:
-			return method{wholeSums, true}
+			return method{exactSums, true}
 		case schema.KindFloat32, schema.KindFloat64:
 			return method{floatSums, true}
 		}
 	case "min", "max":
 		return method{extremes, true}
 	}
-	return method{merged, false}
+	return method{genericAggregate, false}
 }
 
 func counts(r *run, f *frames, _ []*column.Vector) (*column.Vector, error) {
@@ -85,10 +85,10 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 }
 
 // exactSums computes sum and avg of integers and decimals from prefix sums.
-func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
-	vals, scale, ok := wholeNumbers(args[0])
+func exactSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
+	vals, scale, ok := scaledInts(args[0])
 	if !ok {
-		return merged(r, f, args)
+		return genericAggregate(r, f, args)
 	}
 	running := make([]int64, len(vals)+1)
 	for i, x := range vals {
@@ -124,7 +124,7 @@ func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 
 // scaledInts returns v as int64 values with a common scale. ok is false if scales differ or the
 // total could overflow.
-func wholeNumbers(v *column.Vector) (vals []int64, scale uint8, ok bool) {
+func scaledInts(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	if v.Type.ID == schema.TypeNumeric {
 		scale = v.Type.Scale
 	}
@@ -178,7 +178,7 @@ func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	rows := make([]uint32, f.n)
-	fold(f, v.N, func(i uint32) uint32 { return i }, further(v, r.Agg.Name == "max"), func(i int, row uint32, any bool) {
+	fold(f, v.N, func(i uint32) uint32 { return i }, extremeRow(v, r.Agg.Name == "max"), func(i int, row uint32, any bool) {
 		if rows[i] = none; any {
 			rows[i] = row
 		}
@@ -198,12 +198,12 @@ func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) 
 }
 
 // extremeRow returns a function that picks the row with the greater or the smaller value.
-func further(v *column.Vector, greater bool) func(a, b uint32) uint32 {
+func extremeRow(v *column.Vector, greater bool) func(a, b uint32) uint32 {
 	switch v.Kind() {
 	case schema.KindInt32:
-		return furtherOf(v.Int32s, greater)
+		return extremeRowOf(v.Int32s, greater)
 	case schema.KindInt64:
-		return furtherOf(v.Int64s, greater)
+		return extremeRowOf(v.Int64s, greater)
 	}
 	sign := -1
 	if greater {
@@ -217,7 +217,7 @@ func further(v *column.Vector, greater bool) func(a, b uint32) uint32 {
 	}
 }
 
-func furtherOf[T int32 | int64](vals []T, greater bool) func(a, b uint32) uint32 {
+func extremeRowOf[T int32 | int64](vals []T, greater bool) func(a, b uint32) uint32 {
 	if greater {
 		return func(a, b uint32) uint32 {
 			if vals[a] > vals[b] {

@@ -13,14 +13,14 @@ const (
 	forestTrees = 50
 	// forestSample is the default sample size per tree.
 	forestSample = 256
-	mostSample   = 1 << 16
-	mostShingle  = 64
+	maxSample    = 1 << 16
+	maxShingle   = 64
 	// forestRows is the number of rows passed to the trees at a time.
 	forestRows = 2048
 )
 
 // resolveAnomalyScore resolves anomaly_score(value [, sample [, shingle]]).
-func scored(args []schema.Type) ([]schema.Type, schema.Type, bool) {
+func resolveAnomalyScore(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) == 0 || len(args) > 3 || args[0].ID != schema.TypeUnknown && !args[0].IsNumeric() {
 		return nil, schema.Type{}, false
 	}
@@ -43,11 +43,11 @@ func anomalyScore(r *run) (*column.Vector, error) {
 }
 
 func (r *run) scorePartition(out *column.Vector, from, to int) error {
-	sample, err := r.forestSize(1, from, forestSample, 2, mostSample, "sample size")
+	sample, err := r.forestSize(1, from, forestSample, 2, maxSample, "sample size")
 	if err != nil {
 		return err
 	}
-	shingle, err := r.forestSize(2, from, 1, 1, mostShingle, "shingle size")
+	shingle, err := r.forestSize(2, from, 1, 1, maxShingle, "shingle size")
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (r *run) scorePartition(out *column.Vector, from, to int) error {
 		}
 		s.points(r.Args[0], from, min(from+forestRows, to))
 		sums := make([][]float64, len(trees))
-		err := sideBySide(len(trees), func(i int) error {
+		err := parallelFor(len(trees), func(i int) error {
 			sums[i] = trees[i].learn(s.vals, shingle)
 			return nil
 		})

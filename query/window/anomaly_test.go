@@ -75,7 +75,7 @@ func TestAnomalyScoreOfPattern(t *testing.T) {
 }
 
 // TestCutTreeInvariants checks counts and bounding boxes after insertions and removals.
-func TestCutTreeStaysWhole(t *testing.T) {
+func TestCutTreeInvariants(t *testing.T) {
 	tree := newCutTree(1, 40, 2)
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 5000 {

@@ -29,13 +29,13 @@ func init() {
 		"percent_rank":  {resolve: plain(schema.Float64), compute: percentRank},
 		"cume_dist":     {resolve: plain(schema.Float64), compute: cumeDist},
 		"ntile":         {resolve: plain(schema.Int32, schema.Int32), compute: ntile},
-		"lag":           {resolve: shifted, compute: lag, nullable: true},
-		"lead":          {resolve: shifted, compute: lead, nullable: true},
+		"lag":           {resolve: resolveLagLead, compute: lag, nullable: true},
+		"lead":          {resolve: resolveLagLead, compute: lead, nullable: true},
 		"first_value":   {resolve: valueOf(), compute: firstValue, framed: true, nullable: true},
 		"last_value":    {resolve: valueOf(), compute: lastValue, framed: true, nullable: true},
 		"nth_value":     {resolve: valueOf(schema.Int32), compute: nthValue, framed: true, nullable: true},
-		"anomaly_score": {resolve: scored, compute: anomalyScore},
-		"interpolate":   {resolve: interpolated, compute: interpolate},
+		"anomaly_score": {resolve: resolveAnomalyScore, compute: anomalyScore},
+		"interpolate":   {resolve: resolveInterpolate, compute: interpolate},
 	}
 }
 
@@ -71,12 +71,12 @@ func valueOf(more ...schema.Type) func([]schema.Type) ([]schema.Type, schema.Typ
 		if len(args) != 1+len(more) || !assignable(args[1:], more) {
 			return nil, schema.Type{}, false
 		}
-		t := settled(args[0])
+		t := defaultToText(args[0])
 		return append([]schema.Type{t}, more...), t, true
 	}
 }
 
-func settled(t schema.Type) schema.Type {
+func defaultToText(t schema.Type) schema.Type {
 	if t.ID == schema.TypeUnknown && !t.List {
 		return schema.Text
 	}

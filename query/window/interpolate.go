@@ -6,7 +6,7 @@ import (
 )
 
 // resolveInterpolate resolves interpolate(value, position), where position is a time or a number.
-func interpolated(args []schema.Type) ([]schema.Type, schema.Type, bool) {
+func resolveInterpolate(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) != 2 || args[0].ID != schema.TypeUnknown && !args[0].IsNumeric() {
 		return nil, schema.Type{}, false
 	}

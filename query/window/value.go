@@ -9,15 +9,15 @@ import (
 )
 
 // inputRows applies IGNORE NULLS.
-func (r *run) seen() kept {
+func (r *run) inputRows() rowSubset {
 	if r.IgnoreNulls {
-		return keep(r.rows.N, nil, r.Args[0])
+		return selectRows(r.rows.N, nil, r.Args[0])
 	}
-	return kept{}
+	return rowSubset{}
 }
 
 // row maps a subset position to its input row.
-func (k *kept) row(i uint32) uint32 {
+func (k *rowSubset) row(i uint32) uint32 {
 	if k.rows == nil {
 		return i
 	}
@@ -26,7 +26,7 @@ func (k *kept) row(i uint32) uint32 {
 
 // framed computes a function that chooses a row of each frame.
 func (r *run) framed(choose func(f *frames, i int) uint32) (*column.Vector, error) {
-	k := r.seen()
+	k := r.inputRows()
 	f := k.frames(r.frames())
 	rows := make([]uint32, f.n)
 	for i := range rows {
@@ -80,11 +80,11 @@ func (f *frames) nth(i int, n uint32) uint32 {
 }
 
 // resolveLagLead resolves (value [, offset [, default]]).
-func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
+func resolveLagLead(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) == 0 || len(args) > 3 || len(args) > 1 && !assignable(args[1:2], []schema.Type{schema.Int32}) {
 		return nil, schema.Type{}, false
 	}
-	t := settled(args[0])
+	t := defaultToText(args[0])
 	if len(args) == 3 && args[2].ID != schema.TypeUnknown {
 		common, ok := fn.CommonType([]schema.Type{args[0], args[2]})
 		if !ok {
@@ -100,7 +100,7 @@ func lead(r *run) (*column.Vector, error) { return r.shift(1) }
 
 // shift implements lag (direction -1) and lead (+1), honoring IGNORE NULLS.
 func (r *run) shift(direction int64) (*column.Vector, error) {
-	k := r.seen()
+	k := r.inputRows()
 	rows := make([]uint32, r.rows.N)
 	r.eachPartition(func(from, to uint32) {
 		first, last := int64(from), int64(to)

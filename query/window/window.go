@@ -61,7 +61,7 @@ func (c *Call) Compute(rows *Rows, limits Limits) (*column.Vector, error) {
 		return c.section(rows, 0, rows.N, limits)
 	}
 	parts := make([]*column.Vector, len(sections))
-	err := sideBySide(len(sections), func(i int) error {
+	err := parallelFor(len(sections), func(i int) error {
 		s := sections[i]
 		var err error
 		parts[i], err = c.section(s.rows(rows), s.from, s.to, limits)
@@ -155,7 +155,7 @@ func (s *section) rows(all *Rows) *Rows {
 }
 
 // parallelFor calls f for 0..n-1 on up to one goroutine per core, and returns the first error.
-func sideBySide(n int, f func(i int) error) error {
+func parallelFor(n int, f func(i int) error) error {
 	var (
 		mu     sync.Mutex
 		next   int

@@ -271,17 +271,17 @@ func step(rows []int, i, far int) int {
 }
 
 // cancelingLimits fails after a given number of checks.
-type stopping struct{ left *int }
+type cancelingLimits struct{ left *int }
 
 var errStopped = errors.New("stopped")
 
-func (s stopping) Check() error {
+func (s cancelingLimits) Check() error {
 	if *s.left--; *s.left < 0 {
 		return errStopped
 	}
 	return nil
 }
-func (s stopping) Room(int64) error { return nil }
+func (s cancelingLimits) Room(int64) error { return nil }
 
 // TestLongFramesCanBeStopped checks that slow aggregates poll for cancellation.
 func TestLongFramesCanBeStopped(t *testing.T) {
@@ -295,7 +295,7 @@ func TestLongFramesCanBeStopped(t *testing.T) {
 	for _, f := range []Frame{{End: CurrentRow}, {Mode: RowsMode, Start: Preceding, StartOffset: 1000, End: CurrentRow}} {
 		c.Frame = f
 		left := 3
-		if _, err := c.Compute(rows, stopping{&left}); !errors.Is(err, errStopped) {
+		if _, err := c.Compute(rows, cancelingLimits{&left}); !errors.Is(err, errStopped) {
 			t.Errorf("frame %+v: %v", f, err)
 		}
 	}

@@ -1,0 +1,95 @@
+package agg
+
+import "github.com/alluviumdb/alluvium/query/kernel"
+
+// groupWords is a set of (group, word) pairs with lazy hashing. Words known to be unique, such as
+// the first state merged into a group, are appended to a list. They move to the hash set only when
+// a possible duplicate arrives.
+type groupWords struct {
+	hashed kernel.PairSet
+	groups []uint32 // group of each listed word, or tombstone once hashed
+	words  []uint64
+	left   int // listed words that were not hashed
+	// first is 1 + the start of each group's contiguous run in words, or 0 if it has none.
+	first []uint32
+	// mixed is true if groups are interleaved in the list.
+	mixed bool
+}
+
+const tombstone = ^uint32(0)
+
+// Len returns the number of pairs.
+func (s *groupWords) Len() int { return s.hashed.Len() + s.left }
+
+// Bytes returns the memory of the pairs.
+func (s *groupWords) Bytes() int64 {
+	return s.hashed.Bytes() + int64(cap(s.groups)+cap(s.first))*4 + int64(cap(s.words))*8
+}
+
+// Growth bounds the bytes allocated by adding that many pairs.
+func (s *groupWords) Growth(pairs int) int64 {
+	return s.hashed.Growth(pairs+s.left) + kernel.AppendGrowth(len(s.words), cap(s.words), pairs, 12)
+}
+
+// Each calls f for all pairs.
+func (s *groupWords) Each(f func(g uint32, w uint64)) {
+	s.hashed.Each(f)
+	for i, g := range s.groups {
+		if g != tombstone {
+			f(g, s.words[i])
+		}
+	}
+}
+
+// Insert adds a word to a group and reports whether the group lacked it.
+func (s *groupWords) Insert(g uint32, w uint64) bool {
+	if s.left > 0 {
+		s.hash(g)
+	}
+	return s.hashed.Insert(g, w)
+}
+
+// hash hashes the listed words of a group, or all if they are mixed.
+func (s *groupWords) hash(g uint32) {
+	from, to := 0, len(s.groups)
+	if !s.mixed {
+		if int(g) >= len(s.first) || s.first[g] == 0 {
+			return
+		}
+		from = int(s.first[g]) - 1
+		s.first[g] = 0
+	}
+	for i := from; i < to && (s.mixed || s.groups[i] == g); i++ {
+		if s.groups[i] != tombstone {
+			s.hashed.Insert(s.groups[i], s.words[i])
+			s.groups[i] = tombstone
+			s.left--
+		}
+	}
+	if s.left == 0 {
+		s.groups, s.words, s.mixed = s.groups[:0], s.words[:0], false
+		clear(s.first)
+	}
+}
+
+// mix prepares for listing unique words of interleaved groups. It returns false if the set already
+// holds words that they could duplicate.
+func (s *groupWords) mix() bool {
+	s.mixed = s.mixed || s.Len() == 0
+	return s.mixed && s.hashed.Len() == 0
+}
+
+// begin starts a contiguous run for g, which must be empty.
+func (s *groupWords) begin(g uint32) {
+	if s.mixed {
+		s.hash(g)
+	}
+	s.first = extend(s.first, int(g)+1)
+	s.first[g] = uint32(len(s.groups)) + 1
+}
+
+// list adds a word that is known not to be in g.
+func (s *groupWords) list(g uint32, w uint64) {
+	s.groups, s.words = append(s.groups, g), append(s.words, w)
+	s.left++
+}

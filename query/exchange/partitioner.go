@@ -1,0 +1,237 @@
+package exchange
+
+import (
+	"errors"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Outlet sends rows to one receiver.
+type Outlet interface {
+	// Put sends b and takes ownership of it. It returns ErrReceiverDone if the receiver needs no
+	// more rows.
+	Put(b *column.Batch) error
+	// End closes the stream, as failed if err is not nil, and waits until the receiver is notified.
+	// It must be called once.
+	End(err error) error
+}
+
+// A receiver's buffer is flushed at either threshold, to bound message size.
+const (
+	maxBatchRows  = 4096
+	maxBatchBytes = 4 << 20
+)
+
+// Partitioner distributes rows to receivers by hash, by range or by broadcast. It is not safe for
+// concurrent use.
+type Divider struct {
+	ctx   *fn.Context
+	keys  []*eval.Program
+	split *plan.Split
+	near  []*plan.Near
+	to    []receiver
+	left  int // number of receivers that are not done
+
+	hashes []uint64
+}
+
+type receiver struct {
+	out     Outlet
+	done    bool
+	pos     []uint32      // rows of the current batch
+	waiting *column.Batch // buffered rows, or nil
+}
+
+// NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.
+func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error) {
+	keys, err := eval.CompileAll(send.Keys, nil)
+	if err != nil {
+		return nil, err
+	}
+	d := &Divider{ctx: ctx, keys: keys, split: send.Split, near: send.Near, left: len(to)}
+	for _, o := range to {
+		d.to = append(d.to, receiver{out: o})
+	}
+	return d, nil
+}
+
+// Add sends the rows of b, which must not be modified afterwards. It returns ErrReceiverDone once
+// all receivers are done.
+func (d *Divider) Add(b *column.Batch) error {
+	if b.N == 0 {
+		return nil
+	}
+	if len(d.to) == 1 && d.near == nil {
+		return d.put(&d.to[0], b)
+	}
+	for i := range d.to {
+		d.to[i].pos = d.to[i].pos[:0]
+	}
+	choose := d.byHash
+	switch {
+	case d.near != nil:
+		choose = d.broadcast
+	case d.split != nil:
+		choose = d.bySplit
+	}
+	if err := choose(b); err != nil {
+		return err
+	}
+	for i := range d.to {
+		if err := d.add(&d.to[i], b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// broadcast assigns every row to each receiver, subject to the receiver's range filter.
+func (d *Divider) broadcast(b *column.Batch) error {
+	for i, n := range d.near {
+		r := &d.to[i]
+		for row := range b.N {
+			r.pos = append(r.pos, uint32(row))
+		}
+		if n != nil {
+			r.pos = Near(b.Cols[n.Col], r.pos, n.In)
+		}
+	}
+	return nil
+}
+
+// byHash hash-partitions the rows.
+func (d *Divider) byHash(b *column.Batch) error {
+	if err := d.hash(b); err != nil {
+		return err
+	}
+	n := uint64(len(d.to))
+	for i, h := range d.hashes {
+		// Rehash so that partitioning is independent of the receiver's hash tables.
+		r := &d.to[kernel.HashWord(^h)>>32*n>>32]
+		r.pos = append(r.pos, uint32(i))
+	}
+	return nil
+}
+
+// bySplit range-partitions the rows. NULLs go to the first range.
+func (d *Divider) bySplit(b *column.Batch) error {
+	v, err := d.keys[d.split.Key].Eval(d.ctx, b, nil)
+	if err != nil {
+		return err
+	}
+	if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
+		return sqlerr.New(sqlerr.InternalError, "cannot range-partition rows by type %v", v.Type)
+	}
+	for i := range b.N {
+		owner := d.split.Owners[0]
+		if !v.IsNull(i) {
+			at := i
+			if v.Const {
+				at = 0
+			}
+			x, _ := kernel.WordKey(v, at)
+			owner = d.split.Owner(x)
+		}
+		d.to[owner].pos = append(d.to[owner].pos, uint32(i))
+	}
+	return nil
+}
+
+func (d *Divider) hash(b *column.Batch) error {
+	if cap(d.hashes) < b.N {
+		d.hashes = make([]uint64, b.N)
+	}
+	d.hashes = d.hashes[:b.N]
+	clear(d.hashes)
+	for _, k := range d.keys {
+		v, err := k.Eval(d.ctx, b, nil)
+		if err != nil {
+			return err
+		}
+		kernel.SpreadRows(d.hashes, v)
+	}
+	return nil
+}
+
+// add sends or buffers the rows of b assigned to r.
+func (d *Divider) add(r *receiver, b *column.Batch) error {
+	if len(r.pos) == 0 || r.done {
+		return nil
+	}
+	some := b
+	if len(r.pos) < b.N {
+		some = &column.Batch{N: len(r.pos)}
+		for _, v := range b.Cols {
+			dst := &column.Vector{}
+			kernel.Gather(v, r.pos, dst)
+			some.Cols = append(some.Cols, dst)
+		}
+	}
+	if r.waiting == nil {
+		if some.N >= maxBatchRows/2 {
+			return d.put(r, some)
+		}
+		r.waiting = &column.Batch{}
+		for _, v := range some.Cols {
+			r.waiting.Cols = append(r.waiting.Cols, column.New(v.Type, 0))
+		}
+	}
+	for i, v := range some.Cols {
+		kernel.Concat(r.waiting.Cols[i], v)
+	}
+	r.waiting.N += some.N
+	if r.waiting.N < maxBatchRows && (&Rows{Batch: r.waiting}).bytes() < maxBatchBytes {
+		return nil
+	}
+	return d.flush(r)
+}
+
+func (d *Divider) flush(r *receiver) error {
+	b := r.waiting
+	if r.waiting = nil; b == nil || r.done {
+		return nil
+	}
+	return d.put(r, b)
+}
+
+func (d *Divider) put(r *receiver, b *column.Batch) error {
+	err := r.out.Put(b)
+	if !errors.Is(err, ErrEnough) {
+		return err
+	}
+	if !r.done {
+		r.done = true
+		d.left--
+	}
+	if d.left == 0 {
+		return ErrEnough
+	}
+	return nil
+}
+
+// End flushes the buffers, unless the sender failed with err, and ends all outlets. It returns err
+// or else the first new error. ErrReceiverDone counts as success.
+func (d *Divider) End(err error) error {
+	if errors.Is(err, ErrEnough) {
+		err = nil
+	}
+	for i := range d.to {
+		if err == nil {
+			if err = d.flush(&d.to[i]); errors.Is(err, ErrEnough) {
+				err = nil
+			}
+		}
+	}
+	for i := range d.to {
+		if e := d.to[i].out.End(err); err == nil && !errors.Is(e, ErrEnough) {
+			err = e
+		}
+	}
+	return err
+}

@@ -1,0 +1,155 @@
+package join
+
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// directIndex maps a packed key to 1 + its first row, or 0. The last entry is an empty sentinel for
+// out-of-range keys.
+type directIndex []uint32
+
+func (b *builder) direct(last uint64) packedIndex {
+	d := make(directIndex, last+2)
+	b.eachWord(func(i int, w uint64) {
+		b.chain(i, d[w])
+		d[w] = uint32(i) + 1
+	})
+	return d
+}
+
+func (d directIndex) find(keys []uint64, dst []uint32) {
+	last := uint64(len(d) - 1)
+	dst = dst[:len(keys)]
+	for i, w := range keys {
+		dst[i] = d[min(w, last)] - 1
+	}
+}
+
+func (d directIndex) bytes() int64 { return int64(len(d)) * 4 }
+
+// bitmapIndex has one bit per possible key. The rank of a set bit indexes rows.
+type bitmapIndex struct {
+	bits []rank // ends with an empty sentinel for out-of-range keys
+	// rows has 1 + the first row per set bit; nil if that is the bit's rank, as for rows
+	// in the order of a unique key.
+	rows []uint32
+}
+
+// rank is a 64-bit block of the bitmap and the count of set bits before it.
+type rank struct {
+	set    uint64
+	before uint32
+}
+
+func (b *builder) ranked(last uint64) packedIndex {
+	r := &bitmapIndex{bits: make([]rank, last>>6+2)}
+	b.eachWord(func(_ int, w uint64) { r.bits[w>>6].set |= 1 << (w & 63) })
+	n := uint32(0)
+	for i := range r.bits {
+		r.bits[i].before = n
+		n += uint32(bits.OnesCount64(r.bits[i].set))
+	}
+	r.rows = make([]uint32, n+1) // a miss may read one entry past the end
+	b.eachWord(func(i int, w uint64) {
+		row := &r.rows[r.bits[w>>6].rank(w)]
+		b.chain(i, *row)
+		*row = uint32(i) + 1
+	})
+	for i, row := range r.rows[:n] {
+		if row != uint32(i)+1 {
+			return r
+		}
+	}
+	r.rows = nil
+	return r
+}
+
+// rank is the number of set bits before that of w.
+func (k rank) rank(w uint64) uint32 {
+	return k.before + uint32(bits.OnesCount64(k.set&(1<<(w&63)-1)))
+}
+
+// none is None unless the bit of w is set, then 0.
+func (k rank) none(w uint64) uint32 { return uint32(k.set>>(w&63)&1) - 1 }
+
+func (r *bitmapIndex) find(keys []uint64, dst []uint32) {
+	last := uint64(len(r.bits) - 1)
+	dst = dst[:len(keys)]
+	if r.rows == nil {
+		for i, w := range keys {
+			k := r.bits[min(w>>6, last)]
+			dst[i] = k.rank(w) | k.none(w)
+		}
+		return
+	}
+	for i, w := range keys {
+		k := r.bits[min(w>>6, last)]
+		dst[i] = (r.rows[k.rank(w)] - 1) | k.none(w)
+	}
+}
+
+func (r *bitmapIndex) bytes() int64 { return int64(len(r.bits))*16 + int64(len(r.rows))*4 }
+
+// hashIndex is a linear-probing hash table. Its size need not be a power of two.
+type hashIndex []slot
+
+// slot holds a key and 1 + its first row. row is 0 if the slot is empty.
+type slot struct {
+	key uint64
+	row uint32
+}
+
+// slotCount sizes a hash table for a load factor of at most 0.6.
+func slotCount(rows int) int { return rows + rows*2/3 + 8 }
+
+// home returns the first slot to probe for hash.
+func home(hash uint64, places int) uint64 {
+	at, _ := bits.Mul64(hash, uint64(places))
+	return at
+}
+
+func (b *builder) hashed() packedIndex {
+	h := make(hashIndex, slotCount(b.t.rows.N))
+	b.eachWord(func(i int, w uint64) {
+		at := home(kernel.HashWord(w), len(h))
+		for h[at].row != 0 && h[at].key != w {
+			at = h.after(at)
+		}
+		b.chain(i, h[at].row)
+		h[at] = slot{key: w, row: uint32(i) + 1}
+	})
+	return h
+}
+
+func (h hashIndex) after(at uint64) uint64 {
+	if at++; at == uint64(len(h)) {
+		return 0
+	}
+	return at
+}
+
+// find first checks every home slot without branching, so that cache misses overlap, and then
+// resolves the collisions.
+func (h hashIndex) find(keys []uint64, dst []uint32) {
+	var late [chunk]uint16
+	n := 0
+	dst = dst[:len(keys)]
+	for i, w := range keys {
+		p := &h[home(kernel.HashWord(w), len(h))]
+		dst[i] = p.row - 1
+		late[n&(chunk-1)] = uint16(i)
+		n += boolToInt(p.row != 0) & boolToInt(p.key != w)
+	}
+	for _, i := range late[:n] {
+		w := keys[i]
+		at := h.after(home(kernel.HashWord(w), len(h)))
+		for h[at].row != 0 && h[at].key != w {
+			at = h.after(at)
+		}
+		dst[i] = h[at].row - 1
+	}
+}
+
+func (h hashIndex) bytes() int64 { return int64(len(h)) * 16 }

@@ -1,0 +1,52 @@
+package rel
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
+)
+
+// partitionWiseLeaves returns finalized groups for k < 3 and partial states for the rest.
+type partitionWiseLeaves struct{ testLeaves }
+
+func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	m := reduce.NewMerger(1, typesOf(leaf.Out), leaf.Aggs)
+	err := l.RunLeaf(ctx, leaf, func(b *column.Batch) error {
+		var whole, parts []uint32
+		for i, k := range b.Cols[0].Int64s {
+			if k < 3 {
+				whole = append(whole, uint32(i))
+			} else {
+				parts = append(parts, uint32(i))
+			}
+		}
+		if err := emit(reduce.Take(b, parts), false); err != nil {
+			return err
+		}
+		return m.Add(reduce.Take(b, whole))
+	})
+	if err != nil {
+		return err
+	}
+	all, err := m.Finish()
+	if err != nil {
+		return err
+	}
+	return emit(all, true)
+}
+
+func TestFinishedAndPartialGroups(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		ctx := testContext()
+		if got := result(ctx, text, Env{Leaves: &partitionWiseLeaves{}}); got != want {
+			t.Errorf("%s\n got %s\nwant %s", text, got, want)
+		}
+	}
+	f("select k, count(*), sum(v) from events group by k order by k", "0 25 1200,1 25 1225,2 25 1250,3 25 1275")
+	f("select k, avg(v) from events where k >= 1 group by k having sum(v) <> 1250 order by k desc limit 1", "3 51.0000000000000000")
+	f("select count(*) from (select k from events where k < 3 group by k) x", "3")
+}

@@ -1,0 +1,119 @@
+package rel
+
+import (
+	jointable "github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// broadcastInput computes the build side of a join that servers execute inside a leaf.
+type broadcastInput struct {
+	q     *query
+	input operator
+	rows  batchAccumulator
+	keys  []int
+	table *jointable.Table // nil until it is needed
+	held  int64            // bytes reserved for the table, excluding rows
+	begun bool             // input is open
+	// invariant is true if the table can be reused across runs of the leaf.
+	invariant bool
+	// from is set if the rows travel directly between servers.
+	from *leaf
+}
+
+// side creates one build side of n. If n has several, the expensive ones are prefetched.
+func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) {
+	if b.sendsSide(n, j) {
+		from, err := b.leaf(j.Build.(*plan.Leaf))
+		return &broadcastInput{q: b.q, from: from}, err
+	}
+	build := b.build
+	if len(n.Joins) > 1 && !b.near(j.Build) {
+		build = b.prefetch
+	}
+	op, err := build(j.Build)
+	s := &broadcastInput{q: b.q, input: op, rows: batchAccumulator{q: b.q, types: typesOf(j.Build.Columns())}, keys: j.BuildKeys}
+	if b.sub != nil && b.sub.repeats {
+		w := walker{}
+		w.node(j.Build, 1)
+		s.invariant = w.invariant()
+	}
+	return s, err
+}
+
+// sendsSide reports whether the build side travels directly between servers. In a subquery it does
+// not, so that it can be cached here.
+func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
+	build, ok := j.Build.(*plan.Leaf)
+	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.SendsSides(n, build)
+}
+
+// near reports whether n is a local leaf too cheap to prefetch.
+func (b *builder) near(n plan.Node) bool {
+	leaf, ok := n.(*plan.Leaf)
+	return ok && len(leaf.Joins) == 0 && b.q.env.Leaves.Near(leaf)
+}
+
+// begin opens the input unless the table is cached.
+func (s *broadcastInput) begin() error {
+	if s.from != nil {
+		return s.from.beginSides()
+	}
+	if s.table != nil || s.begun {
+		return nil
+	}
+	s.begun = true
+	return s.input.open()
+}
+
+func (s *broadcastInput) end() {
+	if s.begun {
+		s.input.close()
+		s.begun = false
+	}
+}
+
+// build returns the table, building it on first use.
+func (s *broadcastInput) build() (*jointable.Table, error) {
+	if s.table != nil {
+		return s.table, nil
+	}
+	if err := s.begin(); err != nil {
+		return nil, err
+	}
+	defer s.end()
+	if err := drain(s.q, s.input, s.rows.add); err != nil {
+		return nil, err
+	}
+	rows, err := s.rows.batch()
+	if err != nil {
+		return nil, err
+	}
+	for i, v := range rows.Cols { // leaves require flat vectors
+		rows.Cols[i] = v.Flatten()
+	}
+	if s.q.env.Leaves.MakesTables() {
+		s.table = jointable.Bare(rows, s.keys)
+		return s.table, nil
+	}
+	if err := s.q.mem.check(jointable.Need(rows.N)); err != nil {
+		return nil, err
+	}
+	s.table = jointable.Build(rows, s.keys)
+	s.held = s.table.Bytes()
+	return s.table, s.q.mem.reserve(s.held)
+}
+
+// free releases the table after a run, unless it is invariant.
+func (s *broadcastInput) free() {
+	if s.from != nil {
+		s.from.close()
+		return
+	}
+	s.end()
+	if s.invariant && s.table != nil {
+		return
+	}
+	s.q.mem.used -= s.held
+	s.table, s.held = nil, 0
+	s.rows.free()
+}

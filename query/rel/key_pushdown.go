@@ -1,0 +1,332 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// This file pushes keys down into scans of virtual relations. A catalog relation can have a million
+// rows when a statement needs only the fifty of one table. A scan collects keys from its own
+// predicates and from joins above it, and looks them up if the relation supports that. Pushdown is
+// best effort, so predicates and joins are still evaluated.
+
+// maxKeys is the maximum number of keys that a join pushes down.
+const maxKeys = 4096
+
+// keyFilterable is an operator that supports key pushdown.
+type keyFilterable interface {
+	// weight estimates the number of scanned rows that pushdown could filter.
+	weight() int
+	// limit requests only rows whose column col is in keys, and reports whether the filter was
+	// accepted. It must be called between open and the first next.
+	limit(col int, keys *column.Vector) bool
+}
+
+func weightOf(op operator) int {
+	if l, ok := op.(keyFilterable); ok {
+		return l.weight()
+	}
+	return 0
+}
+
+// keyLimit restricts a column of a virtual relation to a set of keys.
+type keyLimit struct {
+	col  int
+	keys *column.Vector
+}
+
+func (v *virtualScan) weight() int {
+	if v.rel.Find == nil {
+		return 0
+	}
+	return v.rel.Rows()
+}
+
+func (v *virtualScan) limit(col int, keys *column.Vector) bool {
+	if v.rel.Find == nil || col >= len(v.rel.Cols) || !v.rel.Finds(col) {
+		return false
+	}
+	v.limits = append(v.limits, keyLimit{col, keys})
+	return true
+}
+
+func (f *filter) weight() int { return weightOf(f.input) }
+func (f *filter) limit(col int, keys *column.Vector) bool {
+	l, ok := f.input.(keyFilterable)
+	return ok && l.limit(col, keys)
+}
+
+func (j *joiner) weight() int {
+	if j.flipped {
+		return 0
+	}
+	return max(weightOf(j.left), weightOf(j.right))
+}
+
+// limit forwards keys to the input that has col, unless that could change the remaining rows.
+func (j *joiner) limit(col int, keys *column.Vector) bool {
+	side, kind, onRight := j.left, j.node.Kind, col >= len(j.leftTypes)
+	switch {
+	case j.flipped || kind == plan.JoinFull || onRight != (kind == plan.JoinRight) && kind != plan.JoinInner && kind != plan.JoinCross:
+		return false
+	case onRight && j.node.Asof != nil: // filtering would change which row is nearest
+		return false
+	case onRight:
+		side, col = j.right, col-len(j.leftTypes)
+	}
+	l, ok := side.(keyFilterable)
+	return ok && l.limit(col, keys)
+}
+
+func (m *columnSwap) weight() int { return weightOf(m.operator) }
+func (m *columnSwap) limit(col int, keys *column.Vector) bool {
+	j, ok := m.operator.(*joiner)
+	if !ok {
+		return false
+	}
+	if col < m.first {
+		col += len(j.leftTypes) + len(j.rightTypes) - m.first
+	} else {
+		col -= m.first
+	}
+	return j.limit(col, keys)
+}
+
+// sources maps an operator's leading output columns to input columns, or -1 if computed.
+type sources struct {
+	input operator
+	cols  []int
+}
+
+func sourcesOf(input operator, exprs []plan.Expr) sources {
+	s := sources{input, make([]int, len(exprs))}
+	for i, e := range exprs {
+		c, ok := columnOf(e)
+		if s.cols[i] = c; !ok {
+			s.cols[i] = -1
+		}
+	}
+	return s
+}
+
+func (s *sources) weight() int { return weightOf(s.input) }
+func (s *sources) limit(col int, keys *column.Vector) bool {
+	l, ok := s.input.(keyFilterable)
+	return ok && col < len(s.cols) && s.cols[col] >= 0 && l.limit(s.cols[col], keys)
+}
+
+// limitRight reads the left input first and pushes its keys into the right input, if the planner
+// chose that direction.
+func (j *joiner) limitRight() error {
+	if j.node.Ask != plan.RightSide || weightOf(j.right) <= maxKeys {
+		return nil
+	}
+	rows := newBuffer(j.q, j.leftTypes)
+	j.ahead = rows
+	for rows.batch.N <= maxKeys && !j.aheadAll {
+		b, err := j.left.next()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			j.aheadAll = true
+			break
+		}
+		if err := rows.add(&column.Batch{N: b.N, Cols: b.Cols[:len(j.leftTypes)]}); err != nil {
+			return err
+		}
+	}
+	j.aheadScan = scan{batch: rows.batch}
+	if !j.aheadAll {
+		return nil
+	}
+	for i, k := range j.node.RightKeys {
+		c, ok := columnOf(k)
+		if !ok {
+			continue
+		}
+		if rows.batch.N == 0 { // no right row can match
+			j.right.(keyFilterable).limit(c, column.New(k.Type(), 0))
+			continue
+		}
+		keys, err := j.leftKeys[i].Eval(j.q.ctx, rows.batch, nil)
+		if err != nil {
+			return err
+		}
+		j.right.(keyFilterable).limit(c, ownVector(keys, rows.batch.N))
+	}
+	return nil
+}
+
+// limitLeft pushes the build keys into the left input.
+func (j *joiner) limitLeft() {
+	l, ok := j.left.(keyFilterable)
+	if !ok || l.weight() <= maxKeys || j.side.rows.N > maxKeys || j.ahead != nil || j.begun != nil || j.ended ||
+		j.keepsLeft() || j.node.Kind == plan.JoinAnti && !j.flipped {
+		return
+	}
+	for i, k := range j.node.LeftKeys {
+		if c, ok := columnOf(k); ok {
+			l.limit(c, j.side.rows.Cols[j.side.keys[i]])
+		}
+	}
+	if j.either != nil {
+		if keys := j.either.of(j); keys != nil {
+			l.limit(j.either.col, keys)
+		}
+	}
+}
+
+// ownVector copies n rows of a vector that belongs to an expression.
+func ownVector(v *column.Vector, n int) *column.Vector {
+	out := column.New(v.Type, n)
+	for i := range n {
+		out.AppendFrom(v, i)
+	}
+	return out
+}
+
+// ownLimit is a scan predicate col = value or col = ANY (value), where value reads no column.
+type ownLimit struct {
+	col   int
+	value *eval.Program
+	list  bool
+}
+
+// keyPick is any other single-column scan predicate. It is evaluated on the relation's key list.
+type keyPick struct {
+	col  int
+	cond *eval.Program
+}
+
+// ownLimits extracts the conjuncts of filter that can drive key lookups.
+func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPick, err error) {
+	conds := []plan.Expr{filter}
+	if and, ok := filter.(*plan.And); ok {
+		conds = and.Args
+	}
+	for _, c := range conds {
+		col, value, list := equalTo(c)
+		if col < 0 {
+			if read := columnsRead(c, 1<<10); len(read) == 1 {
+				p, err := b.compile(c)
+				if err != nil {
+					return nil, nil, err
+				}
+				picks = append(picks, keyPick{read[0], p})
+			}
+			continue
+		}
+		p, err := b.compile(value)
+		if err != nil {
+			return nil, nil, err
+		}
+		limits = append(limits, ownLimit{col, p, list})
+	}
+	return limits, picks, nil
+}
+
+// equalTo matches col = value, col IN (...) or col = ANY (value). Otherwise col is -1.
+func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
+	if in, ok := c.(*plan.In); ok && !in.Negated {
+		if col, ok := columnOf(in.Arg); ok {
+			t := in.List.Type.AsList()
+			return col, &plan.Const{Value: column.Value{Type: t, List: in.List}}, true
+		}
+	}
+	call, ok := c.(*plan.Call)
+	if !ok || len(call.Args) != 2 || call.Fn.Name != "=" && call.Fn.Name != plan.AnyPrefix+"=" {
+		return -1, nil, false
+	}
+	left, value := call.Args[0], call.Args[1]
+	list = call.Fn.Name != "="
+	if _, ok := columnOf(left); !ok && !list {
+		left, value = value, left
+	}
+	if col, ok = columnOf(left); !ok || len(columnsRead(value, 1<<10)) > 0 {
+		return -1, nil, false
+	}
+	return col, value, list
+}
+
+// wanted returns the scan's key filters: first from its predicates, then from joins.
+func (v *virtualScan) wanted() ([]keyLimit, error) {
+	var out []keyLimit
+	for _, o := range v.own {
+		x, err := o.value.Eval(v.q.ctx, &column.Batch{N: 1}, nil)
+		if err != nil {
+			return nil, err
+		}
+		keys := ownVector(x, 1)
+		if o.list {
+			if keys.IsNull(0) {
+				continue
+			}
+			keys = keys.Value(0).List
+		}
+		out = append(out, keyLimit{o.col, keys})
+	}
+	if v.rel.Keys != nil && v.rel.Rows() > maxKeys {
+		for _, p := range v.picks {
+			if keys := v.pick(p); keys != nil {
+				out = append(out, keyLimit{p.col, keys})
+			}
+		}
+	}
+	return append(out, v.limits...), nil
+}
+
+// pick returns the keys for which a condition is true, nil where they are unknown or too many.
+func (v *virtualScan) pick(p keyPick) *column.Vector {
+	all := v.rel.Keys(p.col)
+	if all == nil {
+		return nil
+	}
+	b := &column.Batch{N: all.N, Cols: make([]*column.Vector, len(v.rel.Cols))}
+	for i, c := range v.rel.Cols {
+		b.Cols[i] = column.NewConst(column.NullValue(c.Type), all.N)
+	}
+	b.Cols[p.col] = all
+	bits := make(column.Bitmap, column.Words(all.N))
+	if p.cond.Filter(v.q.ctx, b, nil, bits) != nil {
+		return nil // leave the error to the scan's filter
+	}
+	found := bits.Positions(0, nil)
+	if len(found) > maxKeys {
+		return nil
+	}
+	keys := column.New(all.Type, len(found))
+	for _, i := range found {
+		keys.AppendFrom(all, int(i))
+	}
+	return keys
+}
+
+// begin chooses the access path: predicate pushdown, key lookup, streaming scan or full scan.
+func (v *virtualScan) begin() (err error) {
+	if v.rel.Where != nil {
+		v.batches, err = v.rel.Where(v.q.ctx, v.need, v.where)
+		return err
+	}
+	if v.rel.Find != nil {
+		limits, err := v.wanted()
+		if err != nil {
+			return err
+		}
+		for _, l := range limits {
+			if b, err := v.rel.Find(v.q.ctx, v.need, l.col, l.keys); b != nil || err != nil {
+				v.scan = scan{batch: b}
+				return err
+			}
+		}
+	}
+	if v.rel.Batches != nil {
+		if v.batches = v.rel.Batches(v.q.ctx, v.need); v.batches != nil {
+			return nil
+		}
+	}
+	b, err := v.rel.Scan(v.q.ctx, v.need)
+	v.scan = scan{batch: b}
+	return err
+}

@@ -1,0 +1,119 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// disjunctKeys derives pushdown keys from an OR in a join without equality keys. For a.x = b.y OR
+// a.x = ANY (b.list), a.x must be in the union of all b.y and b.list.
+type disjunctKeys struct {
+	col    int // left column
+	values []*eval.Program
+	lists  []bool // which of values are lists
+}
+
+// disjunctKeys finds a suitable OR among the conjuncts of n, or returns nil.
+func (b *builder) disjunctKeys(n *plan.Join) (*disjunctKeys, error) {
+	if len(n.LeftKeys) > 0 || n.Residual == nil {
+		return nil, nil
+	}
+	for _, c := range conditions(n.Residual) {
+		or, ok := c.(*plan.Or)
+		if !ok {
+			continue
+		}
+		if e, err := b.alternatives(or, len(n.Left.Columns()), len(n.Right.Columns())); e != nil || err != nil {
+			return e, err
+		}
+	}
+	return nil, nil
+}
+
+func conditions(e plan.Expr) []plan.Expr {
+	if and, ok := e.(*plan.And); ok {
+		return and.Args
+	}
+	return []plan.Expr{e}
+}
+
+func (b *builder) alternatives(or *plan.Or, left, right int) (*disjunctKeys, error) {
+	out := &disjunctKeys{col: -1}
+	for _, alternative := range or.Args {
+		found := false
+		for _, c := range conditions(alternative) {
+			col, value, list := equalAcross(c, left, right)
+			if col < 0 || out.col >= 0 && col != out.col {
+				continue
+			}
+			p, err := b.compile(value)
+			if err != nil {
+				return nil, err
+			}
+			out.col, out.values, out.lists, found = col, append(out.values, p), append(out.lists, list), true
+			break
+		}
+		if !found {
+			return nil, nil
+		}
+	}
+	return out, nil
+}
+
+// equalAcross matches col = value or col = ANY (value), where col is a left column and value reads
+// only right columns. Otherwise col is -1.
+func equalAcross(c plan.Expr, left, right int) (col int, value plan.Expr, list bool) {
+	call, ok := c.(*plan.Call)
+	if !ok || len(call.Args) != 2 || call.Fn.Name != "=" && call.Fn.Name != plan.AnyPrefix+"=" {
+		return -1, nil, false
+	}
+	list = call.Fn.Name != "="
+	of := func(a, value plan.Expr) bool {
+		i, ok := columnOf(a)
+		read := columnsRead(value, left+right)
+		return ok && i < left && (len(read) == 0 || read[0] >= left)
+	}
+	switch a, b := call.Args[0], call.Args[1]; {
+	case of(a, b):
+		col, _ = columnOf(a)
+		return col, b, list
+	case !list && of(b, a):
+		col, _ = columnOf(b)
+		return col, a, false
+	}
+	return -1, nil, false
+}
+
+// of evaluates the keys over the build side. It returns nil if there are too many, or on an error,
+// which is left for the join to report.
+func (e *disjunctKeys) of(j *joiner) *column.Vector {
+	n := j.side.rows.N
+	b := &column.Batch{N: n}
+	for _, t := range j.leftTypes {
+		b.Cols = append(b.Cols, column.NewConst(column.NullValue(t), n))
+	}
+	b.Cols = append(b.Cols, j.side.rows.Cols[:len(j.rightTypes)]...)
+	keys := column.New(j.leftTypes[e.col], n)
+	for k, p := range e.values {
+		v, err := p.Eval(j.q.ctx, b, nil)
+		if err != nil {
+			return nil
+		}
+		for i := range n {
+			switch {
+			case v.IsNull(i):
+			case e.lists[k]:
+				for list, x := v.Value(i).List, 0; x < list.N && keys.N <= maxKeys; x++ {
+					keys.AppendFrom(list, x)
+				}
+			default:
+				keys.AppendFrom(v, i)
+			}
+		}
+		if keys.N > maxKeys {
+			return nil
+		}
+	}
+	return keys
+}

@@ -1,0 +1,120 @@
+package rel
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// barrierLeaves blocks each leaf until want leaves are running concurrently.
+type barrierLeaves struct {
+	NoServers
+	want int
+
+	mu   sync.Mutex
+	here int
+	all  chan struct{}
+}
+
+func newBarrierLeaves(want int) *barrierLeaves {
+	return &barrierLeaves{want: want, all: make(chan struct{})}
+}
+
+func (m *barrierLeaves) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
+	if len(leaf.Joins) > 0 {
+		return emit(leaf.Joins[0].Table.Rows())
+	}
+	m.mu.Lock()
+	if m.here++; m.here == m.want {
+		close(m.all)
+	}
+	m.mu.Unlock()
+	select {
+	case <-m.all:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(time.Minute):
+		return errors.New("the other leaves did not come")
+	}
+	v := column.New(schema.Int32, 3)
+	for i := range 3 {
+		v.Append(column.IntValue(schema.Int32, int64(i)))
+	}
+	return emit(&column.Batch{N: v.N, Cols: []*column.Vector{v}})
+}
+
+// leafWithSides joins a leaf with others.
+func leafWithSides(n int) *plan.Leaf {
+	leaf := joinedLeaf(1)
+	leaf.Joins = nil
+	for range n {
+		side := joinedLeaf(1)
+		side.Joins = nil
+		leaf.Joins = append(leaf.Joins, plan.LeafJoin{Build: side, Keys: leaf.Output, BuildKeys: []int{0}})
+	}
+	return leaf
+}
+
+func TestBuildSidesRunConcurrently(t *testing.T) {
+	n, err := drainAll(t, testContext(), leafWithSides(3), Env{Leaves: newBarrierLeaves(3)})
+	if n != 3 || err != nil {
+		t.Errorf("%d rows, %v", n, err)
+	}
+	// Both inputs of a join run concurrently if the left one is blocking.
+	join := &plan.Join{Left: leafWithSides(2), Right: leafWithSides(2), Kind: plan.JoinInner,
+		LeftKeys: []plan.Expr{&plan.ColRef{Typ: schema.Int32}}, RightKeys: []plan.Expr{&plan.ColRef{Typ: schema.Int32}}}
+	join.Out = append(join.Left.Columns(), join.Right.Columns()...)
+	n, err = drainAll(t, testContext(), join, Env{Leaves: newBarrierLeaves(4)})
+	if n != 3 || err != nil {
+		t.Errorf("%d joined rows, %v", n, err)
+	}
+}
+
+// TestCloseStopsPrefetchers closes a plan whose inputs are blocked indefinitely.
+func TestCloseStopsPrefetchers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := testContext()
+		inner, stop := context.WithCancel(context.Background())
+		ctx.Context = inner
+		rows, err := Run(ctx, leafWithSides(2), Env{Leaves: newBarrierLeaves(100)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(10*time.Millisecond, stop) // fires once Next is blocked
+		if _, err := rows.Next(); err == nil {
+			t.Error("a leaf without its build sides gave rows")
+		}
+		rows.Close()
+	})
+}
+
+func (m *barrierLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+}
+
+type panickingLeaves struct{ NoServers }
+
+func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
+	panic("bug in a leaf")
+}
+
+func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+	panic("bug in a leaf")
+}
+
+// Leaves and build sides run on goroutines of their own.
+func TestPanicFailsOnlyTheQuery(t *testing.T) {
+	_, err := drainAll(t, testContext(), leafWithSides(3), Env{Leaves: panickingLeaves{}})
+	if sqlerr.Code(err) != sqlerr.InternalError {
+		t.Errorf("got %v, want an internal error", err)
+	}
+}

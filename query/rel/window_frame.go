@@ -1,0 +1,121 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// windowFrame is the frame of a window function with its compiled parts.
+type windowFrame struct {
+	node       *plan.WindowFrame
+	key        *eval.Program
+	order      []plan.SortKey
+	start, end frameEnd
+}
+
+// frameEnd is a frame bound. name is used in error messages.
+type frameEnd struct {
+	name       string
+	kind       window.Bound
+	offset, at *eval.Program
+}
+
+func (b *builder) windowFrame(n *plan.WindowFrame, order []plan.SortKey) (windowFrame, error) {
+	f := windowFrame{node: n, order: order}
+	var err error
+	if f.key, err = b.compile(n.Key); err != nil {
+		return f, err
+	}
+	if f.start, err = b.frameEnd("starting", &n.Start); err != nil {
+		return f, err
+	}
+	f.end, err = b.frameEnd("ending", &n.End)
+	return f, err
+}
+
+func (b *builder) frameEnd(name string, n *plan.FrameBound) (frameEnd, error) {
+	e := frameEnd{name: name, kind: n.Kind}
+	var err error
+	if e.offset, err = b.compile(n.Offset); err != nil {
+		return e, err
+	}
+	e.at, err = b.compile(n.At)
+	return e, err
+}
+
+// resolve evaluates the frame offsets and, for RANGE, the boundary values of each row.
+func (f *windowFrame) resolve(q *query, in *column.Batch) (window.Frame, error) {
+	out := window.Frame{Mode: f.node.Mode, Start: f.start.kind, End: f.end.kind, Exclude: f.node.Exclude}
+	start, err := f.start.value(q, in.N, f.key != nil)
+	if err != nil {
+		return out, err
+	}
+	end, err := f.end.value(q, in.N, f.key != nil)
+	if err != nil || f.key == nil || in.N == 0 {
+		out.StartOffset, out.EndOffset = start.I, end.I
+		return out, err
+	}
+	key, err := f.key.Eval(q.ctx, in, nil)
+	if err != nil {
+		return out, err
+	}
+	out.Range = &window.RangeKey{Key: key, Desc: f.order[0].Desc}
+	if out.Range.Start, err = f.start.bounds(q, in, out.Range, start, false); err != nil {
+		return out, err
+	}
+	out.Range.End, err = f.end.bounds(q, in, out.Range, end, true)
+	return out, err
+}
+
+// value evaluates the offset and rejects NULL or negative values. As in PostgreSQL, a negative
+// RANGE offset is accepted on empty input.
+func (e *frameEnd) value(q *query, rows int, isRange bool) (column.Value, error) {
+	if e.offset == nil {
+		return column.Value{}, nil
+	}
+	vec, err := e.offset.Eval(q.ctx, &column.Batch{N: 1}, nil)
+	if err != nil {
+		return column.Value{}, err
+	}
+	v := vec.Value(0)
+	switch {
+	case v.Null:
+		return v, sqlerr.New("22004", "frame %s offset must not be null", e.name)
+	case !isNegative(v), isRange && rows == 0:
+		return v, nil
+	case isRange && v.Type.Kind() == schema.KindDecimal && v.Numeric().Infinity > 0:
+		return v, sqlerr.Unsupported("an infinite numeric offset in a RANGE frame")
+	case isRange:
+		return v, sqlerr.New("22013", "invalid preceding or following size in window function")
+	}
+	return v, sqlerr.New("22013", "frame %s offset must not be negative", e.name)
+}
+
+// isNegative holds for NaN too.
+func isNegative(v column.Value) bool {
+	switch v.Type.Kind() {
+	case schema.KindFloat64:
+		return !(v.F >= 0)
+	case schema.KindDecimal:
+		return v.D.IsSpecial() || column.CompareNumerics(v, column.DecimalValue(column.Decimal{})) < 0
+	case schema.KindInterval:
+		return window.Negative(v.Iv)
+	}
+	return v.I < 0
+}
+
+// bounds returns for each row the value at which its frame ends; nil for an end without
+// offset.
+func (e *frameEnd) bounds(q *query, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
+	switch {
+	case e.offset == nil:
+		return nil, nil
+	case e.at == nil:
+		return key.Shift(offset, e.kind == window.Preceding, end), nil
+	}
+	return e.at.Eval(q.ctx, in, nil)
+}

@@ -1,0 +1,105 @@
+package rel
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// windowSpill hash-partitions window input by the PARTITION BY keys common to all calls, so that
+// each file holds complete window partitions.
+type windowSpill struct {
+	keys  []*eval.Program // empty if there is no common key
+	level int
+	parts *spillPartitions // nil: all rows fit so far
+	rest  *windows
+}
+
+// sharedKeys returns the PARTITION BY expressions common to all calls.
+func sharedKeys(sorts []windowSort) []*eval.Program {
+	var out []*eval.Program
+	for i, e := range sorts[0].node.PartitionBy {
+		everywhere := true
+		for _, s := range sorts[1:] {
+			everywhere = everywhere && slices.ContainsFunc(s.node.PartitionBy, func(x plan.Expr) bool { return plan.SameExpr(x, e) })
+		}
+		if everywhere {
+			out = append(out, sorts[0].keys[i])
+		}
+	}
+	return out
+}
+
+// add buffers or spills an input batch.
+func (w *windows) add(b *column.Batch, owned bool) error {
+	d := &w.spill
+	if w.chain != nil {
+		return w.chain.first.addKeyed(b)
+	}
+	if d.parts == nil {
+		whole := len(d.keys) == 0 || d.level == maxLevel
+		if w.rows.rows == 0 || whole && !w.streams() || !w.q.canSpill() ||
+			// The results may need as much memory as the input.
+			!w.q.mem.underPressure(batchBytes(b)+w.rows.held+int64(w.rows.rows)*order.BytesPerRow) {
+			return w.rows.add(b, owned)
+		}
+		if whole {
+			if err := w.beginStream(); err != nil {
+				return err
+			}
+			return w.chain.first.addKeyed(b)
+		}
+		d.parts = w.q.newSpillPartitions("window functions", w.types, d.level)
+		for _, part := range w.rows.parts {
+			if err := w.spillBatch(part); err != nil {
+				return err
+			}
+		}
+		w.rows.free()
+	}
+	return w.spillBatch(b)
+}
+
+func (w *windows) spillBatch(b *column.Batch) error {
+	keys, err := evalAll(w.q.ctx, w.spill.keys, b)
+	if err != nil {
+		return err
+	}
+	return w.spill.parts.add(b, keys)
+}
+
+// nextPart returns the next batch from the spilled partitions.
+func (w *windows) nextPart() (*column.Batch, error) {
+	d := &w.spill
+	for {
+		if d.rest != nil {
+			if b, err := d.rest.next(); b != nil || err != nil {
+				return b, err
+			}
+			d.rest.close()
+			d.rest = nil
+		}
+		in := d.parts.take()
+		if in == nil {
+			return nil, nil
+		}
+		rest := *w
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, batchAccumulator{q: w.q, types: w.types}, 0, scan{}, false
+		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
+		d.rest = &rest
+		if err := rest.open(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (d *windowSpill) close() {
+	d.parts.close()
+	if d.rest != nil {
+		d.rest.close()
+	}
+	d.parts, d.rest = nil, nil
+}

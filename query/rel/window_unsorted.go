@@ -1,0 +1,90 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// maxUnsortedPartitions limits the partition IDs for aggregation without sorting.
+const maxUnsortedPartitions = 1 << 20
+
+// whole reports whether all functions of an order aggregate whole partitions, so that the
+// order does not matter.
+func (s *windowSort) whole() bool {
+	for i := range s.calls {
+		n := s.calls[i].node
+		f := &n.Frame
+		if n.Agg == nil || len(n.OrderBy) > 0 || f.Mode != window.Range || f.Start.Kind != window.UnboundedPreceding ||
+			f.End.Kind == window.Preceding || f.Exclude != window.ExcludeNothing {
+			return false
+		}
+	}
+	return true
+}
+
+// numbers assigns each row a partition ID below count. ok is false if the calls need sorted input
+// or count would be too large.
+func (s *windowSort) numbers(q *query, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
+	if !s.whole() {
+		return nil, 0, false, nil
+	}
+	if err := q.mem.check(int64(in.N) * order.BytesPerRow); err != nil {
+		return nil, 0, false, err
+	}
+	keys, err := s.sortKeys(q, in)
+	if err != nil {
+		return nil, 0, false, err
+	}
+	ids, count, ok = order.Numbers(in.N, keys, min(maxUnsortedPartitions, 4*in.N+64))
+	return ids, count, ok, nil
+}
+
+// overPartitions aggregates by partition ID and copies each result to the partition's rows.
+func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, count int) (*column.Vector, error) {
+	args, filter, err := c.arguments(w.q, in)
+	if err != nil {
+		return nil, err
+	}
+	groups, n := ids, in.N
+	if filter != nil {
+		rows := filter.Positions(0, make([]uint32, 0, in.N))
+		groups, n = make([]uint32, len(rows)), len(rows)
+		kernel.SetTable(groups, rows, ids)
+		for i, v := range args {
+			args[i] = &column.Vector{}
+			kernel.Gather(v, rows, args[i])
+		}
+	}
+	acc := c.node.Agg.Spec.New()
+	acc.Grow(count)
+	for from := 0; from < n; from += 16 * batchRows {
+		to := min(from+16*batchRows, n)
+		part := make([]*column.Vector, len(args))
+		for i, v := range args {
+			part[i] = v.Slice(from, to)
+		}
+		if err := acc.Update(groups[from:to], to-from, part); err != nil {
+			return nil, err
+		}
+		if err := w.q.check(); err != nil {
+			return nil, err
+		}
+		if err := w.q.mem.check(acc.Bytes()); err != nil {
+			return nil, err
+		}
+	}
+	results := column.New(c.node.Typ, count)
+	if err := acc.Final(0, count, results); err != nil {
+		return nil, err
+	}
+	if count > 0 {
+		if err := w.q.mem.check(vectorBytes(results) / int64(count) * int64(in.N)); err != nil {
+			return nil, err
+		}
+	}
+	out := &column.Vector{}
+	kernel.Gather(results, ids, out)
+	return out, w.hold(out)
+}

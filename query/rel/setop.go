@@ -13,8 +13,8 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 		return nil, err
 	}
 	var right operator
-	if slow(n.Left) && slow(n.Right) {
-		right, err = b.aside(n.Right)
+	if isBlocking(n.Left) && isBlocking(n.Right) {
+		right, err = b.prefetch(n.Right)
 	} else {
 		right, err = b.build(n.Right)
 	}
@@ -32,7 +32,7 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	return &distinct{q: b.q, input: all, types: types}, nil
 }
 
-// union gives the rows of one input after those of the other.
+// union implements UNION ALL.
 type union struct {
 	left, right operator
 	onRight     bool
@@ -62,9 +62,9 @@ func (u *union) next() (*column.Batch, error) {
 	return u.right.next()
 }
 
-// intersect is INTERSECT and EXCEPT: it counts the rows of the right side and passes the
-// left ones by the counts. Short of memory, it divides the rows of both sides that it has
-// no count of among files, a pair of which follows after the other.
+// intersect implements INTERSECT and EXCEPT by counting right rows in a hash table and probing it
+// with left rows. Under memory pressure, rows of either side that are not in the table spill to
+// hash partitions.
 type intersect struct {
 	q           *query
 	left, right operator
@@ -72,30 +72,30 @@ type intersect struct {
 	except, all bool
 
 	table *kernel.RowTable
-	count []int64 // per row: those of the right side not yet used
-	seen  []bool  // per row: given already (without ALL)
+	count []int64 // per distinct row: unconsumed right occurrences
+	seen  []bool  // per distinct row: already emitted (without ALL)
 	held  int64
 	ids   []uint32
 	pos   []uint32
 	g     gatherer
 
 	level      int
-	lefts      *parts
-	rights     *parts
+	lefts      *spillPartitions
+	rights     *spillPartitions
 	part       int
 	rest       *intersect
 	leftIsRead bool
 }
 
 func (x *intersect) open() error {
-	x.forget()
+	x.release()
 	if err := x.left.open(); err != nil {
 		return err
 	}
 	return x.right.open()
 }
 
-func (x *intersect) forget() {
+func (x *intersect) release() {
 	x.drop()
 	x.lefts.close()
 	x.rights.close()
@@ -105,7 +105,7 @@ func (x *intersect) forget() {
 	x.lefts, x.rights, x.rest, x.part, x.leftIsRead = nil, nil, nil, 0, false
 }
 
-// drop gives back the memory of the counts.
+// drop releases the hash table.
 func (x *intersect) drop() {
 	x.q.mem.used -= x.held
 	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
@@ -114,7 +114,7 @@ func (x *intersect) drop() {
 func (x *intersect) close() {
 	x.left.close()
 	x.right.close()
-	x.forget()
+	x.release()
 }
 
 func (x *intersect) build() error {
@@ -128,19 +128,18 @@ func (x *intersect) build() error {
 				x.count[id]++
 			}
 		}
-		return x.divide(b, x.rights)
+		return x.spill(b, x.rights)
 	})
 }
 
-// number sets ids to the numbers of the rows of a batch. Once memory is short there are no
-// new ones.
+// number sets ids to each row's ID in the table. While spilling, unseen rows get NoRow.
 func (x *intersect) number(b *column.Batch) error {
 	x.ids = rowsOf(x.ids, b.N)
 	cols := b.Cols[:len(x.types)]
 	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
-	if x.lefts == nil && x.table.Len() > 0 && x.q.spills() && x.level < maxLevel && x.q.mem.pressed(growth/2) {
-		x.lefts = x.q.newParts("set operation", x.types, x.level)
-		x.rights = x.q.newParts("set operation", x.types, x.level)
+	if x.lefts == nil && x.table.Len() > 0 && x.q.canSpill() && x.level < maxLevel && x.q.mem.underPressure(growth/2) {
+		x.lefts = x.q.newSpillPartitions("set operation", x.types, x.level)
+		x.rights = x.q.newSpillPartitions("set operation", x.types, x.level)
 	}
 	if x.lefts != nil {
 		x.table.Find(cols, x.ids)
@@ -155,11 +154,11 @@ func (x *intersect) number(b *column.Batch) error {
 	}
 	grown := x.table.Bytes() + int64(cap(x.count))*9 - x.held
 	x.held += grown
-	return x.q.mem.take(grown)
+	return x.q.mem.reserve(grown)
 }
 
-// divide writes the rows without a number to the files of their side.
-func (x *intersect) divide(b *column.Batch, to *parts) error {
+// spill writes the rows that have no ID to disk.
+func (x *intersect) spill(b *column.Batch, to *spillPartitions) error {
 	if to == nil {
 		return x.q.check()
 	}
@@ -199,7 +198,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 				x.pos = append(x.pos, uint32(i))
 			}
 		}
-		if err := x.divide(b, x.lefts); err != nil {
+		if err := x.spill(b, x.lefts); err != nil {
 			return nil, err
 		}
 		if len(x.pos) > 0 {
@@ -209,7 +208,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 	return x.nextPart()
 }
 
-// nextPart gives the rows of the files.
+// nextPart returns the next batch from the spilled partitions.
 func (x *intersect) nextPart() (*column.Batch, error) {
 	for {
 		if x.rest != nil {
@@ -232,7 +231,7 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 	}
 }
 
-// wanted decides on a left row with number k.
+// wanted consumes a left row with ID k and reports whether to emit it.
 func (x *intersect) wanted(k uint32) bool {
 	inRight := x.count[k] > 0
 	if x.all {

@@ -8,16 +8,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// seen returns the rows that a function of values sees.
-func (r *run) seen() kept {
+// inputRows applies IGNORE NULLS.
+func (r *run) inputRows() rowSubset {
 	if r.IgnoreNulls {
-		return keep(r.rows.N, nil, r.Args[0])
+		return selectRows(r.rows.N, nil, r.Args[0])
 	}
-	return kept{}
+	return rowSubset{}
 }
 
-// row returns the row of a table that is number i among the kept ones.
-func (k *kept) row(i uint32) uint32 {
+// row maps a subset position to its input row.
+func (k *rowSubset) row(i uint32) uint32 {
 	if k.rows == nil {
 		return i
 	}
@@ -26,7 +26,7 @@ func (k *kept) row(i uint32) uint32 {
 
 // framed computes a function that chooses a row of each frame.
 func (r *run) framed(choose func(f *frames, i int) uint32) (*column.Vector, error) {
-	k := r.seen()
+	k := r.inputRows()
 	f := k.frames(r.frames())
 	rows := make([]uint32, f.n)
 	for i := range rows {
@@ -79,13 +79,12 @@ func (f *frames) nth(i int, n uint32) uint32 {
 	return none
 }
 
-// shifted resolves lag and lead: a value, how far away it is, and what stands in where
-// there is no such row.
-func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
+// resolveLagLead resolves (value [, offset [, default]]).
+func resolveLagLead(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 	if len(args) == 0 || len(args) > 3 || len(args) > 1 && !assignable(args[1:2], []schema.Type{schema.Int32}) {
 		return nil, schema.Type{}, false
 	}
-	t := settled(args[0])
+	t := defaultToText(args[0])
 	if len(args) == 3 && args[2].ID != schema.TypeUnknown {
 		common, ok := pgtype.CommonType([]schema.Type{args[0], args[2]})
 		if !ok {
@@ -99,10 +98,9 @@ func shifted(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 func lag(r *run) (*column.Vector, error)  { return r.shift(-1) }
 func lead(r *run) (*column.Vector, error) { return r.shift(1) }
 
-// shift returns the values of rows at a distance, in a direction. Rows that IGNORE NULLS
-// leaves out are stepped over.
+// shift implements lag (direction -1) and lead (+1), honoring IGNORE NULLS.
 func (r *run) shift(direction int64) (*column.Vector, error) {
-	k := r.seen()
+	k := r.inputRows()
 	rows := make([]uint32, r.rows.N)
 	r.eachPartition(func(from, to uint32) {
 		first, last := int64(from), int64(to)
@@ -125,7 +123,7 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 				rows[i] = i
 				continue
 			case far > 0 && !here:
-				at-- // the next kept row is one away
+				at-- // at already points to the next selected row
 			}
 			if at += far; at < first || at >= last {
 				rows[i] = r.missing(int(i))
@@ -145,7 +143,7 @@ func (r *run) distance(i int) (far int64, null bool) {
 	return int64(r.Args[1].Int32s[i]), r.Args[1].IsNull(i)
 }
 
-// missing is the place of the default for row i, behind the values.
+// missing returns the position of row i's default in withDefault's result, or none.
 func (r *run) missing(i int) uint32 {
 	if len(r.Args) < 3 {
 		return none

@@ -2,30 +2,27 @@ package segment
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// BloomFilter tells which values a column surely lacks.
+// BloomFilter tests whether a column may contain a value.
 type BloomFilter interface {
-	// MayContain reports whether some row may hold a value with that
-	// ValueHash. It is never wrong when it says no.
+	// MayContain reports whether a row may hold a value with the given ValueHash. There are no
+	// false negatives.
 	MayContain(hash uint64) bool
 }
 
-// BloomReader is a segment whose columns may have Bloom filters. They are read
-// without opening the column, so that a segment can be ruled out by touching
-// one cache line.
+// BloomReader is a segment whose columns may have Bloom filters. A filter is read without opening
+// its column, which makes segment pruning cheap.
 type BloomReader interface {
 	// Bloom returns the filter of a column, nil if it has none, and ErrCorrupt
 	// when its buffer is damaged.
 	Bloom(columnID uint32) (BloomFilter, error)
 }
 
-// ValueHash is the hash that Bloom filters keep: that of a row's cell without
-// the column. Values that compare equal within one type hash equally. It is
-// part of the segment format.
+// ValueHash returns the hash used by Bloom filters: the cell hash without the column seed. Equal
+// values of one type have equal hashes. The function is part of the segment format.
 func ValueHash(v column.Value) uint64 { return mix64(canonical(v)) }
 
-// valueHasher hashes cells as ValueHash does: a seed of zero changes nothing.
+// valueHasher has a zero seed, so it computes ValueHash.
 var valueHasher CellHasher
 
-// ValueHashes fills dst[i] with the ValueHash of row i of v; what it writes for
-// NULL rows means nothing.
+// ValueHashes sets dst[i] to the ValueHash of row i of v. Entries for NULL rows are unspecified.
 func ValueHashes(v *column.Vector, dst []uint64) { valueHasher.Vector(v, dst) }

@@ -2,15 +2,14 @@ package segment
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// Hidden columns hold what a build derives from the rows: `_seq`, and the times
-// of a column truncated to a granularity. They are no columns of the table, do
-// not count in the row sum, and have ids from hiddenColumns on.
+// hiddenColumns is the first id of the hidden columns, which hold `_seq` and the truncated times of
+// timestamp indexes. Hidden columns are not in the schema and do not contribute to RowSum.
 const hiddenColumns = 1 << 31
 
-// maxDerivable is the number of column ids that can have derived columns.
+// maxDerivable bounds the ids of columns that can have a timestamp index.
 const maxDerivable = 1 << 26
 
-// Hidden reports whether a column id is one of a hidden column.
+// Hidden reports whether columnID identifies a hidden column.
 func Hidden(columnID uint32) bool { return columnID >= hiddenColumns }
 
 // TruncatedColumnID returns the id of the hidden column that holds a column's
@@ -19,7 +18,7 @@ func TruncatedColumnID(columnID uint32, g schema.Granularity) (id uint32, ok boo
 	return hiddenColumns | columnID<<4 | uint32(g), columnID < maxDerivable
 }
 
-// TruncatedColumnName returns the name of that column, as Pinot forms it.
+// TruncatedColumnName returns Pinot's name for a timestamp index column, such as "$ts$DAY".
 func TruncatedColumnName(column string, g schema.Granularity) string {
 	return "$" + column + "$" + g.String()
 }

@@ -5,17 +5,16 @@ import (
 	"fmt"
 )
 
-// ErrUnsupported is returned for a segment file that asks for something that
-// this build does not know (a newer format version, a required section or
-// buffer, an encoding, a codec), and for a build that was asked for it.
+// ErrUnsupported is returned when a segment file or a build config requires an unsupported feature,
+// such as a newer format version or an unknown section, buffer, encoding or codec.
 var ErrUnsupported = errors.New("unsupported segment feature")
 
-// Corruptf returns an error of class ErrCorrupt with a reason.
+// Corruptf returns a formatted error that wraps ErrCorrupt.
 func Corruptf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// Unsupportedf returns an error of class ErrUnsupported with a reason.
+// Unsupportedf returns a formatted error that wraps ErrUnsupported.
 func Unsupportedf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrUnsupported, fmt.Sprintf(format, args...))
 }

@@ -5,12 +5,12 @@ import (
 	"runtime/debug"
 )
 
-// FaultError tells that mapped memory could not be read: the file behind it was
-// cut short, or its disk fails. It is of class ErrCorrupt.
+// FaultError reports a failed read of a memory-mapped file: a memory fault caused by truncation or
+// a failing disk, or corruption detected during the read. It matches ErrCorrupt.
 type FaultError struct {
 	// Addr is the address that was read.
 	Addr uintptr
-	// Damage tells what is wrong with bytes that could be read, nil if they could not.
+	// Damage describes the corruption. It is nil for a memory fault.
 	Damage error
 }
 
@@ -24,24 +24,23 @@ func (e *FaultError) Error() string {
 // Is implements errors.Is for ErrCorrupt.
 func (e *FaultError) Is(target error) bool { return target == ErrCorrupt }
 
-// Damage is what reading panics with when it finds at an address of a mapped file
-// what the format forbids, and has no other way to tell. Guard expects it.
+// CorruptionPanic is the panic value of a read that finds invalid data in a mapped file and cannot
+// return an error. Guard converts it to a *FaultError.
 type Damage struct {
 	At  uintptr
-	Err error // of class ErrCorrupt
+	Err error // wraps ErrCorrupt
 }
 
-// Addr returns the address of what is damaged.
+// Addr returns the address of the corrupt data.
 func (d *Damage) Addr() uintptr { return d.At }
 
 // Error implements error.
 func (d *Damage) Error() string { return d.Err.Error() }
 
-// Guard calls f, which may read mapped files, and returns a *FaultError when one
-// of them cannot be read; without it the process would end. Other panics pass.
+// Guard calls f and converts memory faults, which would otherwise crash the process, and segment
+// read panics into errors (see Fault). Other panics propagate.
 //
-// It holds for the goroutine that calls it: every goroutine that reads segments
-// has a Guard of its own.
+// Guard covers only the calling goroutine, so every goroutine that reads segments needs its own.
 func Guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -54,9 +53,8 @@ func Guard(f func() error) (err error) {
 	return f()
 }
 
-// Fault returns the *FaultError that a recovered panic stands for, or the error of
-// an *Unread; nil when it was about something else. It is for those who recover
-// from all panics.
+// Fault converts a recovered panic value to an error: a *FaultError for a memory fault or a
+// *CorruptionPanic, and the wrapped error for a *FetchPanic. It returns nil for any other value.
 func Fault(panicked any) error {
 	if u, ok := panicked.(*Unread); ok {
 		return u.Err

@@ -12,13 +12,10 @@ type GeoIndexed interface {
 	Geo() GeoIndex
 }
 
-// GeoIndex finds documents by where their points are. It is safe for concurrent
-// use.
+// GeoIndex is a spatial index over the points of a column. It is safe for concurrent use.
 type GeoIndex interface {
-	// Match returns the documents whose point is in the region, and those of
-	// which only the values tell; no other document has a point in it. The
-	// bitmaps belong to the caller. ok is false, and nothing is returned, when
-	// the index holds no points of the region's kind or would have to read the
-	// documents of more than limit cells.
+	// Match returns the documents that are definitely in r and the candidates that the caller must
+	// recheck. The caller owns both bitmaps. ok is false if the indexed points are not of the
+	// region's kind, or if more than limit cells would have to be read.
 	Match(r *geo.Region, limit int) (sure, maybe *roaring.Bitmap, ok bool, err error)
 }

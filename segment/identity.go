@@ -1,16 +1,16 @@
 package segment
 
-// Identified is implemented by segments whose rows never change, so that what
-// was computed from them stays true.
+// Identified is implemented by segments whose rows never change, so that results computed from them
+// can be cached.
 type Identified interface {
-	// Identity is the same as long as the segment is open and belongs to no
-	// other segment, also not to one that is opened from the same file later.
+	// Identity returns a cache key that is unique to this open segment. Reopening the same file
+	// yields a different identity.
 	Identity() *Identity
 }
 
-// Growing is implemented by views of segments that rows are added to.
+// Growing is implemented by views of append-only segments.
 type Growing interface {
-	// Growth is the same for all views of a segment: of two, the one of fewer rows
-	// is the beginning of the other.
+	// Growth returns an identity shared by all views of a segment. Of any two such views, the
+	// shorter is a prefix of the longer.
 	Growth() *Identity
 }

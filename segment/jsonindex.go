@@ -15,26 +15,24 @@ type JSONIndexed interface {
 // JSONIndex finds documents by the paths and scalars of their JSON values. It
 // is safe for concurrent use.
 type JSONIndex interface {
-	// Match returns the documents that may fulfil the condition: all of those
-	// that do, and if exact no others. covered is false when the index leaves
-	// out one of the condition's paths and so cannot tell. The bitmap belongs
-	// to the caller.
+	// Match returns a superset of the documents that satisfy c; if exact is true, there are no
+	// false positives. covered is false if c uses a path that is not indexed. The caller owns the
+	// bitmap.
 	Match(c *jsonmatch.Cond) (docs *roaring.Bitmap, exact, covered bool, err error)
-	// Terms returns how many distinct values Match has to look at.
+	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(c *jsonmatch.Cond) int
 }
 
-// JSONOptions limit what a JSON index holds. Conditions on what it leaves out
-// are answered from the documents.
+// JSONOptions limits the paths that a JSON index covers. Predicates on other paths are evaluated
+// against the documents.
 type JSONOptions struct {
-	// MaxLevels is the number of steps that an indexed path may have; 0 means
-	// any number.
+	// MaxLevels is the maximum depth of an indexed path; 0 means unlimited.
 	MaxLevels int
 	// ExcludeArrays leaves out everything in arrays.
 	ExcludeArrays bool
-	// Include are the keys (jsonmatch.Path.Key) of the only paths to index, with
-	// all below them; empty means all. Exclude are those of paths to leave out.
+	// Include lists the subtrees to index, by jsonmatch.Path.Key; empty means all. Exclude lists
+	// the subtrees to skip.
 	Include, Exclude []string
-	// ExcludeFields leaves out members of these names wherever they are.
+	// ExcludeFields lists member names to skip at any depth.
 	ExcludeFields []string
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Merged makes one value of an old and a new one, as a partial upsert does. NULL leaves the other, but
-// for ForceOverwrite.
+// MergeValues combines an old and a new value using a partial-upsert strategy. If one value is
+// NULL, the result is the other value, except with ForceOverwrite.
 func Merged(how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
 	case how == schema.ForceOverwrite:
@@ -33,7 +33,7 @@ func Merged(how schema.Strategy, old, fresh column.Value) column.Value {
 	return fresh
 }
 
-// sum stays at the bounds of its type.
+// saturatingAdd returns a+b, clamping integers to the range of their storage kind.
 func sum(a, b column.Value) column.Value {
 	out := a
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
@@ -52,7 +52,7 @@ func sum(a, b column.Value) column.Value {
 	return out
 }
 
-// joined has the elements of both lists, once each if they are to be different.
+// concatLists concatenates two lists and removes duplicates if distinct is set.
 func joined(a, b column.Value, different bool) column.Value {
 	out := column.New(a.Type.Elem(), a.List.N+b.List.N)
 	for _, list := range []*column.Vector{a.List, b.List} {
@@ -75,9 +75,11 @@ func holds(v *column.Vector, x column.Value) bool {
 	return false
 }
 
-// Newer tells whether a row counts that comes after another one with its key, by the values of the columns
-// that rows are compared by; old has none if there is no other. It is compared by those that it has, and one
-// without any is older than one with some. now is what the next row is compared with.
+// Newer reports whether an incoming upsert row supersedes the current row of its key, given the
+// comparison column values of both. old is empty if the key has no row.
+//
+// The incoming row loses if any of its non-NULL values is less than the old value, or if it has
+// only NULLs and the old row does not. now holds the values to compare the next row against.
 func Newer(old, fresh []column.Value) (now []column.Value, ok bool) {
 	now = make([]column.Value, len(fresh))
 	had, has := false, false

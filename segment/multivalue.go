@@ -1,20 +1,18 @@
 package segment
 
-// MultiValued is implemented by columns of lists that know the dictionary of
-// their elements.
+// MultiValued is implemented by list columns that expose their dictionary-encoded elements.
 type MultiValued interface {
 	// Elements returns nil where the elements have no dictionary.
 	Elements() Elements
 }
 
-// Elements reads the elements of all lists of a column, one list after the
-// other. It is safe for concurrent use.
+// Elements reads the concatenated elements of a list column. It is safe for concurrent use.
 type Elements interface {
-	// Column is the column of the elements: its documents are their positions,
-	// and it has a dictionary.
+	// Column returns the elements as a dictionary-encoded column whose document ids are element
+	// positions.
 	Column() Column
-	// Starts fills dst with the positions at which the lists of documents from,
-	// from+1, … begin. The document behind the last has the number of elements.
+	// Starts fills dst with the start positions of the lists of documents from, from+1, … The
+	// entry one past the last document is the total element count.
 	Starts(from uint32, dst []int64)
 	// Inverted returns the documents whose list holds each id, nil without an
 	// index.

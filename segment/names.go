@@ -21,7 +21,7 @@ func Name(table string, partition uint32, sequence uint64, created string) strin
 	return fmt.Sprintf("%s__%d__%d__%s", table, partition, sequence, created)
 }
 
-// ParseName takes a name made by Name apart; ok is false for any other name.
+// ParseName is the inverse of Name. ok is false if name has a different form.
 func ParseName(name string) (table string, partition uint32, sequence uint64, created string, ok bool) {
 	rest := name
 	var parts [3]string

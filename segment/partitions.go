@@ -11,24 +11,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// maxPartitionShare is how large a part of all partitions a segment may have values of
-// for its partitions to be worth the words.
+// Partition metadata is recorded only if a segment covers at most 1/maxPartitionShare of the
+// partitions. Beyond that it prunes too little.
 const maxPartitionShare = 2
 
-// Partitions are those that the values of a column lie in.
+// Partitions is the set of partitions that a column's values map to. It is used for segment
+// pruning.
 type Partitions struct {
 	schema.Partitioning
 	Has []uint32 // ascending
 }
 
-// Holds tells whether a value that is not NULL may be in the column.
+// MayContain reports whether the non-NULL value v maps to one of the partitions.
 func (p *Partitions) Holds(v column.Value) bool {
 	_, ok := slices.BinarySearch(p.Has, p.Of(v.B, v.I, v.Type.Kind() == schema.KindBytes))
 	return ok
 }
 
-// FindPartitions returns the partitions of a column's values, nil when they are in too
-// many to tell anything or the segment lacks the column.
+// FindPartitions returns the partitions of a column's values. It returns nil if the column is
+// missing or covers more than half of the partitions.
 func FindPartitions(seg Segment, id uint32, how schema.Partitioning) (*Partitions, error) {
 	col, err := seg.Column(id)
 	if err != nil || col == nil {
@@ -66,9 +67,9 @@ func FindPartitions(seg Segment, id uint32, how schema.Partitioning) (*Partition
 	return out, nil
 }
 
-// PartitionsOf returns which partitions the values of a segment lie in, by the id of the
-// columns that the table's config names. It is found by the values themselves, so that a
-// producer who errs hides no row. After an error the others are still returned.
+// PartitionsOf returns the partitions of each partition column of t, keyed by column id. They are
+// computed from the values, so a producer that partitions incorrectly cannot cause rows to be
+// pruned. If a column fails, the results of the other columns are returned with the error.
 func PartitionsOf(seg Segment, t *schema.Table) (map[uint32]*Partitions, error) {
 	if t.Config == nil || len(t.Config.Indexing.Partition) == 0 {
 		return nil, nil
@@ -95,8 +96,8 @@ func PartitionsOf(seg Segment, t *schema.Table) (map[uint32]*Partitions, error) 
 	return out, errors.Join(errs...)
 }
 
-// UnitePartitions returns the partitions of several segments together, nil when those of
-// one are not known or of another kind.
+// UnionPartitions returns the union of list, or nil if an entry is nil or the partitioning schemes
+// differ.
 func UnitePartitions(list []*Partitions) *Partitions {
 	var out *Partitions
 	for _, p := range list {
@@ -115,10 +116,10 @@ func UnitePartitions(list []*Partitions) *Partitions {
 	return out
 }
 
-// appendPartitions writes the partitions of columns, by rising id, behind the rest of
-// the statistics: uvarint number of columns, then per column uvarint id, function
-// (1 byte), uvarint count, uvarint number of partitions, and their differences.
-// Releases that do not know them read the statistics as malformed and prune nothing.
+// appendPartitions appends partition metadata to encoded statistics: a uvarint column count, then
+// for each column in id order a uvarint id, a function byte, the uvarint total partition count, the
+// uvarint number of partitions present, and their delta-encoded numbers. Older releases treat such
+// statistics as malformed and do not prune.
 func appendPartitions(dst []byte, m map[uint32]*Partitions) []byte {
 	if len(m) == 0 {
 		return dst

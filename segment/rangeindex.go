@@ -1,7 +1,7 @@
 package segment
 
-// RangeIndex holds the documents of buckets of ascending values. A range of
-// values covers some buckets wholly and cuts at most two.
+// RangeIndex groups documents into buckets of ascending values. A range predicate covers some
+// buckets fully and at most two partially.
 type RangeIndex interface {
 	// Span returns the buckets that hold values of a range. For a column with
 	// a dictionary the Int bounds are ids.
@@ -15,8 +15,8 @@ type RangeIndex interface {
 	Count(first, end int) int
 }
 
-// RangeSpan is the buckets First..End-1 of a range. Those of FullFirst..FullEnd-1
-// lie wholly inside; the others hold documents on both sides.
+// RangeSpan identifies the buckets [First, End) that overlap a range. Buckets [FullFirst, FullEnd)
+// are fully covered; documents in the others must be rechecked.
 type RangeSpan struct{ First, FullFirst, FullEnd, End int }
 
 // RangeIndexed is a column that may have a range index.

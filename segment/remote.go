@@ -1,65 +1,64 @@
 package segment
 
-// Remote is a segment whose bytes lie in an object store and are fetched when they are
-// read, as one query sees it. It can be read like any other segment, at the price of a
-// request for each thing that is missed. A reader that says beforehand what it is going
-// to read gets it with few requests that run at the same time.
+// Remote is one query's view of a segment that is fetched on demand from an object store. It can be
+// read like any segment, at the cost of one request per cache miss. Expect, Load and Fetch prefetch
+// data with fewer, concurrent requests.
 //
-// Reads that have no error to return panic with *Unread when fetching fails; Guard
-// expects that.
+// If a fetch fails, read methods without an error result panic with *FetchPanic, which Guard
+// recovers.
 type Remote interface {
 	Segment
-	// Expect tells how the columns are going to be used, and returns the most bytes that
-	// the segment will hold in memory for that. It fetches nothing, and is not called
-	// beside other methods.
+	// Expect declares how the query uses the columns and returns an upper bound on the bytes that
+	// will be pinned. It does no I/O and must not run concurrently with other methods.
 	Expect(Needs) int64
-	// Load fetches what opening the expected columns takes. Their rows are not part of it.
+	// Load fetches the data needed to open the expected columns, excluding row data.
 	Load() error
-	// Held returns the bytes that Load and reads since then hold in memory.
+	// Held returns the bytes pinned by Load and by later reads.
 	Held() int64
-	// Unload lets go of them. Columns that are open can still be read.
+	// Unload unpins the loaded data. Open columns remain readable.
 	Unload()
-	// Fetch begins to fetch rows.
+	// Fetch starts an asynchronous prefetch of row data.
 	Fetch([]Rows) Fetching
-	// Room returns the memory that all remote segments share, and how much of it their
-	// readers hold.
+	// CacheUsage returns the memory limit of the shared block cache and the bytes pinned by all
+	// readers.
 	Room() (limit, held int64)
 }
 
-// Needs names the columns of a remote segment by their use.
+// Needs declares how a query uses the columns of a remote segment.
 type Needs struct {
-	// Opened are the columns that show their dictionaries. All others seem to have none, so
-	// that nothing of them is fetched until a value is read.
+	// Opened lists the columns that expose their dictionaries. Other columns appear to have none,
+	// so nothing is fetched for them until a value is read.
 	Opened []uint32
-	// Searched are those of Opened that show their indexes, Ordered those that show their
-	// zone maps at least.
+	// Searched is the subset of Opened that exposes indexes. Ordered columns expose at least their
+	// zone maps.
 	Searched, Ordered []uint32
-	// Late are the other columns of which values may be read.
+	// Late lists the remaining columns that may be read (late materialization).
 	Late []uint32
-	// Trees tells that star-trees may be opened.
+	// Trees is true if the query may open star-trees.
 	Trees bool
 }
 
-// Rows is what one column has for some documents.
+// Rows identifies document ranges of one column.
 type Rows struct {
 	Column uint32
 	Docs   []DocRange
 }
 
-// Fetching is rows of a remote segment that are on their way, or in memory and kept there.
+// Prefetch is a handle to row data of a remote segment that is being fetched or is pinned in
+// memory.
 type Fetching interface {
-	// Bytes is their size.
+	// Bytes returns the size of the data.
 	Bytes() int64
-	// Ready tells that Wait would not wait.
+	// Ready reports whether Wait would return immediately.
 	Ready() bool
-	// Wait returns when all are there, one could not be fetched, or the query has ended.
+	// Wait blocks until all data has arrived, a fetch fails, or the query ends.
 	Wait() error
-	// Release lets go of them, and gives up requests that nobody else waits for.
+	// Release unpins the data and cancels requests that have no other waiter.
 	Release()
 }
 
-// RemoteOf returns the remote segment that seg is, or shows some rows of; nil for a
-// segment that is local.
+// RemoteOf returns the remote segment underlying seg, unwrapping any masks. It returns nil for a
+// local segment.
 func RemoteOf(seg Segment) Remote {
 	for {
 		m, ok := seg.(*Masked)
@@ -71,8 +70,8 @@ func RemoteOf(seg Segment) Remote {
 	}
 }
 
-// Unread is what reading a remote segment panics with when its bytes cannot be had, and it
-// has no other way to tell. Guard returns Err.
+// FetchPanic is the panic value of a remote read that fails and cannot return an error. Guard
+// returns Err.
 type Unread struct{ Err error }
 
 // Error implements error.

@@ -87,8 +87,8 @@ func canonicalFloat(f float64) uint64 {
 	return math.Float64bits(f)
 }
 
-// canonicalWide hashes a constant of more than 38 digits, which equals a stored value
-// only if it has zeros to lose.
+// canonicalWide hashes a constant of more than 38 digits. Such a constant can equal a stored value
+// only if it fits after trailing zeros are trimmed.
 func canonicalWide(v column.Value) uint64 {
 	if d, ok := v.Numeric().Trimmed().Decimal(); ok {
 		return canonicalDecimal(d)
@@ -233,8 +233,8 @@ func (s *RowSummer) Sum() uint64 {
 	return sum
 }
 
-// RowHash returns the hash of one row: the plain form of what RowSummer does
-// for many. ids[i] is the column id of values[i].
+// RowHash returns the hash of one row. It is the row-at-a-time equivalent of RowSummer. ids[i] is
+// the column id of values[i].
 func RowHash(ids []uint32, values []column.Value) uint64 {
 	var acc uint64
 	for i, v := range values {

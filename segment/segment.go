@@ -1,10 +1,9 @@
-// Package segment holds the interfaces through which queries, servers and
-// tools see segments: Segment, Column, Dictionary and the indexes, with the
-// metadata that all of them share. segment/immutable and segment/mutable
-// implement them; the query engine imports only this package, never those.
+// Package segment defines the interfaces through which queries, servers and tools read segments
+// (Segment, Column, Dictionary and the indexes), and the metadata they share. segment/immutable and
+// segment/mutable implement the interfaces; the query engine imports neither.
 //
-// Everything is read in blocks: a call fills a slice or a bitmap for many
-// rows, so that no interface call is made per row.
+// Reads are vectorized: each call fills a slice or bitmap for many rows, which avoids per-row
+// interface calls.
 package segment
 
 import (
@@ -20,19 +19,17 @@ import (
 // zone-map entry, the unit that a consuming segment closes.
 const BlockRows = 65536
 
-// ErrCorrupt marks bytes that are not what their checksum or the format says.
-// It is returned (wrapped, errors.Is) by open and read; the holder quarantines
-// the segment, nothing panics.
+// ErrCorrupt indicates a checksum mismatch or a format violation. Open and read methods return it
+// wrapped, and the owner of the segment then quarantines it.
 var ErrCorrupt = errors.New("corrupt segment")
 
 // ErrClosed is returned when a segment is used after its last Release.
 var ErrClosed = errors.New("segment is closed")
 
-// Segment is a fixed set of rows with document ids 0..NumDocs()-1. A consuming
-// segment hands out such a view for the rows published at one moment, so the
-// engine sees no difference.
+// Segment is a fixed set of rows with document ids 0..NumDocs()-1. A consuming segment provides
+// snapshots that implement Segment, so the query engine treats both kinds alike.
 //
-// A Segment is safe for concurrent use. It stays valid until Release.
+// A Segment is safe for concurrent use and stays valid until Release.
 type Segment interface {
 	// Metadata describes the segment; read-only. For a view of a consuming
 	// segment the row count, ranges and per-column statistics are those of
@@ -48,7 +45,7 @@ type Segment interface {
 	// Retain keeps the segment's memory mapped until a matching Release. It
 	// returns false if the segment was already closed.
 	Retain() bool
-	// Release undoes one Retain (or the opening).
+	// Release drops a reference taken by Retain or by opening the segment.
 	Release()
 }
 
@@ -59,14 +56,14 @@ type Encoding uint8
 const (
 	EncodingDict       Encoding = 1  // bit-packed dictionary ids
 	EncodingSortedRuns Encoding = 2  // sorted dictionary column: one [start, end) per id
-	EncodingRaw        Encoding = 3  // fixed-width values as they are
+	EncodingRaw        Encoding = 3  // uncompressed fixed-width values
 	EncodingFOR        Encoding = 4  // frame of reference per block + bit-packing
 	EncodingDelta      Encoding = 5  // deltas + frame of reference
 	EncodingChunked    Encoding = 6  // variable length, chunks compressed by a codec
 	EncodingConst      Encoding = 7  // one value, or all NULL
-	EncodingRLE        Encoding = 8  // one value per run of equal neighbours
+	EncodingRLE        Encoding = 8  // run-length encoding
 	EncodingALP        Encoding = 9  // floats as scaled integers, with exceptions
-	EncodingDerived    Encoding = 10 // dictionary ids that follow from another column's
+	EncodingDerived    Encoding = 10 // dictionary ids looked up from another column's ids
 )
 
 // ColumnMeta describes one column of one segment.
@@ -82,24 +79,24 @@ type ColumnMeta struct {
 	// NullsInexact is true if Nulls was counted over other documents, as in a view of a segment.
 	// Nulls then only indicates whether the column can contain NULLs. It is never stored.
 	NullsInexact bool
-	// Sorted tells that values do not descend with the document id and none is NULL.
+	// Sorted is true if values are non-decreasing in document order and none is NULL.
 	Sorted bool
 	// Min and Max bound the non-NULL values; HasRange is false when there is
 	// none or it is unknown.
 	HasRange bool
 	Min, Max column.Value
-	// Truncated tells that Min or Max of long text or bytes is a bound and
-	// need not be a value of the column.
+	// Truncated is true if Min or Max was shortened. They are still bounds, but may not occur in
+	// the column.
 	Truncated bool
 	// Bytes is the size of all buffers of the column, Indexes their names.
 	Bytes   uint64
 	Indexes []string
 }
 
-// RowError is a record that ingestion refused.
+// RowError describes a record that ingestion rejected.
 type RowError struct {
 	Partition uint32
-	Offset    string // as the source prints it
+	Offset    string // formatted by the stream source
 	Time      int64  // µs, the stream's record timestamp
 	Reason    string
 	Sample    string // the first bytes of the record
@@ -107,7 +104,7 @@ type RowError struct {
 
 // SeqMark maps a stream position to the row sequence number that follows it.
 type SeqMark struct {
-	Offset string // source-made ordered bytes
+	Offset string // order-preserving encoding defined by the stream source
 	Seq    uint64
 }
 
@@ -118,26 +115,25 @@ type Metadata struct {
 	TableID       uint32
 	SchemaVersion uint32
 	NumDocs       uint32
-	// Partition, FirstSeq, StartOffset and EndOffset are the row identity of
-	// streamed segments: rows FirstSeq.. of Partition, made from records in
-	// [StartOffset, EndOffset). Offsets are ordered bytes made by the source.
+	// Streamed is true if the segment was consumed from a stream. Its rows are numbered from
+	// FirstSeq within Partition and come from the records in [StartOffset, EndOffset). Offsets use
+	// the source's order-preserving encoding.
 	Streamed    bool
 	Partition   uint32
 	FirstSeq    uint64
 	StartOffset string
 	EndOffset   string
 	SeqMarks    []SeqMark
-	// Records counts consumed stream records, Rejected those refused; Errors
-	// keeps the first of the refused.
+	// Records and Rejected count the consumed and the rejected records. Errors describes the first
+	// few rejected records.
 	Records  uint64
 	Rejected uint64
 	Errors   []RowError
 	// RowSum is an order-free 64-bit checksum: the wrapping sum of a hash of
 	// every row (segment.RowHash), equal for all replicas and encodings.
 	RowSum uint64
-	// TimeColumn is the id of the table's time column, 0 for none; MinTime
-	// and MaxTime bound it in µs since 1970 (a time column that is no
-	// timestamp is bounded by its own numbers).
+	// TimeColumn is the id of the table's time column, or 0. MinTime and MaxTime bound it in µs
+	// since the Unix epoch, or in the column's own unit if it is a plain integer.
 	TimeColumn       uint32
 	HasTime          bool
 	MinTime, MaxTime int64
@@ -145,8 +141,8 @@ type Metadata struct {
 	// when it ended: chosen by the proposer of the Raft entry, so that
 	// builds are byte-deterministic.
 	CreatedMicros, SealedMicros int64
-	// Layout names the encodings and indexes that the build was asked for
-	// (schema.Table.Layout); "" when it is not known.
+	// Layout identifies the configured encodings and indexes (schema.Table.Layout). It is empty if
+	// unknown.
 	Layout string
 	// Consuming marks a view of a consuming segment.
 	Consuming bool
@@ -190,9 +186,8 @@ type Column interface {
 	Read(from uint32, n int, dst *column.Vector) error
 	// Gather fills dst with the values of docs, which ascend and may repeat.
 	Gather(docs []uint32, dst *column.Vector) error
-	// MatchRange does what MatchIDs does for a raw fixed-width column and a
-	// range of values. It returns false when the column has no fast way (then
-	// dst is untouched and the caller reads the values).
+	// MatchRange is like MatchIDs for a value range on a raw fixed-width column. If the column has
+	// no fast path, it returns false without modifying dst, and the caller must read the values.
 	MatchRange(from uint32, n int, r ValueRange, dst column.Bitmap) (bool, error)
 
 	// Zones returns min and max per block of BlockRows documents, nil when
@@ -243,9 +238,8 @@ type Zones struct {
 // Dictionary maps ids 0..Len()-1 to distinct non-NULL values.
 type Dictionary interface {
 	Len() int
-	// Sorted tells that values ascend with the id (immutable segments: always;
-	// text in byte order). The ids of an unsorted dictionary are in order of
-	// arrival.
+	// Sorted reports whether ids are in value order (byte order for strings), as they always are in
+	// immutable segments. Otherwise ids are in insertion order.
 	Sorted() bool
 	// Values returns the values by id, without NULLs.
 	Values() *Values
@@ -254,34 +248,32 @@ type Dictionary interface {
 	// LowerBound returns the smallest id whose value is >= v, Len() if none.
 	// Only for sorted dictionaries.
 	LowerBound(v column.Value) uint32
-	// Identity tells dictionaries apart: of two with the same identity the one
-	// of fewer values is the beginning of the other, so that what was derived
-	// from an id stays true. It is nil where that is not known.
+	// Identity returns a cache key for per-id results, or nil if there is none. Of two dictionaries
+	// with the same identity, the shorter is a prefix of the longer.
 	Identity() *Identity
 }
 
-// Identity is known by its address. Holding one keeps nothing else alive.
+// Identity is a token that is compared by address. Retaining it does not keep the identified object
+// alive.
 type Identity struct{ _ byte }
 
-// InvertedIndex holds the documents of each dictionary id.
+// InvertedIndex maps each dictionary id to a posting list.
 type InvertedIndex interface {
 	// Postings returns the documents with that id. The bitmap is read-only
 	// and may share the segment's memory.
 	Postings(id uint32) (*roaring.Bitmap, error)
-	// SetDocs sets the bits of the documents with that id, and no other bit, in
-	// dst, which has one for every document of the segment.
+	// SetDocs ORs the posting list of id into dst, which has one bit per document of the segment.
 	SetDocs(id uint32, dst column.Bitmap) error
 	// Count returns the number of documents with that id without decoding
 	// them.
 	Count(id uint32) uint32
 }
 
-// DocLister is an InvertedIndex that lists few documents without making a
-// bitmap.
+// DocLister is an InvertedIndex that can list short posting lists without allocating a bitmap.
 type DocLister interface {
-	// AppendDocs appends the documents with that id, ascending, to dst. It
-	// returns false, and dst as it was, when they are more than limit or not
-	// cheaply listed: then Postings has them.
+	// AppendDocs appends the documents of id to dst in ascending order. It returns dst unchanged
+	// and false if there are more than limit or listing is expensive; the caller then uses
+	// Postings.
 	AppendDocs(id uint32, limit int, dst []uint32) ([]uint32, bool, error)
 }
 

@@ -2,22 +2,21 @@ package segment
 
 import "sync/atomic"
 
-// Shelf keeps a few things that users of a segment made of it. They end with the
-// segment. It is safe for concurrent use; what is on it is read-only.
+// Memo is a small FIFO cache of values derived from a segment, with the lifetime of the segment. It
+// is safe for concurrent use. Cached values are read-only.
 type Shelf struct {
 	slots [shelfSlots]atomic.Pointer[shelved]
 	next  atomic.Uint32
 }
 
-// shelfSlots is the number of things on a shelf: a new one takes the place of the oldest.
 const shelfSlots = 8
 
 type shelved struct{ key, value any }
 
-// Shelved is a segment with a Shelf.
+// Memoizer is a segment with a Memo.
 type Shelved interface{ Shelf() *Shelf }
 
-// Get returns what is kept under a key, nil for nothing.
+// Get returns the value cached under key, or nil.
 func (s *Shelf) Get(key any) any {
 	for i := range s.slots {
 		if x := s.slots[i].Load(); x != nil && x.key == key {
@@ -27,7 +26,7 @@ func (s *Shelf) Get(key any) any {
 	return nil
 }
 
-// Put keeps a value under a key, in place of what is there.
+// Put caches value under key. It replaces the key's entry, or else evicts the oldest one.
 func (s *Shelf) Put(key, value any) {
 	for i := range s.slots {
 		if x := s.slots[i].Load(); x != nil && x.key == key {

@@ -18,7 +18,7 @@ type Stats struct {
 	TimeColumn       uint32
 	HasTime          bool
 	MinTime, MaxTime int64
-	Columns          []ColumnStats // by rising id
+	Columns          []ColumnStats // sorted by id
 }
 
 // ColumnStats describes one column. Min and Max bound the non-NULL values;
@@ -31,8 +31,8 @@ type ColumnStats struct {
 	HasRange    bool
 	Truncated   bool
 	Min, Max    column.Value
-	// Partitions are those of the column's values, nil when not known. Holds is their
-	// method, nil with them.
+	// Partitions is nil if unknown. Holds is the method value Partitions.MayContain, or nil if
+	// Partitions is nil.
 	Partitions *Partitions
 	Holds      func(column.Value) bool
 }
@@ -55,7 +55,7 @@ func (s *Stats) Column(id uint32) *ColumnStats {
 	return nil
 }
 
-// ErrStats is returned by DecodeStats for bytes that are no statistics.
+// ErrStats is returned by DecodeStats for malformed input.
 var ErrStats = errors.New("malformed segment statistics")
 
 const (
@@ -169,7 +169,7 @@ func DecodeStats(src []byte) (*Stats, error) {
 	return s, nil
 }
 
-// statsDecoder consumes src and remembers the first fault.
+// statsDecoder consumes src and records the first error.
 type statsDecoder struct {
 	src []byte
 	err error

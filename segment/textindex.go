@@ -12,12 +12,11 @@ type TextIndexed interface {
 	Text() TextIndex
 }
 
-// TextIndex finds documents by the words of their texts. It is safe for
-// concurrent use.
+// TextIndex is a full-text index. It is safe for concurrent use.
 type TextIndex interface {
-	// Match returns the documents that may match the query: all of those that
-	// do, and if exact no others. The bitmap belongs to the caller.
+	// Match returns a superset of the documents that match q; if exact is true, there are no false
+	// positives. The caller owns the bitmap.
 	Match(q *fulltext.Query) (docs *roaring.Bitmap, exact bool, err error)
-	// Terms returns how many words Match has to look at.
+	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(q *fulltext.Query) int
 }

@@ -5,11 +5,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Values are the values of a dictionary by id, none of them NULL unless they
-// were computed. Most dictionaries have them in one vector. Those of many texts
-// may be packed: they are unpacked a part at a time, when a value of it is asked
-// for, and the parts asked for last are kept. Read-only and safe for concurrent
-// use; a value stays valid while the segment is retained.
+// Values holds the values of a dictionary, indexed by id. Only computed dictionaries can contain
+// NULLs. Most dictionaries are a single vector; large string dictionaries may be packed into
+// compressed parts, which are decompressed on demand and cached.
+//
+// Values is read-only and safe for concurrent use. Returned values are valid while the segment is
+// retained.
 type Values struct {
 	Type schema.Type
 	N    int
@@ -18,10 +19,10 @@ type Values struct {
 	parts Parts
 }
 
-// Parts gives packed values.
+// Parts provides access to a packed dictionary.
 type Parts interface {
-	// Part returns the part that an id lies in, and the id of its first value. A part
-	// that cannot be unpacked is a panic with *Damage, which Guard expects.
+	// Part returns the decompressed part that contains id, and the id of its first value. It panics
+	// with *CorruptionPanic if decompression fails; see Guard.
 	Part(id uint32) (part *column.Vector, first uint32)
 	// UnpackedBytes is the memory that all values would take in one vector.
 	UnpackedBytes() int64
@@ -30,17 +31,17 @@ type Parts interface {
 // ValuesOf returns the values of a vector.
 func ValuesOf(v *column.Vector) *Values { return &Values{Type: v.Type, N: v.N, whole: v} }
 
-// PackedValues returns n values that lie in parts.
+// PackedValues returns n values backed by p.
 func PackedValues(t schema.Type, n int, p Parts) *Values { return &Values{Type: t, N: n, parts: p} }
 
-// Packed tells that there is no vector of all values.
+// Packed reports whether the values are stored in compressed parts.
 func (v *Values) Packed() bool { return v.whole == nil }
 
 // Kind returns the storage kind of the values.
 func (v *Values) Kind() schema.Kind { return v.Type.Kind() }
 
-// Part returns a vector that has the value of an id, and the id of its first value:
-// that of all values unless they are packed.
+// Part returns the vector that contains id, and the id of its first value. Values that are not
+// packed form a single part.
 func (v *Values) Part(id int) (part *column.Vector, first int) {
 	if v.whole != nil {
 		return v.whole, 0
@@ -49,8 +50,8 @@ func (v *Values) Part(id int) (part *column.Vector, first int) {
 	return part, int(from)
 }
 
-// Whole returns all values as one vector. Packed ones are copied: that is for who
-// needs them all at the same time.
+// Whole returns all values as one vector. Packed values are decompressed and copied, so prefer
+// Each.
 func (v *Values) Whole() *column.Vector {
 	if v.whole != nil {
 		return v.whole
@@ -68,8 +69,8 @@ func (v *Values) Whole() *column.Vector {
 	return out
 }
 
-// Each calls f with the values from id lo to before hi, in order and in one or more
-// pieces, and with the id of each piece's first value. It stops at an error.
+// Each calls f in order for consecutive slices of the ids [lo, hi), passing the first id of each
+// slice. It stops at the first error.
 func (v *Values) Each(lo, hi int, f func(first int, values *column.Vector) error) error {
 	for lo < hi {
 		part, first := v.Part(lo)
@@ -85,7 +86,7 @@ func (v *Values) Each(lo, hi int, f func(first int, values *column.Vector) error
 	return nil
 }
 
-// Bytes returns the text of an id, without copying.
+// Bytes returns the string with the given id, without copying.
 func (v *Values) Bytes(id int) []byte {
 	if v.whole != nil {
 		return v.whole.Bytes(id)

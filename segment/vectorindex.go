@@ -11,11 +11,10 @@ type VectorIndexed interface {
 	Vectors() (VectorIndex, error)
 }
 
-// VectorIndex finds the documents whose vectors are nearest to a given one, or nearly all of them.
-// It is safe for concurrent use.
+// VectorIndex is an approximate nearest neighbor index. It is safe for concurrent use.
 type VectorIndex interface {
-	// Nearest answers a search. ok is false when the index is by another distance, or when it could
-	// not hold the vector that is asked for.
+	// Nearest runs a search. ok is false if the index uses a different distance function or cannot
+	// represent the query vector.
 	Nearest(s *VectorSearch) (found VectorMatches, ok bool)
 }
 
@@ -24,26 +23,26 @@ type VectorSearch struct {
 	Vector   []float32
 	Distance schema.Distance
 	K        int
-	// Breadth is the number of candidates that a walk through the graph keeps: the more, the fewer
-	// of the nearest are missed. 0 leaves it to the index.
+	// Breadth is the size of the HNSW candidate list (ef). Larger values improve recall; 0 selects
+	// the default.
 	Breadth int
-	// Docs is the number of documents of the segment. Among, unless it is nil, has a bit for each of
-	// them, set for those that may be found.
+	// Docs is the document count of the segment. Among is an optional filter with one bit set for
+	// each eligible document.
 	Docs  uint32
 	Among column.Bitmap
 }
 
-// VectorMatches is the answer to a VectorSearch. Its slices belong to the caller.
+// VectorMatches is the result of a VectorSearch. The caller owns its slices.
 type VectorMatches struct {
-	// Near are the nearest documents in no order: K unless there are fewer, and perhaps some more
-	// that only their exact distances tell from those.
+	// Near holds the nearest documents, unordered. It may hold more than K; the caller re-ranks
+	// them by exact distance.
 	Near []uint32
-	// Odd are the documents that may be found, are not NULL, and have no place in the index: their
-	// vectors have another length, an element that is NULL or not finite, or no direction.
+	// Odd holds the eligible non-NULL documents that could not be indexed, because their vector has
+	// the wrong length, a NULL or non-finite element, or zero norm.
 	Odd []uint32
-	// Covered is the number of documents that were searched. Those from there on are too new.
+	// Covered is the number of leading documents searched. Later documents are not indexed yet.
 	Covered uint32
-	// Walked tells that the graph was used; otherwise all that may be found were compared.
+	// Walked is true for a graph search and false for a brute-force scan.
 	Walked bool
 	// Compared is the number of distances that were computed.
 	Compared int

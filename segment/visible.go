@@ -10,24 +10,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Masked is a segment of which some rows are not to be seen: they are dead, or younger
-// than the snapshot that is read. Its document ids are those of the segment below, so
-// columns and indexes serve as they are; whoever counts rows, or answers from metadata
-// or star-trees, has to leave the invisible ones out (VisibleDocs).
+// Masked is a segment in which some rows are invisible because they are deleted or newer than the
+// reader's snapshot. Document ids, columns and indexes are those of the underlying segment. Code
+// that counts rows or uses metadata or star-trees must account for VisibleDocs.
 type Masked struct {
 	Segment
 	visible  *roaring.Bitmap
 	identity *Identity
 }
 
-// Mask returns seg with the rows of visible alone, which nobody changes any more. It
-// belongs to the same holder: to release it is to release seg. identity is what the
-// result is known by (Identified), nil where nothing may be kept of it.
+// Mask restricts seg to the documents in visible, which must not be modified afterwards. The result
+// shares the reference count of seg. identity is the cache key of the result (see Identified); nil
+// disables caching.
 func Mask(seg Segment, visible *roaring.Bitmap, identity *Identity) *Masked {
 	return &Masked{seg, visible, identity}
 }
 
-// MaskDead is Mask for the documents that are not to be seen.
+// MaskDead is like Mask but takes the set of invisible documents.
 func MaskDead(seg Segment, dead *roaring.Bitmap, identity *Identity) *Masked {
 	visible := roaring.New()
 	visible.AddRange(0, uint64(seg.NumDocs()))
@@ -36,8 +35,8 @@ func MaskDead(seg Segment, dead *roaring.Bitmap, identity *Identity) *Masked {
 	return Mask(seg, visible, identity)
 }
 
-// DocsOfRows returns the documents of rows, which are known by their numbers: _seq counted
-// from the segment's FirstSeq. The two differ where the rows were reordered.
+// DocsOfRows maps row numbers (_seq minus the segment's FirstSeq) to document ids. The two differ
+// if the rows were reordered.
 func DocsOfRows(seg Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 	col, err := seg.Column(SeqColumnID)
 	if err != nil {
@@ -64,7 +63,7 @@ func DocsOfRows(seg Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 	return docs, nil
 }
 
-// VisibleDocs returns the documents of a segment that may be seen, nil for all.
+// VisibleDocs returns the visible documents of seg, or nil if seg is not masked.
 func VisibleDocs(seg Segment) *roaring.Bitmap {
 	if m, ok := seg.(*Masked); ok {
 		return m.visible
@@ -75,7 +74,7 @@ func VisibleDocs(seg Segment) *roaring.Bitmap {
 // Identity implements Identified.
 func (m *Masked) Identity() *Identity { return m.identity }
 
-// Bloom implements BloomReader: a value that no row has, no visible one has.
+// Bloom implements BloomReader. The underlying filter remains valid for a subset of the rows.
 func (m *Masked) Bloom(columnID uint32) (BloomFilter, error) {
 	if r, ok := m.Segment.(BloomReader); ok {
 		return r.Bloom(columnID)

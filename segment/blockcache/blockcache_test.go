@@ -21,17 +21,17 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const kB = 1 << 10
 
-// far is an object of pieces of one size, with a source that can be watched and broken.
+// fakeObject is an object with equal-sized pieces and a source that supports fault injection.
 type far struct {
 	*Object
 	data   []byte
 	pieces []*Piece
 	// before, unless nil, is called by each request and may fail it.
 	before atomic.Pointer[func(context.Context) error]
-	flips  atomic.Int32 // so many answers have a wrong bit
+	flips  atomic.Int32 // number of responses to corrupt
 }
 
-// newFar returns n pieces of size bytes, which begin step bytes after each other.
+// newFakeObject returns an object with n pieces of size bytes, one every step bytes.
 func newFar(name string, n, size, step int) *far {
 	f := &far{data: make([]byte, n*step)}
 	rand.NewChaCha8([32]byte{name[0]}).Read(f.data)
@@ -57,7 +57,7 @@ func (f *far) do(before func(context.Context) error) { f.before.Store(&before) }
 
 func asIs(raw []byte) (any, error) { return raw, nil }
 
-// get reads a piece as readers do, and compares it.
+// get reads a piece through the cache and verifies its content.
 func (f *far) get(s *Session, p *Piece) error {
 	raw := s.Peek(p)
 	if raw == nil {
@@ -118,8 +118,8 @@ func TestRequestsAreCoalesced(t *testing.T) {
 	f(1, 2*maxRequest+1, 2*maxRequest+1, 3)
 }
 
-// TestSessionsShareARequest has one session give up a request that another waits for too, and
-// then both give up one.
+// TestSessionsShareARequest checks that a shared request is canceled only when its last waiter
+// leaves.
 func TestSessionsShareARequest(t *testing.T) {
 	c, o := open(t, Config{MemoryBytes: 1 << 20}), newFar("a", 2, kB, 1<<20)
 	gate, asked, ended := make(chan struct{}), make(chan struct{}, 2), make(chan error, 1)
@@ -180,7 +180,7 @@ func TestFailures(t *testing.T) {
 	f(0, 0, []error{passing}, nil, 2)
 	f(1, 0, []error{passing, passing}, passing, 2)
 	f(1, 0, []error{lasting}, lasting, 1)
-	f(1, 0, nil, nil, 1) // no error is kept
+	f(1, 0, nil, nil, 1) // errors are not cached
 	f(2, 1, nil, nil, 2)
 	f(3, 2, nil, segment.ErrCorrupt, 2)
 	f(3, 0, nil, nil, 1)
@@ -206,7 +206,7 @@ func TestAdmission(t *testing.T) {
 				t.Errorf("a single scan put out %d pieces", n)
 			}
 			large.scan(t, c)
-			large.scan(t, c) // which takes the place of what was not used since
+			large.scan(t, c) // the second scan evicts colder pieces
 			for range 3 {
 				if n := large.scan(t, c); n > 70 {
 					t.Errorf("a scan that comes again finds %d of its pieces, 30 have room", 100-n)
@@ -263,7 +263,8 @@ func TestDisk(t *testing.T) {
 	}
 }
 
-// A tail puts pieces out and not the reverse, outlives the process, and goes with its object.
+// A tail evicts pieces but is not evicted by them, survives a restart, and is removed with its
+// object.
 func TestTail(t *testing.T) {
 	cfg := Config{MemoryBytes: 64 * kB, DiskBytes: 64 * kB, FS: vfs.NewMem(), Dir: "cache"}
 	c, a, b := open(t, cfg), newFar("a", 16, 4*kB, 4*kB), newFar("b", 32, 4*kB, 4*kB)
@@ -271,7 +272,7 @@ func TestTail(t *testing.T) {
 	c.Close()
 	c.KeepTail(a.Object, []byte("an earlier one"))
 	c.KeepTail(a.Object, a.data[:20*kB])
-	c.KeepTail(b.Object, b.data[:20*kB]) // together more than half
+	c.KeepTail(b.Object, b.data[:20*kB]) // both tails would exceed half of the disk
 	for range 3 {
 		b.scan(t, c)
 	}
@@ -293,7 +294,7 @@ func must[T any](x T, err error) T {
 	return x
 }
 
-// fullDisk takes no file.
+// fullDisk fails every Create.
 type fullDisk struct{ vfs.FS }
 
 func (fullDisk) Create(string) (vfs.File, error) { return nil, errors.New("no space left") }
@@ -306,8 +307,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestManySessions reads, holds and gives up pieces at random through a small cache, from a
-// source that fails now and then.
+// TestManySessions randomly reads, pins and releases pieces through a small cache with a flaky
+// source.
 func TestManySessions(t *testing.T) {
 	c := open(t, Config{MemoryBytes: 40 * kB, DiskBytes: 80 * kB, FS: vfs.NewMem(), Dir: "cache", Requests: 3})
 	o, away := newFar("a", 60, 3*kB, 4*kB), errors.New("away")

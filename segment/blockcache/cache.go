@@ -1,10 +1,11 @@
-// Package blockcache reads pieces of immutable objects that lie far away, and keeps those
-// that are worth it in memory and on a local disk, each within a bound. It knows ranges of
-// bytes, their checksums and who waits for them; what the bytes mean, and how a store is
-// asked, its callers know.
+// Package blockcache is a bounded two-tier (memory and local disk) cache of checksummed byte ranges
+// of immutable remote objects. It coalesces and deduplicates range requests. Callers supply the
+// function that reads an object and interpret the bytes.
 //
-// What is in memory is ordinary memory of Go. A piece that leaves the cache stays valid for
-// those who still read it, so that nothing can be freed under a reader.
+// Cached data is on the Go heap, so an evicted piece stays valid for readers that still reference
+// it.
+//
+// Cache.mu is the only mutex. Fetches, file removal and eviction callbacks run without it.
 package blockcache
 
 import (
@@ -18,55 +19,54 @@ import (
 
 // Config configures a Cache.
 type Config struct {
-	// MemoryBytes bounds the pieces in memory. Only what readers hold can exceed it.
+	// MemoryBytes limits the memory tier. Only pinned pieces can exceed it.
 	MemoryBytes int64
-	// DiskBytes bounds the files in Dir; zero keeps none.
+	// DiskBytes limits the files in Dir; zero disables the disk tier.
 	DiskBytes int64
 	FS        vfs.FS
 	Dir       string
-	// Requests bounds those that are under way at one time; zero means DefaultRequests.
+	// Requests limits concurrent source requests; zero means DefaultRequests.
 	Requests int
 	// Timeout bounds one request; zero means 20 s.
 	Timeout time.Duration
-	// Transient tells whether a request that failed is worth a second one; nil means never.
+	// Transient reports whether a failed request should be retried once; nil disables the retry.
 	Transient func(error) bool
 }
 
-// DefaultRequests is the number of requests that are under way at most unless Config says so.
+// DefaultRequests is the default for Config.Requests.
 const DefaultRequests = 64
 
-// Cache is safe for concurrent use.
+// Cache is a scan-resistant block cache. It is safe for concurrent use.
 //
-// Time is counted in sessions, so that all that one query reads is one use. Memory and disk
-// admit by the same rule: while there is room everything, and then a piece only in the place
-// of one that was not used since before the piece's previous use. So what is read once puts
-// nothing out, and scans that come again and are larger than the cache keep finding the same
-// part of their data, where evicting the least recently used would leave them nothing.
+// The logical clock ticks once per Session, so all reads of one query count as a single use. Both
+// tiers admit everything until they are full. After that, a piece is admitted only if its previous
+// use is more recent than the last use of the LRU victim. A one-off scan therefore evicts no
+// admitted piece, and a repeated scan larger than the cache keeps hitting the same subset, whereas
+// plain LRU would never hit.
 //
-// A quarter of the memory is a window for what was not admitted, where a second use soon
-// after the first finds it.
+// A quarter of the memory is an LRU window for pieces that were not admitted, so that a prompt
+// second use still hits.
 type Cache struct {
 	cfg      Config
 	clock    atomic.Int64
 	requests chan struct{}
-	reads    chan struct{} // of the disk
+	reads    chan struct{} // semaphore for disk reads
 	fetching sync.WaitGroup
 
-	mu sync.Mutex // guards the fields below, and those of pieces, entries and files that say so
-	// main and window have the entries that nobody holds, the latest first.
+	mu sync.Mutex // guards the fields below, and other fields where noted
+	// main and window are the LRU lists of unpinned entries.
 	main, window list[entry]
-	// bytes counts all entries, admitted those that are or return to main, held those that
-	// somebody holds.
+	// Total size of all entries, of admitted entries (pinned or in main), and of pinned entries.
 	bytes, admitted, held int64
 	disk                  disk
 	evictions             int64
 	dropped               trash
 }
 
-// diskReads bounds the files that are read at one time.
+// diskReads limits concurrent file reads.
 const diskReads = 16
 
-// New returns a cache with what an earlier one has left in its folder.
+// New returns a cache that reuses the files already in cfg.Dir.
 func New(cfg Config) *Cache {
 	if cfg.Requests <= 0 {
 		cfg.Requests = DefaultRequests
@@ -79,18 +79,18 @@ func New(cfg Config) *Cache {
 	return c
 }
 
-// Close waits for fetches. All that was held must have been released.
+// Close waits for in-flight fetches. Every Pin must have been released.
 func (c *Cache) Close() { c.fetching.Wait() }
 
 // Source fills p with the bytes of an object from off on.
 type Source func(ctx context.Context, off int64, p []byte) error
 
-// Object is a run of bytes that never changes.
+// Object is an immutable remote byte sequence.
 type Object struct {
-	// Name is that of a folder. It stands for these bytes and never for others.
+	// Name is the object's cache directory name. It must never be reused for different content.
 	Name string
 	Read Source
-	// Local tells that it is read from a disk of this machine, so that the cache's own keeps nothing of it.
+	// Local is true if the object is on a local disk, in which case it bypasses the disk tier.
 	Local bool
 	// Counters may be shared with other objects.
 	Counters *Counters
@@ -100,24 +100,25 @@ type Object struct {
 	forgotten bool
 }
 
-// Counters tell where bytes came from.
+// Counters tracks source requests and cache hits.
 type Counters struct {
-	// Requests went to sources, of which Failures failed; the others brought Fetched bytes.
+	// Requests and Failures count source requests. Fetched is the bytes returned by successful
+	// requests.
 	Requests, Failures, Fetched atomic.Int64
-	// FromDisk and FromMemory are bytes that were found there, once for each session.
+	// FromDisk and FromMemory are cache hits in bytes, counting each piece once per session.
 	FromDisk, FromMemory atomic.Int64
 }
 
-// Piece is a part of an object that is fetched, checked and kept as one. It must not be
-// copied after its first use.
+// Piece is a range of an object and the unit of fetching, verification and caching. It must not be
+// copied after first use.
 type Piece struct {
 	Sum
-	// Parts, if there are any, are checked in place of the whole.
+	// Parts, if non-empty, are verified instead of the checksum of the whole piece.
 	Parts []Sum
 
 	entry atomic.Pointer[entry] // changed under Cache.mu
-	// used is the last session that used it, before the one before that; 0 for none. They are
-	// changed under Cache.mu.
+	// used and before are the clock values of the last and the previous use, or 0. They are written
+	// under Cache.mu.
 	used   atomic.Int64
 	before int64
 }
@@ -128,7 +129,7 @@ type Sum struct {
 	CRC            uint32
 }
 
-// entry is a piece that is in memory or on its way.
+// entry is a piece that is in memory or being fetched.
 type entry struct {
 	link   link[entry]
 	object *Object
@@ -145,26 +146,28 @@ type entry struct {
 
 	// Guarded by Cache.mu.
 	holds    int
-	flight   *flight // nil once it has landed
+	flight   *flight // nil once the fetch has finished
 	admitted bool
 	gone     bool
 }
 
-// entryOverhead is about what an entry and the reader of its bytes take beside these.
+// entryOverhead estimates the bytes used by an entry and its decoded reader, excluding the data.
 const entryOverhead = 512
 
 func (e *entry) size() int64 { return e.piece.Length + entryOverhead }
 
-// Forgetter is a value made of a piece that wants to know when the piece leaves the memory.
+// Forgetter is implemented by decoded values that need a callback when their piece is evicted from
+// memory.
 type Forgetter interface{ Forget() }
 
-// trash is what was dropped under the lock and is cleared away after it.
+// trash collects the entries and files that were dropped under the lock, for cleanup after
+// unlocking.
 type trash struct {
 	entries []*entry
 	files   []string
 }
 
-// unlock unlocks c.mu and clears away what was dropped.
+// unlock releases c.mu, then runs eviction callbacks and removes dropped files.
 func (c *Cache) unlock() {
 	t := c.dropped
 	c.dropped = trash{}
@@ -178,14 +181,14 @@ func (c *Cache) unlock() {
 		}
 	}
 	for _, name := range t.files {
-		_ = c.cfg.FS.RemoveAll(name) // what stays is found at the next start
+		_ = c.cfg.FS.RemoveAll(name) // the next startup finds any leftovers
 	}
 }
 
-// mainBytes is the memory that is not the window's.
+// mainBytes returns the memory limit excluding the window.
 func (c *Cache) mainBytes() int64 { return c.cfg.MemoryBytes / 4 * 3 }
 
-// use notes that a session uses a piece, and tells whether that is news.
+// use records a use of p at clock value now and reports whether its last-use time advanced.
 func (c *Cache) use(o *Object, p *Piece, now int64) bool {
 	last := p.used.Load()
 	if last >= now {
@@ -197,7 +200,7 @@ func (c *Cache) use(o *Object, p *Piece, now int64) bool {
 	return true
 }
 
-// hold keeps an entry in memory until letGo.
+// pin prevents eviction of e until unpin.
 func (c *Cache) hold(e *entry) {
 	if e.holds++; e.holds > 1 {
 		return
@@ -206,7 +209,7 @@ func (c *Cache) hold(e *entry) {
 	c.held += e.size()
 }
 
-// letGo undoes one hold. What is still on its way is given up with the last one.
+// unpin undoes one pin. The last unpin abandons a pending fetch.
 func (c *Cache) letGo(e *entry) {
 	if e.holds--; e.holds > 0 {
 		return
@@ -224,7 +227,8 @@ func (c *Cache) letGo(e *entry) {
 	}
 }
 
-// place puts an entry that nobody holds first in the list that it belongs to.
+// place applies the admission policy to an unpinned entry and moves it to the front of its LRU
+// list.
 func (c *Cache) place(e *entry) {
 	e.link.remove()
 	if !e.admitted && c.admits(e) {
@@ -246,7 +250,7 @@ func (c *Cache) admits(e *entry) bool {
 	return last != nil && e.size() <= c.mainBytes()/2 && e.piece.before > last.piece.used.Load()
 }
 
-// shrink drops entries until the others have room, or all are held.
+// shrink evicts entries until the limits are met or only pinned entries remain.
 func (c *Cache) shrink() {
 	for e := c.main.last(); e != nil && c.admitted > c.mainBytes(); e = c.main.last() {
 		c.evict(e)
@@ -263,7 +267,7 @@ func (c *Cache) evict(e *entry) {
 	c.drop(e)
 }
 
-// drop takes an entry out of the cache; who holds it goes on with it.
+// drop removes e from the cache. Existing references remain valid.
 func (c *Cache) drop(e *entry) {
 	if e.gone {
 		return
@@ -279,7 +283,7 @@ func (c *Cache) drop(e *entry) {
 	c.dropped.entries = append(c.dropped.entries, e)
 }
 
-// Forget drops all of an object from memory and disk, and keeps nothing of it any more.
+// Evict removes an object from both tiers and prevents it from being cached again.
 func (c *Cache) Forget(o *Object) {
 	c.mu.Lock()
 	defer c.unlock()
@@ -297,7 +301,7 @@ func (c *Cache) Forget(o *Object) {
 	}
 }
 
-// Kept returns the bytes that an object has in memory and on the disk.
+// CachedBytes returns the size of an object's data in memory and on disk.
 func (c *Cache) Kept(o *Object) (memory, disk int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -307,18 +311,17 @@ func (c *Cache) Kept(o *Object) (memory, disk int64) {
 	return o.memory, disk
 }
 
-// Stats are the figures of a cache.
+// Stats holds cache statistics.
 type Stats struct {
-	// MemoryBytes is what is in memory or on its way there, HeldBytes the part of it that
-	// readers hold.
+	// MemoryBytes includes in-flight fetches. HeldBytes is the pinned part of MemoryBytes.
 	MemoryBytes, HeldBytes, MemoryLimit int64
 	DiskBytes, DiskLimit                int64
 	MemoryEvictions, DiskEvictions      int64
-	// DiskErrors counts files that could not be written, or not be read as they were written.
+	// DiskErrors counts failed writes, failed reads and checksum mismatches.
 	DiskErrors int64
 }
 
-// Stats returns the figures of the present.
+// Stats returns the current statistics.
 func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,31 +8,31 @@ import (
 	"path/filepath"
 )
 
-// disk knows the files of a cache: <object>/<offset>-<length>, with the bytes as they are in
-// the object. Nothing is synced and there is no index beside the names, since every read
-// compares checksums: whatever a crash leaves costs a request at most. Guarded by Cache.mu.
+// disk tracks the disk tier, which stores the raw bytes of each piece in
+// <object>/<offset>-<length>. File names are the only index and nothing is fsynced: every read
+// verifies checksums, so a file torn by a crash only causes a miss. Guarded by Cache.mu.
 type disk struct {
 	folders map[string]*folder
-	// files has those that are written, the latest used first.
+	// files is the LRU list of completely written pieces.
 	files             list[file]
-	bytes, tailBytes  int64 // of all files, and of those that are tails
+	bytes, tailBytes  int64 // size of all files, and of tail files
 	evictions, errors int64
 }
 
-// folder has the files of one object.
+// objectDir holds the files of one object.
 type folder struct {
 	path  string
 	files map[span]*file
-	tail  *file // one of them, nil for none
+	tail  *file // also in files; may be nil
 	bytes int64
 }
 
-// span is the place of a piece in its object.
+// span is the byte range of a piece in its object.
 type span struct{ offset, length int64 }
 
 func (p *Piece) span() span { return span{p.Offset, p.Length} }
 
-// file is a piece on the disk, or on its way there.
+// file is a piece that is on disk or being written.
 type file struct {
 	link   link[file]
 	folder *folder
@@ -41,7 +41,7 @@ type file struct {
 	gone bool
 }
 
-// diskBlock is the unit in which a file takes room.
+// diskBlock is the assumed allocation unit of the file system.
 const diskBlock = 4096
 
 func (s span) size() int64 { return max((s.length+diskBlock-1)&^(diskBlock-1), diskBlock) }
@@ -50,8 +50,8 @@ func (s span) name() string { return fmt.Sprintf("%d-%d", s.offset, s.length) }
 
 func (f *file) path() string { return filepath.Join(f.folder.path, f.name()) }
 
-// openDisk takes up the files that are there, as far as they have room. A folder that cannot
-// be listed is not used.
+// openDisk indexes existing cache files up to the size limit and removes the rest. It disables the
+// disk tier if the directory cannot be listed.
 func (c *Cache) openDisk() {
 	c.disk.folders = map[string]*folder{}
 	if c.cfg.Dir == "" {
@@ -67,7 +67,7 @@ func (c *Cache) openDisk() {
 	defer c.unlock()
 	for _, object := range objects {
 		dir := c.folder(object)
-		names, _ := c.cfg.FS.List(dir.path) // without any it goes with the first Retain
+		names, _ := c.cfg.FS.List(dir.path) // on error, treated as empty and left to Retain
 		for _, name := range names {
 			var s span
 			if _, err := fmt.Sscanf(name, "%d-%d", &s.offset, &s.length); err != nil || s.name() != name || s.length < 0 || s.length > c.cfg.DiskBytes-c.disk.bytes-diskBlock {
@@ -111,8 +111,8 @@ func (d *disk) find(o *Object, p *Piece) *file {
 	return nil
 }
 
-// use notes the use of a piece, wherever it is read from: what is often found in memory is
-// wanted on the disk after a restart.
+// use updates the disk LRU even on a memory hit, so that hot pieces are still on disk after a
+// restart.
 func (d *disk) use(o *Object, p *Piece, now int64) {
 	if f := d.find(o, p); f != nil {
 		f.used = now
@@ -121,7 +121,7 @@ func (d *disk) use(o *Object, p *Piece, now int64) {
 	}
 }
 
-// forget stops counting a file.
+// untrack removes f from the index without deleting the file.
 func (d *disk) forget(f *file) {
 	if f.gone {
 		return
@@ -153,7 +153,8 @@ func (c *Cache) dropFolder(object string) {
 	c.dropped.files = append(c.dropped.files, dir.path)
 }
 
-// Retain removes the files of all objects but those that keep wants. keep must not use the cache.
+// Retain removes the files of every object for which keep returns false. keep must not call the
+// cache.
 func (c *Cache) Retain(keep func(object string) bool) {
 	c.mu.Lock()
 	defer c.unlock()
@@ -164,7 +165,7 @@ func (c *Cache) Retain(keep func(object string) bool) {
 	}
 }
 
-// reserve makes room for the file of a piece, and returns nil if it is not admitted.
+// reserve evicts files to make space for p. It returns nil if p is not admitted.
 func (c *Cache) reserve(o *Object, p *Piece) *file {
 	c.mu.Lock()
 	defer c.unlock()
@@ -185,7 +186,7 @@ func (c *Cache) reserve(o *Object, p *Piece) *file {
 	return f
 }
 
-// store writes a piece to the disk if it is admitted. A disk that fails is only counted.
+// store writes p to disk if it is admitted. Disk errors are only counted.
 func (c *Cache) store(o *Object, p *Piece, raw []byte) {
 	f := c.reserve(o, p)
 	if f == nil {
@@ -199,7 +200,8 @@ func (c *Cache) store(o *Object, p *Piece, raw []byte) {
 	}
 }
 
-// written tells whether a file stays after the attempt to write it.
+// finishWrite drops f if the write failed or f was evicted meanwhile, and reports whether f is
+// still cached.
 func (c *Cache) written(f *file, err error) bool {
 	if err != nil && !f.gone {
 		c.disk.errors++
@@ -223,7 +225,7 @@ func (c *Cache) write(f *file, raw []byte) error {
 	return errors.Join(err, w.Close())
 }
 
-// load fills raw from the file of a piece. A file that has not its bytes is removed.
+// load reads p from f into raw. It removes an unreadable or corrupt file and returns false.
 func (c *Cache) load(f *file, p *Piece, raw []byte) bool {
 	if c.readFile(f, raw) == nil && p.check(raw) == nil {
 		return true

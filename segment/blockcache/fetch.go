@@ -14,39 +14,40 @@ import (
 )
 
 const (
-	// maxGap is the most bytes that nobody wants which are read to save a request.
+	// maxGap is the largest gap in bytes across which two reads are coalesced.
 	maxGap = 128 << 10
-	// maxRequest bounds the bytes of one request: a connection carries them in about the time
-	// that the store takes to answer, and more come sooner side by side.
+	// maxRequest limits the bytes of one request. At this size the transfer takes about as long as
+	// the store's latency, so larger reads are faster as parallel requests.
 	maxRequest = 4 << 20
 )
 
 var errOpening = errors.New("could not open a cached block")
 
-// flight is one read that brings entries. It belongs to no session: it goes on as long as
-// somebody holds one of them.
+// fetch is an in-flight read of one or more entries. Sessions share it, and it continues as long as
+// any of its entries is pinned.
 type flight struct {
-	session *Session // that began it, and counts it
+	session *Session // the initiator, whose counters are charged
 	object  *Object
-	entries []*entry // by offset
-	end     int64    // of the bytes that they have
-	file    *file    // that has the one entry, nil for none
+	entries []*entry // sorted by offset
+	end     int64    // end offset of the entries
+	file    *file    // cache file of the single entry, or nil
 	cancel  context.CancelFunc
-	wanted  int // entries that are held; guarded by Cache.mu
+	wanted  int // number of pinned entries; guarded by Cache.mu
 }
 
-// abandon tells that nobody holds one of the entries any more.
+// abandon records that one entry is no longer pinned, and cancels the fetch after the last one.
 func (f *flight) abandon() {
 	if f.wanted--; f.wanted == 0 {
 		f.cancel()
 	}
 }
 
-// launch begins flights for entries that are new. The caller holds Cache.mu.
+// launch starts fetches for the missing entries, coalescing nearby ranges. The caller holds
+// Cache.mu.
 func (s *Session) launch(o *Object, missing []*entry) {
 	slices.SortFunc(missing, func(a, b *entry) int { return cmp.Compare(a.piece.Offset, b.piece.Offset) })
 	var flights []*flight
-	var far *flight // the last one to the source
+	var far *flight // the latest fetch that missed the disk tier
 	for _, e := range missing {
 		p := e.piece
 		f := &flight{session: s, object: o, file: s.cache.disk.find(o, p)}
@@ -68,7 +69,7 @@ func (s *Session) launch(o *Object, missing []*entry) {
 	}
 }
 
-// takes tells whether a piece behind the others is read by the same request.
+// canCoalesce reports whether p, which follows the current entries, fits in the same request.
 func (f *flight) takes(p *Piece) bool {
 	return p.Offset <= f.end+maxGap && p.Offset+p.Length-f.entries[0].piece.Offset <= maxRequest
 }
@@ -80,11 +81,11 @@ func (f *flight) run(ctx context.Context) error {
 		return nil
 	}
 	err := f.fromSource(ctx)
-	if errors.Is(err, segment.ErrCorrupt) { // on the way, perhaps
+	if errors.Is(err, segment.ErrCorrupt) { // possibly corrupted in transit
 		err = f.fromSource(ctx)
 	}
 	if err == nil {
-		// Before anybody has them, so that readers are never further ahead than the disk.
+		// Writing to disk before waking the readers provides backpressure.
 		for _, e := range f.entries {
 			c.store(f.object, e.piece, e.raw)
 		}
@@ -92,7 +93,7 @@ func (f *flight) run(ctx context.Context) error {
 	return err
 }
 
-// land wakes those who wait. An error is theirs alone: the next reader asks anew.
+// finish wakes the waiters. Errors are not cached, so the next reader retries.
 func (f *flight) land(err error) {
 	c := f.session.cache
 	c.mu.Lock()
@@ -109,7 +110,7 @@ func (f *flight) land(err error) {
 // aligned returns n bytes that begin at a multiple of 8.
 func aligned(n int64) []byte { return make([]byte, n, (n+7)&^7) }
 
-// fromDisk reads the one entry from its file; false when that does not give it.
+// fromDisk reads the single entry from its cache file and reports whether it succeeded.
 func (f *flight) fromDisk(ctx context.Context) bool {
 	c, e := f.session.cache, f.entries[0]
 	select {
@@ -126,8 +127,8 @@ func (f *flight) fromDisk(ctx context.Context) bool {
 	return true
 }
 
-// runs has memory for requests that bring several entries, each of which then gets its own: they
-// leave the cache one by one.
+// coalesceBuffers pools the buffers of coalesced requests. Entries are copied out so that they can
+// be evicted independently.
 var runs = sync.Pool{New: func() any { return new([]byte) }}
 
 func (f *flight) fromSource(ctx context.Context) error {
@@ -169,10 +170,10 @@ func (f *flight) read(ctx context.Context, off int64, p []byte) error {
 	return g.Wait()
 }
 
-// ReadAt fills p with bytes of an object that are neither checked nor kept.
+// ReadAt reads directly from the source, without verification or caching.
 func (s *Session) ReadAt(o *Object, off int64, p []byte) error { return s.request(s.ctx, o, off, p) }
 
-// request asks the source, a second time if that may help.
+// request reads from the source and retries once after a transient error.
 func (s *Session) request(ctx context.Context, o *Object, off int64, p []byte) error {
 	c := s.cache
 	if err := ctx.Err(); err != nil || len(p) == 0 {
@@ -210,7 +211,7 @@ func (s *Session) attempt(ctx context.Context, o *Object, off int64, p []byte) e
 	return &SourceError{err}
 }
 
-// SourceError tells that a request failed, or brought other bytes than it should have.
+// SourceError reports that a source request failed or returned corrupt data.
 type SourceError struct{ Err error }
 
 func (e *SourceError) Error() string { return e.Err.Error() }

@@ -1,15 +1,15 @@
 package blockcache
 
-// list orders things by their last use. The zero value is empty.
+// list is an intrusive doubly linked LRU list, most recent first. The zero value is empty.
 type list[T any] struct{ root link[T] }
 
-// link is the place of a thing in a list, a part of the thing.
+// link is the list node embedded in an element.
 type link[T any] struct {
 	prev, next *link[T]
 	of         *T
 }
 
-// push puts a thing that is in no list first.
+// push inserts an unlinked element at the front.
 func (l *list[T]) push(k *link[T], of *T) {
 	if l.root.next == nil {
 		l.root.prev, l.root.next = &l.root, &l.root
@@ -26,7 +26,7 @@ func (l *list[T]) last() *T {
 	return l.root.prev.of
 }
 
-// all yields the things; each may be removed when it is yielded.
+// all iterates over the elements. The current element may be removed during iteration.
 func (l *list[T]) all(yield func(*T) bool) {
 	for k := l.root.next; k != nil && k != &l.root; {
 		next := k.next
@@ -39,7 +39,7 @@ func (l *list[T]) all(yield func(*T) bool) {
 
 func (k *link[T]) listed() bool { return k.next != nil }
 
-// remove takes a thing out of its list, if it is in one.
+// remove unlinks k if it is in a list.
 func (k *link[T]) remove() {
 	if k.listed() {
 		k.prev.next, k.next.prev = k.next, k.prev

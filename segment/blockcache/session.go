@@ -2,16 +2,16 @@ package blockcache
 
 import "context"
 
-// Session is the reads of one query. It is safe for concurrent use.
+// Session groups the reads of one query. It is safe for concurrent use.
 type Session struct {
-	// Counters count what the session found, and the requests that it was the first to need.
+	// Counters tracks the session's cache hits and the requests it initiated.
 	Counters
 	cache *Cache
 	ctx   context.Context
 	now   int64
 }
 
-// Session begins reads that wait no longer than ctx lasts.
+// Session starts a session whose reads stop waiting when ctx is done.
 func (c *Cache) Session(ctx context.Context) *Session {
 	return &Session{cache: c, ctx: ctx, now: c.clock.Add(1)}
 }
@@ -25,15 +25,15 @@ func (s *Session) count(o *Object, add func(*Counters)) {
 	add(o.Counters)
 }
 
-// use is Cache.use for a piece that is in memory or on its way.
+// use records a memory hit on a cached or in-flight entry.
 func (s *Session) use(e *entry) {
 	if s.cache.use(e.object, e.piece, s.now) {
 		s.count(e.object, func(c *Counters) { c.FromMemory.Add(e.piece.Length) })
 	}
 }
 
-// Peek returns what Hold.Open made of a piece that is in memory, nil if there is no such
-// thing. Only the first call of a session takes a lock.
+// Peek returns the decoded value of p (see Pin.Open), or nil if it is not in memory. Only the
+// session's first use of p takes a lock.
 func (s *Session) Peek(p *Piece) any {
 	e := p.entry.Load()
 	if e == nil || !e.opened.Load() || e.openErr != nil {
@@ -50,9 +50,8 @@ func (s *Session) Peek(p *Piece) any {
 	return e.value
 }
 
-// Hold keeps pieces of an object in memory until Release, and begins to fetch those that are
-// not there. Neighbours are fetched together, and what is on its way for another session is
-// not fetched again.
+// Pin pins pieces in memory until Release and starts fetching the missing ones. Nearby pieces are
+// coalesced, and in-flight fetches are shared between sessions.
 func (s *Session) Hold(o *Object, pieces ...*Piece) *Hold {
 	c, h := s.cache, &Hold{session: s, entries: make([]*entry, len(pieces))}
 	var missing []*entry
@@ -78,7 +77,7 @@ func (s *Session) Hold(o *Object, pieces ...*Piece) *Hold {
 	return h
 }
 
-// Hold is pieces that stay in memory. Its methods are safe for concurrent use.
+// Pin is a set of pieces that cannot be evicted from memory. It is safe for concurrent use.
 type Hold struct {
 	session  *Session
 	entries  []*entry
@@ -89,7 +88,7 @@ type Hold struct {
 // Bytes returns the size of the pieces.
 func (h *Hold) Bytes() int64 { return h.bytes }
 
-// Ready tells that Wait would not wait.
+// Ready reports whether Wait would return immediately.
 func (h *Hold) Ready() bool {
 	for _, e := range h.entries {
 		if !e.landed() {
@@ -108,8 +107,8 @@ func (e *entry) landed() bool {
 	}
 }
 
-// Wait returns when all pieces are there. The error is a *SourceError, of class
-// segment.ErrCorrupt for a piece that has not its checksum, or the cause of the session's end.
+// Wait blocks until all pieces are fetched. It fails with the cause of the session's context or a
+// *SourceError, which wraps segment.ErrCorrupt on a checksum mismatch.
 func (h *Hold) Wait() error {
 	for _, e := range h.entries {
 		if err := h.wait(e); err != nil {
@@ -131,16 +130,16 @@ func (h *Hold) wait(e *entry) error {
 	}
 }
 
-// Open waits for piece i and returns what open makes of its bytes, which are checked, aligned
-// to 8 and read-only. That is kept in their place, and open is not called again while it is;
-// it should not be much larger than they are.
+// Open waits for piece i and decodes it with open, which receives verified, 8-byte-aligned,
+// read-only bytes. The result is cached instead of the bytes until eviction. It is accounted at the
+// raw size, so it should not be much larger.
 func (h *Hold) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 	e := h.entries[i]
 	if err := h.wait(e); err != nil {
 		return nil, err
 	}
 	e.once.Do(func() {
-		e.openErr = errOpening // which stays if open panics
+		e.openErr = errOpening // remains set if open panics
 		e.value, e.openErr = open(e.raw)
 		e.raw = nil
 		e.opened.Store(true)
@@ -148,7 +147,7 @@ func (h *Hold) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 	return e.value, e.openErr
 }
 
-// Release lets the pieces go. A second call does nothing.
+// Release unpins the pieces. It is idempotent.
 func (h *Hold) Release() {
 	c := h.session.cache
 	c.mu.Lock()

@@ -1,14 +1,14 @@
 package blockcache
 
-// The tail of an object is what its reader needs to know the pieces at all. With it on the disk, a process that
-// starts can read what the cache has while the source is away. So a tail puts pieces out, and goes only with
-// its object. Tails take at most half of the disk.
+// The tail of an object is the footer that locates its pieces. Caching it on disk lets a restarted
+// process read cached pieces while the source is unavailable. A tail can therefore evict pieces,
+// but is removed only with its object. Tails use at most half of the disk tier.
 
-// tailOffset stands for the offset in the name of a tail's file.
+// tailOffset is the sentinel offset in the name of a tail file.
 const tailOffset = -1
 
-// Tail returns what KeepTail was given of an object, also by an earlier process; nil for nothing. The caller
-// checks it: a crash may have left anything.
+// Tail returns the bytes saved by StoreTail, possibly in an earlier process, or nil. The caller
+// must verify them, because a crash can corrupt the file.
 func (c *Cache) Tail(o *Object) []byte {
 	c.mu.Lock()
 	var f *file
@@ -26,7 +26,8 @@ func (c *Cache) Tail(o *Object) []byte {
 	return raw
 }
 
-// KeepTail writes the tail of an object to the disk, in the place of an earlier one. A disk that fails is only counted.
+// StoreTail writes the tail of an object to disk, replacing any previous one. Disk errors are only
+// counted.
 func (c *Cache) KeepTail(o *Object, raw []byte) {
 	f := c.reserveTail(o, span{tailOffset, int64(len(raw))})
 	if f == nil {

@@ -7,14 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// loaded is a column of the source, or why there is none.
 type loaded struct {
 	d   *data
 	err error
 }
 
-// eachColumn calls f with the columns in the order of the plans. With
-// Config.Ahead the next column is loaded while f has one.
+// eachColumn calls f for each column in schema order. With Config.Ahead, the next column is loaded
+// while f runs.
 func (b *builder) eachColumn(f func(*plan, *data) error) error {
 	next, stop := b.load, func() {}
 	if b.cfg.Ahead {
@@ -36,7 +35,7 @@ func (b *builder) eachColumn(f func(*plan, *data) error) error {
 	return nil
 }
 
-// load loads one column.
+// load loads one column. A column that the source lacks is all NULL.
 func (b *builder) load(p *plan) (*data, error) {
 	d, err := b.src.load(p.field)
 	if err != nil {
@@ -48,8 +47,8 @@ func (b *builder) load(p *plan) (*data, error) {
 	return d, nil
 }
 
-// loadAhead begins to load the columns one by one. next returns them in the
-// order of the plans; after stop nobody reads the source any more.
+// loadAhead starts a goroutine that prefetches columns. next returns them in schema order. Once
+// stop returns, the source is no longer read.
 func (b *builder) loadAhead() (next func(*plan) (*data, error), stop func()) {
 	columns, quit := make(chan loaded), make(chan struct{})
 	var loader sync.WaitGroup

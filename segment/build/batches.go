@@ -35,7 +35,8 @@ func NewBuilder(cfg Config) (*Builder, error) {
 	return b, nil
 }
 
-// Refused notes in the metadata, which the config must have, how many rows were left out, and why the first were.
+// SetRejected records the number of rejected rows and the first few errors. Config.Meta must not be
+// nil.
 func (b *Builder) Refused(rows uint64, first []segment.RowError) {
 	m := *b.cfg.Meta
 	m.Rejected, m.Errors, b.cfg.Meta = rows, first, &m
@@ -70,7 +71,7 @@ func (b *Builder) Add(batch *column.Batch) error {
 	return nil
 }
 
-// Write writes the rows as a segment, as Segment does. The Builder is used up.
+// Write writes the rows as a segment, as Segment does. The Builder must not be used afterwards.
 func (b *Builder) Write(ctx context.Context, fsys vfs.FS, path string) (Result, error) {
 	return write(ctx, fsys, path, builderSource{b}, b.cfg)
 }
@@ -93,19 +94,19 @@ func FromBatches(ctx context.Context, fsys vfs.FS, path string, batches []*colum
 type accumulator struct {
 	plan *plan
 	data data
-	dict *dictEncoder // nil once (or when) values are kept as they are
-	rows int          // in the end, 0 if not known
+	dict *dictEncoder // nil if values are stored raw
+	rows int          // final row count, 0 if unknown
 
-	// last is the dictionary of the run before, remap its ids in dict.
+	// last is the dictionary of the previous run. remap maps its ids to ids in dict.
 	last    *column.Vector
 	remap   []uint32
-	unknown int // values of last that no row has had
+	unknown int // number of unmapped ids in remap
 
-	fresh, found []uint32 // working memory of learn
+	fresh, found []uint32 // scratch for mapNewIDs
 }
 
-// A column with more distinct values than accumulatorFree and than half of its
-// rows is kept as values.
+// If the final row count is unknown, the dictionary is dropped once its cardinality exceeds both
+// minCardinalityLimit and half of the rows so far.
 const accumulatorFree = 1 << 16
 
 func newAccumulator(p *plan) *accumulator {
@@ -133,7 +134,8 @@ func (a *accumulator) add(v *column.Vector) error {
 	return a.settle()
 }
 
-// settle gives up the dictionary when values do not repeat.
+// enforceLimits falls back to raw values if the cardinality is too high, and rejects more than 4
+// GiB of string data.
 func (a *accumulator) settle() error {
 	if a.dict.values.N > a.mostValues() {
 		d := &a.data
@@ -147,8 +149,7 @@ func (a *accumulator) settle() error {
 	return nil
 }
 
-// mostValues returns the number of distinct values up to which a dictionary is
-// kept: where the number of rows is known that which the build allows.
+// maxCardinality returns the cardinality above which the dictionary is dropped.
 func (a *accumulator) mostValues() int {
 	switch {
 	case a.rows > 0:
@@ -182,15 +183,15 @@ func (d *data) addNulls(v *column.Vector, base int) {
 	}
 }
 
-// builderSource is a Builder as the source of a build.
+// builderSource adapts a Builder to source.
 type builderSource struct{ b *Builder }
 
 func (s builderSource) rows() int { return s.b.n }
 
 func (s builderSource) seqs() ([]int64, error) { return nil, nil }
 
-// load hands out a column; the slices that a build changes are copied, since
-// the sort column is loaded twice.
+// load returns a column. It copies the ids, because the build modifies them and loads the sort
+// column twice.
 func (s builderSource) load(f *schema.Field) (*data, error) {
 	for _, a := range s.b.cols {
 		if a.plan.field.ID != f.ID {
@@ -207,7 +208,7 @@ func (s builderSource) load(f *schema.Field) (*data, error) {
 	return nil, nil
 }
 
-// MemoryBytes returns about how much the rows so far take.
+// MemoryBytes estimates the memory used by the buffered rows.
 func (b *Builder) MemoryBytes() int64 {
 	var n int64
 	for _, a := range b.cols {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// bloom writes the Bloom filter of a column. A column of one value needs none:
-// its range tells.
+// bloom writes the Bloom filter of a column. A constant column needs none, because min/max pruning
+// suffices.
 func (e *encoded) bloom(d *data, p *plan) {
 	if p.bloom == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return
@@ -23,8 +23,7 @@ func (e *encoded) bloom(d *data, p *plan) {
 	e.buffer(format.RoleBloom, index.AppendBloom(nil, hashes, size))
 }
 
-// distinctHashes returns the hash of each distinct non-NULL value. The values
-// form yields them sorted, which does not matter: a filter is a set.
+// distinctHashes returns the hash of each distinct non-NULL value, in unspecified order.
 func (d *data) distinctHashes() []uint64 {
 	if d.dict != nil {
 		hashes := make([]uint64, d.dict.N)

@@ -1,9 +1,9 @@
-// Package build writes immutable segment files from consuming segments, from
-// other segments and from batches of rows. It knows encodings, indexes and the
-// file format; it does not know streams, queries or clusters.
+// Package build writes immutable segment files from consuming segments, other segments or row
+// batches. It chooses encodings and builds indexes, and is independent of streams, queries and the
+// cluster.
 //
-// A build is deterministic: the same rows in the same order with the same
-// Config give the same bytes, whichever segment they were read from.
+// Builds are deterministic: the same rows in the same order with the same Config produce the same
+// bytes, regardless of their source.
 package build
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// Config says what to write.
+// Config configures a segment build.
 type Config struct {
 	// Table gives the columns (schema fields, by column id) and how they are
 	// stored (IndexingConfig, with the sort column). Columns that the source
@@ -30,14 +30,13 @@ type Config struct {
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
 	StarTrees segment.StarTreeCompiler
-	// Ahead loads a column while the one before it is being written: it takes a
-	// second core and the memory of one more column. The bytes are the same.
+	// Ahead prefetches the next column while the current one is written. It uses a second core and
+	// memory for one more column, and does not change the output.
 	Ahead bool
-	// Format is the newest form of segments that all who may read the file know
-	// (segment.FormatVersion); zero means the newest that there is.
+	// Format is the highest segment.FormatVersion that all readers support; zero means the latest.
 	Format uint32
-	// Yield, unless it is nil, is called between pieces of work, most of which take some milliseconds, and may hold
-	// the build up. With Ahead two goroutines call it.
+	// Yield, if set, is called between units of work, typically every few milliseconds, and may
+	// block to throttle the build. With Ahead it is called from two goroutines.
 	Yield func()
 }
 
@@ -50,7 +49,7 @@ func (y yielder) yield() {
 	}
 }
 
-// has tells whether the file may have what came with a version of the format.
+// supports reports whether the file may use features of the given format version.
 func (c *Config) has(version uint32) bool { return c.Format == 0 || c.Format >= version }
 
 // Result describes a written segment.
@@ -60,10 +59,9 @@ type Result struct {
 	Bytes    uint64 // size of the file
 }
 
-// Segment writes the rows of src to path: to a temporary name first, synced,
-// renamed, folder synced. Nothing is left behind when it fails. Rows are
-// reordered (stably) when the table has a sort column or a PARTITION BY. src is read column by
-// column and must stay valid until Segment returns.
+// Segment atomically writes the rows of src to path: it writes and fsyncs a temporary file, renames
+// it, and fsyncs the directory. On failure the file is removed. Rows are stably sorted if the table
+// has a sort column or a PARTITION BY. src must stay valid until Segment returns.
 func Segment(ctx context.Context, fsys vfs.FS, path string, src segment.Segment, cfg Config) (Result, error) {
 	if cfg.Meta == nil {
 		cfg.Meta = src.Metadata()
@@ -114,7 +112,7 @@ func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config
 	return Result{Metadata: meta, CRC: w.crc, Bytes: uint64(w.size)}, nil
 }
 
-// publish gives a finished file its name.
+// publish durably renames tmp to path.
 func publish(fsys vfs.FS, tmp, path string) error {
 	if err := fsys.Rename(tmp, path); err != nil {
 		return err
@@ -265,7 +263,7 @@ func (b *builder) place(e *encoded) (format.Column, error) {
 	return c, nil
 }
 
-// seqColumn writes _seq when row positions no longer tell it.
+// seqColumn writes the _seq column if it cannot be derived from row positions.
 func (b *builder) seqColumn() error {
 	seqs, err := b.src.seqs()
 	if err != nil {
@@ -274,7 +272,7 @@ func (b *builder) seqColumn() error {
 	if seqs == nil {
 		_, again := b.src.(segmentSource)
 		if b.perm == nil || !b.footer.Meta.Streamed && !again {
-			return nil // the rows of a load are numbered as they lie in its first file
+			return nil // batch-loaded rows are numbered by their position in the first build
 		}
 		seqs = make([]int64, b.rows)
 		for i := range seqs {

@@ -20,8 +20,8 @@ import (
 
 var ctx = context.Background()
 
-// arrival is a segment as a consuming one looks like: dictionaries in order of
-// arrival, with values that no row of the view has, or plain values.
+// fakeSegment mimics a consuming segment. Its columns are raw or have insertion-order dictionaries
+// with unreferenced values.
 type arrival struct {
 	meta segment.Metadata
 	cols map[uint32]*arrivalColumn
@@ -39,7 +39,7 @@ func (a *arrival) Column(id uint32) (segment.Column, error) {
 }
 
 type arrivalColumn struct {
-	segment.Column // what a build does not use
+	segment.Column // nil; supplies the methods that builds never call
 	meta           segment.ColumnMeta
 	rows           *column.Vector
 	nulls          *roaring.Bitmap
@@ -75,7 +75,7 @@ func (c *arrivalColumn) Read(from uint32, n int, dst *column.Vector) error {
 	return nil
 }
 
-// arrive makes the consuming form of rows; extra precedes the dictionary.
+// newFakeColumn wraps rows as a consuming column whose dictionary starts with extra.
 func arrive(rows *column.Vector, id uint32, withDict bool, extra ...column.Value) *arrivalColumn {
 	c := &arrivalColumn{meta: segment.ColumnMeta{ID: id, Type: rows.Type}, rows: rows, nulls: roaring.New()}
 	for i := range rows.N {

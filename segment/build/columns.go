@@ -19,9 +19,9 @@ import (
 type Columns interface {
 	// Rows returns the number of rows.
 	Rows() int
-	// Read calls f with the column of field i of the schema, in runs in row
-	// order that have Rows rows together. It may be called again for the same
-	// column. A run is valid until f returns, its dictionary until Read does.
+	// Read calls f with consecutive runs of schema field i, Rows rows in total. It may be called
+	// more than once for a column. A run is valid until f returns, and its dictionary until Read
+	// returns.
 	Read(ctx context.Context, i int, f func(*column.Encoded) error) error
 }
 
@@ -37,7 +37,7 @@ func FromColumns(ctx context.Context, fsys vfs.FS, path string, src Columns, cfg
 	return write(ctx, fsys, path, &columnSource{ctx, src, plans}, cfg)
 }
 
-// columnSource is Columns as the source of a build.
+// columnSource adapts Columns to source.
 type columnSource struct {
 	ctx   context.Context
 	src   Columns
@@ -75,7 +75,7 @@ func (s *columnSource) column(i int) (*data, error) {
 	return d, nil
 }
 
-// expect makes room for n rows of dictionary ids.
+// expect records the final row count and preallocates the ids.
 func (a *accumulator) expect(n int) {
 	a.rows = n
 	if a.dict != nil {
@@ -83,8 +83,7 @@ func (a *accumulator) expect(n int) {
 	}
 }
 
-// unknownID marks a value of a run's dictionary that no row has had so far, newID one
-// that is being looked up.
+// Sentinels in accumulator.remap: unknownID is not mapped yet, and newID is queued for lookup.
 const (
 	unknownID = math.MaxUint32
 	newID     = math.MaxUint32 - 1
@@ -147,7 +146,7 @@ func (a *accumulator) translate(dst []uint32, e *column.Encoded) {
 	}
 }
 
-// learn finds the column's ids of the values that rows of e are the first to have.
+// mapNewIDs fills in remap for the ids that occur for the first time in e.
 func (a *accumulator) learn(e *column.Encoded) {
 	a.fresh = a.fresh[:0]
 	for i, id := range e.IDs {
@@ -163,7 +162,7 @@ func (a *accumulator) learn(e *column.Encoded) {
 	}
 }
 
-// addNullBits notes NULL rows of n rows that follow those that the column has.
+// addNullBits records the NULLs of the next n rows.
 func (d *data) addNullBits(nulls column.Bitmap, n int) {
 	if !nulls.Any() {
 		return

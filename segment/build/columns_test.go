@@ -26,9 +26,8 @@ func (v vectors) Read(_ context.Context, i int, f func(*column.Encoded) error) e
 	return nil
 }
 
-// TestColumnsEqualBatches reads columns that have too many values for a
-// dictionary, exactly as many as allowed, and few; the batch builder does not
-// know the number of rows and must come to the same bytes.
+// TestColumnsEqualBatches uses cardinalities above, at and below the dictionary limit. The batch
+// builder does not know the row count in advance but must produce the same bytes.
 func TestColumnsEqualBatches(t *testing.T) {
 	const rows = 6000
 	times := make([]int64, rows)
@@ -74,7 +73,7 @@ func TestColumnsEqualBatches(t *testing.T) {
 	}
 }
 
-// failing fails at its second column.
+// failingColumns fails on the second column.
 type failing struct{ vectors }
 
 var errSource = errors.New("no second column")

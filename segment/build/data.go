@@ -22,12 +22,11 @@ type data struct {
 	dict *column.Vector // distinct values, no NULL
 	ids  []uint32
 
-	runs *encoding.RunLengths[uint32] // of ids, once cut is set; nil if too many
+	runs *encoding.RunLengths[uint32] // cached by idRuns once cut is set; nil if there are too many runs
 	cut  bool
 
 	values *column.Vector // n rows; its own Nulls are not used
-	// manyValues tells that there are more distinct values than the plan's
-	// limit: no dictionary needs to be tried.
+	// manyValues is true if the cardinality is already known to exceed the dictionary limit.
 	manyValues bool
 
 	chunks   []byte // see chunked

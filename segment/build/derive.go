@@ -6,11 +6,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// maxBases bounds the columns whose ids are kept for the columns that follow:
-// four bytes a row each.
+// maxBases limits the base columns whose ids stay in memory, at four bytes per row each.
 const maxBases = 4
 
-// bases are the columns written so far from whose ids later ones may follow.
+// bases holds the written columns on which later columns may be functionally dependent.
 type bases struct{ columns []baseColumn }
 
 type baseColumn struct {
@@ -19,18 +18,17 @@ type baseColumn struct {
 	card int
 }
 
-// keep remembers a column with ids of its own. Columns of few values are no
-// keys of anything.
+// add retains a column as a candidate base. Low-cardinality columns are unlikely to be keys and are
+// skipped.
 func (b *bases) keep(id uint32, d *data) {
 	if b != nil && len(b.columns) < maxBases && d.nulls == nil && d.dict.N > smallCardinality && d.dict.N <= d.n/4 {
 		b.columns = append(b.columns, baseColumn{id, d.ids, d.dict.N})
 	}
 }
 
-// find returns a column from which d follows, with the table between their ids.
-// Lookups cost a scan about a nanosecond a row, so ids of a byte are left alone,
-// and a base has at most twice as many values: then most queries ask for few of
-// them, or for the very same groups.
+// find returns a base column that functionally determines d, and the id lookup table. A lookup
+// costs a scan about 1 ns per row, so columns with one-byte ids are not derived, and the base may
+// have at most twice the cardinality of d.
 func (b *bases) find(d *data) (*baseColumn, []uint32) {
 	if b == nil || d.nulls != nil || d.dict.N <= smallCardinality {
 		return nil, nil
@@ -47,7 +45,8 @@ func (b *bases) find(d *data) (*baseColumn, []uint32) {
 	return nil, nil
 }
 
-// follows returns the table from the ids of c to ids, nil if there is none.
+// dependencyTable returns the mapping from the ids of c to ids, or nil if there is no functional
+// dependency.
 func follows(c *baseColumn, ids []uint32) []uint32 {
 	table := make([]uint32, c.card) // id+1, 0 for unseen
 	for i, from := range c.ids {
@@ -65,8 +64,8 @@ func follows(c *baseColumn, ids []uint32) []uint32 {
 	return table
 }
 
-// derived writes the ids of a column as a table over another one's, if they
-// follow from these.
+// derived encodes the ids as a lookup table over a base column and reports whether a base was
+// found.
 func (e *encoded) derived(d *data, p *plan) bool {
 	base, table := p.bases.find(d)
 	if base == nil {

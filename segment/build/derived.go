@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// truncated writes the hidden columns with the times of d, in their final
-// order, truncated to the granularities that the plan asks for.
+// timestampIndex writes one hidden column of truncated times per configured granularity. d must be
+// in its final row order.
 func (b *builder) truncated(d *data, p *plan) error {
 	for _, g := range p.granularities {
 		id, ok := segment.TruncatedColumnID(p.field.ID, g)

@@ -11,8 +11,8 @@ import (
 
 type vector = *column.Vector
 
-// sortKey returns the function that gives a row's sort key and, for kinds of
-// more than 64 bits, the comparison of two rows instead. Texts have none.
+// sortKey returns an order-preserving 64-bit key function or, for wider kinds, a comparison
+// function. Strings use sortStrings instead.
 func sortKey(v vector) (key func(i int) uint64, compare func(a, b uint32) int) {
 	const sign = 1 << 63
 	switch v.Kind() {
@@ -52,8 +52,7 @@ func floatKey(f float64) uint64 {
 	return b | 1<<63
 }
 
-// sortedOrder returns the rows of v in order of their values, equal ones in
-// order of position.
+// sortedOrder returns the permutation that stably sorts v.
 func sortedOrder(v vector) []uint32 {
 	rows, tmp := make([]keyed, v.N), make([]keyed, v.N)
 	for i := range rows {

@@ -13,14 +13,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// pending is a buffer that has not been written yet.
+// pendingBuffer is a buffer that has not been written yet.
 type pending struct {
 	role     format.Role
 	required bool
 	bytes    []byte
 }
 
-// encoded is a column ready to be written.
+// encodedColumn is a column ready to be written.
 type encoded struct {
 	entry   format.Column
 	buffers []pending
@@ -140,9 +140,9 @@ const (
 	shortText = 64
 )
 
-// dictionaryPays compares the size of the dictionary form with that of the
-// values form. A dictionary makes filters and groups cheap, so it may cost a
-// little more; metrics are summed, so for them it must save half.
+// preferDictionary compares the dictionary-encoded size with the raw size. A dictionary speeds up
+// filters and GROUP BY, so it may be somewhat larger. Metrics are only aggregated, so their
+// dictionary must halve the size.
 func dictionaryPays(d *data, p *plan, size int) (bool, error) {
 	kind, metric := d.typ.Kind(), p.field.Role == schema.Metric && !p.sorted
 	switch {
@@ -176,7 +176,7 @@ func dictionaryPays(d *data, p *plan, size int) (bool, error) {
 	return pays, nil
 }
 
-// isDocument reports whether values of a type are read rather than compared.
+// isDocument reports whether t holds payloads that queries typically return rather than compare.
 func isDocument(t schema.Type) bool {
 	return t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB || t.ID == schema.TypeBytea
 }
@@ -205,7 +205,7 @@ func rawSize(d *data, p *plan) (int, error) {
 	return 0, nil
 }
 
-// intSize returns the size of whole numbers without a dictionary.
+// intSize returns the encoded size of integers without a dictionary.
 func intSize[T int32 | int64](v []T) int {
 	size := min(encoding.SizeFOR(v), encoding.SizeDelta(v), encoding.SizeRaw(v))
 	if runs := intRuns(v, size); runs != nil {
@@ -235,7 +235,7 @@ func (e *encoded) dictionary(d *data, p *plan) error {
 	if m.Sorted && 4*(card+1) <= encoding.PackedBytes(d.n, w) {
 		m.Encoding = segment.EncodingSortedRuns
 		e.buffer(format.RoleForward, encoding.AppendRuns(nil, d.ids, card))
-		return nil // the runs are the index: an inverted one would repeat them
+		return nil // sorted runs make an inverted index redundant
 	}
 	e.ids(d, p)
 	if d.n > segment.BlockRows {
@@ -247,8 +247,8 @@ func (e *encoded) dictionary(d *data, p *plan) error {
 	return nil
 }
 
-// values writes the dictionary. Those of elements of lists are never packed, since
-// conditions on lists read them as a whole.
+// values writes the dictionary. Dictionaries of list elements are never packed, because list
+// predicates read them in full.
 func (e *encoded) values(d *data, p *plan) error {
 	if p.packTexts {
 		packed, err := index.PackDictionary(d.dict)
@@ -321,7 +321,7 @@ func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
 	case plain <= frame && plain <= delta:
 		m.Encoding = segment.EncodingRaw
 		e.buffer(format.RoleForward, encoding.AppendRaw(nil, v))
-	case delta < frame-frame/4: // a single value costs decoding its block
+	case delta < frame-frame/4: // random access must decode a whole block
 		m.Encoding = segment.EncodingDelta
 		e.buffer(format.RoleForward, encoding.AppendDelta(nil, v))
 	default:
@@ -330,7 +330,8 @@ func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
 	}
 }
 
-// fillNulls gives NULL rows the value before them, so that they widen no block.
+// fillNulls replaces each NULL with the preceding value, so that NULLs do not increase a block's
+// bit width.
 func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 	if nulls == nil {
 		return v

@@ -11,14 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// dictEncoder assigns ids to values in order of first occurrence. It is a hash
-// table with open addressing whose slots hold the keys, so that a value that
-// was seen before costs one touch of memory where its key is the whole value.
+// dictEncoder assigns ids to values in order of first occurrence. It is an open-addressing hash
+// table with inline keys, so a hit on a value of up to 64 bits takes one memory access.
 type dictEncoder struct {
 	values vector
 	slots  []slot
 	exact  bool // equal keys are equal values
-	warm   byte // keeps touch from being optimised away
+	warm   byte // keeps the loads in prefetch from being optimized away
 }
 
 // slot is empty while next is 0; next is one more than the id.
@@ -36,7 +35,7 @@ func newDictEncoder(t schema.Type) *dictEncoder {
 	}
 }
 
-// keyStep is the number of keys that are made at once.
+// keyStep is the batch size for hashing.
 const keyStep = 512
 
 // encode appends the ids of part's rows to ids; part's row 0 is row base of
@@ -102,7 +101,7 @@ func hashKeys(v vector, from int, keys []uint64) {
 	}
 }
 
-// addSome finds the ids of the values at rows of part, which it appends to ids.
+// encodeSelected appends the ids of the selected rows of part to ids.
 func (e *dictEncoder) addSome(part vector, rows, ids []uint32) []uint32 {
 	var keys [keyStep]uint64
 	for len(rows) > 0 {
@@ -119,11 +118,10 @@ func (e *dictEncoder) addSome(part vector, rows, ids []uint32) []uint32 {
 	return ids
 }
 
-// cachedSlots is the size of a table that the caches of a core hold anyway.
+// cachedSlots is the table size that fits in the CPU cache and needs no prefetching.
 const cachedSlots = 1 << 13
 
-// touch reads what the keys, at most keyStep, will be compared with, so that the misses
-// of the cache overlap.
+// prefetch loads the slots and strings of up to keyStep keys, so that their cache misses overlap.
 func (e *dictEncoder) touch(keys []uint64) {
 	if len(e.slots) <= cachedSlots {
 		return

@@ -82,7 +82,7 @@ func (w *fileWriter) footer(f *format.Footer) error {
 	return w.write(t.Append(nil))
 }
 
-// finish makes all that was written durable.
+// finish flushes, fsyncs and closes the file.
 func (w *fileWriter) finish() error {
 	if err := w.w.Flush(); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (w *fileWriter) finish() error {
 	return w.f.Close()
 }
 
-// close releases the file if finish did not come so far.
+// close closes the file unless finish already has.
 func (w *fileWriter) close() {
 	if !w.closed {
 		w.closed = true

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// scaledFloats returns floats as scaled integers; nil unless these save a
-// quarter, or where the config asks for plain values.
+// encodeALP returns the ALP encoding of v, or nil if it saves less than 25% or compression is
+// disabled.
 func scaledFloats[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil
@@ -31,7 +31,7 @@ func floatSize[T encoding.Float](v []T, d *data, p *plan) int {
 	return encoding.SizeRaw(v)
 }
 
-// encodeFloats chooses between scaled integers and plain values.
+// encodeFloats chooses between ALP and raw encoding.
 func encodeFloats[T encoding.Float](e *encoded, v []T, d *data, p *plan) {
 	m := e.entry.Meta
 	m.Sorted = d.nulls == nil && slices.IsSortedFunc(v, segment.CompareFloat[T])

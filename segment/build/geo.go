@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// planGeo reports whether a field shall have a geo index, and the level of its
-// cells: that of the finest resolution, because coarser cells are ranges of it.
+// planGeo reports whether a field has a geo index, and its S2 cell level. Only the finest
+// resolution is stored, because a coarser cell is a range of finer cell ids.
 func planGeo(f *schema.Field, ix *schema.IndexingConfig) (level int, ok bool, err error) {
 	c, ok := ix.Geo[f.Name]
 	if !ok || len(c.Resolutions) == 0 {

@@ -40,9 +40,8 @@ func pathKeys(paths []string) ([]string, error) {
 	return keys, nil
 }
 
-// json writes the JSON index of a column. A column of one value needs none, and
-// documents of too many parts for the format get none: both are answered from
-// the documents.
+// json writes the JSON index of a column. The index is omitted if the column is constant or the
+// index would exceed the format's limits; queries then scan.
 func (e *encoded) json(d *data, p *plan) error {
 	if p.json == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil

@@ -8,16 +8,16 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// elementPlan is how the elements of a list column shall be stored.
+// elementPlan holds the encoding options for the elements of a list column.
 type elementPlan struct{ dict, noDict bool }
 
-// planList turns what the config asks of a list column into what its elements
-// shall have: lists have no dictionary themselves.
+// planList moves the dictionary options of a list column to its elements, because lists themselves
+// have no dictionary.
 func (p *plan) planList() error {
 	f := p.field
 	p.elements = elementPlan{dict: p.dict, noDict: p.noDict}
 	inverted := p.inverted && p.noDict
-	switch k := f.Type.Elem().Kind(); { // as in columns of single values
+	switch k := f.Type.Elem().Kind(); { // same rules as for scalar columns
 	case k == schema.KindBool:
 		p.elements = elementPlan{dict: true}
 	case noDictKind(k) && !p.elements.dict:
@@ -35,8 +35,7 @@ func (p *plan) planList() error {
 	return nil
 }
 
-// list stores where each list begins, the elements as a column of their own,
-// and the documents of each element if they are asked for.
+// list writes the offsets, the elements as a child column and, if configured, an inverted index.
 func (e *encoded) list(d *data, p *plan) error {
 	v := d.values
 	e.entry.Meta.Encoding = segment.EncodingRaw

@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// needlessDictionary tells of long texts that hardly repeat that dictionaryPays would reject their dictionary. Making
-// that first would take several times their memory, and longer than all else. d has the values form.
+// skipDictionary detects long, mostly distinct strings whose dictionary preferDictionary would
+// reject. Building that dictionary would take several times the column's memory and dominate the
+// build time. d must be in the values form.
 func (d *data) needlessDictionary(p *plan) (bool, error) {
 	if p.dict || d.typ.Kind() != schema.KindBytes || len(d.values.Data) <= shortText*d.n {
 		return false, nil
@@ -21,7 +22,8 @@ func (d *data) needlessDictionary(p *plan) (bool, error) {
 	return bytes >= 2*len(chunks) || isDocument(d.typ) && bytes > len(chunks), err
 }
 
-// leastDistinct returns the number of different texts and their bytes, or less: it goes by their hashes.
+// distinctLowerBound returns lower bounds on the number and total size of distinct strings, by
+// comparing hashes.
 func (d *data) leastDistinct(p *plan) (count, bytes int) {
 	nulls, seen := d.nullBits(), map[uint64]struct{}{}
 	for i := range d.n {
@@ -37,7 +39,8 @@ func (d *data) leastDistinct(p *plan) (count, bytes int) {
 	return count, bytes
 }
 
-// chunked returns the encoding of texts in the values form. It is made once, to choose a form and to be written.
+// chunked returns the chunked encoding of a string column. The result is cached, because it is
+// needed both to choose the encoding and to write it.
 func (d *data) chunked(p *plan) (_ []byte, err error) {
 	if d.chunksOf != d.values {
 		d.chunks, err = encoding.AppendChunkedYielding(nil, d.values, p.codec, p.yield)

@@ -14,16 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Piece is a segment that goes into a merged one.
+// MergeInput is an input segment of a merge.
 type Piece struct {
 	segment.Segment
-	// Drop are the documents that are left out, nil for none.
+	// Drop holds the documents to omit, or nil.
 	Drop *roaring.Bitmap
 }
 
-// Merge writes the rows of several segments as one, piece by piece in their order, as
-// Segment does; cfg.Meta must be set. Rows keep their sequence numbers, which are
-// stored where they do not follow from the rows' positions any more.
+// Merge concatenates segments and writes the result as Segment does. cfg.Meta must be set. Streamed
+// rows keep their sequence numbers, which are stored explicitly if they no longer follow from row
+// positions.
 func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config) (Result, error) {
 	src, err := newMerged(pieces, cfg)
 	if err != nil {
@@ -32,10 +32,10 @@ func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Co
 	return write(ctx, fsys, path, src, cfg)
 }
 
-// merged is the rows of several segments as the source of a build.
+// mergeSource is the concatenation of several segments.
 type merged struct {
 	pieces []Piece
-	keep   [][]uint32 // documents of each piece, nil for all
+	keep   [][]uint32 // surviving documents of each input, nil for all
 	plans  []plan
 	meta   *segment.Metadata
 	n      int
@@ -112,7 +112,7 @@ func (a *accumulator) addData(d *data) error {
 	return a.add(&v)
 }
 
-// seqs returns the sequence numbers unless they count on from the first row.
+// seqs returns the sequence numbers, or nil if they are consecutive from FirstSeq.
 func (m *merged) seqs() ([]int64, error) {
 	if !m.meta.Streamed {
 		return nil, nil

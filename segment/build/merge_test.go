@@ -46,7 +46,7 @@ func mergeRows(def *schema.Table, rng *rand.Rand, n, values int) *column.Batch {
 	return b
 }
 
-// piece builds rows as a streamed segment.
+// buildStreamed builds and opens a streamed segment.
 func piece(t *testing.T, fs vfs.FS, name string, def *schema.Table, first uint64, b *column.Batch) *immutable.Segment {
 	t.Helper()
 	meta := &segment.Metadata{Name: name, Streamed: true, FirstSeq: first}
@@ -97,8 +97,8 @@ func cells(t *testing.T, s segment.Segment, def *schema.Table) []string {
 	return out
 }
 
-// Merging segments gives the very file that building all rows at once would, but for
-// rows that are left out; every row keeps its cells and its number.
+// A merge preserves the values and sequence number of every surviving row. Without dropped rows, it
+// produces the same file as a single build.
 func TestMergeEqualsBuildingAtOnce(t *testing.T) {
 	for seed := range testutil.Scale[uint64](8, 40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -209,7 +209,7 @@ func TestRollUp(t *testing.T) {
 	}
 }
 
-// Metrics of all types are rolled up, and a sum that its column has no room for takes several rows.
+// Metrics of every type roll up, and a sum that would overflow is split across rows.
 func TestRollUpTypes(t *testing.T) {
 	f := func(typ schema.Type, how Aggregate, values, want string) {
 		t.Helper()

@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// plan is how one column shall be stored.
+// plan holds the encoding and index options of one column.
 type plan struct {
 	yielder
 	field         *schema.Field
 	sorted        bool // the sort column
 	inverted      bool
-	dict          bool // a dictionary whatever it costs
+	dict          bool // force a dictionary
 	noDict        bool
 	ranges        bool
 	granularities []schema.Granularity
@@ -25,17 +25,17 @@ type plan struct {
 	json          *segment.JSONOptions
 	text          bool
 	geo           bool
-	geoLevel      int                       // of the cells of the geo index
+	geoLevel      int                       // S2 cell level
 	vector        *schema.VectorIndexConfig // nil for no index
 	codec         encoding.Codec
 	hasCodec      bool
-	elements      elementPlan // of a list column
-	bases         *bases      // the columns before this one, nil where it stands alone
-	packTexts     bool        // in the dictionary, if that pays
+	elements      elementPlan // list columns only
+	bases         *bases      // candidates for derived encoding; may be nil
+	packTexts     bool        // allow a packed string dictionary
 }
 
-// CheckConfig returns an error for each thing that the table's schema and
-// indexing config ask for and that a build would refuse.
+// CheckConfig validates the schema and indexing config of t for a build and returns all errors
+// joined.
 func CheckConfig(t *schema.Table) error {
 	_, err := planColumns(t)
 	return err
@@ -65,7 +65,7 @@ func planColumns(t *schema.Table) ([]plan, error) {
 	return plans, errors.Join(errs...)
 }
 
-// checkNames refuses names of no column.
+// checkNames rejects references to unknown columns.
 func checkNames(s *schema.Schema, ix *schema.IndexingConfig) error {
 	var errs []error
 	check := func(what string, names ...string) {
@@ -153,7 +153,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 		return p, segment.Unsupportedf("a dictionary for column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}
 	if k == schema.KindBool {
-		p.noDict = false // a bit a row either way
+		p.noDict = false // one bit per row either way
 	}
 	// A codec on text asks for compressed chunks, which excludes a dictionary
 	// unless something else needs one.

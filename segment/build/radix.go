@@ -7,23 +7,23 @@ import (
 	"slices"
 )
 
-// keyed is a row with the leading 64 bits of its sort key.
+// keyedRow is a row number with the leading 64 bits of its sort key.
 type keyed struct {
 	key uint64
 	row uint32
 }
 
 const (
-	// radixLeast is the number of rows from which counting beats comparing.
+	// minRadixRows is the size from which radix sort beats comparison sort.
 	radixLeast = 256
-	// textDepth is the length of a common prefix beyond which texts are compared.
+	// maxRadixDepth is the common prefix length at which sortStrings falls back to comparison sort.
 	textDepth = 128
-	// fewTexts are compared at once: making their keys would cost more.
+	// Up to smallSortStrings strings are compared directly, which is cheaper than extracting keys.
 	fewTexts = 12
 )
 
-// sortByKey orders rows by key, those of one key by their numbers, in which order they
-// come. tmp is at least as long as rows.
+// sortByKey is an LSD radix sort by key, then row number. rows must be in row number order, and tmp
+// must be at least as long.
 func sortByKey(rows, tmp []keyed) {
 	if len(rows) < radixLeast {
 		slices.SortFunc(rows, func(a, b keyed) int {
@@ -50,7 +50,7 @@ func sortByKey(rows, tmp []keyed) {
 	}
 }
 
-// scatter orders from by one byte of the keys into to.
+// scatter is one counting sort pass on the key byte at shift.
 func scatter(to, from []keyed, shift int) {
 	var at [256]uint32
 	for i := range from {
@@ -68,8 +68,8 @@ func scatter(to, from []keyed, shift int) {
 	}
 }
 
-// sortTexts orders rows, which agree in their first depth bytes, by their
-// bytes; rows of equal texts keep their order.
+// sortStrings is a stable MSD radix sort, eight bytes at a time, of rows that share their first
+// depth bytes.
 func sortTexts(v vector, rows, tmp []keyed, depth int) {
 	if depth >= textDepth || len(rows) <= fewTexts {
 		slices.SortFunc(rows, func(a, b keyed) int {
@@ -97,8 +97,8 @@ func sortTexts(v vector, rows, tmp []keyed, depth int) {
 	}
 }
 
-// sortAlike orders rows whose bytes before depth are equal when zeros follow
-// them: those that end there are prefixes of each other and of the rest.
+// sortTies sorts rows whose first depth bytes are equal after zero padding. Strings that end within
+// depth are prefixes of the longer ones, so they sort first, by length.
 func sortAlike(v vector, rows, tmp []keyed, depth int) {
 	ends := false
 	for i := range rows {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestSortedOrderOfTexts compares with sorting by comparison: prefixes of each
-// other, zero bytes, long common parts, equal texts.
+// TestSortedOrderOfStrings checks the radix sort against a comparison sort, with prefixes, zero
+// bytes, long common prefixes and duplicates.
 func TestSortedOrderOfTexts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	long := bytes.Repeat([]byte("http://a.example/"), 12)
@@ -42,7 +42,7 @@ func TestSortedOrderOfNumbers(t *testing.T) {
 	}
 }
 
-// checkOrder wants the stable order by compare.
+// checkOrder checks sortedOrder against a stable sort by compare.
 func checkOrder(t *testing.T, v *column.Vector, compare func(a, b uint32) int) {
 	t.Helper()
 	want := make([]uint32, v.N)

@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// ranges writes the range index of a column, unless the documents of each value
-// are known already: one value, or sorted runs.
+// ranges writes the range index of a column. Constant and sorted-run columns need none.
 func (e *encoded) ranges(d *data, p *plan) {
 	enc := e.entry.Meta.Encoding
 	if !p.ranges || enc == segment.EncodingConst || enc == segment.EncodingSortedRuns {
@@ -31,8 +30,8 @@ func hasRangeKey(k schema.Kind) bool {
 	return false
 }
 
-// rangeKeys returns the key of each row by which a range index orders it, nil
-// for a form without.
+// rangeKeys returns the order-preserving range index key of each row, or nil if the column has no
+// such key.
 func (d *data) rangeKeys() []int64 {
 	switch {
 	case d.dict != nil:

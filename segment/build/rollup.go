@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Aggregate says how the values of a metric become one.
+// Aggregate is the aggregation function of a metric in a rollup.
 type Aggregate string
 
 // The aggregates of roll-ups.
@@ -21,10 +21,10 @@ const (
 	Max Aggregate = "max"
 )
 
-// Rollup says which rows become one: those that agree in every column that is no
-// metric. Where a sum could be too large for its column, they become several.
+// Rollup configures the aggregation of rows that are equal in all non-metric columns. A group is
+// split into several rows if a sum could overflow its column.
 type Rollup struct {
-	// Metrics are the aggregates by column; metrics that it does not name are summed.
+	// Metrics maps column names to aggregates. The default is Sum.
 	Metrics map[string]Aggregate
 	// Round has the width, in the column's own unit, to which times are rounded down
 	// before they are compared.
@@ -45,21 +45,21 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Piece
 	return write(ctx, fsys, path, src, cfg)
 }
 
-// rolledUp is merged segments with one row for each group.
+// rollupSource produces one row per group of the merged segments.
 type rolledUp struct {
 	all    *merged
 	how    Rollup
 	fields []schema.Field
-	groups []uint32 // of each row
-	first  []uint32 // row of each group
+	groups []uint32 // group of each row
+	first  []uint32 // first row of each group
 }
 
 func (r *rolledUp) rows() int { return len(r.first) }
 
 func (r *rolledUp) seqs() ([]int64, error) { return nil, nil }
 
-// group divides the rows column by column: those of one group stay together as long
-// as their values are equal. Groups are in order of their first row.
+// group assigns rows to groups by partition refinement, one dimension at a time. Groups are ordered
+// by their first row.
 func (r *rolledUp) group(ctx context.Context) error {
 	r.groups = make([]uint32, r.all.n)
 	r.first = []uint32{0}
@@ -85,7 +85,7 @@ func (r *rolledUp) group(ctx context.Context) error {
 	return r.boundSums(ctx)
 }
 
-// divide parts the rows of each group by their keys.
+// refine splits each group by the keys of its rows.
 func (r *rolledUp) divide(keys []uint32) {
 	next := map[uint64]uint32{}
 	r.first = r.first[:0]
@@ -177,7 +177,7 @@ func (r *rolledUp) aggregate(metric *schema.Field) Aggregate {
 	return cmp.Or(r.how.Metrics[metric.Name], Sum)
 }
 
-// trim drops the values of a dictionary that no row has any more.
+// trim removes unreferenced dictionary values.
 func (d *data) trim() {
 	if d.dict != nil && !d.allNull {
 		d.dict = usedValues(d.dict, d.ids, d.nullBits())

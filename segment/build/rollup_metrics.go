@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// boundSums parts the groups whose sums could leave the range of their columns. It counts magnitudes, so that what fits
-// goes on fitting when another metric parts a group again.
+// boundSums splits groups whose sums could overflow. It adds absolute values, so that a sum still
+// fits if another metric splits the group further.
 func (r *rolledUp) boundSums(ctx context.Context) error {
 	for i := range r.fields {
 		f := &r.fields[i]
@@ -37,12 +37,12 @@ func (r *rolledUp) boundSums(ctx context.Context) error {
 	return nil
 }
 
-// bound begins another part of a group wherever the magnitudes of a metric would add up to more than room.
+// bound starts a new subgroup whenever the sum of absolute values would exceed limit.
 func (r *rolledUp) bound(d *data, room float64) {
 	type part struct {
 		sum    float64
 		number uint32
-		scale  uint8 // the largest, which the sum gets
+		scale  uint8 // maximum scale, which is the scale of the sum
 	}
 	parts, keys := make([]part, len(r.first)), make([]uint32, d.n)
 	nulls, parted := d.nullBits(), false
@@ -61,7 +61,7 @@ func (r *rolledUp) bound(d *data, room float64) {
 	}
 }
 
-// roomOf returns a magnitude that stored values of a type can have, read without their point.
+// maxMagnitude returns a safe bound on the absolute unscaled value of type t.
 func roomOf(t schema.Type) (room float64, bounded bool) {
 	const rounding = 1 - 1e-6 // magnitudes are added as floats
 	switch {
@@ -75,10 +75,11 @@ func roomOf(t schema.Type) (room float64, bounded bool) {
 	return math.MaxInt64 * rounding, t.Kind() == schema.KindInt64
 }
 
-// decimalDigits are the most that a stored numeric has.
+// decimalDigits is the maximum precision of a stored numeric.
 const decimalDigits = 38
 
-// magnitude returns that of a row, and how many digits it stores behind its point. Scaled numerics count as whole numbers.
+// magnitude returns the absolute value and scale of a row. Numerics stored as scaled integers count
+// as integers.
 func magnitude(v *column.Vector, row int) (x float64, scale uint8) {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -89,11 +90,10 @@ func magnitude(v *column.Vector, row int) (x float64, scale uint8) {
 	if d := v.Decimals[row]; !d.IsSpecial() {
 		return math.Abs(d.Float64()), max(d.Scale, v.Type.Scale)
 	}
-	return 0, 0 // its sum is special too, which fits
+	return 0, 0 // NaN and infinity cannot overflow
 }
 
-// fold makes one value of those of each group. NULLs do not count; a group of
-// nothing else is NULL.
+// fold aggregates each group, ignoring NULLs. An all-NULL group yields NULL.
 func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
 	out := &data{typ: d.typ, n: len(r.first), values: &column.Vector{Type: d.typ, N: len(r.first)}}
 	seen := column.NewBitmap(len(r.first))
@@ -124,7 +124,7 @@ func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
 	return out, nil
 }
 
-// folded combines the values of each group, and marks in seen the groups that have any.
+// foldGroups combines the values of each group and marks the groups with a non-NULL value in seen.
 func folded[T any](r *rolledUp, d *data, seen column.Bitmap, value func(row int) T, combine func(a, b T) T) []T {
 	out, nulls := make([]T, len(r.first)), d.nullBits()
 	for row, g := range r.groups {

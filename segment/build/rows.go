@@ -46,7 +46,7 @@ func gatherRows(v *column.Vector, order []uint32) *column.Vector {
 	return out
 }
 
-// gatherBytes fills out with texts of v.
+// gatherBytes is gatherRows for strings.
 func gatherBytes(out, v *column.Vector, order []uint32) {
 	size := uint32(0)
 	out.Offsets = make([]uint32, len(order)+1)

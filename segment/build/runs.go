@@ -6,11 +6,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// Runs must save a quarter: reading rows one by one costs more through them.
+// preferRLE requires a 25% saving, because RLE makes random access slower.
 func runsPay(runs, plain int) bool { return runs < plain-plain/4 }
 
-// idRuns cuts the ids, which are in their final order, into runs; nil when
-// packing every id is as good.
+// idRuns run-length encodes the ids, which must be in their final order, and returns the stored
+// size. runs is nil if plain bit-packing is preferable.
 func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 	w := encoding.Width(d.dict.N)
 	size = encoding.PackedBytes(d.n, w)
@@ -25,7 +25,8 @@ func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 	return nil, size
 }
 
-// intRuns cuts whole numbers into runs; nil unless they beat best bytes.
+// intRuns run-length encodes v. It returns nil unless RLE is preferable to an encoding of best
+// bytes.
 func intRuns[T int32 | int64](v []T, best int) *encoding.RunLengths[T] {
 	runs := encoding.CutRuns(v, len(v)/2)
 	if runs == nil || !runsPay(runs.MapBytes()+encoding.SizeFOR(runs.Values), best) {
@@ -34,7 +35,7 @@ func intRuns[T int32 | int64](v []T, best int) *encoding.RunLengths[T] {
 	return runs
 }
 
-// ids writes the ids of a column: through another column, in runs, or packed.
+// ids writes the dictionary ids using derived encoding, RLE or bit-packing.
 func (e *encoded) ids(d *data, p *plan) {
 	if e.derived(d, p) {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sortRows computes the order of rows by the sort column, NULLs last, or by the terms of a temporal table's
-// PARTITION BY. Rows that are equal in these keep their order.
+// sortRows sets b.perm to a stable order by the sort column or by a temporal table's PARTITION BY
+// terms, NULLs last.
 func (b *builder) sortRows() error {
 	terms := b.cfg.Table.PartitionBy()
 	if i := slices.IndexFunc(b.plans, func(p plan) bool { return p.sorted }); i >= 0 {
@@ -41,8 +41,8 @@ func (b *builder) sortRows() error {
 	return nil
 }
 
-// sortedBy returns rows in the stable order of their ranks, which are below groups. nil stands for all rows as
-// they lie, in what is given and in what is returned.
+// sortedBy is a stable counting sort of rows by rank. Ranks must be less than groups. A nil
+// argument or result is the identity permutation.
 func sortedBy(rows, ranks []uint32, groups int) []uint32 {
 	if rows == nil && slices.IsSorted(ranks) {
 		return nil
@@ -66,10 +66,10 @@ func sortedBy(rows, ranks []uint32, groups int) []uint32 {
 	return perm
 }
 
-// coarsen gives the rows of a date or timestamp column that lie in the same unit of time the same rank.
+// coarsen merges the ranks of dates or timestamps that truncate to the same unit.
 func (d *data) coarsen(ranks []uint32, groups int, unit schema.Granularity) {
 	const none = math.MaxUint32
-	to := slices.Repeat([]uint32{none}, groups) // a row of each rank at first, then its new rank
+	to := slices.Repeat([]uint32{none}, groups) // first a representative row of each rank, then the new rank
 	for row, k := range ranks {
 		to[k] = uint32(row)
 	}
@@ -89,7 +89,7 @@ func (d *data) coarsen(ranks []uint32, groups int, unit schema.Granularity) {
 	}
 }
 
-// micros returns the time of a row of a date or timestamp column, in µs. Dates that have none are infinite.
+// micros returns a date or timestamp row in µs. Out-of-range dates map to infinity.
 func (d *data) micros(row uint32) int64 {
 	v := d.values
 	if d.dict != nil {

@@ -103,8 +103,8 @@ func (s segmentSource) loadValues(d *data, c segment.Column) error {
 	return nil
 }
 
-// reserveData makes room for more bytes in v, which with them has some of all rows, and for the others if they are like
-// these. Growing by little steps would copy documents five times.
+// reserveData grows v.Data by at least more bytes. It extrapolates the final size from the first
+// some of all rows, because append's growth policy would copy large columns about five times.
 func reserveData(v *column.Vector, more, some, all int) {
 	const trusted = 256 << 20 // the first rows may be by far the longest
 	if need := len(v.Data) + more; need > cap(v.Data) {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/startree"
 )
 
-// treeDimension is a dimension of star-trees as the columns' encoding left it.
+// treeDimension holds the final dictionary ids of a star-tree dimension.
 type treeDimension struct {
 	field *schema.Field
 	ids   []uint32
@@ -23,9 +23,8 @@ type treeDimension struct {
 	card  int
 }
 
-// starTrees builds the star-trees of one segment. Columns are written one by
-// one; those that are dimensions of a tree leave their ids here. Metrics are
-// folded one after the other, for which their columns are loaded again.
+// starTrees collects the input for the star-trees of a segment. Dimension ids are retained as
+// columns are written. Metric columns are reloaded later, one metric at a time.
 type starTrees struct {
 	configs []schema.StarTreeConfig
 	auto    bool
@@ -76,10 +75,10 @@ func forceDictionary(ix *schema.IndexingConfig, name string) bool {
 	return slices.ContainsFunc(ix.StarTrees, func(t schema.StarTreeConfig) bool { return slices.Contains(t.Dimensions, name) })
 }
 
-// autoCardinality is the most values of a dimension of the default tree.
+// autoCardinality is the maximum cardinality of a dimension of the default tree.
 const autoCardinality = 10_000
 
-// keep remembers an encoded column if a tree may be built of it.
+// retain saves the ids of an encoded column if it may be a tree dimension.
 func (t *starTrees) keep(f *schema.Field, d *data) {
 	if t == nil {
 		return
@@ -102,8 +101,8 @@ func (t *starTrees) keep(f *schema.Field, d *data) {
 	t.kept[f.ID] = k
 }
 
-// defaultTree is enableDefaultStarTree: count(*) and the sums of all numeric
-// metrics by all dimensions of few values, those of many first.
+// defaultTree implements enableDefaultStarTree: count(*) and the sum of each numeric metric over
+// all low-cardinality dimensions, split in order of descending cardinality.
 func (t *starTrees) defaultTree(s *schema.Schema) (schema.StarTreeConfig, bool) {
 	var dims []*treeDimension
 	for i := range s.Fields {
@@ -211,8 +210,7 @@ func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) 
 	return b.place(e)
 }
 
-// treeMetrics folds and writes the metrics of a tree, count(*) and those of
-// the config, by their keys.
+// treeMetrics aggregates and writes count(*) and the configured metrics, in key order.
 func (b *builder) treeMetrics(t *format.StarTree, shape *startree.Shape, c *schema.StarTreeConfig) error {
 	metrics := map[string]segment.StarTreeMetric{}
 	for _, m := range append([]schema.StarTreeMetric{{Function: "COUNT"}}, c.Metrics...) {
@@ -253,9 +251,8 @@ func sortedKeys(m map[string]segment.StarTreeMetric) []string {
 	return out
 }
 
-// foldMetric computes the states of a metric. It returns nil when computing it
-// fails for some row, as an overflow does: then queries read the rows and meet
-// the error if they want that row.
+// foldMetric computes the states of a metric. It returns nil if evaluation fails, for example on
+// overflow. Queries then scan the rows and fail only if they select the offending row.
 func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([]*column.Vector, error) {
 	var cols []*column.Vector
 	for _, id := range m.Columns() {

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// stripe notes in the entry of a column how its forward buffer can be read in parts, if it is
-// large enough for that.
+// addStripes records the stripe directory of a large forward buffer, so that remote readers can
+// fetch it in parts.
 func stripe(c *format.Column, e *encoded, rows int) {
 	for i, p := range e.buffers {
 		if p.role != format.RoleForward || len(p.bytes) <= format.StripeBytes {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// planText reports whether a field shall have a text index.
+// planText reports whether a field has a text index.
 func planText(f *schema.Field, ix *schema.IndexingConfig) (bool, error) {
 	if !slices.Contains(ix.Text, f.Name) {
 		return false, nil
@@ -21,9 +21,8 @@ func planText(f *schema.Field, ix *schema.IndexingConfig) (bool, error) {
 	return true, nil
 }
 
-// text writes the text index of a column. A column of one value needs none, and
-// one of too many words for the format gets none: both are answered from the
-// texts.
+// text writes the text index of a column. The index is omitted if the column is constant or the
+// index would exceed the format's limits; queries then scan.
 func (e *encoded) text(d *data, p *plan) error {
 	if !p.text || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/hnsw"
 )
 
-// planVector returns the config of a field's vector index, nil if it shall have none.
+// planVector returns the vector index config of a field, or nil.
 func planVector(f *schema.Field, ix *schema.IndexingConfig) (*schema.VectorIndexConfig, error) {
 	c, ok := ix.Vector[f.Name]
 	if !ok {
@@ -22,7 +22,8 @@ func planVector(f *schema.Field, ix *schema.IndexingConfig) (*schema.VectorIndex
 	return &c, nil
 }
 
-// vector writes the vector index of a column. That takes far longer than all else, and ends with ctx.
+// vector writes the vector index of a column. This dominates the build time, so it can be canceled
+// through ctx.
 func (e *encoded) vector(ctx context.Context, d *data, p *plan, sketches bool) error {
 	if p.vector == nil || d.allNull {
 		return nil

@@ -13,17 +13,16 @@ import (
 // Float is a floating-point kind.
 type Float interface{ float32 | float64 }
 
-// Doubles that were decimals are stored as scaled integers, after Afroozeh,
-// Kuffo and Boncz, "ALP: Adaptive Lossless floating-Point Compression" (2023):
-// each block has exponents e and f with which value = integer · 10^f · 10^-e
-// gives the very bits back; values for which no such integer exists are
-// exceptions, kept as they are. The buffer holds
+// ALP (Afroozeh, Kuffo and Boncz, "ALP: Adaptive Lossless floating-Point Compression", 2023) stores
+// decimal-like floats as scaled integers. Each block has exponents e and f such that integer ·
+// 10^f · 10^-e reproduces the exact bits. Values without such an integer are stored verbatim as
+// exceptions. The sections are 64-byte aligned:
 //
-//	number of exceptions (uint32), zeros to 64 bytes
-//	per block of 512 values an 8-byte entry, zeros to a multiple of 64 bytes
-//	the exceptions' values, zeros to a multiple of 64 bytes
-//	their positions in the block, uint16, zeros to a multiple of 64 bytes
-//	the integers in frame of reference
+//	exception count (uint32)
+//	an 8-byte entry per block of 512 values
+//	exception values
+//	exception positions within their block (uint16)
+//	the integers, FOR-encoded
 
 // alpEntry describes one block: N exceptions from number First on, and the
 // exponents.
@@ -50,14 +49,14 @@ var inverses = [maxExponent + 1]float64{
 	1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16, 1e-17, 1e-18,
 }
 
-// unscale returns the value of an integer. It never descends with the integer.
+// unscale decodes an integer. It is monotonically non-decreasing in d.
 func unscale[T Float](d int64, e, f uint8) T { return T(float64(d) * powers[f] * inverses[e]) }
 
 // ALP reads floats that are stored as scaled integers.
 type ALP[T Float] struct {
 	entries   []alpEntry
 	values    []T      // the exceptions
-	positions []uint16 // of the exceptions in their blocks
+	positions []uint16 // position of each exception in its block
 	ints      *FOR[int64]
 }
 
@@ -93,8 +92,8 @@ func NewALP[T Float](buf []byte, n int) (*ALP[T], error) {
 	return a, nil
 }
 
-// sound checks that the exceptions of each block follow those of the one before
-// and ascend inside of it.
+// valid checks that the blocks' exception ranges are contiguous and that positions ascend within
+// each block.
 func (a *ALP[T]) sound() bool {
 	next := 0
 	for i := range a.entries {
@@ -162,7 +161,7 @@ func (a *ALP[T]) Gather(docs []uint32, dst []T) {
 	}
 }
 
-// patch puts the exceptions among docs, all of one block, in their places.
+// patch overwrites dst with the exceptions among docs, which must be in one block.
 func (a *ALP[T]) patch(e *alpEntry, docs []uint32, dst []T) {
 	at, vals := a.exceptions(e)
 	if len(at) == 0 {

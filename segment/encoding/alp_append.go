@@ -9,18 +9,16 @@ import (
 )
 
 const (
-	// alpSample is the number of values by which the exponents of a column are
-	// chosen, alpBlockSample the number by which a block chooses among
-	// alpChoices pairs.
+	// alpSample values of a column are sampled to pick alpChoices candidate exponent pairs. Each
+	// block then samples alpBlockSample values to pick one pair.
 	alpSample      = 512
 	alpBlockSample = 32
 	alpChoices     = 5
 )
 
-// exponents is a pair of exponents.
 type exponents struct{ e, f uint8 }
 
-// scale returns the integer for x if it gives the bits of x back.
+// scale encodes x as an integer and reports whether it round-trips exactly.
 func scale[T Float](x T, p exponents) (int64, bool) {
 	y := math.RoundToEven(float64(x) * powers[p.e] * inverses[p.f])
 	if !(math.Abs(y) <= maxScaled) {
@@ -50,7 +48,7 @@ func cost[T Float](v []T, p exponents) int {
 	return total
 }
 
-// evenly returns up to n values of v at equal distances.
+// sampleEvenly returns up to n evenly spaced values of v.
 func evenly[T Float](v []T, n int) []T {
 	if len(v) <= n {
 		return v
@@ -62,8 +60,8 @@ func evenly[T Float](v []T, n int) []T {
 	return out
 }
 
-// chooseExponents returns the best pairs for a column. The cost is that of
-// groups as large as a block's sample: a column may drift.
+// chooseExponents returns the best exponent pairs for a column. It costs the sample in small
+// groups, because values may drift across the column.
 func chooseExponents[T Float](v []T) []exponents {
 	type choice struct {
 		exponents
@@ -96,8 +94,7 @@ type alpColumn[T Float] struct {
 	ints      []int64
 }
 
-// scaleFloats turns v into integers; it returns nil where more than a quarter
-// of a sample are exceptions.
+// scaleFloats ALP-encodes v. It returns nil if more than 25% of a sample are exceptions.
 func scaleFloats[T Float](v []T) *alpColumn[T] {
 	choices := chooseExponents(v)
 	bad := 0
@@ -122,8 +119,8 @@ func bestOf[T Float](sample []T, choices []exponents) exponents {
 	return slices.MinFunc(choices, func(a, b exponents) int { return cost(sample, a) - cost(sample, b) })
 }
 
-// block adds one block. Exceptions get the integer of a neighbour, which widens
-// nothing.
+// block encodes one block. An exception reuses a neighbor's integer, so that it does not increase
+// the bit width.
 func (c *alpColumn[T]) block(part []T, ints []int64, p exponents) {
 	e := alpEntry{First: uint32(len(c.values)), E: p.e, F: p.f}
 	last, seen := int64(0), false

@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// chunkEntry describes one chunk: the values of documents First to the next
-// entry's First lie at Offset of the body, compressed to Bytes from Raw bytes.
-// LenWidth is the size of one length in the chunk: 1, 2 or 4 bytes.
+// chunkEntry describes a chunk that starts at document First and at byte Offset of the body. Raw
+// and Bytes are its uncompressed and compressed sizes. LenWidth is the size of a value length: 1, 2
+// or 4 bytes.
 type chunkEntry struct {
 	Offset   uint64
 	First    uint32
@@ -28,9 +28,9 @@ type chunkEntry struct {
 
 const (
 	chunkEntryBytes = int(unsafe.Sizeof(chunkEntry{}))
-	// chunkTarget closes a chunk; its decompression is what reading one value costs.
+	// chunkTarget is the target chunk size in bytes. A point read decompresses a whole chunk.
 	chunkTarget = 32 << 10
-	// chunkMaxRows closes a chunk of short values.
+	// chunkMaxRows limits the rows in a chunk.
 	chunkMaxRows = 4096
 	// chunkHead is the size of the buffer's head: the number of chunks.
 	chunkHead = 64
@@ -248,7 +248,7 @@ func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, yield func
 		e := chunkEntry{Offset: uint64(len(body)), First: uint32(from), LenWidth: lenWidth(maxLen)}
 		raw = appendChunk(raw[:0], v, from, to, e.LenWidth)
 		if cap(body)-len(body) < 2*len(raw) {
-			body = slices.Grow(body, len(body)+2*len(raw)) // by quarters, as append grows, all would be copied five times
+			body = slices.Grow(body, len(body)+2*len(raw)) // double, because append's 25% growth would copy the data five times
 		}
 		var used Codec
 		if body, used, err = codec.compress(body, raw); err != nil {

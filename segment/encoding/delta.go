@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// deltaHeader describes one block of a Delta column: the first value, the
-// smallest difference between neighbours, and where the packed rests of the
-// differences begin (Offset·64 bytes of the body).
+// deltaHeader describes one block of a Delta column: the first value, the minimum delta, and the
+// offset of the packed residuals in 64-byte units.
 type deltaHeader struct {
 	First  int64
 	Min    int64
@@ -68,7 +67,7 @@ func (d *Delta[T]) decode(b int, s *scratch) {
 	addUp(&s.u64, &s.u32, uint64(h.First), uint64(h.Min))
 }
 
-// addUp sets dst to the values with differences src beyond least, from first on.
+// prefixSum sets dst[0] = first and dst[i] = dst[i-1] + least + src[i].
 func addUp[T uint32 | uint64](dst *[BlockLen]uint64, src *[BlockLen]T, first, least uint64) {
 	dst[0] = first
 	for i := 1; i < BlockLen; i++ {
@@ -125,8 +124,8 @@ func (d *Delta[T]) Match(from uint32, n int, lo, hi T, dst column.Bitmap) {
 	}
 }
 
-// deltas fills rel with the differences of a block beyond the smallest, which
-// it returns with the bits that they need. Padding positions are zero.
+// deltas fills rel with the deltas of a block minus their minimum, and returns the minimum and the
+// bit width. Padding is zero.
 func deltas[T Integer](part []T, rel *[BlockLen]uint64) (least int64, w int) {
 	clear(rel[:])
 	if len(part) < 2 {

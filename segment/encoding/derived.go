@@ -9,14 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A column whose value follows from that of another one, as a customer's name
-// from the customer's key, needs no ids of its own: a table maps the ids of the
-// other column, its base. The buffer holds
+// Derived encoding stores a column that is functionally dependent on a base column (a customer's
+// name on the customer key, for example) as a lookup table. The layout is
 //
 //	column id of the base (uint32)
-//	bytes of an entry: 1, 2, 4, or 0 when both columns have the same ids
-//	zeros to 64 bytes
-//	per id of the base the id of this column
+//	entry size in bytes: 1, 2, 4, or 0 for the identity mapping
+//	zero padding to 64 bytes
+//	for each id of the base, the id of this column
 const derivedHead = 64
 
 // tableEntry is an entry of a table of ids.
@@ -38,8 +37,8 @@ func DerivedBase(buf []byte) (uint32, error) {
 	return binary.LittleEndian.Uint32(buf), nil
 }
 
-// NewDerived returns a reader of ids below card which follow from those of
-// base, below baseCard.
+// NewDerived returns a reader that maps the ids of base, of cardinality baseCard, to ids below
+// card.
 func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	if len(buf) < derivedHead {
 		return nil, segment.Corruptf("the dictionary id mapping is truncated to %d bytes", len(buf))
@@ -58,8 +57,8 @@ func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	return nil, segment.Corruptf("invalid table entry size of %d bytes", width)
 }
 
-// Rebased returns what NewDerived would have for base, given what it returned for none. The
-// table is shared and not checked again.
+// Rebased binds a reader that NewDerived returned for a nil base to base. The lookup table is
+// shared and not revalidated.
 func Rebased(derived, base IDs) IDs {
 	if derived == nil {
 		return base
@@ -107,7 +106,7 @@ func (d *DerivedIDs[T]) Match(from uint32, n int, set segment.IDSet, dst column.
 	s := getScratch()
 	defer putScratch(s)
 	for at := 0; at < n; {
-		// To the end of a block of the base, which unpacks whole ones.
+		// Align to block boundaries, because the base unpacks whole blocks.
 		k := min(BlockLen-(int(from)+at)%BlockLen, n-at)
 		d.Read(from+uint32(at), s.u32[:k])
 		if set.Bits != nil {

@@ -16,7 +16,7 @@ func TestDerivedIDs(t *testing.T) {
 		for i := range table {
 			table[i] = rng.Uint32N(uint32(card))
 		}
-		if card == 3000 { // the same ids
+		if card == 3000 { // identity mapping
 			table = table[:card]
 			for i := range table {
 				table[i] = uint32(i)

@@ -1,34 +1,23 @@
-// Package encoding holds the forms in which column data lies in a segment
-// file: bit-packed dictionary ids, sorted runs, raw and frame-of-reference
-// integers, deltas, compressed chunks of variable-length values and null
-// bitmaps. It knows bytes and typed slices; it does not know files, columns of
-// a schema or queries.
+// Package encoding implements the column encodings of segment files: bit-packing, sorted runs, RLE,
+// frame of reference, delta, ALP, compressed chunks, front-coded strings and roaring bitmaps. It
+// works on bytes and typed slices, independently of files and queries.
 //
-// Every form has an Append function that writes it and a type that reads it
-// from a byte slice without copying. The constructors of the readers check all
-// that later accesses rely on, so that a reader over hostile bytes may give
-// wrong values but never reads out of bounds.
-//
-// Bytes are little-endian and are viewed in place, so only little-endian
-// machines are supported.
+// Each encoding has an Append function and a zero-copy reader. Reader constructors validate the
+// structure, so malicious input can yield wrong values but no out-of-bounds read. Data is accessed
+// in place, which requires a little-endian machine.
 //
 // # Packed blocks
 //
-// Integers of w bits are packed in blocks of 512 values which take 64·w bytes.
-// A block of at most 32 bits a value is a matrix of w rows of sixteen 32-bit
-// words. Word column l ("lane") holds the values at positions l, l+16, l+32, …
-// one after the other as a bit stream, least significant bit first:
+// Integers of w bits are packed in blocks of 512 values, which take 64·w bytes. For w <= 32, a
+// block is a matrix of w rows of sixteen 32-bit words. Word column l (a lane) is an LSB-first bit
+// stream of the values at positions l, l+16, l+32, …:
 //
-//	          lane 0     lane 1            lane 15
-//	row 0   | w-bit values of positions 0, 16, 32, …  | 1, 17, … |  …  | 15, 31, … |
-//	row 1   |            stream goes on               |          |     |           |
-//	 …
-//	row w-1
+//	              lane 0         lane 1             lane 15
+//	rows 0..w-1 | 0, 16, 32, … | 1, 17, 33, … | … | 15, 31, 47, … |
 //
-// So sixteen neighbouring values lie at the same bit of sixteen neighbouring
-// words: a vector register unpacks or compares them with one shift and one
-// mask, and plain Go handles two of them in one 64-bit word. Blocks of 33 to
-// 64 bits a value are the same with eight lanes of 64-bit words.
+// Sixteen consecutive values thus share a bit offset in sixteen consecutive words. SIMD code
+// unpacks them with one shift and one mask, and scalar code handles two per 64-bit word. Widths of
+// 33 to 64 bits use eight lanes of 64-bit words.
 package encoding
 
 import (

@@ -15,7 +15,7 @@ func between[T Number](x, lo, hi T) bool {
 	return ge(x, lo) && ge(hi, x)
 }
 
-// checkFixed compares every way to read with the values themselves.
+// checkFixed checks Read, Match and Gather against v.
 func checkFixed[T Number](t *testing.T, rng *rand.Rand, r Fixed[T], v []T) {
 	t.Helper()
 	for range 6 {
@@ -56,7 +56,7 @@ func someDocs(rng *rand.Rand, n, step int) (docs []uint32) {
 		if rng.IntN(step) != 0 {
 			continue
 		}
-		for docs = append(docs, uint32(i)); rng.IntN(8) == 0; { // now and then several times
+		for docs = append(docs, uint32(i)); rng.IntN(8) == 0; { // occasional duplicates
 			docs = append(docs, uint32(i))
 		}
 	}

@@ -28,7 +28,7 @@ const forHeaderBytes = int(unsafe.Sizeof(forHeader{}))
 type FOR[T Integer] struct {
 	headers []forHeader
 	words   []uint64
-	wide    bool // a block has more than 32 bits a value
+	wide    bool // some block is wider than 32 bits
 }
 
 var (
@@ -89,7 +89,7 @@ func (f *FOR[T]) readBlock(h *forHeader, lo int, dst []T, s *scratch) {
 	}
 }
 
-// addBase sets dst to the differences src beyond base.
+// addBase sets dst[i] to base + src[i].
 func addBase[T Integer](dst []T, src []uint32, base T) {
 	switch d := any(dst).(type) {
 	case []int32:

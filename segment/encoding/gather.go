@@ -19,9 +19,8 @@ func isDense(docs []uint32, b uint32) bool {
 	return len(docs) > denseGather && docs[denseGather]/BlockLen == b
 }
 
-// isSparse reports whether blocks have so few of the documents, which ascend,
-// that each is better fetched without asking whether its block has changed: a
-// branch that would be mispredicted once a block.
+// isSparse reports whether the sorted docs are so sparse that they should be fetched without
+// grouping by block, which avoids one branch misprediction per block.
 func isSparse(docs []uint32) bool {
 	span := uint64(docs[len(docs)-1]-docs[0]) + BlockLen
 	return uint64(len(docs))*BlockLen < sparseGather*span
@@ -43,8 +42,8 @@ func fetchPacked(dst []uint32, docs []uint32, words []uint64, w uint) {
 	}
 }
 
-// fetchFOR sets dst to the values of docs in frames of reference of at most 32
-// bits. A block of no bits may lie at the end of words: what it reads is masked.
+// fetchFOR gathers from FOR blocks of at most 32 bits. A zero-width block may point past the end of
+// words, so the index is clamped and the result masked.
 func fetchFOR[T Integer](dst []T, docs []uint32, headers []forHeader, words []uint64) {
 	const lanes = 2 * lanePairs
 	rows := View[uint32](Bytes(words))
@@ -61,8 +60,8 @@ func fetchFOR[T Integer](dst []T, docs []uint32, headers []forHeader, words []ui
 	}
 }
 
-// gather32 sets dst to base plus the values, packed in w bits, 1 <= w <= 32, of
-// the documents of block b, which come first, and returns their number.
+// gather32 decodes the leading docs that are in block b, adds base, and returns their count. It
+// requires 1 <= w <= 32.
 func gather32[T uint32 | Integer](dst []T, docs []uint32, b uint32, src []uint64, w uint, base T) int {
 	if isDense(docs, b) {
 		s := getScratch()
@@ -103,7 +102,7 @@ func pick[T uint32 | Integer, V uint32 | uint64](dst []T, docs []uint32, b uint3
 	return len(docs)
 }
 
-// fetchBase serves a block of equal values.
+// fetchBase gathers from a zero-width block.
 func fetchBase[T Integer](dst []T, docs []uint32, b uint32, base T) int {
 	dst = dst[:len(docs)]
 	for i, doc := range docs {
@@ -115,8 +114,8 @@ func fetchBase[T Integer](dst []T, docs []uint32, b uint32, base T) int {
 	return len(docs)
 }
 
-// fetch32 takes each value from its row and, when it straddles two, the next
-// one; a branch on that would be mispredicted too often.
+// fetch32 extracts single values. It handles values that straddle two rows without a branch, which
+// would often be mispredicted.
 func fetch32[T uint32 | Integer](dst []T, docs []uint32, b uint32, src []uint64, w uint, base T) int {
 	const lanes = 2 * lanePairs
 	rows := View[uint32](Bytes(src[:lanePairs*w]))
@@ -135,7 +134,7 @@ func fetch32[T uint32 | Integer](dst []T, docs []uint32, b uint32, src []uint64,
 	return len(docs)
 }
 
-// fetch64 serves blocks of more than 32 bits.
+// fetch64 gathers from a block wider than 32 bits.
 func fetch64[T Integer](dst []T, docs []uint32, b uint32, src []uint64, w uint, base T) int {
 	dst = dst[:len(docs)]
 	for i, doc := range docs {

@@ -2,9 +2,8 @@ package encoding
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// The kernels work on one packed block. They are variables so that a build
-// with SIMD can replace them in init; each plain version below is the
-// reference for its twin.
+// Each kernel processes one packed block. The kernels are variables so that SIMD builds can replace
+// them in init. The scalar (Plain) versions are the reference implementations.
 var (
 	// unpack32 unpacks 512 values of w <= 32 bits from 8·w words.
 	unpack32 = unpack32Plain
@@ -29,7 +28,7 @@ var (
 	// a block of runs; vals has runPad values beyond those of the runs.
 	expandRuns32 = expandRunsPlain[uint32]
 	expandRuns64 = expandRunsPlain[uint64]
-	// spreadRunBits gives the rows of a block the bits of their runs.
+	// spreadRunBits expands per-run match bits to per-row bits.
 	spreadRunBits = spreadRunBitsPlain
 )
 

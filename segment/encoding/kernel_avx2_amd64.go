@@ -7,10 +7,9 @@ import (
 	"unsafe"
 )
 
-// The AVX2 kernels hold a row of a packed block in two registers. All shift
-// counts are vectors out of a table: a count in a general register would reach
-// the vector unit by an instruction of the old SSE encoding, which costs a
-// hundred cycles and more while upper halves of registers are in use.
+// The AVX2 kernels hold a row of a packed block in two registers. Shift counts are loaded from a
+// table, because moving one from a general register emits a legacy SSE instruction, whose AVX-SSE
+// transition penalty is 100 cycles or more.
 
 // row32 and row64 are the two halves of a row.
 type (
@@ -77,8 +76,8 @@ func unpack32AVX2(dst *[BlockLen]uint32, src []uint64, w uint) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// matchRange32AVX2 lets the lower end of the range fall on the smallest signed
-// number, since AVX2 compares no others.
+// matchRange32AVX2 biases values so that lo maps to MinInt32, because AVX2 has only signed
+// comparisons.
 func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint32) {
 	switch hi = min(hi, lowMask(w)); {
 	case lo > hi:
@@ -118,8 +117,8 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 	archsimd.ClearAVXUpperBits()
 }
 
-// bySlot turns the four bytes of four lanes into the four lanes of four slots, in each half of a register. slotOrder
-// then brings the halves of a slot together: slots 0 and 2 below, 1 and 3 above.
+// bySlot transposes a 4x4 byte matrix from lane order to slot order in each register half.
+// slotOrder then joins the halves of each slot: slots 0 and 2 low, slots 1 and 3 high.
 var (
 	bySlot    = [32]int8{0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15, 0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15}
 	slotOrder = [8]uint32{0, 4, 2, 6, 1, 5, 3, 7}
@@ -137,7 +136,8 @@ func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint3
 	transpose, order := archsimd.LoadInt8x32(&bySlot), load32(&slotOrder)
 	for i := range dst {
 		bit := uint(i) * 4 * w
-		// Where four slots end in their row, what comes from the next lies above them.
+		// If the four slots fit in one row, the bits from the next row land above them and are
+		// masked off.
 		row, next := &rows[bit/32], &rows[min(bit/32+1, w-1)]
 		down, up := load32(&counts32[bit%32]), load32(&counts32[32-bit%32])
 		x := load32(&row[0]).ShiftRight(down).Or(load32(&next[0]).ShiftLeft(up))

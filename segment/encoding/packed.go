@@ -43,8 +43,8 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	return p, nil
 }
 
-// TrustPacked returns a reader of bytes that AppendPacked made from ids of w bits
-// in this process, without looking at them.
+// TrustPacked is NewPacked without validation, for bytes that AppendPacked produced in this
+// process.
 func TrustPacked(buf []byte, w uint) *Packed { return &Packed{words: View[uint64](buf), width: w} }
 
 // above reports whether a value in the first n blocks is limit or more.

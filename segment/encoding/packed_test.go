@@ -17,7 +17,6 @@ func randomIDs(rng *rand.Rand, n int, w uint) []uint32 {
 	return ids
 }
 
-// aligned returns b where readers expect it.
 func aligned(b []byte) []byte { return AlignedCopy(b) }
 
 func randomSet(rng *rand.Rand, w uint) segment.IDSet {
@@ -37,7 +36,7 @@ func randomSet(rng *rand.Rand, w uint) segment.IDSet {
 	return segment.IDSet{Lo: min(a, b), Hi: max(a, b)}
 }
 
-// checkIDs compares every way to read ids with the ids themselves.
+// checkIDs checks Read, Match and Gather against ids.
 func checkIDs(t *testing.T, rng *rand.Rand, r IDs, ids []uint32, w uint) {
 	t.Helper()
 	for range 8 {

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Raw reads values as they lie in memory.
+// Raw reads uncompressed fixed-width values.
 type Raw[T Number] struct{ values []T }
 
 var (
@@ -71,8 +71,8 @@ func matchWords[T Number](v []T, lo, hi T, dst []uint64) {
 	}
 }
 
-// MatchPlainIDs sets bit i of dst when lo ≤ ids[i] ≤ hi and clears it otherwise, for all of dst: ids has 64 for each
-// of its words. They are not packed.
+// MatchPlainIDs sets bit i of dst to lo <= ids[i] <= hi for unpacked ids. ids must have 64 elements
+// per word of dst.
 func MatchPlainIDs[T uint16 | uint32](ids []T, lo, hi uint32, dst []uint64) {
 	switch ids := any(ids).(type) {
 	case []uint16:
@@ -81,7 +81,7 @@ func MatchPlainIDs[T uint16 | uint32](ids []T, lo, hi uint32, dst []uint64) {
 			return
 		}
 	case []uint32:
-		if hi = min(hi, math.MaxInt32); lo <= hi { // no dictionary has more values
+		if hi = min(hi, math.MaxInt32); lo <= hi { // ids never exceed MaxInt32
 			matchInt32s(View[int32](Bytes(ids)), int32(lo), int32(hi), dst)
 			return
 		}
@@ -129,7 +129,7 @@ func SizeRaw[T Number](v []T) int {
 	return len(v) * int(unsafe.Sizeof(t))
 }
 
-// AppendRaw appends values as they lie in memory.
+// AppendRaw appends the in-memory representation of v.
 func AppendRaw[T Number](dst []byte, v []T) []byte {
 	if len(v) == 0 {
 		return dst

@@ -21,8 +21,8 @@ import (
 //	the bitmaps, 64 bytes each
 //	the values of the runs: packed ids, frame of reference, or raw
 
-// runEntry describes one block: First is the run of its first row, Map the
-// number of its bitmap plus one, 0 for a block of one run.
+// runEntry describes one block. First is the run of its first row. Map is the index of its bitmap
+// plus one, or 0 if the block is a single run.
 type runEntry struct{ First, Map uint32 }
 
 const (
@@ -58,7 +58,7 @@ func openRunMap(buf []byte, n int) (*runMap, []byte, error) {
 	return m, buf[body:], nil
 }
 
-// sound reports whether the blocks follow each other and end with the last run.
+// valid checks that run numbers are contiguous across blocks and add up to m.runs.
 func (m *runMap) sound(n int) bool {
 	last := -1
 	for b := range m.entries {
@@ -111,7 +111,7 @@ func (m *runMap) starts(b int) *[blockWords]uint64 {
 	return nil
 }
 
-// span returns the first and the number of the runs of a block.
+// span returns the first run and the run count of block b.
 func (m *runMap) span(b int) (first, n int) {
 	first, n = int(m.entries[b].First), 1
 	if w := m.starts(b); w != nil {
@@ -123,7 +123,7 @@ func (m *runMap) span(b int) (first, n int) {
 // find sets dst to the runs of documents, which ascend.
 func (m *runMap) find(docs, dst []uint32) {
 	current := ^uint32(0)
-	var before [blockWords]uint32 // runs that begin before each word, plus the first one
+	var before [blockWords]uint32 // run number at the start of each word
 	var w *[blockWords]uint64
 	dst = dst[:len(docs)]
 	for i, doc := range docs {
@@ -151,8 +151,8 @@ const matchStep = 32
 // runPad is how far kernels read beyond the values of a block's runs.
 const runPad = 32
 
-// readStep is the number of blocks whose runs are read at once: those of a
-// single block rarely fill one of their own.
+// readStep is the number of blocks whose run values are read together, because the runs of one
+// block rarely fill a packed block.
 const readStep = 8
 
 // runScratch is the working memory of one call.
@@ -165,8 +165,8 @@ type runScratch struct {
 
 var runScratchPool = sync.Pool{New: func() any { return new(runScratch) }}
 
-// match sets the bits of n rows from row from on to those that f gives their
-// runs: f sets bit i of dst for run first+i.
+// match evaluates a predicate per run and expands the result to the rows [from, from+n). f sets bit
+// i of its dst if run first+i matches.
 func (m *runMap) match(from uint32, n int, dst column.Bitmap, f func(first uint32, n int, dst column.Bitmap)) {
 	s := runScratchPool.Get().(*runScratch)
 	defer runScratchPool.Put(s)
@@ -186,8 +186,8 @@ func (m *runMap) match(from uint32, n int, dst column.Bitmap, f func(first uint3
 	}
 }
 
-// spreadBits gives the rows of a block the bits of their runs in s.runs, whose
-// bit 0 is run first.
+// spreadBits expands the run bits in s.runs, which start at run first, to the row bits of block b
+// in s.out.
 func (m *runMap) spreadBits(b, first int, s *runScratch) {
 	at := int(m.entries[b].First) - first
 	w := m.starts(b)
@@ -201,8 +201,8 @@ func (m *runMap) spreadBits(b, first int, s *runScratch) {
 	}
 }
 
-// spreadRunBitsPlain sets each bit of dst to the bit of the run of its row:
-// starts has the rows at which runs begin, bit at of runs belongs to the first.
+// spreadRunBitsPlain sets each row's bit in dst to the bit of its run. starts marks the first row
+// of each run, and at is the index in runs of the block's first run.
 func spreadRunBitsPlain(dst, starts *[blockWords]uint64, runs []uint64, at int) {
 	on := runs[at>>6] >> (uint(at) & 63) & 1
 	for i, w := range starts {
@@ -218,8 +218,8 @@ func spreadRunBitsPlain(dst, starts *[blockWords]uint64, runs []uint64, at int) 
 	}
 }
 
-// expandRuns sets dst to the values of rows lo, lo+1, … of a block; vals[0] is
-// the value of the block's first run.
+// expandRunsPlain sets dst to the values of rows lo, lo+1, … of a block. vals[0] is the value of
+// the block's first run.
 func expandRunsPlain[T uint32 | uint64](dst, vals []T, starts *[blockWords]uint64, lo int) {
 	run := bits.OnesCount64(starts[lo>>6] & (2<<(uint(lo)&63) - 1))
 	for _, w := range starts[:lo>>6] {
@@ -282,8 +282,8 @@ func (r *RLEIDs) Read(from uint32, dst []uint32) {
 	}
 }
 
-// step returns how many of n rows from row pos on are read at once, and the
-// first and the number of their runs.
+// step returns the size of the next batch of at most n rows from pos, and the range of runs it
+// covers.
 func (m *runMap) step(pos, n int) (rows, first, runs int) {
 	b := pos / BlockLen
 	rows = min(n, (b+readStep)*BlockLen-pos)

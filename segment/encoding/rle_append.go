@@ -2,7 +2,7 @@ package encoding
 
 import "encoding/binary"
 
-// RunLengths is a column cut into runs of equal neighbours, ready to be written.
+// RunLengths is a run-length encoded column, ready to be written.
 type RunLengths[T uint32 | Number] struct {
 	// Values has one value per run.
 	Values  []T
@@ -10,8 +10,8 @@ type RunLengths[T uint32 | Number] struct {
 	maps    [][blockWords]uint64
 }
 
-// CutRuns cuts v into runs. It returns nil if these are more than limit, and
-// then allocates nothing. No value is NaN.
+// CutRuns run-length encodes v, which must not contain NaN. It returns nil, without allocating, if
+// there are more than limit runs.
 func CutRuns[T uint32 | Number](v []T, limit int) *RunLengths[T] {
 	runs, maps := countRuns(v, limit)
 	if runs > limit {

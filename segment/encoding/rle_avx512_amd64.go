@@ -7,9 +7,8 @@ import (
 	"simd/archsimd"
 )
 
-// prefixCounts has, for each byte of starts, how many of its bits up to and
-// including each of the eight are set, one count per byte. A register is loaded
-// from two entries, of which the lower half counts.
+// prefixCounts holds the eight inclusive prefix popcounts of each byte value. The extra entry
+// allows 16-byte loads, of which only the low half is used.
 var prefixCounts = func() (t [257]uint64) {
 	for b := range 256 {
 		n := uint64(0)
@@ -25,8 +24,8 @@ func loadCounts(m uint64) archsimd.Uint8x16 {
 	return archsimd.LoadUint64x2((*[2]uint64)(prefixCounts[m&0xff:])).AsUint8x16()
 }
 
-// expandRuns32AVX512 looks up the runs of eight rows among the values that they
-// can be. It reads runPad values beyond the last run.
+// expandRuns32AVX512 expands eight rows per permute. It reads up to runPad values past the last
+// run.
 func expandRuns32AVX512(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 	if lo != 0 || len(dst) != BlockLen {
 		expandRunsPlain(dst, vals, starts, lo)
@@ -68,8 +67,8 @@ func expandRuns64AVX512(dst, vals []uint64, starts *[blockWords]uint64, lo int) 
 	archsimd.ClearAVXUpperBits()
 }
 
-// spreadRunBitsVBMI2 takes for each word the bits of the runs that begin in it,
-// moves their changes to the rows of the starts, and adds these up modulo two.
+// spreadRunBitsVBMI2 computes the transitions between run bits, deposits them at the run starts,
+// and takes the prefix XOR.
 func spreadRunBitsVBMI2(dst, starts *[blockWords]uint64, runs []uint64, at int) {
 	on := runs[at>>6] >> (uint(at) & 63) & 1
 	zero := archsimd.Int8x64{}

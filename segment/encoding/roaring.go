@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Bitmaps lie in the portable roaring format and are used in place. The
-// library trusts what it reads, so OpenBitmap checks all of it first.
+// Bitmaps are stored in the portable roaring format and used in place. The library does not
+// validate its input, so OpenBitmap does.
 
 const (
 	roaringCookie     = 12346 // without run containers
 	roaringRunCookie  = 12347 // with run containers
-	roaringOffsetsMin = 4     // from this number of containers on offsets follow the header
+	roaringOffsetsMin = 4     // minimum container count for an offset header
 	roaringArrayMax   = 4096  // values in an array container
 	roaringBitsBytes  = 8192  // size of a bitmap container
 )
@@ -49,8 +49,7 @@ func OpenChecked(buf []byte) (*roaring.Bitmap, error) {
 	return b, nil
 }
 
-// CheckBitmap walks a serialized bitmap, makes sure of what OpenBitmap asks for, and
-// returns how many values it has.
+// CheckBitmap validates a serialized bitmap as OpenBitmap does and returns its cardinality.
 func CheckBitmap(buf []byte, limit uint32) (n uint64, err error) {
 	h, err := readRoaringHeader(buf)
 	if err != nil {

@@ -5,7 +5,7 @@ import "encoding/binary"
 // roaringPart is one container: the documents that share their upper 16 bits.
 type roaringPart struct {
 	docs []uint32
-	runs int // number of runs if they are how it is stored, else 0
+	runs int // 0 unless it is a run container
 }
 
 // newRoaringPart returns the first container of docs and the rest of them.
@@ -35,8 +35,8 @@ func (p *roaringPart) bytes() int {
 	return roaringBitsBytes
 }
 
-// AppendSorted appends the bitmap of ascending documents, at least one: the
-// bytes that AppendBitmap appends for it after RunOptimize.
+// AppendSorted serializes a non-empty sorted list of documents. The bytes equal those of
+// AppendBitmap after RunOptimize.
 func AppendSorted(dst []byte, docs []uint32) []byte {
 	var few [8]roaringPart
 	parts, hasRuns := few[:0], false

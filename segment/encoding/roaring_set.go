@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// SetBitmap sets the bits of dst for the values of a serialized bitmap that
-// OpenBitmap accepted before with a limit of at most the bits of dst. It makes
-// no bitmap of the library.
+// SetBitmap ORs a serialized bitmap into dst without allocating. buf must have been validated with
+// a limit no larger than the bit length of dst.
 func SetBitmap(buf []byte, dst column.Bitmap) error {
 	h, err := readRoaringHeader(buf)
 	if err != nil {
@@ -47,7 +46,7 @@ func setContainer(b []byte, count int, run bool, dst column.Bitmap) []byte {
 	return b[2*count:]
 }
 
-// setWords sets the bits of words, as far as dst reaches.
+// setWords ORs words into dst, up to the length of dst.
 func setWords(words []byte, dst column.Bitmap) {
 	for len(words) >= 32 && len(dst) >= 4 {
 		src, four := (*[32]byte)(words), (*[4]uint64)(dst)

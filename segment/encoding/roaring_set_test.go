@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestBitmapsWithoutTheLibrary sets bits and lists values.
 func TestBitmapsWithoutTheLibrary(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	for range testutil.Scale(30, 200) {

@@ -73,8 +73,7 @@ func TestNullsOfRange(t *testing.T) {
 	}
 }
 
-// FuzzOpenBitmap checks that whatever is accepted is a sound bitmap to the
-// library as well.
+// FuzzOpenBitmap checks that the roaring library reads every accepted bitmap consistently.
 func FuzzOpenBitmap(f *testing.F) {
 	rng := rand.New(rand.NewPCG(17, 18))
 	for range 5 {

@@ -10,8 +10,7 @@ import (
 // the number of documents.
 type Runs struct {
 	starts []uint32
-	// marks has the id of every document whose number is a multiple of 1<<shift, so that
-	// documents far apart are found without a search over all runs.
+	// marks is a skip index: the id of every (1<<shift)-th document.
 	marks []uint32
 	shift uint
 }
@@ -43,11 +42,11 @@ func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 	return r, nil
 }
 
-// marksPerRun has few runs begin between two marks, so that finding a document is
-// hardly ever a search, whose branches cannot be predicted.
+// marksPerRun makes the skip index dense enough that find rarely needs a search, which mispredicts
+// branches.
 const marksPerRun = 8
 
-// mark makes the marks up to the last document.
+// mark builds the skip index up to document last.
 func (r *Runs) mark(last uint32) {
 	for last>>r.shift >= uint32(min(maxMarks, marksPerRun*len(r.starts))) {
 		r.shift++
@@ -91,16 +90,15 @@ func (r *Runs) Read(from uint32, dst []uint32) {
 func (r *Runs) Gather(docs []uint32, dst []uint32) {
 	id := 0
 	for i, doc := range docs {
-		if doc >= r.starts[id+1] { // documents near each other are mostly of one run
+		if doc >= r.starts[id+1] { // nearby documents usually share a run
 			id = r.find(doc)
 		}
 		dst[i] = uint32(id)
 	}
 }
 
-// seek returns how many of ends, which ascend, lie at or before doc. It looks ever
-// further ahead and then halves what it jumped over, since the next document
-// mostly lies near.
+// seek returns the number of sorted ends that are <= doc. It uses galloping search, because the
+// result is usually small.
 func seek(ends []uint32, doc uint32) int {
 	at, step := 0, 1
 	for at+step <= len(ends) && ends[at+step-1] <= doc {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// level holds the levels of the kernels that are no variables: through one the
-// slices of all callers would escape.
+// level selects the kernels that are dispatched by a switch, because calling them through a
+// variable would make the callers' slices escape.
 var level struct{ addBase32, addBase64, unscale simd.Level }
 
 func init() {
@@ -45,8 +45,8 @@ func init() {
 	)
 }
 
-// unpackKernel also tells from how many documents of a block on unpacking it is
-// cheaper than fetching them.
+// unpackKernel returns the unpack32 kernel, which also adjusts denseGather to the selected SIMD
+// level.
 func unpackKernel() simd.Kernel {
 	k := simd.Func("unpack32", &unpack32, func() { s := samples(); unpack32(&s.u32, s.words, 11) },
 		simd.For(simd.AVX2, unpack32AVX2), simd.For(simd.AVX512, unpack32AVX512))
@@ -58,7 +58,7 @@ func unpackKernel() simd.Kernel {
 	return k
 }
 
-// spreadTwins has a twin for processors with an extension of AVX-512.
+// spreadVariants returns the SIMD variant of spreadRunBits if the CPU supports AVX-512 VBMI2.
 func spreadTwins() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
 	if !archsimd.X86.AVX512VBMI2() {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// sampleData is what kernels work on while they are timed: a block of each kind.
+// sampleData is the input for kernel calibration.
 type sampleData struct {
 	u32, ids [BlockLen]uint32
 	u64      [BlockLen]uint64

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// kernelSet is one choice of all kernels of a block.
+// kernelSet holds the block kernels of one instruction set.
 type kernelSet struct {
 	name         string
 	unpack32     func(*[BlockLen]uint32, []uint64, uint)
@@ -72,7 +72,7 @@ func checkBlock(t *testing.T, k kernelSet, words []uint64, w uint, lo, hi uint64
 		func(dst *[blockWords]uint64) { matchSet32Plain(dst, &v32, set) })
 }
 
-// checkMatch compares two bitmaps, which begin with other bits.
+// checkMatch compares the output of two kernels, starting from different destination bits.
 func checkMatch(t *testing.T, name string, twin, plain func(*[blockWords]uint64)) {
 	t.Helper()
 	var got, want [blockWords]uint64

@@ -52,7 +52,7 @@ func floatsOf[T float32 | float64](rng *rand.Rand, n int) []T {
 	return v
 }
 
-// valueSet is one choice of the kernels for plain values and runs.
+// valueSet holds the raw value and RLE kernels of one instruction set.
 type valueSet struct {
 	name          string
 	addBase32     func(dst []int32, src []uint32, base int32)

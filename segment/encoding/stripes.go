@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A forward buffer is a head, which may be empty, and a body in which the rows lie in their
-// order. So some rows can be read with the head and one run of the body, a stripe. Stripe
-// makes a buffer of the same encoding of these two, which the usual readers open and check.
+// A forward buffer has an optional header and a body in row order. A stripe is a contiguous part of
+// the body. Stripe.Buffer combines it with the header into a standalone buffer, which the regular
+// readers open and validate.
 
 // Cut is where a stripe begins: its first row, and its first byte in the buffer.
 type Cut struct {
@@ -18,10 +18,10 @@ type Cut struct {
 	Offset int
 }
 
-// Cuts divides a forward buffer of n rows that this package wrote into stripes of at least
-// size bytes. Where rows have a fixed width these hold whole blocks of segment.BlockRows.
-// width is the size of one value, 0 for values that are neither 4 nor 8 bytes. It returns
-// nil for encodings that cannot be divided, and where there would be one stripe.
+// Cuts splits a trusted forward buffer of n rows into stripes of at least size bytes; the last may
+// be smaller. Stripes of fixed-width encodings are aligned to segment.BlockRows. width is the value
+// size if it is 4 or 8, and otherwise 0. Cuts returns nil if the encoding cannot be split or there
+// would be only one stripe.
 func Cuts(enc segment.Encoding, buf []byte, n, width, size int) []Cut {
 	var cuts []Cut
 	for _, c := range possibleCuts(enc, buf, n, width) {
@@ -70,8 +70,8 @@ func possibleCuts(enc segment.Encoding, buf []byte, n, width int) (cuts []Cut) {
 	return cuts
 }
 
-// forOffsets tells where the blocks of integers in frame of reference begin, which lie in
-// buf from byte at on.
+// forOffsets returns a function that maps a block to its byte offset in buf, for FOR data that
+// starts at byte at.
 func forOffsets(buf []byte, at, n int) func(block int) int {
 	headers := View[forHeader](buf[at:])
 	return func(b int) int { return at + align64(blocks(n)*forHeaderBytes) + 64*int(headers[b].Offset) }
@@ -86,22 +86,22 @@ func alpParts(buf []byte, n, width int) (values, positions, ints int) {
 	return values, positions, positions + align64(count*2)
 }
 
-// Stripe is some rows of a forward buffer.
+// Stripe is a row range of a forward buffer.
 type Stripe struct {
 	Encoding segment.Encoding
 	// Rows is the number of rows of the whole buffer, Width the size of a value as for Cuts.
 	Rows, Width int
 	// Head is the bytes of the buffer before its first stripe, aligned.
 	Head []byte
-	// From and To bound the rows of the stripe, and Body is its bytes, aligned, which lie Skip
-	// bytes behind the head.
+	// The stripe covers the rows [From, To). Body holds its aligned bytes, which start Skip bytes
+	// after Head.
 	From, To int
 	Skip     int
 	Body     []byte
 }
 
-// Buffer returns the stripe as a buffer of To-From rows. It trusts nothing, and leaves it to
-// the reader of the encoding to check what it made.
+// Buffer returns the stripe as a standalone buffer of To-From rows. The input is untrusted, and the
+// encoding's reader must validate the result.
 func (s *Stripe) Buffer() ([]byte, error) {
 	if s.From < 0 || s.From >= s.To || s.To > s.Rows || s.Skip < 0 {
 		return nil, s.corrupt()
@@ -161,7 +161,7 @@ func (s *Stripe) deltas() ([]byte, error) {
 	return append(appendPadded(nil, Bytes(headers)), s.Body...), nil
 }
 
-// counted returns the first 64 bytes of a buffer that begins with a number.
+// countHeader returns a 64-byte header that contains n.
 func counted(n int) []byte {
 	return appendPadded(nil, binary.LittleEndian.AppendUint32(nil, uint32(n)))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// textsEntry describes a block of packed texts.
+// stringBlockEntry describes a block of front-coded strings.
 type textsEntry struct {
 	Offset uint32 // in the body
 	Raw    uint32 // bytes before compression
@@ -29,19 +29,16 @@ const (
 	maxTextsShift   = 16
 )
 
-// Texts reads distinct texts that ascend and lie packed in blocks of 2^shift. Its
-// buffer is
+// PackedStrings reads sorted, distinct strings that are front-coded and compressed in blocks of
+// 2^shift. The layout, with each header section padded to 64 bytes, is
 //
-//	bytes of all texts (uint64), shift (1 byte), zeros to 64 bytes
-//	per block a 12-byte entry, zeros to a multiple of 64 bytes
-//	where the first text of each block begins, and their end (uint32), the first texts,
-//	zeros to a multiple of 64 bytes
-//	the blocks: of each text but the first, how many bytes it has in common with the one
-//	before it, and how many follow; then these bytes; compressed together
+//	total string bytes (uint64), shift (1 byte)
+//	a 12-byte entry per block
+//	offsets (uint32) and bytes of the first string of each block
+//	compressed blocks: shared prefix lengths, suffix lengths, suffixes
 //
-// A text is found by the first texts of the blocks and by unpacking one of them.
-// Blocks that were unpacked are kept, see texts_kept.go. It is safe for concurrent
-// use.
+// A lookup binary-searches the first strings and decompresses one block. Decompressed blocks are
+// cached in stringCache. PackedStrings is safe for concurrent use.
 type Texts struct {
 	typ     schema.Type
 	n       int
@@ -55,7 +52,7 @@ type Texts struct {
 
 var _ segment.Parts = (*Texts)(nil)
 
-// NewTexts returns a reader of n texts.
+// NewPackedStrings returns a reader of n strings.
 func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 	if len(buf) < textsHead || n < 1 {
 		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
@@ -112,10 +109,10 @@ func (x *Texts) end(i int) int {
 	return len(x.body)
 }
 
-// count returns the number of texts in block i.
+// count returns the number of strings in block i.
 func (x *Texts) count(i int) int { return min(1<<x.shift, x.n-i<<x.shift) }
 
-// Len returns the number of texts.
+// Len returns the number of strings.
 func (x *Texts) Len() int { return x.n }
 
 // UnpackedBytes implements segment.Parts.
@@ -130,8 +127,7 @@ func (x *Texts) Part(id uint32) (*column.Vector, uint32) {
 	return &p.values, id >> x.shift << x.shift
 }
 
-// LowerBound returns the smallest id whose text is not less than b, Len if there is
-// none.
+// LowerBound returns the smallest id whose string is >= b, or Len if there is none.
 func (x *Texts) LowerBound(b []byte) uint32 {
 	block := sort.Search(len(x.entries), func(i int) bool { return bytes.Compare(x.firsts.Bytes(i), b) >= 0 })
 	if block == 0 {
@@ -144,7 +140,7 @@ func (x *Texts) LowerBound(b []byte) uint32 {
 	return first + uint32(sort.Search(v.N, func(i int) bool { return bytes.Compare(v.Bytes(i), b) >= 0 }))
 }
 
-// Append appends the texts of ids to dst.
+// Append appends the strings with the given ids to dst.
 func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
 	var p *textsPart
 	at := uint32(math.MaxUint32)
@@ -165,7 +161,7 @@ func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
 	return nil
 }
 
-// Check unpacks all blocks and verifies that the texts ascend.
+// Check decompresses all blocks and verifies the sort order.
 func (x *Texts) Check() error {
 	var last []byte
 	size := int64(0)
@@ -191,7 +187,7 @@ func (x *Texts) Check() error {
 
 var rawTexts = sync.Pool{New: func() any { return new([]byte) }}
 
-// unpack makes v the texts of block i.
+// unpack decompresses block i into v.
 func (x *Texts) unpack(i int, v *column.Vector) error {
 	e := &x.entries[i]
 	buf := rawTexts.Get().(*[]byte)
@@ -214,8 +210,8 @@ func (x *Texts) unpack(i int, v *column.Vector) error {
 	return nil
 }
 
-// joinLengths fills offsets by the lengths of a block: those of what texts share with
-// the one before, then those of the rest, which take size bytes together.
+// decodeOffsets computes offsets from the prefix and suffix lengths of a block. It reports whether
+// they are valid and the suffixes total size bytes.
 func joinLengths(offsets []uint32, first, lengths []byte, width, size int) bool {
 	n := len(offsets) - 1
 	length, pos, used := uint64(len(first)), uint64(len(first)), uint64(0)
@@ -242,8 +238,8 @@ func lengthAt(b []byte, i, width int) uint32 {
 	return readLength(b, i, uint8(width))
 }
 
-// joinTexts fills the data of v, whose offsets joinLengths made: each text is the
-// beginning of the one before it, and what follows.
+// decodeFrontCoded fills v.Data, building each string from a prefix of its predecessor and its own
+// suffix.
 func joinTexts(v *column.Vector, first, same []byte, width int, rest []byte) {
 	data := v.Data
 	copy(data, first)

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// textsTarget is about how many bytes of text a block has: unpacking them is what
-	// a first look at one costs.
+	// stringBlockBytes is the target uncompressed block size, which determines the cost of a cache
+	// miss.
 	textsTarget = 64 << 10
-	// textsShift is the binary logarithm of the most texts in a block.
+	// stringBlockShift is log2 of the maximum number of strings per block.
 	textsShift = 10
 )
 
-// AppendTexts appends ascending texts in packed blocks. ok is false, and dst as it was,
-// when a block would be too large.
+// AppendPackedStrings encodes sorted strings. It returns dst unchanged and false if a block would
+// be too large.
 func AppendTexts(dst []byte, v *column.Vector) (_ []byte, ok bool, err error) {
 	start := len(dst)
 	size := int(v.Offsets[v.N] - v.Offsets[0])
@@ -56,8 +56,8 @@ func appendAligned(dst, b []byte) []byte {
 	return append(dst, make([]byte, align64(len(b))-len(b))...)
 }
 
-// appendFolded appends the content of the block of texts from to before to, and returns
-// the bytes of its lengths.
+// appendFrontCoded appends the block of strings [from, to) and returns the byte width of its length
+// fields.
 func appendFolded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8) {
 	same, more, longest := make([]uint32, 0, to-from), make([]uint32, 0, to-from), 0
 	for i := from + 1; i < to; i++ {
@@ -75,7 +75,7 @@ func appendFolded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8) {
 	return dst, width
 }
 
-// commonPrefix returns how many bytes two texts begin with alike.
+// commonPrefix returns the length of the common prefix of a and b.
 func commonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	i := 0

@@ -7,30 +7,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// textsPart is an unpacked block of texts. It never changes, and lives as long as
-// somebody reads it.
+// stringBlock is an immutable decompressed block. It stays valid after eviction.
 type textsPart struct {
 	values column.Vector
 	of     *Texts
 	block  int
-	used   atomic.Bool // since the room was last cleared up
+	used   atomic.Bool // CLOCK reference bit
 }
 
 func (p *textsPart) bytes() int64 { return int64(cap(p.values.Data) + 4*cap(p.values.Offsets)) }
 
-// textsRoom keeps unpacked blocks of all dictionaries of the process. They go in the
-// order in which they came, those that were used meanwhile a round later. Reading a
-// block that is kept takes no lock.
+// stringBlockCache caches decompressed blocks with CLOCK (second-chance) eviction. Hits take no
+// lock.
 type textsRoom struct {
 	mu          sync.Mutex
 	limit, held int64
-	parts       []*textsPart // those to go first are first
+	parts       []*textsPart // in eviction order
 }
 
-// keptTexts is shared by all dictionaries, as the memory is.
+// stringCache is shared by all dictionaries in the process.
 var keptTexts = textsRoom{limit: 256 << 20}
 
-// KeepTexts bounds the memory of unpacked texts that are kept for later reads.
+// SetStringCacheLimit sets the size of the process-wide cache of decompressed dictionary blocks.
 func KeepTexts(bytes int64) {
 	keptTexts.mu.Lock()
 	defer keptTexts.mu.Unlock()
@@ -38,7 +36,7 @@ func KeepTexts(bytes int64) {
 	keptTexts.shrink()
 }
 
-// KeptTexts returns the blocks of texts that are kept unpacked, and their memory.
+// StringCacheUsage returns the number and size of the cached dictionary blocks.
 func KeptTexts() (blocks int, bytes int64) {
 	keptTexts.mu.Lock()
 	defer keptTexts.mu.Unlock()
@@ -48,7 +46,7 @@ func KeptTexts() (blocks int, bytes int64) {
 // part returns block i unpacked.
 func (x *Texts) part(i int) (*textsPart, error) {
 	if p := x.kept[i].Load(); p != nil {
-		if !p.used.Load() { // so that readers share the cache line
+		if !p.used.Load() { // avoid dirtying the cache line
 			p.used.Store(true)
 		}
 		return p, nil
@@ -61,8 +59,7 @@ func (x *Texts) part(i int) (*textsPart, error) {
 	return p, nil
 }
 
-// add keeps a block, unless it would take a large part of the room, or another reader
-// was first.
+// add caches a block unless it exceeds an eighth of the cache or is already cached.
 func (r *textsRoom) add(p *textsPart) {
 	size := p.bytes()
 	r.mu.Lock()
@@ -74,7 +71,7 @@ func (r *textsRoom) add(p *textsPart) {
 	r.shrink()
 }
 
-// shrink lets blocks go until the others have room; the caller holds mu.
+// shrink evicts blocks until the cache is within its limit. The caller holds mu.
 func (r *textsRoom) shrink() {
 	for r.held > r.limit {
 		p := r.parts[0]
@@ -88,7 +85,7 @@ func (r *textsRoom) shrink() {
 	}
 }
 
-// Forget lets go of all unpacked blocks, when nobody reads x any more.
+// Forget evicts the cached blocks of x. Call it when x is no longer in use.
 func (x *Texts) Forget() {
 	r := &keptTexts
 	r.mu.Lock()

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ascendingTexts makes n distinct texts in order: many alike, some long.
+// sortedStrings returns n sorted, distinct strings, many with shared prefixes and some long.
 func ascendingTexts(r *rand.Rand, n, long int) *column.Vector {
 	seen := map[string]bool{}
 	for len(seen) < n {
@@ -104,7 +104,7 @@ func TestTexts(t *testing.T) {
 	}
 }
 
-// TestKeptTexts reads more texts than may be kept, side by side.
+// TestStringCache concurrently reads more strings than fit in the cache.
 func TestKeptTexts(t *testing.T) {
 	defer KeepTexts(keptTexts.limit)
 	const limit = 1 << 20

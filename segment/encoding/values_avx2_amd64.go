@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// AVX2 compares signed numbers only. A number lies in a range when its distance
-// from the lower end, which falls on the smallest signed number, is not greater
-// than that of the upper end.
+// AVX2 has only signed comparisons, so the unsigned test x-lo <= hi-lo is done by flipping the sign
+// bit of both sides.
 const (
 	sign32 = 1 << 31
 	sign64 = 1 << 63
@@ -125,8 +124,8 @@ func matchFloat64sAVX2(v []float64, lo, hi float64, dst []uint64) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// matchSet32AVX2 looks ids up in four registers while the set is small. The
-// element of an id is moved until its bit is the sign.
+// matchSet32AVX2 keeps a small set in four registers and shifts each id's bit into the sign
+// position.
 func matchSet32AVX2(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.Bitmap) {
 	if len(set) > setTableBits/64 {
 		matchSet32Plain(dst, src, set)
@@ -156,8 +155,7 @@ func matchSet32AVX2(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.B
 	archsimd.ClearAVXUpperBits()
 }
 
-// expandRuns32AVX2 looks up the runs of eight rows among the eight that they can
-// be: the run of the first row and those that begin behind it.
+// expandRuns32AVX2 expands eight rows per permute of the next eight run values.
 func expandRuns32AVX2(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 	if lo != 0 || len(dst) != BlockLen {
 		expandRunsPlain(dst, vals, starts, lo)
@@ -177,8 +175,8 @@ func expandRuns32AVX2(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// runPairs has, for the starts among the second to fourth of four rows, the
-// halves of the runs' values that the rows take.
+// runPairs maps the run-start bits of rows 1 to 3 to the 32-bit permute indexes for four 64-bit
+// values.
 var runPairs = func() (t [8][8]uint32) {
 	for starts := range uint32(8) {
 		run := uint32(0)

@@ -4,8 +4,7 @@ package encoding
 
 import "simd/archsimd"
 
-// The kernels for plain values. Whole numbers lie in a range when their
-// distance from its lower end, as an unsigned number, is at most its length.
+// Kernels for raw values. Integer ranges use the unsigned test x-lo <= hi-lo.
 
 func addBase32AVX512(dst []int32, src []uint32, base int32) {
 	b := archsimd.BroadcastInt32x16(base)

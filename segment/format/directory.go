@@ -11,8 +11,8 @@ import (
 // Role says what a buffer holds. The numbers are part of the format.
 type Role uint8
 
-// The roles. Those without a writer in this version are reserved, so that
-// files which have them are named well in errors and dumps.
+// Buffer roles. Roles that this version does not write are reserved, so that errors and dumps can
+// name them.
 const (
 	RoleForward    Role = 1 // values or dictionary ids in document order
 	RoleDictionary Role = 2
@@ -26,7 +26,7 @@ const (
 	RoleJSON       Role = 10
 	RoleGeo        Role = 11
 	RoleTimestamp  Role = 12
-	RoleTexts      Role = 13 // a dictionary of packed texts, in place of RoleDictionary
+	RoleTexts      Role = 13 // a packed string dictionary, instead of RoleDictionary
 	RoleVector     Role = 14
 )
 
@@ -51,11 +51,11 @@ func (r Role) Optional() bool {
 	return r == RoleZones || r == RoleInverted || r >= RoleRange && r <= RoleTimestamp || r == RoleVector
 }
 
-// Buffer is one run of bytes of a column.
+// Buffer locates one contiguous byte range of a column.
 type Buffer struct {
 	Role Role
-	// Required tells that a reader that does not know the role must refuse
-	// the column; otherwise it ignores the buffer.
+	// Required is true if a reader that does not know the role must reject the column rather than
+	// ignore the buffer.
 	Required bool
 	Offset   uint64 // from the start of the file
 	Length   uint64
@@ -70,8 +70,8 @@ type Column struct {
 	Buffers []Buffer
 	// Const is the value of all rows of an EncodingConst column, nil for NULL.
 	Const *column.Value
-	// DecimalScale is the common scale of decimals that are stored as scaled
-	// integers; HasDecimalScale tells that they are.
+	// DecimalScale is the common scale of decimals stored as scaled integers. It is valid if
+	// HasDecimalScale is set.
 	DecimalScale    uint8
 	HasDecimalScale bool
 	// Child is the column of the elements of a list column; its rows are

@@ -19,8 +19,8 @@ type Footer struct {
 const (
 	sectionProperties = 1
 	sectionColumns    = 2
-	sectionLayout     = 3  // optional: rows answer everything
-	sectionStarTrees  = 16 // optional: rows answer everything
+	sectionLayout     = 3  // optional
+	sectionStarTrees  = 16 // optional: queries can scan instead
 
 	sectionRequired = 1
 )

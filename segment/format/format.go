@@ -1,7 +1,6 @@
-// Package format holds the frame of a segment file: header, trailer, footer
-// and the directory of columns and buffers, as FORMAT.md draws them. It knows
-// where buffers lie and what they are called; it does not know what is in
-// them, nor how files are read or written.
+// Package format encodes the container structure of a segment file: header, trailer, footer and the
+// directory of columns and buffers (see segment/FORMAT.md). It does no I/O and does not interpret
+// buffer contents.
 package format
 
 import (
@@ -14,8 +13,7 @@ import (
 // Magic is at the head and at the end of every segment file.
 const Magic = "ALVMSEG\n"
 
-// Version is the version of the format that this package writes. A reader
-// refuses other versions.
+// Version is the container format version. Readers reject any other version.
 const Version = 1
 
 // Sizes and alignments in bytes.
@@ -72,7 +70,7 @@ func CheckHeader(b []byte) error {
 	return nil
 }
 
-// Trailer is the fixed-size end of a file, which tells where the footer is.
+// Trailer is the fixed-size end of a file, which locates the footer.
 type Trailer struct {
 	FooterOffset uint64
 	FooterLength uint64

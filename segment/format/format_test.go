@@ -70,7 +70,7 @@ func TestFooterRefusesDamage(t *testing.T) {
 	}
 }
 
-// TestUnknownParts checks what lets a later version add to the format.
+// TestUnknownParts checks forward compatibility.
 func TestUnknownParts(t *testing.T) {
 	b := AppendFooter(nil, sampleFooter())
 	section := func(flags byte) []byte {

@@ -5,13 +5,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// StripeBytes is the size that a stripe has at least, the last one of a buffer aside. An
-// object store sends as much in a tenth of the time that it takes to answer at all.
+// StripeBytes is the minimum size of a stripe, except the last one of a buffer. Transferring it
+// takes about a tenth of an object store's request latency.
 const StripeBytes = 256 << 10
 
-// Stripe is a run of a forward buffer that can be read and checked without the others.
+// Stripe is a range of a forward buffer that can be fetched and verified independently.
 type Stripe struct {
-	// Row is the first of its rows, which end where those of the next one begin.
+	// Row is the first row of the stripe.
 	Row uint32
 	// Offset is counted from the beginning of the buffer.
 	Offset, Length uint64
@@ -22,8 +22,8 @@ type Stripe struct {
 // not know it reads the buffer whole.
 const stripesVersion = 1
 
-// AppendStripes returns the parameters of a forward buffer that has a head, which may be
-// empty, and stripes behind it.
+// AppendStripes encodes the Params of a forward buffer that consists of head, which may be empty,
+// followed by stripes.
 func AppendStripes(head Stripe, stripes []Stripe) []byte {
 	var w writer
 	w.byte(stripesVersion)
@@ -38,8 +38,8 @@ func AppendStripes(head Stripe, stripes []Stripe) []byte {
 	return w.b
 }
 
-// Stripes returns the head and the stripes of a forward buffer of so many rows, none if it
-// is not divided. They cover its bytes and its rows, and each has some rows.
+// Stripes decodes the stripe directory of a forward buffer; stripes is nil if it has none. It
+// verifies that the stripes are non-empty and cover all bytes and rows.
 func (b *Buffer) Stripes(rows uint32) (head Stripe, stripes []Stripe, err error) {
 	if len(b.Params) == 0 || b.Params[0] != stripesVersion {
 		return head, nil, nil

@@ -26,8 +26,8 @@ func (w *writer) string(x string) {
 	w.b = append(w.b, x...)
 }
 
-// reader consumes the primitives of the footer and remembers the first fault,
-// after which everything reads as zero.
+// reader decodes footer primitives. Errors are sticky: after the first one, reads return zero
+// values.
 type reader struct {
 	b   []byte
 	err error
@@ -110,13 +110,14 @@ func (r *reader) uint16() uint16 {
 func (r *reader) bytes() []byte  { return r.take(r.uvarint()) }
 func (r *reader) string() string { return string(r.bytes()) }
 
-// sub returns a reader of the next length-prefixed bytes, which carries on r's fault.
+// sub returns a reader of the next length-prefixed field. It inherits r's error.
 func (r *reader) sub() *reader {
 	b := r.bytes()
 	return &reader{b: b, err: r.err}
 }
 
-// count reads the number of things that take at least size bytes each.
+// count reads an element count and checks it against the remaining input, at size bytes or more per
+// element.
 func (r *reader) count(size uint64) int {
 	n := r.uvarint()
 	if n > uint64(len(r.b))/size {

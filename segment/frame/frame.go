@@ -1,19 +1,17 @@
-// Package frame holds the pieces that files of consuming segments are made of:
-// a frame is a list of small numbers and texts, its directory, and the arrays
-// that belong to them, under one checksum. What was put in first comes out
-// first; a frame knows nothing of what its parts mean.
+// Package frame implements the checksummed records that make up the files of consuming segments. A
+// frame has a directory of integers and strings, followed by aligned arrays. Fields are untagged
+// and must be read in the order they were written.
 //
 //	 0  4  magic "ALVF"
-//	 4  4  CRC32C of all that follows
-//	 8  8  length of the frame, a multiple of 8
-//	16  4  length of the directory
+//	 4  4  CRC32C of the rest of the frame
+//	 8  8  frame length, a multiple of 8
+//	16  4  directory length
 //	20  1  version = 1
 //	21  3  zeros
-//	24     directory, zeros to a multiple of 8
-//	       arrays, each followed by zeros to a multiple of 8
+//	24     directory, then arrays, each zero-padded to a multiple of 8
 //
-// Numbers are little-endian. The directory has uvarints, varints, texts (length
-// and bytes) and the lengths of arrays in the order of the calls.
+// Numbers are little-endian. The directory holds uvarints, varints, length-prefixed strings and
+// array lengths.
 package frame
 
 import (
@@ -36,8 +34,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var zeros [align]byte
 
-// Reader takes a frame apart. After the first fault all methods return zero
-// values, and Err tells what was wrong.
+// Reader decodes a frame. After the first error, all reads return zero values; see Err.
 type Reader struct {
 	dir, body []byte
 	err       error
@@ -71,7 +68,7 @@ func (r *Reader) fail(what string) {
 	r.dir, r.body = nil, nil
 }
 
-// Err returns the first fault.
+// Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
 // Uint reads what Writer.Uint wrote.
@@ -96,8 +93,8 @@ func (r *Reader) Int() int64 {
 	return x
 }
 
-// Count reads a number of things that take at least one byte of the directory
-// each, so that a damaged one cannot ask for much memory.
+// Count reads the count of elements that each take at least one directory byte. It checks that
+// bound, so that a corrupt count cannot cause a huge allocation.
 func (r *Reader) Count() int {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
@@ -131,11 +128,10 @@ func (r *Reader) Array() []byte {
 	return b
 }
 
-// Writer puts a frame together. The zero value is ready; Reset begins anew and
-// keeps the memory.
+// Writer builds a frame. The zero value is ready to use, and Reset reuses its memory.
 type Writer struct {
 	dir    []byte
-	arrays [][]byte // their pieces and paddings
+	arrays [][]byte // array parts and padding
 	size   uint64   // of the arrays with their padding
 }
 
@@ -151,13 +147,14 @@ func (w *Writer) Uint(x uint64) { w.dir = binary.AppendUvarint(w.dir, x) }
 // Int adds a number that may be negative.
 func (w *Writer) Int(x int64) { w.dir = binary.AppendVarint(w.dir, x) }
 
-// Text adds a text or a few bytes.
+// Text adds a string to the directory.
 func (w *Writer) Text(s string) {
 	w.Uint(uint64(len(s)))
 	w.dir = append(w.dir, s...)
 }
 
-// Array adds an array, in one piece or several. They must stay as they are until the frame was written.
+// Array adds the concatenation of pieces without copying. They must not change until the frame is
+// written.
 func (w *Writer) Array(pieces ...[]byte) {
 	var n uint64
 	for _, p := range pieces {
@@ -168,7 +165,7 @@ func (w *Writer) Array(pieces ...[]byte) {
 	w.size += padded(n)
 }
 
-// padding returns what follows n bytes.
+// padding returns the zeros that align n bytes.
 func padding(n uint64) []byte { return zeros[:padded(n)-n] }
 
 // Size returns the length of the frame so far.
@@ -196,7 +193,7 @@ func (w *Writer) Write(b *bufio.Writer) error {
 	return b.Flush()
 }
 
-// each calls f for all bytes behind the head, in order, until it fails.
+// each calls f for the bytes after the header, in order, and stops at the first error.
 func (w *Writer) each(f func([]byte) error) error {
 	for _, parts := range [][][]byte{{w.dir, padding(uint64(len(w.dir)))}, w.arrays} {
 		for _, p := range parts {
@@ -211,7 +208,7 @@ func (w *Writer) each(f func([]byte) error) error {
 // Bytes returns the frame in memory.
 func (w *Writer) Bytes() []byte {
 	var out sink
-	w.Write(bufio.NewWriterSize(&out, 16)) // a sink takes everything
+	w.Write(bufio.NewWriterSize(&out, 16)) // cannot fail
 	return out
 }
 

@@ -28,7 +28,7 @@ func bigDictRows(b *testing.B) int {
 	return n
 }
 
-// bigKey is a key of 16 bytes that no neighbour resembles.
+// bigKey appends a pseudorandom 16-byte key.
 func bigKey(dst []byte, i int) []byte {
 	return fmt.Appendf(dst, "%016x", uint64(i+1)*0x9e3779b97f4a7c15)
 }
@@ -63,9 +63,8 @@ func buildBigDict(b *testing.B, path string, rows int) {
 	}
 }
 
-// BenchmarkBigDictionary measures what a dictionary of as many values as rows
-// costs: the build, the opening of the segment, the first use of the other
-// column and of this one, and one key's documents after that.
+// BenchmarkBigDictionary measures build, open, first column use and point lookup for a dictionary
+// with one value per row.
 func BenchmarkBigDictionary(b *testing.B) {
 	rows := bigDictRows(b)
 	path := filepath.Join(b.TempDir(), "s")

@@ -36,10 +36,10 @@ func TestLookUpTouchesFewValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := seg.data // that which the segment reads: raw, or an aligned copy
+	data := seg.data // raw, or an aligned copy
 	dict := seg.footer.Columns[0].Buffer(format.RoleDictionary)
 
-	// The other column does not look at the dictionary.
+	// Opening the other column must not read the dictionary.
 	data[dict.Offset+dict.Length/2] ^= 0xff
 	if _, err := seg.Column(2); err != nil {
 		t.Fatalf("the other column: %v", err)

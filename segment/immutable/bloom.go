@@ -48,7 +48,7 @@ func (s *Segment) openBloom(c *format.Column) (*index.Bloom, error) {
 	return x, nil
 }
 
-// checkBloom verifies that the filter lets every value of the column pass.
+// checkBloom verifies that the filter has no false negatives.
 func (c *Column) checkBloom() error {
 	x, err := c.seg.Bloom(c.meta.ID)
 	if err != nil || x == nil {

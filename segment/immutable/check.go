@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// check verifies what opening a column leaves out because of its cost.
+// check runs the validations that are too expensive for opening a column.
 func (c *Column) check() error {
 	if c.dict != nil {
 		if err := c.dict.CheckOrder(); err != nil {

@@ -30,7 +30,7 @@ type Column struct {
 	runs  *encoding.Runs
 
 	invOnce sync.Once
-	inv     segment.InvertedIndex // of a list column: of its elements
+	inv     segment.InvertedIndex // for a list column, indexed by element id
 
 	ranges  lazyRange
 	json    lazyJSON
@@ -91,7 +91,7 @@ func (c *Column) openForward() error {
 	return segment.Unsupportedf("encoding %d", c.meta.Encoding)
 }
 
-// hasIDs tells whether the forward buffer stands for ids of a dictionary.
+// hasIDs reports whether the forward buffer encodes dictionary ids.
 func (c *Column) hasIDs() bool {
 	switch c.meta.Encoding {
 	case segment.EncodingDict, segment.EncodingSortedRuns, segment.EncodingDerived:
@@ -117,7 +117,6 @@ func (c *Column) openConst() error {
 	return nil
 }
 
-// openValuesByID opens the dictionary.
 func (c *Column) openValuesByID() error {
 	open, role := index.OpenDictionary, format.RoleDictionary
 	if c.entry.Buffer(format.RoleTexts) != nil {
@@ -246,7 +245,7 @@ func (c *Column) openInverted(b *format.Buffer, ids int) segment.InvertedIndex {
 	return brokenIndex{err: err, docs: c.rows}
 }
 
-// brokenIndex stands for a corrupt inverted index.
+// brokenIndex replaces a corrupt inverted index and returns its error.
 type brokenIndex struct {
 	err  error
 	docs uint32

@@ -309,7 +309,7 @@ func openBytes(b []byte) (uint64, error) {
 	return queryAll(s)
 }
 
-// checkDamaged requires the right answer or an error of the right class.
+// checkCorrupt requires the correct result, ErrCorrupt or ErrUnsupported.
 func checkDamaged(t *testing.T, b []byte, what string) {
 	t.Helper()
 	digest, err := openBytes(b)
@@ -321,8 +321,7 @@ func checkDamaged(t *testing.T, b []byte, what string) {
 	}
 }
 
-// repair makes all checksums of a damaged file right again, as a hostile
-// writer would.
+// repair recomputes the checksums of a corrupt file, as a malicious writer would.
 func repair(b []byte, sm sample) []byte {
 	out := append([]byte(nil), b[:sm.at]...)
 	footer := append([]byte(nil), b[sm.at:len(b)-format.TrailerBytes]...)
@@ -383,9 +382,9 @@ func resumColumn(b []byte, c format.Column) format.Column {
 
 var flipStep = flag.Int("flip-step", 13, "flip each n-th byte of the sample file; 1 is the long form")
 
-// TestEveryFlippedByte flips bytes all over a small file (see -flip-step): once
-// leaving the checksums, which must notice or not matter, and once with
-// checksums made right, where nothing may crash.
+// TestEveryFlippedByte flips bits throughout a small file (see -flip-step). With the original
+// checksums, a flip must be detected or harmless. With recomputed checksums, it must not cause a
+// crash.
 func TestEveryFlippedByte(t *testing.T) {
 	sm := sampleFile()
 	rng := rand.New(rand.NewPCG(6, 6))
@@ -429,8 +428,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzOpenBytes opens anything; checksums are made right where a trailer can
-// be found.
+// FuzzOpenBytes opens arbitrary bytes, repairing the footer checksum where possible.
 func FuzzOpenBytes(f *testing.F) {
 	f.Add(sampleFile().file)
 	f.Fuzz(func(t *testing.T, b []byte) {

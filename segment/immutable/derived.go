@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// openDerived opens a column whose ids follow from those of another one.
+// openDerived opens a column whose ids are looked up from a base column.
 func (c *Column) openDerived(raw []byte) error {
 	i, err := c.baseOf(raw, c.seg.footer, c.seg.byID)
 	if err != nil {
@@ -23,8 +23,8 @@ func (c *Column) openDerived(raw []byte) error {
 	return err
 }
 
-// baseOf returns the place of that other one in the directory. Only columns of the
-// segment itself with ids of their own can be it, so that opening ends.
+// baseOf returns the directory index of the base column. A base must be a top-level column with
+// stored ids, which rules out cycles.
 func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int, error) {
 	id, err := encoding.DerivedBase(raw)
 	if err != nil {

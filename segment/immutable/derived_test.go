@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// customers has rows of a table that was joined with its customers: the name
-// ascends with the key, address and phone do not, the city repeats.
+// customers builds a denormalized table in which name, address, phone and city depend on the
+// customer key. Only the name sorts in key order.
 func customers(t *testing.T, rows int) (*Segment, []*column.Vector) {
 	t.Helper()
 	s := &schema.Schema{Name: "sales", Fields: []schema.Field{

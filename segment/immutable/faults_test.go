@@ -34,8 +34,8 @@ func TestBuildFaults(t *testing.T) {
 	}
 }
 
-// TestBuildCrash stops a build at every file operation and looks at what a
-// crash would leave: no file of that name, or the whole one.
+// TestBuildCrash crashes a build at every file operation. The segment file must be either absent or
+// complete.
 func TestBuildCrash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	tb := smallTable(rng, 3000)

@@ -52,7 +52,7 @@ func (c *Column) checkGeo() error {
 	return nil
 }
 
-// brokenGeo stands for a corrupt geo index.
+// brokenGeo replaces a corrupt geo index and returns its error.
 type brokenGeo struct{ err error }
 
 func (b brokenGeo) Match(*geo.Region, int) (sure, maybe *roaring.Bitmap, ok bool, err error) {

@@ -52,7 +52,7 @@ func (c *Column) checkJSON() error {
 	return nil
 }
 
-// brokenJSON stands for a corrupt JSON index.
+// brokenJSON replaces a corrupt JSON index and returns its error.
 type brokenJSON struct{ err error }
 
 func (b brokenJSON) Match(*jsonmatch.Cond) (*roaring.Bitmap, bool, bool, error) {

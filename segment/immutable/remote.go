@@ -11,26 +11,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// Remote is a segment file that lies in an object store. It has the footer, and knows the
-// pieces in which the rest is fetched; queries read it through a View each. It holds nothing
-// that must be given back, and is safe for concurrent use.
+// Remote is a segment file in an object store. It holds the footer and the layout of the fetchable
+// pieces; each query reads it through its own View. It needs no cleanup and is safe for concurrent
+// use.
 type Remote struct {
 	object   *blockcache.Object
 	size     uint64
 	footer   *format.Footer
 	byID     map[uint32]int
-	columns  []atomic.Pointer[pieces] // made at the first use
+	columns  []atomic.Pointer[pieces] // created lazily
 	trees    []blockcache.Piece
 	identity *segment.Identity
 }
 
 var _ segment.Segment = (*Remote)(nil)
 
-// tailBytes is how much of the end of a file is read in the hope that the footer is in it.
+// tailBytes is the size of the speculative read for the footer.
 const tailBytes = 32 << 10
 
-// OpenRemote reads and verifies the footer of an object of size bytes: from the disk of the cache, else from the
-// source, and has it kept there.
+// OpenRemote reads and verifies the footer of an object of size bytes. It uses the disk cache if
+// possible, and otherwise fetches and caches the footer.
 func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remote, error) {
 	if size < format.HeaderBytes+format.TrailerBytes {
 		return nil, segment.Corruptf("invalid file size of %d bytes", size)
@@ -90,7 +90,7 @@ func footerOf(tail []byte, size uint64) (*format.Footer, error) {
 	return readFooter(tail[:t.FooterLength], t)
 }
 
-// Object returns where the bytes are.
+// Object returns the underlying cache object.
 func (r *Remote) Object() *blockcache.Object { return r.object }
 
 // SizeBytes returns the size of the object.
@@ -102,7 +102,7 @@ func (r *Remote) Metadata() *segment.Metadata { return r.footer.Meta }
 // NumDocs implements segment.Segment.
 func (r *Remote) NumDocs() uint32 { return r.footer.Meta.NumDocs }
 
-// Column implements segment.Segment, and fails: reading takes a View.
+// Column implements segment.Segment. It always fails; use a View.
 func (r *Remote) Column(uint32) (segment.Column, error) {
 	return nil, errors.New("the columns of a remote segment can be read only by queries")
 }
@@ -113,27 +113,27 @@ func (r *Remote) Retain() bool { return true }
 // Release implements segment.Segment.
 func (r *Remote) Release() {}
 
-// pieces are the pieces of one column.
+// columnPieces maps the buffers of one column to cache pieces.
 type pieces struct {
 	entry *format.Column
 	// buffers has a piece for each buffer of the entry.
 	buffers []blockcache.Piece
 	// list is all buffers of a column of lists and of its elements, nil for other columns.
 	list *blockcache.Piece
-	// stripes are the forward data where it holds rows, one if the buffer is not divided.
-	// starts has the first row of each, and behind them the number of rows.
+	// stripes holds the per-row forward data; an unstriped buffer is one stripe. starts has the
+	// first row of each stripe, followed by the row count.
 	stripes []blockcache.Piece
 	starts  []uint32
-	// head is what lies before the stripes, nil for nothing.
+	// head is the buffer header that precedes the stripes, or nil.
 	head *blockcache.Piece
-	// base has the rows of a derived column, nil until its table was read.
+	// base is the base of a derived column. It is nil until the lookup table is read.
 	base atomic.Pointer[pieces]
-	// dictionary is the identity of the dictionary, however often that is fetched.
+	// dictionary is the dictionary's identity, which is stable across evictions.
 	dictionary *segment.Identity
 	err        error
 }
 
-// pieces returns those of a column, nil if the segment has no such column.
+// pieces returns the pieces of a column, or nil if the segment lacks it.
 func (r *Remote) pieces(id uint32) *pieces {
 	i, ok := r.byID[id]
 	if !ok {
@@ -167,7 +167,7 @@ func rangeOf(b *format.Buffer) blockcache.Sum {
 	return blockcache.Sum{Offset: int64(b.Offset), Length: int64(b.Length), CRC: b.CRC}
 }
 
-// cover makes one piece of buffers that lie together and are opened together.
+// cover sets p to span adjacent buffers that are opened together.
 func cover(p *blockcache.Piece, buffers []format.Buffer) {
 	var end int64
 	for i := range buffers {
@@ -221,7 +221,6 @@ func (p *pieces) values() *blockcache.Piece {
 	return p.buffer(format.RoleDictionary)
 }
 
-// appendSome appends those pieces that exist.
 func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcache.Piece {
 	for _, p := range some {
 		if p != nil {
@@ -231,7 +230,7 @@ func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcach
 	return dst
 }
 
-// appendCore appends the pieces that opening the column takes.
+// appendCore appends the pieces needed to open the column.
 func (p *pieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	if p.list != nil || p.err != nil {
 		return appendSome(dst, p.list)
@@ -243,8 +242,8 @@ func (p *pieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	return dst
 }
 
-// index returns the piece of an inverted or a range index, nil if there is none or it is so
-// much larger than the rows that fetching these and scanning them is done sooner.
+// index returns the piece of an inverted or range index. It returns nil if there is none, or if
+// fetching and scanning the column would be faster than fetching the index.
 func (p *pieces) index(role format.Role) *blockcache.Piece {
 	x, rows := p.buffer(role), p.entry.Buffer(format.RoleForward)
 	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+format.StripeBytes {
@@ -258,7 +257,7 @@ func (p *pieces) stripeOf(row uint32) int {
 	return sort.Search(len(p.stripes)-1, func(i int) bool { return p.starts[i+1] > row })
 }
 
-// appendRows appends the pieces that have the rows of some documents.
+// appendRows appends the stripes that overlap docs, and their header.
 func (p *pieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
 	if base := p.base.Load(); base != nil {
 		p = base

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// openFar opens the bytes of a file as a remote segment, behind a cache of so much memory.
+// openRemoteView opens file as a remote segment with a cache of memory bytes.
 func openFar(file []byte, memory int64) (*View, error) {
 	s := blockcache.New(blockcache.Config{MemoryBytes: memory}).Session(context.Background())
 	o := &blockcache.Object{Name: "seg", Counters: &blockcache.Counters{}, Read: func(_ context.Context, off int64, p []byte) error {
@@ -34,7 +34,7 @@ func openFar(file []byte, memory int64) (*View, error) {
 	return r.View(s), nil
 }
 
-// everything expects all columns with all of their indexes.
+// expectAll declares all columns as opened and searched.
 func everything(v *View) {
 	var ids []uint32
 	for _, c := range v.Metadata().Columns {
@@ -84,8 +84,7 @@ func TestRemoteRoundTrip(t *testing.T) {
 
 const stripedRows = 3*segment.BlockRows + 20_000
 
-// stripedTable has a large column of each encoding that has stripes, and one that follows from
-// another.
+// stripedTable has a large column of each encoding that supports stripes, and a derived column.
 var stripedTable = sync.OnceValue(func() *table {
 	rng, tb := rand.New(rand.NewPCG(3, 4)), &table{n: stripedRows}
 	s, at := &schema.Schema{Name: "t"}, int64(0)
@@ -186,7 +185,7 @@ func checkMatchAcross(t *testing.T, c segment.Column, from uint32, values *colum
 	}
 }
 
-// readFar reads the columns of a remote file, all for the id 0.
+// readRemote reads one column of a remote file, or all columns if id is 0.
 func readFar(file []byte, id uint32) error {
 	v, err := openFar(file, 1<<20)
 	if err != nil {
@@ -213,8 +212,8 @@ func readFar(file []byte, id uint32) error {
 	})
 }
 
-// withStripes returns the file with other parameters of the forward buffer of column i, and a
-// patch of that buffer. Checksums of its stripes are made right where the parameters allow that.
+// withStripes returns the file with new params and a patch applied to the forward buffer of column
+// i. It recomputes stripe checksums where possible.
 func withStripes(i int, params []byte, at int, patch []byte) []byte {
 	file := slices.Clone(stripedFile())
 	t, _ := format.ReadTrailer(file[len(file)-format.TrailerBytes:], uint64(len(file)))
@@ -238,7 +237,7 @@ func withStripes(i int, params []byte, at int, patch []byte) []byte {
 	return t.Append(append(file[:t.FooterOffset], footer...))
 }
 
-// FuzzStripes has a hostile writer choose the stripes of a column and bytes of it.
+// FuzzStripes fuzzes the stripe directory and data of a column, keeping checksums valid.
 func FuzzStripes(f *testing.F) {
 	v, _ := openFar(stripedFile(), 0)
 	for i := range v.footer.Columns {
@@ -275,7 +274,7 @@ func TestDamagedStripe(t *testing.T) {
 	}
 }
 
-// TestRemoteFlippedBytes reads files whose checksums are right and whose bytes are not.
+// TestRemoteFlippedBytes reads corrupt files with valid checksums.
 func TestRemoteFlippedBytes(t *testing.T) {
 	sm := sampleFile()
 	for pos := 0; pos < len(sm.file)-format.TrailerBytes; pos += 5 * testutil.ScaleFlag("flip-step", 131, *flipStep) {

@@ -110,8 +110,7 @@ func randomTable(rng *rand.Rand, rows int) *table {
 	return tb
 }
 
-// follow makes column i follow from the one before it: to each of its values
-// belongs one value of column i.
+// makeDependent makes column i functionally dependent on column i-1.
 func (tb *table) follow(rng *rand.Rand, i int) {
 	base, v := &tb.cols[i-1], tb.cols[i]
 	if (*base).Kind() == schema.KindBool || (*base).Kind() == schema.KindList || v.Kind() == schema.KindList {
@@ -123,7 +122,7 @@ func (tb *table) follow(rng *rand.Rand, i int) {
 	for range tb.n {
 		from := rand.NewPCG(salt, rng.Uint64N(card))
 		same := *from
-		k := rand.New(&same).IntN(card) // which decides the key
+		k := rand.New(&same).IntN(card) // the same draw that determines the key
 		key.Append(randomValue(rand.New(from), key.Type, card))
 		own.Append(randomValue(rand.New(rand.NewPCG(salt, uint64(card+k))), own.Type, card))
 	}
@@ -133,7 +132,7 @@ func (tb *table) follow(rng *rand.Rand, i int) {
 func randomColumn(rng *rand.Rand, t schema.Type, rows int) *column.Vector {
 	card := []int{1, 2, 50, 3001, 1 << 20, 1<<30 + 1}[rng.IntN(6)]
 	nulls := []int{0, 0, 1, 3, 100}[rng.IntN(5)]
-	run := []int{1, 1, 1, 5, 300}[rng.IntN(5)] // how often a value follows itself
+	run := []int{1, 1, 1, 5, 300}[rng.IntN(5)] // mean run length
 	v := column.New(t, rows)
 	if t.Kind() == schema.KindInt64 && rng.IntN(4) == 0 {
 		for at := int64(rng.IntN(1 << 40)); v.N < rows; at += int64(rng.IntN(30)) {
@@ -378,7 +377,7 @@ func checkColumn(rng *rand.Rand, c segment.Column, rows *column.Vector, order []
 	}
 	var docs []uint32
 	for doc := range order {
-		for rng.IntN(4) == 0 { // once or several times
+		for rng.IntN(4) == 0 { // allow duplicates
 			docs = append(docs, uint32(doc))
 		}
 	}

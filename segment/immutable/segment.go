@@ -1,10 +1,10 @@
-// Package immutable opens segment files and reads them through the interfaces
-// of package segment. It trusts no byte: whatever a file holds, the outcome is
-// the data that was written or an error of class segment.ErrCorrupt.
+// Package immutable reads local and remote segment files through the interfaces of package segment.
+// File contents are untrusted; corruption is reported as segment.ErrCorrupt.
 //
-// Opening reads the footer only. The buffers of a column are checked when the
-// column is first used: their checksums, and then every offset, width, id and
-// bitmap that later reads rely on, so that reads need no checks of their own.
+// Opening a file reads only the footer. The first use of a column verifies its checksums and every
+// offset, width, id and bitmap, so that later reads need no validation.
+//
+// Lock order: View.mu, then the mutex of the block cache.
 package immutable
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
 	// VerifyAll checks all buffers at open instead of each column's at its
 	// first use.
@@ -33,14 +33,14 @@ type Options struct {
 type Segment struct {
 	mapping *vfs.Mapping
 	data    []byte
-	first   uint64 // the place of data in the file: 0 unless it is a piece of a Remote
+	first   uint64 // file offset of data; 0 unless it is a piece of a Remote
 	footer  *format.Footer
-	end     uint64 // of the buffers' region: where the footer begins
+	end     uint64 // file offset of the footer
 	byID    map[uint32]int
 	columns []lazyColumn
 	trees   []segment.StarTree
 	refs    atomic.Int64
-	// identity is apart, so that holding it does not hold the segment.
+	// identity is allocated separately, so that cache keys do not keep the segment alive.
 	identity *segment.Identity
 	shelf    segment.Shelf
 }
@@ -51,14 +51,14 @@ type lazyColumn struct {
 	col  *Column
 	err  error
 
-	bloom lazyBloom // of its own, since it is used without the column
+	bloom lazyBloom // separate, because it is used without opening the column
 }
 
 var _ segment.Segment = (*Segment)(nil)
 var _ segment.Identified = (*Segment)(nil)
 var _ segment.Shelved = (*Segment)(nil)
 
-// Shelf implements segment.Shelved.
+// Memo implements segment.Memoizer.
 func (s *Segment) Shelf() *segment.Shelf { return &s.shelf }
 
 // Open maps the file at path and verifies its footer. The caller owns one
@@ -125,7 +125,7 @@ func readFooter(footer []byte, t format.Trailer) (*format.Footer, error) {
 	return format.ReadFooter(footer, t.FooterOffset)
 }
 
-// columnsByID returns the place of each column in the directory.
+// columnsByID maps column ids to directory indexes.
 func columnsByID(f *format.Footer) map[uint32]int {
 	byID := make(map[uint32]int, len(f.Columns))
 	for i := range f.Columns {
@@ -146,8 +146,8 @@ func (s *Segment) Identity() *segment.Identity { return s.identity }
 // Directory returns the decoded footer with the place of every buffer. Read-only.
 func (s *Segment) Directory() *format.Footer { return s.footer }
 
-// Holds tells whether an address lies in the mapped file, to find the segment
-// that a segment.FaultError is about.
+// Holds reports whether addr is in the mapped file. It attributes a segment.FaultError to a
+// segment.
 func (s *Segment) Holds(addr uintptr) bool { return s.mapping.Holds(addr) }
 
 // Raw returns the bytes of the file, nil if they cannot be decrypted. Read-only, until Release.

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// The mapping of an encrypted file is sparse: a buffer is decrypted into it when its checksum is compared, which every
-// use of it begins with. From then on it is read as that of any file, and stays until the segment is released.
+// An encrypted file has a sparse mapping. Each buffer is decrypted into it before its first
+// checksum verification, and stays resident until the segment is released.
 
 // fill makes bytes of the file readable. It is called within segment.Guard.
 func (s *Segment) fill(off, n uint64) error {
@@ -18,10 +18,10 @@ func (s *Segment) fill(off, n uint64) error {
 	return s.mapping.Fill(int64(off), int64(n))
 }
 
-// Sparse tells whether what is read of the file takes memory of the process.
+// Sparse reports whether the file is decrypted on demand into process memory.
 func (s *Segment) Sparse() bool { return s.mapping.Pager != nil }
 
-// Held returns the memory that was taken for what was read; see Sparse.
+// Held returns the bytes of memory used for decrypted data; see Sparse.
 func (s *Segment) Held() int64 {
 	if !s.Sparse() {
 		return 0
@@ -29,7 +29,8 @@ func (s *Segment) Held() int64 {
 	return s.mapping.Pager.Held()
 }
 
-// Lacking returns the memory that opening a column would take; that of its indexes comes when they are used.
+// Lacking returns the additional bytes of decrypted data needed to open a column, excluding its
+// indexes.
 func (s *Segment) Lacking(id uint32) (bytes int64) {
 	i, ok := s.byID[id]
 	if !ok || !s.Sparse() {
@@ -45,7 +46,8 @@ func (s *Segment) Lacking(id uint32) (bytes int64) {
 	return bytes
 }
 
-// ReadAt reads bytes of a sparse file without taking memory for them. It fails after the last Release.
+// ReadAt reads from a sparse file without making the bytes resident. It fails after the last
+// Release.
 func (s *Segment) ReadAt(p []byte, off int64) (n int, err error) {
 	if !s.Retain() {
 		return 0, segment.ErrClosed

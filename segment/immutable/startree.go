@@ -104,8 +104,8 @@ func (t *starTree) open(column func(id uint32) (*Column, error)) (*treeRecords, 
 	return r, nil
 }
 
-// metadata describes the records as if they were rows of the segment. Of the dimensions it
-// has those that hold truncated times, which queries look for.
+// metadata describes the records as a segment. It lists only the timestamp index dimensions, which
+// queries look up in the metadata.
 func (t *starTree) metadata() *segment.Metadata {
 	m := *t.seg.Metadata()
 	m.NumDocs, m.Columns = t.entry.Meta.Records, nil

@@ -52,7 +52,7 @@ func (c *Column) checkText() error {
 	return nil
 }
 
-// brokenText stands for a corrupt text index.
+// brokenText replaces a corrupt text index and returns its error.
 type brokenText struct{ err error }
 
 func (b brokenText) Terms(*fulltext.Query) int { return 0 }

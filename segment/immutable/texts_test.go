@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// packedFile is a segment whose only column has packed texts, and packedTexts their buffer.
+// packedFile is a segment with a single column that has a packed string dictionary.
 var packedFile = sync.OnceValue(func() sample {
 	const rows = 2100
 	v := column.New(schema.Text, rows)
@@ -46,9 +46,8 @@ var packedFile = sync.OnceValue(func() sample {
 
 func packedTexts() *format.Buffer { return packedFile().footer.Columns[0].Buffer(format.RoleTexts) }
 
-// checkDamagedTexts opens a file with other bytes among its packed texts: the checksum
-// tells it, and where that was made right either the column's checks or who unpacks a
-// block. Nobody crashes.
+// checkCorruptStrings patches a packed dictionary. The checksum must detect the change; with a
+// repaired checksum, reads must succeed or report corruption without crashing.
 func checkDamagedTexts(t *testing.T, pos uint32, patch []byte) {
 	t.Helper()
 	sm, texts := packedFile(), packedTexts()
@@ -80,7 +79,7 @@ func TestDamagedPackedTexts(t *testing.T) {
 		t.Fatal("the texts are not packed")
 	}
 	r := rand.New(rand.NewPCG(11, 5))
-	for pos := range uint32(80) { // the head and the table of blocks, then anywhere
+	for pos := range uint32(80) { // in the header and block table, and at random
 		checkDamagedTexts(t, pos*3, []byte{byte(r.IntN(256))})
 		checkDamagedTexts(t, r.Uint32(), []byte{byte(r.IntN(256)), 0xff})
 	}

@@ -39,7 +39,7 @@ func TestTruncatedFile(t *testing.T) {
 	var fault *segment.FaultError
 	var v column.Vector
 	err = segment.Guard(func() error {
-		for _, c := range used { // those with one value are not in the file
+		for _, c := range used { // constant columns do not read the mapping
 			if err := c.Read(0, 5000, &v); err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 type values interface {
 	read(from uint32, n int, dst *column.Vector) error
 	gather(docs []uint32, dst *column.Vector) error
-	// match returns false when the form has no fast way.
+	// match returns false if the encoding has no fast path.
 	match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool
 }
 
@@ -31,7 +31,7 @@ func (c *Column) openValues() error {
 	return c.openValuesOf(raw)
 }
 
-// openValuesOf opens the forward buffer of values that are no lists.
+// openValuesOf opens the forward buffer of a non-list column.
 func (c *Column) openValuesOf(raw []byte) (err error) {
 	switch c.meta.Type.Kind() {
 	case schema.KindInt32:
@@ -159,7 +159,7 @@ func floatBounds[T float32 | float64](r segment.ValueRange) (lo, hi T, empty boo
 	return lo, hi, segment.CompareFloat(lo, hi) > 0
 }
 
-// nullValues is a column without any value.
+// nullValues reads an all-NULL column.
 type nullValues struct{}
 
 func (nullValues) read(_ uint32, n int, dst *column.Vector) error {

@@ -35,7 +35,7 @@ func vectorFile(t *testing.T, form uint32) []byte {
 	return file
 }
 
-// nearAndFar returns a file as a local and as a remote segment.
+// openLocalAndRemote opens file as both a local and a remote segment.
 func nearAndFar(t *testing.T, file []byte) (*Segment, *View) {
 	fs := vfs.NewMem()
 	if err := vfs.WriteFile(fs, "seg", file); err != nil {

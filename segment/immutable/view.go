@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// View is a remote segment as one query reads it. It holds dictionaries and indexes in memory
-// from their first use until Unload, and rows only while somebody reads or has asked for them.
-// Everything is opened and checked by the code that does so for local files.
+// View is one query's handle to a remote segment. It pins dictionaries and indexes from first use
+// until Unload, and row data only while it is being read or prefetched. Decoding and validation use
+// the same code as local files.
 type View struct {
 	*Remote
 	session *blockcache.Session
@@ -23,10 +23,10 @@ type View struct {
 	open  map[uint32]*viewColumn
 	holds []*blockcache.Hold
 	held  map[*blockcache.Piece]place
-	bytes int64 // of held
+	bytes int64 // total size of pinned
 }
 
-// place is where a piece is among those that are held.
+// pinRef locates a piece within a pin.
 type place struct {
 	hold *blockcache.Hold
 	i    int
@@ -75,7 +75,7 @@ func (v *View) Expect(n segment.Needs) (bytes int64) {
 	return bytes
 }
 
-// each calls f for those of some columns that the segment has.
+// each calls f for each listed column that exists in the segment.
 func (v *View) each(columns []uint32, f func(*pieces)) {
 	for _, id := range columns {
 		if p := v.pieces(id); p != nil {
@@ -84,7 +84,7 @@ func (v *View) each(columns []uint32, f func(*pieces)) {
 	}
 }
 
-// toLoad returns what planning is sure to read.
+// toLoad returns the pieces that planning always reads.
 func (v *View) toLoad() (all []*blockcache.Piece) {
 	v.each(v.needs.Opened, func(p *pieces) {
 		all = p.appendCore(all)
@@ -111,8 +111,8 @@ func (v *View) Load() error {
 	return nil
 }
 
-// keep holds pieces until Unload. It returns the hold of those that were not held yet, nil
-// for none.
+// pin pins pieces until Unload. It returns the pin of the newly pinned pieces, or nil if there are
+// none.
 func (v *View) keep(all []*blockcache.Piece) *blockcache.Hold {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -153,7 +153,7 @@ func (v *View) Unload() {
 		if c.late {
 			c.lately.Store(nil)
 		} else {
-			delete(v.open, id) // its dictionary lives as long as somebody else refers to it
+			delete(v.open, id) // let the dictionary be garbage-collected
 		}
 	}
 	v.holds, v.held, v.bytes = nil, nil, 0
@@ -175,7 +175,7 @@ func (v *View) Fetch(rows []segment.Rows) segment.Fetching {
 	return fetching{v.session.Hold(v.object, all...), v}
 }
 
-// fetching is a hold whose errors name the segment.
+// prefetch wraps a pin to add the segment name to errors.
 type fetching struct {
 	*blockcache.Hold
 	view *View
@@ -190,9 +190,8 @@ func (v *View) named(err error) error {
 	return fmt.Errorf("segment %s: %w", v.Metadata().Name, err)
 }
 
-// opened holds a piece until Unload and returns what open makes of it, given a segment that
-// has these bytes of the file and no others. It must not refer to the view: other queries get
-// it too.
+// openPiece pins p until Unload and decodes it with open, which receives a Segment backed by only
+// that piece. The result is shared with other queries, so it must not reference the view.
 func opened[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, error)) (x T, err error) {
 	v.mu.Lock()
 	v.keepLocked([]*blockcache.Piece{p})

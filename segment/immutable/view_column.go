@@ -16,15 +16,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// viewColumn is a column of a View. It shows what the view was told to expect, and no more.
+// viewColumn is a column of a View. It exposes only the features declared in Expect.
 type viewColumn struct {
 	view   *View
 	pieces *pieces
 	// late hides the dictionary, so that the column is opened when a value is read.
 	late, searched, zoned bool
 
-	// col is the column with its dictionary and its NULLs. A late one has it in lately, from
-	// a read until Unload.
+	// col is the open column. A late column uses lateCol instead, from its first read until Unload.
 	col    *Column
 	lately atomic.Pointer[Column]
 
@@ -72,7 +71,7 @@ func (v *View) Column(id uint32) (segment.Column, error) {
 	return c, nil
 }
 
-// must returns the open column, for methods that cannot fail.
+// must returns the open column, or panics with *segment.FetchPanic.
 func (c *viewColumn) must() *Column {
 	if !c.late {
 		return c.col
@@ -87,7 +86,7 @@ func (c *viewColumn) must() *Column {
 	return col
 }
 
-// about names the column that an error is about.
+// columnError adds the segment and column names to err.
 func (v *View) about(p *pieces, err error) error {
 	if err == nil {
 		return nil
@@ -95,14 +94,14 @@ func (v *View) about(p *pieces, err error) error {
 	return fmt.Errorf("segment %s, column %s: %w", v.Metadata().Name, p.entry.Meta.Name, err)
 }
 
-// check ends a read that cannot return its error.
+// check panics with *segment.FetchPanic if err is not nil.
 func (v *View) check(p *pieces, err error) {
 	if err != nil {
 		panic(&segment.Unread{Err: v.about(p, err)})
 	}
 }
 
-// blank returns the column without anything of it opened, over the bytes of s.
+// blank returns an unopened column backed by s.
 func (p *pieces) blank(s *Segment, rows uint32) *Column {
 	return &Column{seg: s, entry: p.entry, meta: p.entry.Meta, rows: rows}
 }
@@ -115,7 +114,7 @@ func (v *View) openColumn(p *pieces) (c *Column, err error) {
 	}
 	c = p.blank(nil, rows)
 	if nulls := p.buffer(format.RoleNulls); nulls == nil {
-		err = c.openNulls() // there are none, or nothing else
+		err = c.openNulls() // no NULLs, or only NULLs
 	} else {
 		c.nulls, err = opened(v, nulls, func(s *Segment) (*roaring.Bitmap, error) {
 			x := p.blank(s, rows)
@@ -132,7 +131,8 @@ func (v *View) openColumn(p *pieces) (c *Column, err error) {
 	return c, err
 }
 
-// openDictionary gives a column its dictionary, if it has one, and a constant one its rows.
+// openDictionary opens the dictionary of c, if any. For a constant column it also sets up the row
+// reader.
 func (v *View) openDictionary(c *Column, p *pieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
@@ -155,7 +155,7 @@ func (v *View) openDictionary(c *Column, p *pieces) (err error) {
 	return err
 }
 
-// openRows gives a column the readers of its ids or values.
+// openRows sets up the id or value reader of c.
 func (v *View) openRows(c *Column, p *pieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
@@ -174,7 +174,7 @@ func (v *View) openRows(c *Column, p *pieces) (err error) {
 	return err
 }
 
-// derivedTable is what turns the ids of a base into those of a derived column.
+// derivedTable maps the ids of a base column to the ids of a derived column.
 type derivedTable struct {
 	base *pieces
 	ids  encoding.IDs
@@ -262,8 +262,7 @@ func (c *viewColumn) Elements() segment.Elements {
 	return c.col.Elements()
 }
 
-// indexOf returns what open makes of an index, given the column over its bytes; nothing for a
-// piece that is nil.
+// openIndex decodes an index piece with open. It returns the zero value if piece is nil.
 func indexOf[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (T, error)) (x T, err error) {
 	if piece == nil {
 		return x, nil
@@ -275,7 +274,8 @@ func indexOf[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (
 	})
 }
 
-// searchedBy is indexOf for the indexes of searched columns that keep their errors to themselves.
+// openSearchIndex is openIndex for accessors without an error result. It returns the zero value
+// unless the column is searched.
 func searchedBy[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) T) (x T) {
 	if !c.searched {
 		return x
@@ -328,7 +328,7 @@ func (c *viewColumn) Geo() segment.GeoIndex {
 	return searchedBy(c, c.pieces.buffer(format.RoleGeo), (*Column).Geo)
 }
 
-// Vectors implements segment.VectorIndexed. The index lies in one piece with the lists.
+// Vectors implements segment.VectorIndexed. The index is fetched together with the list column.
 func (c *viewColumn) Vectors() (segment.VectorIndex, error) {
 	if c.late {
 		return nil, nil

@@ -11,18 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// striped reads the forward data of a remote column. Each stripe is opened as a column of its
-// own rows, and looked up in the cache for each read: a scan holds none that it has passed.
+// striped reads the forward data of a remote column. Each stripe is opened as a standalone column
+// and looked up in the cache on every read, so a scan does not pin stripes it has finished.
 type striped struct {
 	view   *View
 	pieces *pieces
 }
 
-// largeStripe is the size from which on a stripe that had to be waited for stays until Unload:
-// it might not stay in the cache from one read to the next.
+// largeStripe is the size from which a stripe that missed the cache stays pinned until Unload. It
+// could otherwise be evicted and refetched between reads.
 const largeStripe = 4 * format.StripeBytes
 
-// stripe returns stripe i.
 func (s striped) stripe(i int) *Column {
 	v, p := s.view, s.pieces
 	piece := &p.stripes[i]
@@ -62,8 +61,8 @@ func (p *pieces) openStripe(i int, head, raw []byte) (c *Column, err error) {
 	return c, c.openValuesOf(raw)
 }
 
-// ranges calls f for each stripe that has some of n rows from from on: with the first of these
-// in the stripe, how many rows came before, and how many it has.
+// eachRange calls f for each stripe that overlaps the rows [from, from+n), with the first
+// stripe-relative row, the output position and the row count.
 func (s striped) ranges(from uint32, n int, f func(c *Column, first uint32, at, k int)) {
 	p := s.pieces
 	for at, i := 0, p.stripeOf(from); at < n; i++ {
@@ -76,8 +75,8 @@ func (s striped) ranges(from uint32, n int, f func(c *Column, first uint32, at, 
 
 var docsPool = sync.Pool{New: func() any { return new([]uint32) }}
 
-// lists calls f for each stripe that has some of docs: with these as the stripe numbers them,
-// and how many came before.
+// eachDocList calls f for each stripe that contains some of docs, with the stripe-relative
+// documents and their position in docs.
 func (s striped) lists(docs []uint32, f func(c *Column, docs []uint32, at int)) {
 	p, own := s.pieces, docsPool.Get().(*[]uint32)
 	defer docsPool.Put(own)
@@ -96,14 +95,14 @@ func (s striped) lists(docs []uint32, f func(c *Column, docs []uint32, at int)) 
 	}
 }
 
-// matches fills dst as the Match of readers does, by one that is called for each stripe.
+// matches calls match for each stripe and assembles the results in dst.
 func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Column, first uint32, k int, dst column.Bitmap)) {
 	s.ranges(from, n, func(c *Column, first uint32, at, k int) {
 		if at%64 == 0 {
 			match(c, first, k, dst[at/64:])
 			return
 		}
-		part := column.NewBitmap(k) // no scan comes here: blocks lie in one stripe
+		part := column.NewBitmap(k) // slow path; scans avoid it because blocks do not span stripes
 		match(c, first, k, part)
 		for i := range k {
 			if dst.Clear(at + i); part.Get(i) {
@@ -116,7 +115,8 @@ func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Co
 // stripedIDs reads dictionary ids.
 type stripedIDs struct{ striped }
 
-// ids returns those of a stripe. Only the base of a derived column can lack them.
+// ids returns the id reader of a stripe. It is missing only if a derived column has an invalid
+// base.
 func (s stripedIDs) ids(c *Column) encoding.IDs {
 	if c.ids == nil {
 		s.view.check(s.pieces, segment.Corruptf("the base column of a derived column is not dictionary-encoded"))
@@ -144,7 +144,7 @@ type stripedValues struct{ striped }
 
 var vectorPool = sync.Pool{New: func() any { return new(column.Vector) }}
 
-// fill appends to dst, which has at rows, what read puts into an empty vector.
+// fill appends the output of read to dst, which already has at rows.
 func fill(dst *column.Vector, at int, read func(*column.Vector) error) error {
 	if at == 0 {
 		return read(dst)

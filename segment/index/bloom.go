@@ -8,10 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Bloom is a split-block Bloom filter, laid out as that of Parquet: blocks of
-// eight 32-bit words, one bit of each word per value. The upper half of the
-// hash picks the block, the lower half the bits, so a look-up touches one cache
-// line. Any buffer of whole blocks is sound. It is safe for concurrent use.
+// Bloom is a split-block Bloom filter as specified by Parquet: each value sets one bit in each of a
+// block's eight 32-bit words. The upper half of the hash selects the block and the lower half the
+// bits, so a lookup touches one cache line. Any sequence of whole blocks is valid. Bloom is safe
+// for concurrent use.
 type Bloom struct{ blocks []byte }
 
 var _ segment.BloomFilter = (*Bloom)(nil)
@@ -20,8 +20,7 @@ const (
 	bloomBlock = 32 // bytes
 	// maxBloomBlocks keeps the number of blocks in 32 bits.
 	maxBloomBlocks = 1 << 26
-	// DefaultBloomFPP is the share of absent values that a filter lets pass
-	// unless the table says otherwise.
+	// DefaultBloomFPP is the default false positive probability.
 	DefaultBloomFPP = 0.05
 )
 
@@ -38,7 +37,7 @@ func OpenBloom(buf []byte) (*Bloom, error) {
 	return &Bloom{blocks: buf}, nil
 }
 
-// bloomPlace returns where the block of a hash begins.
+// bloomBlockOffset returns the byte offset of the block for hash.
 func bloomPlace(hash uint64, size int) int {
 	hi, _ := bits.Mul64(hash&^math.MaxUint32, uint64(size/bloomBlock))
 	return int(hi) * bloomBlock
@@ -56,8 +55,8 @@ func (x *Bloom) MayContain(hash uint64) bool {
 	return true
 }
 
-// BloomSize returns the bytes of a filter for n distinct values that lets the
-// share fpp of absent values pass, at most limit bytes if that is positive.
+// BloomSize returns the size in bytes of a filter for n distinct values with false positive
+// probability fpp. A positive limit caps the size, down to one block.
 func BloomSize(n int, fpp float64, limit int) int {
 	bitsNeeded := -8 * float64(n) / math.Log(1-math.Pow(fpp, 1.0/8))
 	blocks := int(min(math.Ceil(bitsNeeded/(8*bloomBlock)), maxBloomBlocks))

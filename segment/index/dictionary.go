@@ -1,7 +1,6 @@
-// Package index holds the structures beside the forward data of a column:
-// sorted dictionaries, inverted indexes and zone maps, each with the function
-// that writes it. It knows encodings and column vectors; it does not know
-// files, tables or queries.
+// Package index builds and reads the per-column structures of immutable segments: sorted
+// dictionaries, zone maps, Bloom filters, and inverted, range, text, JSON and geo indexes. It works
+// on byte slices; segment/build and segment/immutable locate them in files.
 package index
 
 import (
@@ -15,20 +14,19 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Dictionary is a sorted dictionary: values ascend strictly with the id. Its
-// buffer holds, by kind,
+// Dictionary is a sorted dictionary: values strictly increase with the id. The layout is
 //
-//	bool                 one byte each
-//	int32, float32       4 bytes each
-//	int64, float64       8 bytes each
-//	decimal              n × 16 bytes coefficient (low word first), n × 1 byte scale
-//	bytes                (n+1) × 4 bytes offsets from the first data byte, data
+//	bool            1 byte each
+//	int32, float32  4 bytes each
+//	int64, float64  8 bytes each
+//	decimal         n 16-byte coefficients (low word first), then n 1-byte scales
+//	bytes           n+1 4-byte offsets relative to the data, then the data
 //
-// All but bool and decimal are used in place. Many texts may be packed instead
-// (encoding.Texts).
+// All kinds except bool and decimal are used in place. Large string dictionaries may use
+// encoding.PackedStrings instead.
 type Dictionary struct {
 	values   *column.Vector  // nil if the values are packed
-	texts    *encoding.Texts // nil unless they are
+	texts    *encoding.Texts // set if the values are packed
 	all      *segment.Values
 	identity *segment.Identity
 }
@@ -40,7 +38,7 @@ func NewDictionary(values *column.Vector) *Dictionary {
 	return &Dictionary{values: values, all: segment.ValuesOf(values), identity: new(segment.Identity)}
 }
 
-// OpenTexts returns the dictionary of n packed texts of type t in buf.
+// OpenPackedDictionary opens a dictionary of n packed strings of type t.
 func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
 		return nil, segment.Corruptf("a column of non-string type %v has a dictionary of packed strings", t)
@@ -52,23 +50,22 @@ func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	return &Dictionary{texts: x, all: segment.PackedValues(t, n, x), identity: new(segment.Identity)}, nil
 }
 
-// KnownAs gives a dictionary that was just opened the identity of one that was opened from the
-// same bytes before, so that what was derived from that one serves.
+// SetIdentity gives a newly opened dictionary the identity of an earlier instance with the same
+// bytes, so that cached results stay valid.
 func (d *Dictionary) KnownAs(id *segment.Identity) { d.identity = id }
 
-// Texts returns the packed texts, nil where the values are not packed.
+// PackedStrings returns the packed values, or nil if the dictionary is not packed.
 func (d *Dictionary) Texts() *encoding.Texts { return d.texts }
 
-// Forget lets go of what was unpacked. The dictionary is not read afterwards.
+// Forget evicts the dictionary's decompressed blocks from the string cache.
 func (d *Dictionary) Forget() {
 	if d.texts != nil {
 		d.texts.Forget()
 	}
 }
 
-// OpenDictionary returns the dictionary of n values of type t in buf. Fixed
-// widths are checked for order; bytes only for their bounds, since that costs
-// no touch of the data (CheckOrder does the rest).
+// OpenDictionary opens a dictionary of n values of type t. It checks the order of fixed-width
+// values. For strings it checks only the offsets, to avoid reading the data; see CheckOrder.
 func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	v := &column.Vector{Type: t, N: n}
 	want, ok := dictionaryBytes(t.Kind(), n)
@@ -268,14 +265,14 @@ func AppendDictionary(dst []byte, v *column.Vector) []byte {
 }
 
 const (
-	// packTexts is the number of texts from which on packing them is tried.
+	// minPackedStrings is the minimum cardinality for packing a dictionary.
 	packTexts = 2048
-	// packQuarters is how many quarters of the plain form a packed one may take.
+	// packQuarters is the maximum packed size, in quarters of the plain size.
 	packQuarters = 3
 )
 
-// PackDictionary returns ascending texts as encoding.Texts reads them, nil if they are
-// few or that saves little.
+// PackDictionary encodes sorted strings as encoding.PackedStrings. It returns nil if there are too
+// few or packing saves less than 25%.
 func PackDictionary(v *column.Vector) ([]byte, error) {
 	if v.Kind() != schema.KindBytes || v.N < packTexts {
 		return nil, nil

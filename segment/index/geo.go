@@ -12,17 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Geo is a geo index: the documents whose point lies in each cell of one level
-// of S2. Coarser cells are ranges of these. Its parts are
+// Geo is a spatial index that maps the S2 cells of one level to posting lists. A coarser cell is a
+// range of cell ids. The sections are
 //
-//	head      uvarint: number of cells; level (byte); 1 for geographies, 0 for
-//	          geometries (byte)
-//	cells     ascending, shifted right by one, in frame of reference
-//	others    documents whose value is no point of that kind on the earth,
-//	          roaring; a condition on these has to be evaluated
-//	postings  as in an inverted index
+//	head      cell count (uvarint), level (byte), 1 for geography or 0 for geometry (byte)
+//	cells     sorted cell ids shifted right by one, FOR-encoded
+//	others    roaring bitmap of values that are not valid points of that kind; always rechecked
+//	postings  as in Inverted
 //
-// NULL documents are in none of them. It is safe for concurrent use.
+// NULL documents are not indexed. Geo is safe for concurrent use.
 type Geo struct {
 	cells     *encoding.FOR[int64]
 	n         int
@@ -78,13 +76,13 @@ func (x *Geo) At(i int) uint64 {
 	return uint64(v[0]) << 1
 }
 
-// Level returns the level of the cells; geography tells what the points are.
+// Level returns the S2 cell level and whether the points are geographies.
 func (x *Geo) Level() (level int, geography bool) { return x.level, x.geography }
 
-// Others returns the number of documents whose value is no such point.
+// Others returns the number of non-NULL documents that could not be indexed.
 func (x *Geo) Others() uint64 { return x.others.GetCardinality() }
 
-// Check reads everything.
+// Check validates the whole index.
 func (x *Geo) Check() error {
 	last := uint64(0)
 	for i := range x.n {
@@ -124,8 +122,8 @@ func count(spans []geo.Span) int {
 	return n
 }
 
-// addSpans adds the documents of cells. Those of a corrupt index may be out of
-// order, but are still within it.
+// addSpans adds the posting lists of the cells in spans to docs. Spans from a corrupt index may be
+// unordered but stay in bounds.
 func (x *Geo) addSpans(spans []geo.Span, docs *roaring.Bitmap) error {
 	for _, s := range spans {
 		for i := s.From; i < s.To; i++ {
@@ -139,11 +137,11 @@ func (x *Geo) addSpans(spans []geo.Span, docs *roaring.Bitmap) error {
 	return nil
 }
 
-// GeoBuilder makes a geo index.
+// GeoBuilder builds a geo index.
 type GeoBuilder struct {
 	level     int
 	geography bool
-	known     bool // geography is that of the first point
+	known     bool // geography has been set from the first point
 	others    *roaring.Bitmap
 	docs      []cellDoc
 }
@@ -158,8 +156,8 @@ func NewGeoBuilder(level int) *GeoBuilder {
 	return &GeoBuilder{level: level, others: roaring.New()}
 }
 
-// Cell returns the cell of a value, 0 when it is no point of the kind of the
-// first one.
+// Cell returns the S2 cell of value, or 0 unless it is a valid point of the same kind as the first
+// point.
 func (b *GeoBuilder) Cell(value []byte) uint64 {
 	p, geography, ok := geo.ReadPoint(value)
 	if !ok || !geo.OnEarth(p) || b.known && geography != b.geography {
@@ -169,7 +167,7 @@ func (b *GeoBuilder) Cell(value []byte) uint64 {
 	return geo.MakeCell(p, b.level)
 }
 
-// Add adds a document, which comes after the one before, by the result of Cell.
+// Add adds a document with the result of Cell. Documents must be added in ascending order.
 func (b *GeoBuilder) Add(doc uint32, cell uint64) {
 	if cell == 0 {
 		b.others.Add(doc)

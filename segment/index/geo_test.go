@@ -126,7 +126,7 @@ func TestGeoFlippedBytes(t *testing.T) {
 	}
 }
 
-// FuzzOpenGeo opens anything.
+// FuzzOpenGeo opens arbitrary bytes.
 func FuzzOpenGeo(f *testing.F) {
 	f.Add(buildGeo(f, [][]byte{geo.AppendPoint(nil, 1, 1, true), nil, []byte("x")}, 9), uint32(3))
 	region := geo.Near(geo.Point{X: 1, Y: 2}, true, 5e6, false)

@@ -165,7 +165,7 @@ func FuzzInverted(f *testing.F) {
 			return
 		}
 		for id := range uint32(5) {
-			for range 2 { // the second time through the remembered check
+			for range 2 { // the second pass uses the cached validation
 				p, err := x.Postings(id)
 				if err == nil && (p.GetCardinality() > 300 || !p.IsEmpty() && p.Maximum() >= 300) {
 					t.Fatal("documents that do not exist")

@@ -33,7 +33,7 @@ type Inverted struct {
 	docs    uint32
 
 	once    sync.Once
-	checked []atomic.Uint64 // a bit per id whose posting was found sound
+	checked []atomic.Uint64 // one bit per validated posting list
 }
 
 var (
@@ -43,7 +43,7 @@ var (
 
 const (
 	invertedHead = 64
-	// shortMax is the most documents of a posting without a bitmap.
+	// shortMax is the maximum length of a varint-encoded posting list.
 	shortMax = 32
 )
 
@@ -154,14 +154,13 @@ func (x *Inverted) SetDocs(id uint32, dst column.Bitmap) error {
 	return nil
 }
 
-// sound reports whether the posting of an id was checked before.
+// validated reports whether the posting list of id has passed validation.
 func (x *Inverted) sound(id uint32) bool {
 	x.once.Do(func() { x.checked = make([]atomic.Uint64, (x.ids+63)/64) })
 	return x.checked[id>>6].Load()&(1<<(id&63)) != 0
 }
 
-// checkOnce checks a posting of n documents that is a bitmap, unless it was
-// found sound before.
+// checkOnce validates a bitmap posting list of n documents on first use.
 func (x *Inverted) checkOnce(id, n uint32, b []byte) error {
 	if x.sound(id) {
 		return nil
@@ -177,7 +176,7 @@ func (x *Inverted) checkOnce(id, n uint32, b []byte) error {
 	return nil
 }
 
-// bitmap returns a posting of n documents that is a bitmap.
+// bitmap opens a bitmap posting list of n documents.
 func (x *Inverted) bitmap(id, n uint32, b []byte) (*roaring.Bitmap, error) {
 	if err := x.checkOnce(id, n, b); err != nil {
 		return nil, err
@@ -185,7 +184,7 @@ func (x *Inverted) bitmap(id, n uint32, b []byte) (*roaring.Bitmap, error) {
 	return encoding.OpenChecked(b)
 }
 
-// short decodes a posting of len(docs) documents that are listed.
+// short decodes a varint-encoded posting list into docs.
 func (x *Inverted) short(id uint32, docs []uint32, b []byte) error {
 	next := uint64(0)
 	for i := range docs {

@@ -22,8 +22,8 @@ func AppendInvertedLists(dst []byte, ids []uint32, starts []int64, cardinality i
 	return appendPostings(dst, out, at)
 }
 
-// groupElements returns the document of each element, ordered by id and then by
-// document, and where each id's end.
+// groupElements returns the document of each element, sorted by id and then document, and the end
+// offset of each id's group.
 func groupElements(ids []uint32, starts []int64, cardinality int, null func(uint32) bool) (docs, ends []uint32) {
 	next := make([]uint32, cardinality+1)
 	for i, id := range ids {

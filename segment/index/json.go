@@ -11,40 +11,40 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// JSON is a JSON index. Each document is flattened to forms: one for each
-// element of its arrays, with the element's scalars and those outside all
-// arrays or around the element. (Arrays beside each other are not multiplied:
-// a condition that joins elements of both gets candidates from the index and is
-// then decided by the document.) The index holds, for each path and scalar that
-// it leads to, the forms that have it, and for each path the forms that have
-// any. Its parts are
+// JSON is a JSON index over flattened records. A document has one record per array element, which
+// holds the element's scalars and the scalars of its enclosing objects. For example,
+// {"a":[1,2],"b":3} becomes {a[0]=1, b=3} and {a[1]=2, b=3}. Sibling arrays are not
+// cross-multiplied, so a predicate that spans two of them yields candidates that must be rechecked.
 //
-//	options          JSONOptions, and the numbers of paths, terms and forms
-//	path offsets     where each path's key begins, frame of reference
-//	path keys        ascending
-//	first terms      of each path, and the number of terms; frame of reference
-//	term offsets     where each scalar's text begins, frame of reference
-//	term texts       ascending within a path
-//	first forms      of each document, and the number of forms; frame of reference
-//	postings         as in an inverted index, over forms: of terms, then of paths
+// There is a posting list of records for each term (a path and a scalar) and for each path. The
+// sections are
 //
-// A path that ends in an array's step followed by keyPosition holds the
-// positions of elements. It is safe for concurrent use.
+//	options        JSONOptions, and the path, term and record counts
+//	path offsets   FOR-encoded
+//	path keys      sorted
+//	first terms    per path, then the term count; FOR-encoded
+//	term offsets   FOR-encoded
+//	term values    sorted within each path
+//	first records  per document, then the record count; FOR-encoded
+//	postings       as in Inverted: terms first, then paths
+//
+// Array indexes are stored as terms of a synthetic path that ends in keyPosition. JSON is safe for
+// concurrent use.
 type JSON struct {
 	options segment.JSONOptions
 	paths   texts
 	terms   texts
-	first   []int64 // of each path, the first term
+	first   []int64 // first term of each path
 	forms   *encoding.FOR[int64]
 	posts   *Inverted
 	docs    uint32
-	total   uint32 // forms
+	total   uint32 // number of flattened records
 }
 
 var _ segment.JSONIndex = (*JSON)(nil)
 
-// keyPosition follows the key of an array's elements in the path of their
-// positions. No member's key begins so.
+// keyPosition is appended to the key of an array element to form the path of its index. No member
+// key starts with this byte.
 const keyPosition = 0x03
 
 const jsonParts = 8
@@ -81,8 +81,7 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 	return x, nil
 }
 
-// maxJSONParts bounds the numbers of paths and of terms, so that their sum is
-// an id.
+// maxJSONParts limits the path and term counts, so that their sum fits in a posting list id.
 const maxJSONParts = 1 << 30
 
 func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
@@ -113,10 +112,10 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 	return nil
 }
 
-// Options returns what the index was limited to.
+// Options returns the options that the index was built with.
 func (x *JSON) Options() segment.JSONOptions { return x.options }
 
-// Sizes returns the numbers of paths, terms and forms.
+// Sizes returns the number of paths, terms and flattened records.
 func (x *JSON) Sizes() (paths, terms int, forms uint32) { return x.paths.n, x.terms.n, x.total }
 
 // Path returns the key of a path and the number of its terms.
@@ -124,7 +123,7 @@ func (x *JSON) Path(i int) (key string, terms int) {
 	return string(x.paths.at(i)), int(x.first[i+1] - x.first[i])
 }
 
-// Check reads everything.
+// Check validates the whole index.
 func (x *JSON) Check() error {
 	if err := x.paths.check(); err != nil {
 		return err
@@ -143,7 +142,7 @@ func (x *JSON) Check() error {
 // find returns the position of a path.
 func (x *JSON) find(key string) (int, bool) { return x.paths.find(0, x.paths.n, []byte(key)) }
 
-// toDocs returns the documents that forms belong to.
+// toDocs maps flattened records to their documents.
 func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
 	w := formWalk{x: x}
@@ -161,7 +160,7 @@ func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
 	return out
 }
 
-// toForms returns all forms of documents.
+// toRecords returns all flattened records of docs.
 func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
 	var b [2]int64
@@ -175,28 +174,28 @@ func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
 	return out
 }
 
-// formWalk finds the documents of ascending forms. It reads the forms of a
-// stretch of documents at once.
+// recordCursor maps ascending record numbers to documents, decoding the offsets of 512 documents at
+// a time.
 type formWalk struct {
 	x     *JSON
-	from  uint32 // the first document of first
+	from  uint32 // the document that first[0] describes
 	first [513]int64
 	n     int // documents in first
 }
 
-// docOf returns the document of a form and the first form of the next document.
+// docOf returns the document of a record and the first record of the next document.
 func (w *formWalk) docOf(form uint32) (doc, end uint32) {
 	if w.n == 0 || int64(form) >= w.first[w.n] {
 		w.load(form)
 	}
 	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(form) })
-	if i == w.n { // corrupt: the form belongs to no document
+	if i == w.n { // corrupt: the record belongs to no document
 		return w.from + uint32(w.n-1), w.x.total
 	}
 	return w.from + uint32(i), uint32(min(w.first[i+1], int64(w.x.total)))
 }
 
-// load reads the stretch that the document of the form lies in.
+// load decodes the block of offsets that covers record.
 func (w *formWalk) load(form uint32) {
 	docs := int(w.x.docs)
 	stretch := sort.Search((docs+511)/512, func(i int) bool {
@@ -213,7 +212,7 @@ func (w *formWalk) load(form uint32) {
 // covers reports whether the index holds all values of a path.
 func (x *JSON) covers(p jsonmatch.Path) bool { return coversPath(&x.options, p) }
 
-// partReader reads numbers and texts; it turns bad at the end of its bytes.
+// partReader decodes varints and strings. It sets bad on truncated input.
 type partReader struct {
 	b   []byte
 	bad bool

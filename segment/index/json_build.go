@@ -16,12 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// ErrIndexTooLarge is returned when an index would have more parts than its
-// format can number.
+// ErrIndexTooLarge is returned when an index would exceed the limits of its format.
 var ErrIndexTooLarge = errors.New("index too large")
 
-// maxJSONDepth bounds the nesting that is indexed. Paths of conditions are
-// shorter.
+// maxJSONDepth is the maximum nesting depth that is indexed.
 const maxJSONDepth = 128
 
 // coversPath reports whether an index with these options holds all values that
@@ -43,31 +41,31 @@ func underAny(key string, roots []string) bool {
 	return slices.ContainsFunc(roots, func(r string) bool { return isUnder(key, r) })
 }
 
-// isUnder reports whether a path is root or leads below it.
+// isUnder reports whether key is root or a descendant of root.
 func isUnder(key, root string) bool {
 	return strings.HasPrefix(key, root) && (len(key) == len(root) || key[len(root)] == 0x01 || key[len(root)] == 0x02)
 }
 
-// JSONBuilder makes a JSON index of documents that are added in order.
+// JSONBuilder builds a JSON index. Documents must be added in order.
 type JSONBuilder struct {
 	options segment.JSONOptions
 	root    *jsonNode
 	nodes   []*jsonNode // by id
 	terms   int
-	starts  []int64 // first form of each document
+	starts  []int64 // first record of each document
 	postTo  []uint32
-	forms   []uint32 // of postTo[i]; ascending
+	forms   []uint32 // record of each term in postTo; ascending
 }
 
 // jsonNode is a path with the scalars found there.
 type jsonNode struct {
 	key      []byte
 	skip     bool // neither the path nor anything below it is indexed
-	partial  bool // not indexed itself, but perhaps what is below
+	partial  bool // not indexed, but descendants may be
 	depth    int
 	members  map[string]*jsonNode
 	element  *jsonNode
-	position *jsonNode         // of the positions of its elements
+	position *jsonNode         // synthetic path for array indexes
 	values   map[string]uint32 // text -> term
 	id       uint32
 }
@@ -113,7 +111,8 @@ func (b *JSONBuilder) elementOf(n *jsonNode) *jsonNode {
 	return n.element
 }
 
-// Flatten returns the forms of a document, at least one: the ids of its terms.
+// Flatten returns the flattened records of a document as lists of term ids. There is at least one
+// record.
 func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 	forms := b.flatten(b.root, doc)
 	if len(forms) == 0 {
@@ -122,8 +121,7 @@ func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 	return forms
 }
 
-// AddForms adds the next document by the result of Flatten; one that is NULL has
-// no forms.
+// AddRecords adds the next document, given the result of Flatten, or nil for NULL.
 func (b *JSONBuilder) AddForms(forms [][]uint32) error {
 	next := b.starts[len(b.starts)-1]
 	if next+int64(len(forms)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
@@ -139,7 +137,7 @@ func (b *JSONBuilder) AddForms(forms [][]uint32) error {
 	return nil
 }
 
-// flatten returns the forms of a value; none when it has no scalar.
+// flatten returns the records of a value, or nil if it contains no indexed scalar.
 func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
 	i := jsontext.SkipSpace(value, 0)
 	if n.skip || i >= len(value) {
@@ -168,8 +166,7 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 	return t
 }
 
-// flattenObject gives the scalars of members with one form to the forms of all
-// others.
+// flattenObject copies the terms of single-record members into every record of the other members.
 func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32
@@ -234,7 +231,7 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 func (b *JSONBuilder) Append(dst []byte) ([]byte, error) {
 	nodes := slices.DeleteFunc(slices.Clone(b.nodes), func(n *jsonNode) bool { return len(n.values) == 0 })
 	slices.SortFunc(nodes, func(a, c *jsonNode) int { return bytes.Compare(a.key, c.key) })
-	order := make([]uint32, b.terms) // term -> its place
+	order := make([]uint32, b.terms) // term id -> sorted position
 	pathOf := make([]uint32, b.terms)
 	first := make([]int64, 1, len(nodes)+1)
 	var keys, terms [][]byte
@@ -274,7 +271,8 @@ func (b *JSONBuilder) appendOptions(paths int) []byte {
 	return binary.AppendUvarint(out, uint64(b.starts[len(b.starts)-1]))
 }
 
-// group orders the forms by the places of their terms, and after them by path.
+// group builds the posting lists with a counting sort: one per term in sorted order, then one per
+// path.
 func (b *JSONBuilder) group(order, pathOf []uint32, paths int) (lists, starts []uint32) {
 	n := len(order) + paths
 	starts = make([]uint32, n+2)

@@ -40,8 +40,8 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 	return n
 }
 
-// match returns the forms for which a condition may be TRUE, and whether it is
-// for all of them. The bitmap belongs to the caller.
+// match returns a superset of the records that satisfy c, and whether it is exact. The caller owns
+// the bitmap.
 func (x *JSON) match(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err error) {
 	switch c.Op {
 	case jsonmatch.OpTest:
@@ -64,8 +64,8 @@ func (x *JSON) match(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err 
 	return forms, exact, nil
 }
 
-// matchNot returns all forms of the documents none of whose forms fulfil c, or
-// all forms when the index cannot tell.
+// matchNot returns the records of the documents that have no record satisfying c. If c cannot be
+// evaluated exactly, it returns all records as candidates.
 func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
 	all := roaring.New()
 	all.AddRange(0, uint64(x.total))
@@ -77,8 +77,8 @@ func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
 	return all, true, nil
 }
 
-// matchAnd intersects forms where one form decides all parts, and else the
-// documents.
+// matchAnd intersects records if a single record can decide all conjuncts. Otherwise it intersects
+// documents, and the result is inexact.
 func (x *JSON) matchAnd(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err error) {
 	joins := c.Joins()
 	exact = joins
@@ -103,7 +103,7 @@ func (x *JSON) matchAnd(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, e
 	return forms, exact, nil
 }
 
-// matchTest returns the forms in which the path leads to a scalar that passes.
+// matchTest returns the records that satisfy a leaf predicate.
 func (x *JSON) matchTest(c *jsonmatch.Cond) (*roaring.Bitmap, error) {
 	forms := roaring.New()
 	path, ok := x.find(c.Path.Key())
@@ -123,7 +123,7 @@ func (x *JSON) matchTest(c *jsonmatch.Cond) (*roaring.Bitmap, error) {
 	return forms, x.atPositions(c.Path, forms)
 }
 
-// eachTerm calls f for postings whose union is the forms that pass a test.
+// eachTerm calls f for the posting lists whose union satisfies t.
 func (x *JSON) eachTerm(t jsonmatch.Test, path int, f func(id int) error) error {
 	lo, hi := int(x.first[path]), int(x.first[path+1])
 	switch t := t.(type) {
@@ -156,7 +156,7 @@ func (x *JSON) eachValue(t *jsonmatch.Equals, lo, hi int, f func(id int) error) 
 	return nil
 }
 
-// atPositions keeps the forms that chose the elements that a path names.
+// atPositions restricts records to the explicit array indexes in p.
 func (x *JSON) atPositions(p jsonmatch.Path, forms *roaring.Bitmap) error {
 	for i, s := range p {
 		if !s.Array || s.Index == jsonmatch.AnyElement {

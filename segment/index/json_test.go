@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// randomJSON returns a document of few keys and values, so that conditions meet.
+// randomJSON draws from few keys and values, so that random predicates often match.
 func randomJSON(r *rand.Rand, depth int) string {
 	switch n := r.IntN(10); {
 	case depth == 0 || n < 3:
@@ -178,7 +178,7 @@ func TestJSONFlippedBytes(t *testing.T) {
 	}
 }
 
-// FuzzOpenJSON opens anything.
+// FuzzOpenJSON opens arbitrary bytes.
 func FuzzOpenJSON(f *testing.F) {
 	f.Add(buildJSON(f, segment.JSONOptions{}, []string{`{"a":[1,{"b":2}]}`, `{"a":3}`}), uint32(2))
 	c := mustCond(f, `"$.a[1].b" = 2 AND NOT "$.a" > 1`)

@@ -10,17 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Range is a range index: buckets of about equally many documents with
-// ascending values, each with its smallest and largest key, and the documents
-// of each block by bucket. Keys are dictionary ids, whole numbers, or floats by
-// FloatKey. Its buffer is, each part followed by zeros to a multiple of 64 bytes,
+// Range is a range index: an equi-depth histogram whose buckets list their documents, block by
+// block. Keys are dictionary ids, integers, or the FloatKey of floats. The sections are 64-byte
+// aligned:
 //
-//	number of buckets n (uint32)
-//	n smallest keys, then n largest keys (int64)
-//	per block n positions (uint32) where its buckets begin among the documents; one more for the end
-//	documents (uint16): offsets into their block
+//	bucket count n (uint32)
+//	n minimum keys, then n maximum keys (int64)
+//	n start positions per block, then the end position (uint32)
+//	documents, as offsets into their block (uint16)
 //
-// It is safe for concurrent use.
+// Range is safe for concurrent use.
 type Range struct {
 	low, high []int64
 	starts    []uint32
@@ -33,12 +32,11 @@ var _ segment.RangeIndex = (*Range)(nil)
 
 const (
 	rangeHead = 64
-	// A bucket has at least bucketRows documents, or finding it would cost more
-	// than looking at them; maxBuckets bounds the table of positions to an
-	// eighth of the documents.
+	// bucketRows is the minimum average bucket size; smaller buckets cost more to find than to
+	// scan. maxBuckets limits the position table to an eighth of the size of the document lists.
 	bucketRows = 256
 	maxBuckets = 4096
-	// rangeSample is the number of rows from which bounds are taken.
+	// rangeSample is the number of rows sampled to choose bucket bounds.
 	rangeSample = 1 << 16
 )
 
@@ -59,8 +57,8 @@ func FloatKey(f float64) int64 {
 
 func pad64(n int) int { return (n + 63) &^ 63 }
 
-// OpenRange returns the index over docs documents in buf; float tells that the
-// column is one of floats without dictionary.
+// OpenRange opens the index over docs documents in buf. float is true for a float column without a
+// dictionary.
 func OpenRange(buf []byte, docs uint32, float bool) (*Range, error) {
 	if len(buf) < rangeHead {
 		return nil, segment.Corruptf("invalid range index size of %d bytes", len(buf))
@@ -92,7 +90,7 @@ func (x *Range) checkBounds() error {
 	return nil
 }
 
-// checkDocs verifies that every list lies inside, ascends, and names documents.
+// checkDocs verifies that every list is in bounds, is sorted, and contains valid documents.
 func (x *Range) checkDocs(docs uint32) error {
 	pos := uint32(0)
 	for i, end := range x.starts {
@@ -235,9 +233,9 @@ func assignBuckets(keys []int64, null func(uint32) bool) (low, high []int64, buc
 	return dropEmpty(low, high, buckets)
 }
 
-// bucketTops returns the largest key that may be in each bucket; that of the
-// last is above all. They are taken from rows here and there, which is exact
-// enough, at places that depend on the number of rows only.
+// bucketTops returns the inclusive upper bound of each bucket; the last is MaxInt64. The bounds are
+// quantiles of a sample whose positions depend only on the row count, which keeps builds
+// deterministic.
 func bucketTops(keys []int64, null func(uint32) bool) []int64 {
 	sample := make([]int64, 0, min(len(keys), rangeSample))
 	for i := range cap(sample) {

@@ -54,7 +54,7 @@ func openSections(buf []byte, n int) (sections, error) {
 	return out, nil
 }
 
-// texts is a list of texts: offsets in frame of reference, and the bytes.
+// stringList is a list of strings with FOR-encoded offsets.
 type texts struct {
 	offsets *encoding.FOR[int64]
 	data    []byte
@@ -75,7 +75,7 @@ func openTexts(offsets, data []byte, n int) (texts, error) {
 	return texts{f, data, n}, err
 }
 
-// at returns text i; none when the offsets are corrupt, which check finds.
+// at returns string i, or nil if its offsets are corrupt (see check).
 func (t *texts) at(i int) []byte {
 	var b [2]int64
 	docs := [2]uint32{uint32(i), uint32(i + 1)}
@@ -86,12 +86,12 @@ func (t *texts) at(i int) []byte {
 	return t.data[b[0]:b[1]]
 }
 
-// search returns the first text of from..to-1, which ascend, that is not below key.
+// search returns the lower bound of key in the sorted range [from, to).
 func (t *texts) search(from, to int, key []byte) int {
 	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(t.at(from+i), key) >= 0 })
 }
 
-// find returns the position of a text among from..to-1, which ascend.
+// find returns the position of key in the sorted range [from, to).
 func (t *texts) find(from, to int, key []byte) (int, bool) {
 	i := t.search(from, to, key)
 	return i, i < to && bytes.Equal(t.at(i), key)

@@ -15,18 +15,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Text is a text index: an automaton (FST) that leads from each word to its
-// number in byte order, and the documents of each word. Where words stand is
-// not kept: a query with phrases gets candidates, which the texts decide. Its
-// parts are
+// Text is a full-text index: an FST that maps each word to its ordinal, and a posting list per
+// word. Word positions are not stored, so a phrase query yields candidates that must be rechecked.
+// The sections are
 //
-//	head      uvarint: number of words
-//	words     vellum's FST, version 1
-//	not NULL  documents, roaring
-//	postings  as in an inverted index
+//	head      word count (uvarint)
+//	words     vellum FST, version 1
+//	not NULL  roaring bitmap of documents
+//	postings  as in Inverted
 //
-// It is safe for concurrent use. The library trusts the bytes of the automaton,
-// so that what it does on corrupt ones is caught here.
+// Text is safe for concurrent use. vellum does not validate its input, so reads go through
+// guardFST.
 type Text struct {
 	fst   *vellum.FST
 	posts *Inverted
@@ -68,7 +67,7 @@ func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	return x, nil
 }
 
-// guardFST turns what the library does on corrupt bytes into ErrCorrupt.
+// guardFST converts panics and errors from vellum into ErrCorrupt.
 func guardFST(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -86,7 +85,7 @@ func guardFST(f func() error) (err error) {
 // Words returns the number of distinct words.
 func (x *Text) Words() int { return x.words }
 
-// Check reads everything.
+// Check validates the whole index.
 func (x *Text) Check() error {
 	next := uint64(0)
 	var last []byte
@@ -255,8 +254,8 @@ func (x *Text) pattern(p *fulltext.Pattern) (*roaring.Bitmap, error) {
 	return docs, err
 }
 
-// boolean combines the clauses of a query as fulltext.Query.Combine does. An
-// excluded clause of which only candidates are known excludes nothing.
+// boolean combines clauses as fulltext.Query.Combine does. An inexact MustNot clause is ignored,
+// because subtracting its candidates could drop true matches.
 func (x *Text) boolean(q *fulltext.Query) (*roaring.Bitmap, bool, error) {
 	var must, should, not *roaring.Bitmap
 	exact := true
@@ -297,11 +296,11 @@ func union(a, b *roaring.Bitmap) *roaring.Bitmap {
 	return a
 }
 
-// TextBuilder makes a text index.
+// TextBuilder builds a text index.
 type TextBuilder struct {
 	words  map[string]uint32
 	postTo []uint32
-	docs   []uint32 // of postTo[i]; ascending
+	docs   []uint32 // document of each word in postTo; ascending
 	valid  *roaring.Bitmap
 }
 
@@ -310,7 +309,7 @@ func NewTextBuilder() *TextBuilder {
 	return &TextBuilder{words: map[string]uint32{}, valid: roaring.New()}
 }
 
-// Words returns the numbers of the distinct words of a text.
+// Words tokenizes text and returns the ids of its distinct words.
 func (b *TextBuilder) Words(text []byte) []uint32 {
 	var out []uint32
 	fulltext.EachWord(text, func(w []byte) bool {
@@ -326,7 +325,7 @@ func (b *TextBuilder) Words(text []byte) []uint32 {
 	return slices.Compact(out)
 }
 
-// Add adds a document, which comes after the one before, by the result of Words.
+// Add adds a document with the result of Words. Documents must be added in ascending order.
 func (b *TextBuilder) Add(doc uint32, words []uint32) {
 	b.valid.Add(doc)
 	for _, w := range words {
@@ -335,8 +334,7 @@ func (b *TextBuilder) Add(doc uint32, words []uint32) {
 	}
 }
 
-// Append appends the finished index. It returns ErrIndexTooLarge for more words
-// than the format can number.
+// Append appends the finished index. It returns ErrIndexTooLarge if there are too many words.
 func (b *TextBuilder) Append(dst []byte) ([]byte, error) {
 	if len(b.words) > maxJSONParts {
 		return nil, ErrIndexTooLarge

@@ -126,7 +126,7 @@ func TestTextFlippedBytes(t *testing.T) {
 	}
 }
 
-// FuzzOpenText opens anything.
+// FuzzOpenText opens arbitrary bytes.
 func FuzzOpenText(f *testing.F) {
 	f.Add(buildText(f, []string{"alpha beta", "beta"}), uint32(2))
 	q, err := fulltext.Parse("alph* -beta /.a/")

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// BenchOptions of Bench.
+// BenchOptions configures Bench.
 type BenchOptions struct {
 	// Columns limits the measurement to these names; empty means all.
 	Columns []string
@@ -24,25 +24,24 @@ type BenchOptions struct {
 	Time time.Duration
 }
 
-// ColumnBench is how large and how fast a column is. Rates are in rows per
-// second of one goroutine, after a first pass that brings the column into
-// memory; 0 means that the column has no such way.
+// ColumnBench reports the size and throughput of a column. Rates are single-threaded rows per
+// second after a warm-up pass; 0 means the operation is unsupported.
 type ColumnBench struct {
 	ID         uint32  `json:"id"`
 	Name       string  `json:"name"`
 	Encoding   string  `json:"encoding"`
 	Bytes      uint64  `json:"bytes"`      // all buffers
-	IndexBytes uint64  `json:"indexBytes"` // those of them that a reader may do without
+	IndexBytes uint64  `json:"indexBytes"` // indexes and zone maps
 	BitsPerRow float64 `json:"bitsPerRow"`
-	Read       float64 `json:"readRowsPerSecond"`   // values, in order
-	Gather     float64 `json:"gatherRowsPerSecond"` // values of one row in 61, counted as gathered
-	Match      float64 `json:"matchRowsPerSecond"`  // rows compared with the lower half of the values
+	Read       float64 `json:"readRowsPerSecond"`   // sequential scan
+	Gather     float64 `json:"gatherRowsPerSecond"` // every 61st row; counts only those rows
+	Match      float64 `json:"matchRowsPerSecond"`  // range predicate on the lower half of the values
 }
 
 // benchBlock is the number of rows of one call.
 const benchBlock = 4096
 
-// gatherStep is the distance of gathered rows, prime to block sizes.
+// gatherStep is the stride of the gather benchmark, coprime to the block sizes.
 const gatherStep = 61
 
 // Bench measures the columns of the segment file at path.
@@ -165,7 +164,7 @@ func (x *bencher) gather() (int, error) {
 	return total, nil
 }
 
-// match compares ids, or numbers without a dictionary, with the lower half.
+// match evaluates a range predicate on the lower half of the ids or values.
 func (x *bencher) match() (int, error) {
 	bits := column.NewBitmap(benchBlock)
 	ids, r, ok := x.lowerHalf()

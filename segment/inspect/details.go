@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// indexDetails tells what the JSON, text, geo and vector indexes of a column hold.
+// indexDetails summarizes the JSON, text, geo and vector indexes of a column.
 func indexDetails(c segment.Column) []string {
 	var out []string
 	if x, ok := c.(segment.JSONIndexed); ok {
@@ -28,7 +28,7 @@ func indexDetails(c segment.Column) []string {
 		}
 	}
 	if x, ok := c.(segment.VectorIndexed); ok {
-		v, _ := x.Vectors() // Verify tells what is wrong with it
+		v, _ := x.Vectors() // Verify reports the error
 		if g, ok := v.(*hnsw.Graph); ok {
 			s := g.Summary()
 			out = append(out, fmt.Sprintf("vector index: %d dimensions, %v, %d layers, %d links, %d documents not indexed",

@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/hnsw/hnswtest"
 )
 
-// TestIndexDetails describes and verifies a segment with indexes of whole
-// values.
+// TestIndexDetails describes and verifies a segment with JSON, text, geo and vector indexes.
 func TestIndexDetails(t *testing.T) {
 	s := &schema.Schema{Name: "visits", Version: 1, Fields: []schema.Field{
 		{ID: 1, Name: "doc", Type: schema.JSON}, {ID: 2, Name: "note", Type: schema.Text}, {ID: 3, Name: "place", Type: schema.Bytea},

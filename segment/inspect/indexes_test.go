@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// TestDumpIndexes guards the bytes of indexes and forms that the other golden
-// files have not.
+// TestDumpIndexes pins the bytes of the indexes and encodings that other golden files do not cover.
 func TestDumpIndexes(t *testing.T) {
 	scaled := schema.Numeric
 	columns := []struct {
@@ -88,5 +87,5 @@ func TestDumpIndexes(t *testing.T) {
 	golden(t, "indexes.txt", text.Bytes())
 }
 
-// spread is a number without a pattern for each i.
+// spread returns a pseudorandom number derived from i.
 func spread(i int) uint64 { return uint64(i+1) * 0x9e3779b97f4a7c15 >> 20 }

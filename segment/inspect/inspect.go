@@ -1,7 +1,5 @@
-// Package inspect describes and verifies segment files for people: the layout,
-// the properties, and per column sizes, encodings and samples. It reads through
-// segment/immutable like every other reader, so what it shows is what queries
-// see.
+// Package inspect describes, verifies and benchmarks segment files for diagnostic tools. It reads
+// through segment/immutable, so it reports the same data that queries see.
 package inspect
 
 import (
@@ -20,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// Options of Describe.
+// Options configures Describe.
 type Options struct {
 	// Samples is the number of dictionary values shown per column; 0 means 5,
 	// negative none.
@@ -44,7 +42,7 @@ type Report struct {
 	CreatedMicros int64    `json:"createdMicros"`
 	SealedMicros  int64    `json:"sealedMicros"`
 	Columns       []Column `json:"columns"`
-	// StarTrees is shown when all columns are.
+	// StarTrees is set only if Options.Columns is empty.
 	StarTrees []StarTree `json:"starTrees,omitempty"`
 }
 
@@ -82,14 +80,14 @@ type Column struct {
 	Bytes       uint64   `json:"bytes"`
 	BitsPerRow  float64  `json:"bitsPerRow"`
 	Indexes     []string `json:"indexes,omitempty"`
-	Details     []string `json:"details,omitempty"` // what indexes of whole values hold
+	Details     []string `json:"details,omitempty"` // index summaries
 	Buffers     []Buffer `json:"buffers"`
 	Samples     []string `json:"samples,omitempty"`
 	Elements    *Column  `json:"elements,omitempty"`
 	Fault       string   `json:"fault,omitempty"`
 }
 
-// Buffer is the place of one buffer.
+// Buffer describes the location of one buffer.
 type Buffer struct {
 	Role   string `json:"role"`
 	Offset uint64 `json:"offset"`
@@ -217,8 +215,8 @@ func EncodingName(e segment.Encoding) string {
 // maxText is the length at which values are cut for display.
 const maxText = 60
 
-// Text returns a value for display: text quoted and cut, other bytes in
-// hexadecimal, points in time as their numbers.
+// Text formats a value for display. Strings are quoted and truncated, binary data is hexadecimal,
+// and dates and timestamps are raw integers.
 func Text(v column.Value) string {
 	if v.Null {
 		return "NULL"

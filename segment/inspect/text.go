@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// WriteText writes the report for reading.
+// WriteText writes the report in human-readable form.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	r.text(&b)

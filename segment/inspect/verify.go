@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// Verified tells what Verify went through.
+// Verified summarizes a successful Verify.
 type Verified struct {
 	Docs    uint32 `json:"docs"`
 	Columns int    `json:"columns"`
@@ -19,9 +19,8 @@ type Verified struct {
 	CRC     uint32 `json:"crc"` // CRC32C of the whole file, as the builder returned it
 }
 
-// Verify reads a segment file completely: all checksums, the structure of
-// every column and index, every value, and the row sum computed anew from the
-// values. It returns an error of class segment.ErrCorrupt for any deviation.
+// Verify checks all checksums and the structure of every column and index, and recomputes RowSum
+// from the values. A mismatch returns an error that wraps segment.ErrCorrupt.
 func Verify(ctx context.Context, fsys vfs.FS, path string) (Verified, error) {
 	s, err := immutable.Open(fsys, path, immutable.Options{VerifyAll: true})
 	if err != nil {

@@ -1,20 +1,19 @@
-// Package journal keeps the rows of a consuming segment in files, so that a
-// server which stops or is killed goes on where it stood instead of reading them
-// again from a stream that may have forgotten them. It knows segments and files;
-// it knows nothing of streams but their offsets, which it does not read.
+// Package journal checkpoints a consuming segment to local files, so that a restarted server
+// resumes from its last checkpoint instead of re-reading records that the stream may have expired.
+// Stream offsets are opaque ordered strings.
 //
-// The folder of a segment has
+// A segment's directory contains
 //
-//	000012.block        a closed block of rows, mapped in place of its memory
-//	000013-000002.rows  the rows behind block 12 and where the stream stood
-//	shown               up to where queries may have seen rows
+//	000012.block        a closed block, memory-mapped in place of its heap copy
+//	000013-000002.rows  the rows after block 12, with stream positions
+//	shown               the read watermark: how many rows queries may have seen
 //
-// A block is written once. A rows file grows by a frame at each step; another one
-// takes its place when a block was closed, when it has many frames, and after a
-// fault. Old ones stay until the new one is on the disk for good. So whatever is
-// torn or damaged, the latest frame whose blocks are whole tells where to go on.
+// Block files are written once. Each checkpoint appends a frame to the rows file, which is rotated
+// when a block closes, after maxFrames frames, and after a write error. Old rows files are deleted
+// only once the new one is fsynced. Recovery uses the newest intact frame whose blocks are also
+// intact. See segment/FORMAT.md for the encoding.
 //
-// FORMAT.md of segments describes the bytes.
+// Lock order: Journal.mu is held while taking a snapshot of the mutable segment.
 package journal
 
 import (
@@ -35,17 +34,18 @@ import (
 )
 
 const (
-	// maxFrames is the number of frames of a rows file beyond which a new one is
-	// written, so that a quiet partition is quickly restored.
+	// maxFrames is the frame count at which a rows file is rotated, which bounds the recovery time
+	// of a low-traffic partition.
 	maxFrames = 256
-	// syncEvery is the number of steps with something to write between two
-	// syncs. A killed process loses nothing that was written; only a machine
-	// without power does.
+	// syncEvery is the minimum number of non-empty checkpoints between fsyncs, which happen only
+	// when there are old files to delete. Unsynced data survives a process crash, but not a power
+	// failure.
 	syncEvery = 16
 )
 
-// Journal writes the files of one segment. It is safe for concurrent use; Step
-// and what ends the journal wait for each other, Show for neither.
+// Journal writes the files of one consuming segment. Checkpoint, End, Shutdown and Close are
+// serialized by a mutex. AdvanceWatermark does not take it, so ingestion never waits for a
+// checkpoint.
 type Journal struct {
 	fs  vfs.FS
 	dir string
@@ -56,31 +56,31 @@ type Journal struct {
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	blocks int // written
+	blocks int // number of block files written
 	rows   rowsFile
-	// unsynced are files that a loss of power may spoil, old those that are then
-	// still needed.
+	// unsynced lists the files not yet fsynced. old lists the superseded rows files, which recovery
+	// may need until then.
 	unsynced, old []string
 	steps         int
 }
 
-// rowsFile is the file that grows.
+// rowsFile is the rows file being appended to.
 type rowsFile struct {
-	file   vfs.File // nil until the next step makes one
+	file   vfs.File // nil until the next checkpoint creates one
 	name   string
-	number int // of the last one made behind the same block
+	number int // sequence number in the latest file name
 	frames int
 	at     mutable.Position
 	note   string
 }
 
-// keyOf names a segment and all that its rows depend on. Files with another key
-// are not its own.
+// keyOf identifies a segment and everything its rows depend on. Recovery rejects files with a
+// different key.
 func keyOf(c *mutable.Config) string {
 	return fmt.Sprintf("%q %d %d %d %d %q %d", c.Name, c.Table.ID, c.Table.Schema.Version, c.Partition, c.FirstSeq, c.StartOffset, c.CreatedMicros)
 }
 
-// scratch is the memory of a step.
+// scratch holds the reusable buffers of a checkpoint.
 type scratch struct {
 	frame frame.Writer
 	rows  column.Batch
@@ -89,17 +89,16 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return &scratch{out: bufio.NewWriterSize(nil, 64<<10)} }}
 
-// Step writes what the segment has and the files lack: closed blocks, the rows of
-// the open one, and the position with a note of the caller's. It returns the
-// blocks that now lie in files, by number, for mutable.Segment.Adopt. After an
-// error the next step tries again, and what was written before holds.
+// Checkpoint writes newly closed blocks, the new rows of the open block, the stream position and an
+// opaque note. It returns the newly mapped blocks by number, for mutable.Segment.Adopt. After an
+// error, earlier checkpoints remain valid and the next call retries.
 func (j *Journal) Step(seg *mutable.Segment, note string) (map[int]*mutable.Block, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed {
 		return nil, nil
 	}
-	return j.step(seg.Snapshot(), note) // taken here, so that no step is behind another
+	return j.step(seg.Snapshot(), note) // snapshot under the lock, so that checkpoints are monotonic
 }
 
 func (j *Journal) step(v *mutable.View, note string) (map[int]*mutable.Block, error) {
@@ -123,7 +122,7 @@ func (j *Journal) step(v *mutable.View, note string) (map[int]*mutable.Block, er
 	return blocks, nil
 }
 
-// writeBlocks writes the blocks that were closed since the last step.
+// writeBlocks writes the blocks closed since the last checkpoint.
 func (j *Journal) writeBlocks(v *mutable.View, s *scratch) (map[int]*mutable.Block, error) {
 	var out map[int]*mutable.Block
 	for ; j.blocks < v.Blocks(); j.blocks++ {
@@ -136,7 +135,7 @@ func (j *Journal) writeBlocks(v *mutable.View, s *scratch) (map[int]*mutable.Blo
 			return out, err
 		}
 		if _, copies := j.fs.(vfs.SparseFS); copies {
-			continue // a mapping would take as much memory as the block, where nobody counts it
+			continue // the mapping would be a full copy in untracked memory
 		}
 		b, err := j.openBlock(j.blocks, true)
 		if err != nil {
@@ -158,7 +157,7 @@ func (j *Journal) create(name string, s *scratch) error {
 	}
 	err = errors.Join(write(f, s), f.Close())
 	if err != nil {
-		j.fs.Remove(j.path(name)) // it is written anew
+		j.fs.Remove(j.path(name)) // the next checkpoint rewrites it
 		return err
 	}
 	j.unsynced = append(j.unsynced, name)
@@ -171,8 +170,8 @@ func write(f vfs.File, s *scratch) error {
 	return s.frame.Write(s.out)
 }
 
-// writeRows writes the rows that the last frame lacks, or all of the open block
-// into a new file.
+// writeRows appends a frame with the rows added since the last frame. After a rotation, the frame
+// holds the whole open block.
 func (j *Journal) writeRows(v *mutable.View, at mutable.Position, note string, s *scratch) error {
 	r := &j.rows
 	first := uint32(j.blocks) * segment.BlockRows
@@ -197,7 +196,7 @@ func (j *Journal) writeRows(v *mutable.View, at mutable.Position, note string, s
 	return nil
 }
 
-// nextRows begins a new file of rows, which has none yet.
+// rotate starts an empty rows file.
 func (j *Journal) nextRows(first uint32) error {
 	j.abandon()
 	r := &j.rows
@@ -213,14 +212,13 @@ func (j *Journal) nextRows(first uint32) error {
 	return nil
 }
 
-// abandon ends the file of rows. What it has stays good until another one is on
-// the disk.
+// abandon closes the rows file. A non-empty file is retained until its successor is fsynced.
 func (j *Journal) abandon() {
 	r := &j.rows
 	if r.file == nil {
 		return
 	}
-	r.file.Close() // a fault shows when the file is read
+	r.file.Close() // checksums detect lost writes on recovery
 	if r.frames > 0 {
 		j.old = append(j.old, r.name)
 	} else {
@@ -229,8 +227,7 @@ func (j *Journal) abandon() {
 	r.file, r.frames = nil, 0
 }
 
-// sync makes what was written outlive a loss of power and removes what is then
-// of no use.
+// sync fsyncs the written files and their directories, then deletes the superseded rows files.
 func (j *Journal) sync() error {
 	j.steps = 0
 	for _, name := range slices.Compact(append(j.unsynced, j.rows.name)) {
@@ -242,7 +239,7 @@ func (j *Journal) sync() error {
 		return err
 	}
 	for _, name := range j.old {
-		j.fs.Remove(j.path(name)) // one that stays is removed with the folder
+		j.fs.Remove(j.path(name)) // on error, it is removed later with the directory
 	}
 	j.unsynced, j.old = nil, nil
 	return nil
@@ -251,7 +248,7 @@ func (j *Journal) sync() error {
 func (j *Journal) syncFile(name string) error {
 	f, err := j.fs.OpenReadWrite(j.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it was given up after a fault
+		return nil // removed after a write error
 	}
 	if err != nil {
 		return err
@@ -259,9 +256,9 @@ func (j *Journal) syncFile(name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// End writes the rows of a sealed segment, which the files have until it is built,
-// and closes the journal. The segment may have been sealed at an earlier end than
-// the one that was written: the files then have the rows of the view alone.
+// End writes the final checkpoint of a sealed segment, which protects its rows until the build
+// finishes, and closes the journal. If v ends before the last checkpoint, the journal is durably
+// rewound to v.
 func (j *Journal) End(v *mutable.View, note string) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -280,11 +277,11 @@ func (j *Journal) end(v *mutable.View, note string) error {
 	if err := j.sync(); err != nil {
 		return err
 	}
-	return j.fs.SyncDir(j.dir) // the rows behind the end are gone for good
+	return j.fs.SyncDir(j.dir) // make the deletion of the later rows durable
 }
 
-// goBack makes the next step write the open block of a view anew if the files are
-// ahead of it, and tells whether they are.
+// rewind reports whether the journal is ahead of v. If so, it makes the next checkpoint rewrite the
+// open block of v.
 func (j *Journal) goBack(v *mutable.View) bool {
 	at, last := v.Position(), &j.rows.at
 	if v.Blocks() >= j.blocks && at.NextOffset >= last.NextOffset && at.Records >= last.Records {
@@ -296,8 +293,8 @@ func (j *Journal) goBack(v *mutable.View) bool {
 	return true
 }
 
-// Settle is End at a stop: all of the view is there for good, so that nothing of
-// it is read again. shown is up to which row queries have seen the segment.
+// Shutdown is End for a graceful stop. It also sets the read watermark to exactly shown rows and
+// fsyncs everything, so that a restart re-reads nothing.
 func (j *Journal) Settle(v *mutable.View, note string, shown uint32) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -331,7 +328,7 @@ func (j *Journal) Close() {
 func (j *Journal) close() {
 	j.closed = true
 	if j.rows.file != nil {
-		j.rows.file.Close() // what was written is checked when it is read
+		j.rows.file.Close() // checksums detect lost writes on recovery
 		j.rows.file = nil
 	}
 	j.shown.close()
@@ -339,13 +336,14 @@ func (j *Journal) close() {
 
 func (j *Journal) path(name string) string { return filepath.Join(j.dir, name) }
 
-// mapping keeps a mapped block until nothing refers to it any more.
+// mapping owns a mapped block file, which is unmapped when the mapping is garbage-collected.
 type mapping struct{ m *vfs.Mapping }
 
-// Holds tells whether an address lies in the file.
+// Holds reports whether addr is in the mapped file.
 func (m *mapping) Holds(addr uintptr) bool { return m.m.Holds(addr) }
 
-// openBlock maps a block file. One that was written just now is not checked.
+// openBlock maps a block file. It skips verification if fresh, meaning that the file was just
+// written.
 func (j *Journal) openBlock(k int, fresh bool) (b *mutable.Block, err error) {
 	m, err := j.fs.Map(j.path(blockName(k)))
 	if err != nil {

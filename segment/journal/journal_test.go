@@ -124,7 +124,7 @@ func TestStepsAreRestored(t *testing.T) {
 	}
 }
 
-// Blocks that lie in files hold no memory.
+// Checkpointed blocks release their heap memory.
 func TestBlocksNeedNoMemory(t *testing.T) {
 	j, s, _ := open(t, memory(t), "")
 	fill(t, s, 10*segment.BlockRows+10)
@@ -135,7 +135,7 @@ func TestBlocksNeedNoMemory(t *testing.T) {
 	}
 }
 
-// Rows behind an end that was fixed elsewhere are not taken up.
+// Recovery ignores checkpoints past the committed end offset.
 func TestRestoreUpToAnEnd(t *testing.T) {
 	fs := memory(t)
 	j, s, _ := open(t, fs, "")
@@ -149,9 +149,8 @@ func TestRestoreUpToAnEnd(t *testing.T) {
 	}
 }
 
-// A segment may be sealed at an earlier end than the one that its files reach. They
-// then have its rows alone, however the process ends and whether or not the one
-// who opens them knows the end.
+// A segment sealed before its last checkpoint recovers exactly the sealed rows, after a stop or a
+// crash, whether or not Open is given the end offset.
 func TestSealedBehindWhatWasWritten(t *testing.T) {
 	testutil.Slow(t)
 	const block = segment.BlockRows
@@ -193,10 +192,9 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 	f(100, 100)
 }
 
-// TestFaultAtEveryOperation lets the disk fail at each operation, once and for
-// good, while rows are written. What was told to be written is there after a
-// crash of the process, and after a loss of power some earlier state of it; once
-// the disk works again nothing is missing.
+// TestFaultAtEveryOperation injects a transient or permanent error at each file operation.
+// Acknowledged checkpoints must survive a process crash, a power failure must leave a consistent
+// earlier state, and writing must resume once the disk recovers.
 func TestFaultAtEveryOperation(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
 		for at, done := int64(1), false; !done; at += testutil.Scale[int64](19, 1) {
@@ -231,7 +229,8 @@ func TestFaultAtEveryOperation(t *testing.T) {
 	}
 }
 
-// TestDamage cuts and alters each file in turn: only what depends on it is gone.
+// TestCorruption truncates or corrupts each file and checks that only the rows that depend on it
+// are lost.
 func TestDamage(t *testing.T) {
 	f := func(name string, damage func([]byte) []byte, least uint32, fault error) {
 		t.Helper()

@@ -24,19 +24,20 @@ const (
 func blockName(k int) string       { return fmt.Sprintf("%06d%s", k, blockSuffix) }
 func rowsName(block, n int) string { return fmt.Sprintf("%06d-%06d%s", block, n, rowsSuffix) }
 
-// Restored tells what Open found.
+// Restored describes the result of recovery.
 type Restored struct {
-	// Note is that of the position where the segment stands, "" if it is empty.
+	// Note is the note of the recovered checkpoint, or "" if there is none.
 	Note string
-	// Shown is the number of rows up to which queries may have seen the segment.
+	// Shown is the read watermark: an upper bound on the rows that queries have seen.
 	Shown uint32
-	// Fault tells why files could not be read; what was restored is sound.
+	// Fault describes files or frames that were unreadable. The recovered segment is still
+	// consistent.
 	Fault error
 }
 
-// Open returns the journal of a segment in a folder of its own and the segment
-// with the rows that are there, at most those before the offset end unless it is
-// empty. It fails only for what mutable.New refuses, and while the key of its files is away (vfs.ErrLocked).
+// Open recovers a consuming segment from dir and returns it with its journal. If end is not empty,
+// checkpoints past that offset are ignored. Open fails only if mutable.New rejects cfg or the
+// encryption key is unavailable (vfs.ErrLocked); other errors are reported in Restored.Fault.
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
 	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), shown: shownFile{fs: fsys, path: filepath.Join(dir, shownName)}}
 	o := opener{j: j, end: end}
@@ -48,20 +49,20 @@ func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *m
 	return j, seg, Restored{Note: o.note, Shown: j.Shown(), Fault: o.fault}, nil
 }
 
-// Remove deletes the folder of a segment that is sealed, gone or elsewhere.
+// Remove deletes the journal directory of a segment that was sealed, dropped or moved.
 func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
 
-// opener looks for the latest position whose rows are all there.
+// recovery searches for the latest complete checkpoint.
 type opener struct {
 	j      *Journal
 	end    string
-	blocks []*mutable.Block // whole ones from the first on
-	broken bool             // the next one is not
+	blocks []*mutable.Block // the intact prefix of the blocks
+	broken bool             // the next block is unreadable
 	note   string
 	fault  error
 }
 
-// open restores the segment from the newest file of rows that can be used.
+// open restores the segment from the newest usable rows file.
 func (o *opener) open() (*mutable.Segment, error) {
 	names, err := o.j.fs.List(o.j.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +81,7 @@ func (o *opener) open() (*mutable.Segment, error) {
 		if err := o.restore(seg, name, block); errors.Is(err, errBehindEnd) {
 			continue
 		} else if errors.Is(err, vfs.ErrLocked) {
-			return nil, err // the files stay as they are
+			return nil, err // do not delete any files
 		} else if err != nil {
 			o.fault = errors.Join(o.fault, fmt.Errorf("%s: %w", name, err))
 			continue
@@ -97,12 +98,12 @@ func (o *opener) open() (*mutable.Segment, error) {
 	return mutable.New(o.j.cfg)
 }
 
-// clear removes the files that are of no use beside a file of rows.
+// clear removes all files except the given rows file, its blocks and the watermark.
 func (o *opener) clear(names []string, rows string) {
 	for _, name := range names {
 		kept := name == rows || name == shownName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
 		if !kept {
-			o.j.fs.Remove(o.j.path(name)) // one that stays is written over
+			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
 		}
 	}
 }
@@ -112,11 +113,11 @@ var (
 	errBehindEnd = errors.New("all journal entries are past the segment's end offset")
 )
 
-// restore gives a segment the rows of a file and of the blocks before it.
+// restore loads a rows file and its preceding blocks into seg.
 func (o *opener) restore(seg *mutable.Segment, name string, block int) error {
 	raw, err := vfs.ReadFile(o.j.fs, o.j.path(name))
 	if errors.Is(err, segment.ErrCorrupt) && len(raw) > 0 {
-		o.fault = err // the frames before the damage count
+		o.fault = err // frames before the corruption are still usable
 	} else if err != nil {
 		return err
 	}
@@ -138,8 +139,8 @@ func (o *opener) restore(seg *mutable.Segment, name string, block int) error {
 	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
 }
 
-// readRows reads the frames of a file of rows up to the first that is torn or
-// lies behind the end. The last one says where the segment stands.
+// readRows decodes frames until one is torn or past o.end, and returns their rows and the last
+// position.
 func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
 	o.note = ""
 	for len(raw) > 0 {
@@ -174,8 +175,8 @@ func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutab
 	return rows, at, nil
 }
 
-// IsFile tells whether a name is that of a file of a segment's folder, so that its
-// files can be copied from one server to another.
+// IsFile reports whether name is a valid journal file name. It is used when copying journals
+// between servers.
 func IsFile(name string) bool {
 	var block, number int
 	if _, err := fmt.Sscanf(name, "%06d-%06d"+rowsSuffix, &block, &number); err == nil && name == rowsName(block, number) {

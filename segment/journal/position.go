@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// putPosition adds a position to a frame. Marks and errors are those that the
-// frame before it lacks.
+// putPosition encodes at, including only the marks and errors added since before.
 func putPosition(w *frame.Writer, at, before *mutable.Position) {
 	w.Uint(uint64(at.Rows))
 	w.Text(at.NextOffset)
@@ -32,7 +31,7 @@ func putPosition(w *frame.Writer, at, before *mutable.Position) {
 	}
 }
 
-// readPosition reads what putPosition wrote, after the position before it.
+// readPosition is the inverse of putPosition.
 func readPosition(r *frame.Reader, before mutable.Position) mutable.Position {
 	at := mutable.Position{
 		Rows: uint32(r.Uint()), NextOffset: r.Text(), Mark: r.Text(), Records: r.Uint(), Rejected: r.Uint(),

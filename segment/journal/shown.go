@@ -11,17 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// shownFile tells up to which row queries may have seen a segment. It is written
-// ahead, in large steps, before rows beyond it can be seen; the last entry that
-// is whole counts:
+// watermarkFile persists an upper bound on the number of rows that queries have seen, which
+// provides monotonic reads across a crash. The bound is raised in large steps before the rows
+// become visible. The last intact entry wins:
 //
-//	0  4  number of rows
-//	4  4  CRC32C of the number
+//	0  4  row count
+//	4  4  CRC32C of the row count
 type shownFile struct {
 	fs   vfs.FS
 	path string
 	file vfs.File      // nil until something is written
-	rows atomic.Uint32 // written
+	rows atomic.Uint32 // current watermark
 }
 
 const (
@@ -40,7 +40,7 @@ func (s *shownFile) write(rows uint32) error {
 	binary.LittleEndian.PutUint32(b[:], rows)
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[:4], castagnoli))
 	if _, err := s.file.Write(b[:]); err != nil {
-		s.close() // open cuts off what was written of the entry
+		s.close() // open truncates the partial entry
 		return err
 	}
 	s.rows.Store(rows)
@@ -71,7 +71,7 @@ func (s *shownFile) open() error {
 	return nil
 }
 
-// read returns the last whole entry, 0 if there is none.
+// read returns the last intact entry, or 0.
 func (s *shownFile) read() uint32 {
 	raw, err := vfs.ReadFile(s.fs, s.path)
 	if err != nil {
@@ -93,13 +93,12 @@ func (s *shownFile) close() {
 	}
 }
 
-// ahead is the number of rows by which the file is ahead of what is shown.
+// watermarkStep is the number of extra rows reserved by each watermark write.
 const ahead = 1 << 18
 
-// Show notes that queries are about to see the segment up to a number of rows. It
-// seldom writes, and is called by the goroutine that appends. After an error it
-// does not try again for a while: what is seen then may be missing for a moment
-// after a crash.
+// AdvanceWatermark must be called by the ingesting goroutine before it publishes the first rows
+// rows. It writes about once per watermarkStep rows. A failed write is not retried until the next
+// step, so after a crash, rows that queries had seen may be briefly missing.
 func (j *Journal) Show(rows uint32) error {
 	s := &j.shown
 	if rows <= s.rows.Load() {
@@ -110,11 +109,10 @@ func (j *Journal) Show(rows uint32) error {
 	return err
 }
 
-// Shown returns up to which row queries may see the segment.
+// Watermark returns the current read watermark, in rows.
 func (j *Journal) Shown() uint32 { return j.shown.rows.Load() }
 
-// ReadShown returns up to which row queries may have seen the segment of a folder,
-// 0 if nothing is known.
+// ReadWatermark returns the read watermark stored in dir, or 0 if there is none.
 func ReadShown(fsys vfs.FS, dir string) uint32 {
 	return (&shownFile{fs: fsys, path: filepath.Join(dir, shownName)}).read()
 }

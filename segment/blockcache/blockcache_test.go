@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const kB = 1 << 10
 
 // fakeObject is an object with equal-sized pieces and a source that supports fault injection.
-type far struct {
+type fakeObject struct {
 	*Object
 	data   []byte
 	pieces []*Piece
@@ -32,8 +32,8 @@ type far struct {
 }
 
 // newFakeObject returns an object with n pieces of size bytes, one every step bytes.
-func newFar(name string, n, size, step int) *far {
-	f := &far{data: make([]byte, n*step)}
+func newFakeObject(name string, n, size, step int) *fakeObject {
+	f := &fakeObject{data: make([]byte, n*step)}
 	rand.NewChaCha8([32]byte{name[0]}).Read(f.data)
 	f.Object = &Object{Name: name, Counters: &Counters{}, Read: func(ctx context.Context, off int64, p []byte) error {
 		if before := f.before.Load(); before != nil {
@@ -53,12 +53,12 @@ func newFar(name string, n, size, step int) *far {
 	return f
 }
 
-func (f *far) do(before func(context.Context) error) { f.before.Store(&before) }
+func (f *fakeObject) do(before func(context.Context) error) { f.before.Store(&before) }
 
 func asIs(raw []byte) (any, error) { return raw, nil }
 
 // get reads a piece through the cache and verifies its content.
-func (f *far) get(s *Session, p *Piece) error {
+func (f *fakeObject) get(s *Session, p *Piece) error {
 	raw := s.Peek(p)
 	if raw == nil {
 		h := s.Hold(f.Object, p)
@@ -75,7 +75,7 @@ func (f *far) get(s *Session, p *Piece) error {
 }
 
 // scan reads all pieces, one after the other, and returns the requests that it took.
-func (f *far) scan(t *testing.T, c *Cache) int64 {
+func (f *fakeObject) scan(t *testing.T, c *Cache) int64 {
 	t.Helper()
 	s := c.Session(context.Background())
 	for _, p := range f.pieces {
@@ -98,7 +98,7 @@ func open(t *testing.T, cfg Config) *Cache {
 func TestRequestsAreCoalesced(t *testing.T) {
 	f := func(n, size, step int, want int64) {
 		t.Helper()
-		o, s := newFar("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
+		o, s := newFakeObject("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
 		rand.Shuffle(n, func(i, j int) { o.pieces[i], o.pieces[j] = o.pieces[j], o.pieces[i] })
 		h := s.Hold(o.Object, append(o.pieces, o.pieces[0])...)
 		defer h.Release()
@@ -121,7 +121,7 @@ func TestRequestsAreCoalesced(t *testing.T) {
 // TestSessionsShareARequest checks that a shared request is canceled only when its last waiter
 // leaves.
 func TestSessionsShareARequest(t *testing.T) {
-	c, o := open(t, Config{MemoryBytes: 1 << 20}), newFar("a", 2, kB, 1<<20)
+	c, o := open(t, Config{MemoryBytes: 1 << 20}), newFakeObject("a", 2, kB, 1<<20)
 	gate, asked, ended := make(chan struct{}), make(chan struct{}, 2), make(chan error, 1)
 	o.do(func(ctx context.Context) error {
 		asked <- struct{}{}
@@ -160,7 +160,7 @@ func TestSessionsShareARequest(t *testing.T) {
 func TestFailures(t *testing.T) {
 	passing, lasting := errors.New("passing"), errors.New("lasting")
 	c := open(t, Config{MemoryBytes: 1 << 20, Transient: func(err error) bool { return errors.Is(err, passing) }})
-	o := newFar("a", 5, kB, kB)
+	o := newFakeObject("a", 5, kB, kB)
 	f := func(piece int, flips int32, errs []error, want error, requests int64) {
 		t.Helper()
 		o.flips.Store(flips)
@@ -199,7 +199,7 @@ func TestAdmission(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := open(t, cfg)
-			hot, once, large := newFar("h", 10, 8*kB, 8*kB), newFar("o", 100, 8*kB, 8*kB), newFar("l", 100, 8*kB, 8*kB)
+			hot, once, large := newFakeObject("h", 10, 8*kB, 8*kB), newFakeObject("o", 100, 8*kB, 8*kB), newFakeObject("l", 100, 8*kB, 8*kB)
 			hot.scan(t, c)
 			once.scan(t, c)
 			if n := hot.scan(t, c); n != 0 {
@@ -225,9 +225,9 @@ func TestAdmission(t *testing.T) {
 func TestDisk(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := Config{DiskBytes: 1 << 20, FS: fs, Dir: "cache"}
-	f := func(c *Cache, name string, want int64) *far {
+	f := func(c *Cache, name string, want int64) *fakeObject {
 		t.Helper()
-		o := newFar(name, 10, 8*kB, 8*kB)
+		o := newFakeObject(name, 10, 8*kB, 8*kB)
 		if n := o.scan(t, c); n != want {
 			t.Fatalf("%d requests, want %d", n, want)
 		}
@@ -267,7 +267,7 @@ func TestDisk(t *testing.T) {
 // object.
 func TestTail(t *testing.T) {
 	cfg := Config{MemoryBytes: 64 * kB, DiskBytes: 64 * kB, FS: vfs.NewMem(), Dir: "cache"}
-	c, a, b := open(t, cfg), newFar("a", 16, 4*kB, 4*kB), newFar("b", 32, 4*kB, 4*kB)
+	c, a, b := open(t, cfg), newFakeObject("a", 16, 4*kB, 4*kB), newFakeObject("b", 32, 4*kB, 4*kB)
 	a.scan(t, c)
 	c.Close()
 	c.KeepTail(a.Object, []byte("an earlier one"))
@@ -301,7 +301,7 @@ func (fullDisk) Create(string) (vfs.File, error) { return nil, errors.New("no sp
 
 func TestFullDisk(t *testing.T) {
 	c := open(t, Config{DiskBytes: 1 << 20, FS: fullDisk{vfs.NewMem()}, Dir: "cache"})
-	newFar("a", 3, kB, kB).scan(t, c)
+	newFakeObject("a", 3, kB, kB).scan(t, c)
 	if st := c.Stats(); st.DiskBytes != 0 || st.DiskErrors != 3 {
 		t.Errorf("%+v", st)
 	}
@@ -311,7 +311,7 @@ func TestFullDisk(t *testing.T) {
 // source.
 func TestManySessions(t *testing.T) {
 	c := open(t, Config{MemoryBytes: 40 * kB, DiskBytes: 80 * kB, FS: vfs.NewMem(), Dir: "cache", Requests: 3})
-	o, away := newFar("a", 60, 3*kB, 4*kB), errors.New("away")
+	o, away := newFakeObject("a", 60, 3*kB, 4*kB), errors.New("away")
 	o.do(func(ctx context.Context) error {
 		if rand.IntN(20) == 0 {
 			return away

@@ -57,10 +57,10 @@ type Cache struct {
 	// main and window are the LRU lists of unpinned entries.
 	main, window list[entry]
 	// Total size of all entries, of admitted entries (pinned or in main), and of pinned entries.
-	bytes, admitted, held int64
-	disk                  disk
-	evictions             int64
-	dropped               trash
+	bytes, admitted, pinned int64
+	disk                    disk
+	evictions               int64
+	dropped                 trash
 }
 
 // diskReads limits concurrent file reads.
@@ -96,8 +96,8 @@ type Object struct {
 	Counters *Counters
 
 	// Guarded by Cache.mu.
-	memory    int64
-	forgotten bool
+	memory  int64
+	evicted bool
 }
 
 // Counters tracks source requests and cache hits.
@@ -145,10 +145,10 @@ type entry struct {
 	openErr error
 
 	// Guarded by Cache.mu.
-	holds    int
-	flight   *flight // nil once the fetch has finished
+	pins     int
+	fetch    *fetch // nil once the fetch has finished
 	admitted bool
-	gone     bool
+	dropped  bool
 }
 
 // entryOverhead estimates the bytes used by an entry and its decoded reader, excluding the data.
@@ -201,26 +201,26 @@ func (c *Cache) use(o *Object, p *Piece, now int64) bool {
 }
 
 // pin prevents eviction of e until unpin.
-func (c *Cache) hold(e *entry) {
-	if e.holds++; e.holds > 1 {
+func (c *Cache) pin(e *entry) {
+	if e.pins++; e.pins > 1 {
 		return
 	}
 	e.link.remove()
-	c.held += e.size()
+	c.pinned += e.size()
 }
 
 // unpin undoes one pin. The last unpin abandons a pending fetch.
-func (c *Cache) letGo(e *entry) {
-	if e.holds--; e.holds > 0 {
+func (c *Cache) unpin(e *entry) {
+	if e.pins--; e.pins > 0 {
 		return
 	}
-	c.held -= e.size()
+	c.pinned -= e.size()
 	switch {
-	case e.gone:
-	case e.flight != nil:
-		e.flight.abandon()
+	case e.dropped:
+	case e.fetch != nil:
+		e.fetch.abandon()
 		c.drop(e)
-	case e.object.forgotten:
+	case e.object.evicted:
 		c.drop(e)
 	default:
 		c.place(e)
@@ -269,10 +269,10 @@ func (c *Cache) evict(e *entry) {
 
 // drop removes e from the cache. Existing references remain valid.
 func (c *Cache) drop(e *entry) {
-	if e.gone {
+	if e.dropped {
 		return
 	}
-	e.gone = true
+	e.dropped = true
 	e.link.remove()
 	e.piece.entry.Store(nil)
 	c.bytes -= e.size()
@@ -287,8 +287,8 @@ func (c *Cache) drop(e *entry) {
 func (c *Cache) Forget(o *Object) {
 	c.mu.Lock()
 	defer c.unlock()
-	o.forgotten = true
-	c.dropFolder(o.Name)
+	o.evicted = true
+	c.dropDir(o.Name)
 	if o.memory == 0 {
 		return
 	}
@@ -305,7 +305,7 @@ func (c *Cache) Forget(o *Object) {
 func (c *Cache) Kept(o *Object) (memory, disk int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f := c.disk.folders[o.Name]; f != nil {
+	if f := c.disk.dirs[o.Name]; f != nil {
 		disk = f.bytes
 	}
 	return o.memory, disk
@@ -326,7 +326,7 @@ func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Stats{
-		MemoryBytes: c.bytes, HeldBytes: c.held, MemoryLimit: c.cfg.MemoryBytes, DiskBytes: c.disk.bytes, DiskLimit: c.cfg.DiskBytes,
+		MemoryBytes: c.bytes, HeldBytes: c.pinned, MemoryLimit: c.cfg.MemoryBytes, DiskBytes: c.disk.bytes, DiskLimit: c.cfg.DiskBytes,
 		MemoryEvictions: c.evictions, DiskEvictions: c.disk.evictions, DiskErrors: c.disk.errors,
 	}
 }

@@ -12,7 +12,7 @@ import (
 // <object>/<offset>-<length>. File names are the only index and nothing is fsynced: every read
 // verifies checksums, so a file torn by a crash only causes a miss. Guarded by Cache.mu.
 type disk struct {
-	folders map[string]*folder
+	dirs map[string]*objectDir
 	// files is the LRU list of completely written pieces.
 	files             list[file]
 	bytes, tailBytes  int64 // size of all files, and of tail files
@@ -20,7 +20,7 @@ type disk struct {
 }
 
 // objectDir holds the files of one object.
-type folder struct {
+type objectDir struct {
 	path  string
 	files map[span]*file
 	tail  *file // also in files; may be nil
@@ -34,11 +34,11 @@ func (p *Piece) span() span { return span{p.Offset, p.Length} }
 
 // file is a piece that is on disk or being written.
 type file struct {
-	link   link[file]
-	folder *folder
+	link link[file]
+	dir  *objectDir
 	span
-	used int64
-	gone bool
+	used    int64
+	dropped bool
 }
 
 // diskBlock is the assumed allocation unit of the file system.
@@ -48,12 +48,12 @@ func (s span) size() int64 { return max((s.length+diskBlock-1)&^(diskBlock-1), d
 
 func (s span) name() string { return fmt.Sprintf("%d-%d", s.offset, s.length) }
 
-func (f *file) path() string { return filepath.Join(f.folder.path, f.name()) }
+func (f *file) path() string { return filepath.Join(f.dir.path, f.name()) }
 
 // openDisk indexes existing cache files up to the size limit and removes the rest. It disables the
 // disk tier if the directory cannot be listed.
 func (c *Cache) openDisk() {
-	c.disk.folders = map[string]*folder{}
+	c.disk.dirs = map[string]*objectDir{}
 	if c.cfg.Dir == "" {
 		c.cfg.DiskBytes = 0
 		return
@@ -66,7 +66,7 @@ func (c *Cache) openDisk() {
 	c.mu.Lock()
 	defer c.unlock()
 	for _, object := range objects {
-		dir := c.folder(object)
+		dir := c.objectDir(object)
 		names, _ := c.cfg.FS.List(dir.path) // on error, treated as empty and left to Retain
 		for _, name := range names {
 			var s span
@@ -81,17 +81,17 @@ func (c *Cache) openDisk() {
 	}
 }
 
-func (c *Cache) folder(object string) *folder {
-	dir := c.disk.folders[object]
+func (c *Cache) objectDir(object string) *objectDir {
+	dir := c.disk.dirs[object]
 	if dir == nil {
-		dir = &folder{path: filepath.Join(c.cfg.Dir, object), files: map[span]*file{}}
-		c.disk.folders[object] = dir
+		dir = &objectDir{path: filepath.Join(c.cfg.Dir, object), files: map[span]*file{}}
+		c.disk.dirs[object] = dir
 	}
 	return dir
 }
 
-func (d *disk) add(dir *folder, s span) *file {
-	f := &file{folder: dir, span: s}
+func (d *disk) add(dir *objectDir, s span) *file {
+	f := &file{dir: dir, span: s}
 	dir.files[s] = f
 	dir.bytes += s.size()
 	d.bytes += s.size()
@@ -103,7 +103,7 @@ func (d *disk) add(dir *folder, s span) *file {
 
 // find returns the file of a piece, nil if there is none that can be read.
 func (d *disk) find(o *Object, p *Piece) *file {
-	if dir := d.folders[o.Name]; dir != nil {
+	if dir := d.dirs[o.Name]; dir != nil {
 		if f := dir.files[p.span()]; f != nil && f.link.listed() {
 			return f
 		}
@@ -122,34 +122,34 @@ func (d *disk) use(o *Object, p *Piece, now int64) {
 }
 
 // untrack removes f from the index without deleting the file.
-func (d *disk) forget(f *file) {
-	if f.gone {
+func (d *disk) untrack(f *file) {
+	if f.dropped {
 		return
 	}
-	f.gone = true
+	f.dropped = true
 	f.link.remove()
-	delete(f.folder.files, f.span)
-	f.folder.bytes -= f.size()
+	delete(f.dir.files, f.span)
+	f.dir.bytes -= f.size()
 	d.bytes -= f.size()
 	if f.offset == tailOffset {
-		f.folder.tail, d.tailBytes = nil, d.tailBytes-f.size()
+		f.dir.tail, d.tailBytes = nil, d.tailBytes-f.size()
 	}
 }
 
 func (c *Cache) dropFile(f *file) {
-	c.disk.forget(f)
+	c.disk.untrack(f)
 	c.dropped.files = append(c.dropped.files, f.path())
 }
 
-func (c *Cache) dropFolder(object string) {
-	dir := c.disk.folders[object]
+func (c *Cache) dropDir(object string) {
+	dir := c.disk.dirs[object]
 	if dir == nil {
 		return
 	}
 	for _, f := range dir.files {
-		c.disk.forget(f)
+		c.disk.untrack(f)
 	}
-	delete(c.disk.folders, object)
+	delete(c.disk.dirs, object)
 	c.dropped.files = append(c.dropped.files, dir.path)
 }
 
@@ -158,9 +158,9 @@ func (c *Cache) dropFolder(object string) {
 func (c *Cache) Retain(keep func(object string) bool) {
 	c.mu.Lock()
 	defer c.unlock()
-	for object := range c.disk.folders {
+	for object := range c.disk.dirs {
 		if !keep(object) {
-			c.dropFolder(object)
+			c.dropDir(object)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (c *Cache) reserve(o *Object, p *Piece) *file {
 	c.mu.Lock()
 	defer c.unlock()
 	d, s := &c.disk, p.span()
-	if o.forgotten || o.Local || s.size() > c.cfg.DiskBytes/2 || c.folder(o.Name).files[s] != nil {
+	if o.evicted || o.Local || s.size() > c.cfg.DiskBytes/2 || c.objectDir(o.Name).files[s] != nil {
 		return nil
 	}
 	for d.bytes+s.size() > c.cfg.DiskBytes {
@@ -181,7 +181,7 @@ func (c *Cache) reserve(o *Object, p *Piece) *file {
 		d.evictions++
 		c.dropFile(last)
 	}
-	f := d.add(c.folder(o.Name), s)
+	f := d.add(c.objectDir(o.Name), s)
 	f.used = p.used.Load()
 	return f
 }
@@ -195,18 +195,18 @@ func (c *Cache) store(o *Object, p *Piece, raw []byte) {
 	err := c.write(f, raw)
 	c.mu.Lock()
 	defer c.unlock()
-	if c.written(f, err) {
+	if c.finishWrite(f, err) {
 		c.disk.files.push(&f.link, f)
 	}
 }
 
 // finishWrite drops f if the write failed or f was evicted meanwhile, and reports whether f is
 // still cached.
-func (c *Cache) written(f *file, err error) bool {
-	if err != nil && !f.gone {
+func (c *Cache) finishWrite(f *file, err error) bool {
+	if err != nil && !f.dropped {
 		c.disk.errors++
 	}
-	if err != nil || f.gone {
+	if err != nil || f.dropped {
 		c.dropFile(f)
 		return false
 	}
@@ -214,7 +214,7 @@ func (c *Cache) written(f *file, err error) bool {
 }
 
 func (c *Cache) write(f *file, raw []byte) error {
-	if err := c.cfg.FS.MkdirAll(f.folder.path); err != nil {
+	if err := c.cfg.FS.MkdirAll(f.dir.path); err != nil {
 		return err
 	}
 	w, err := c.cfg.FS.Create(f.path())
@@ -232,7 +232,7 @@ func (c *Cache) load(f *file, p *Piece, raw []byte) bool {
 	}
 	c.mu.Lock()
 	defer c.unlock()
-	if !f.gone { // else it was evicted meanwhile
+	if !f.dropped { // else it was evicted meanwhile
 		c.disk.errors++
 		c.dropFile(f)
 	}

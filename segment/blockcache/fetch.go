@@ -25,19 +25,19 @@ var errOpening = errors.New("could not open a cached block")
 
 // fetch is an in-flight read of one or more entries. Sessions share it, and it continues as long as
 // any of its entries is pinned.
-type flight struct {
+type fetch struct {
 	session *Session // the initiator, whose counters are charged
 	object  *Object
 	entries []*entry // sorted by offset
 	end     int64    // end offset of the entries
 	file    *file    // cache file of the single entry, or nil
 	cancel  context.CancelFunc
-	wanted  int // number of pinned entries; guarded by Cache.mu
+	pinned  int // number of pinned entries; guarded by Cache.mu
 }
 
 // abandon records that one entry is no longer pinned, and cancels the fetch after the last one.
-func (f *flight) abandon() {
-	if f.wanted--; f.wanted == 0 {
+func (f *fetch) abandon() {
+	if f.pinned--; f.pinned == 0 {
 		f.cancel()
 	}
 }
@@ -46,35 +46,35 @@ func (f *flight) abandon() {
 // Cache.mu.
 func (s *Session) launch(o *Object, missing []*entry) {
 	slices.SortFunc(missing, func(a, b *entry) int { return cmp.Compare(a.piece.Offset, b.piece.Offset) })
-	var flights []*flight
-	var far *flight // the latest fetch that missed the disk tier
+	var fetches []*fetch
+	var remote *fetch // the latest fetch that missed the disk tier
 	for _, e := range missing {
 		p := e.piece
-		f := &flight{session: s, object: o, file: s.cache.disk.find(o, p)}
-		if f.file == nil && far != nil && far.takes(p) {
-			f = far
+		f := &fetch{session: s, object: o, file: s.cache.disk.find(o, p)}
+		if f.file == nil && remote != nil && remote.canCoalesce(p) {
+			f = remote
 		} else {
-			flights = append(flights, f)
+			fetches = append(fetches, f)
 		}
 		if f.file == nil {
-			far = f
+			remote = f
 		}
-		f.entries, f.end, e.flight = append(f.entries, e), max(f.end, p.Offset+p.Length), f
-		f.wanted++
+		f.entries, f.end, e.fetch = append(f.entries, e), max(f.end, p.Offset+p.Length), f
+		f.pinned++
 	}
-	for _, f := range flights {
+	for _, f := range fetches {
 		var ctx context.Context
 		ctx, f.cancel = context.WithCancel(context.Background())
-		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.land)
+		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.finish)
 	}
 }
 
 // canCoalesce reports whether p, which follows the current entries, fits in the same request.
-func (f *flight) takes(p *Piece) bool {
+func (f *fetch) canCoalesce(p *Piece) bool {
 	return p.Offset <= f.end+maxGap && p.Offset+p.Length-f.entries[0].piece.Offset <= maxRequest
 }
 
-func (f *flight) run(ctx context.Context) error {
+func (f *fetch) run(ctx context.Context) error {
 	defer f.cancel()
 	c := f.session.cache
 	if f.file != nil && f.fromDisk(ctx) {
@@ -94,12 +94,12 @@ func (f *flight) run(ctx context.Context) error {
 }
 
 // finish wakes the waiters. Errors are not cached, so the next reader retries.
-func (f *flight) land(err error) {
+func (f *fetch) finish(err error) {
 	c := f.session.cache
 	c.mu.Lock()
 	defer c.unlock()
 	for _, e := range f.entries {
-		if e.flight, e.err = nil, err; err != nil {
+		if e.fetch, e.err = nil, err; err != nil {
 			e.raw = nil
 			c.drop(e)
 		}
@@ -111,7 +111,7 @@ func (f *flight) land(err error) {
 func aligned(n int64) []byte { return make([]byte, n, (n+7)&^7) }
 
 // fromDisk reads the single entry from its cache file and reports whether it succeeded.
-func (f *flight) fromDisk(ctx context.Context) bool {
+func (f *fetch) fromDisk(ctx context.Context) bool {
 	c, e := f.session.cache, f.entries[0]
 	select {
 	case c.reads <- struct{}{}:
@@ -129,9 +129,9 @@ func (f *flight) fromDisk(ctx context.Context) bool {
 
 // coalesceBuffers pools the buffers of coalesced requests. Entries are copied out so that they can
 // be evicted independently.
-var runs = sync.Pool{New: func() any { return new([]byte) }}
+var coalesceBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-func (f *flight) fromSource(ctx context.Context) error {
+func (f *fetch) fromSource(ctx context.Context) error {
 	first := f.entries[0]
 	from := first.piece.Offset
 	if len(f.entries) == 1 {
@@ -141,8 +141,8 @@ func (f *flight) fromSource(ctx context.Context) error {
 		}
 		return first.piece.check(first.raw)
 	}
-	run := runs.Get().(*[]byte)
-	defer runs.Put(run)
+	run := coalesceBuffers.Get().(*[]byte)
+	defer coalesceBuffers.Put(run)
 	*run = slices.Grow((*run)[:0], int(f.end-from))[:f.end-from]
 	if err := f.read(ctx, from, *run); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (f *flight) fromSource(ctx context.Context) error {
 	return nil
 }
 
-func (f *flight) read(ctx context.Context, off int64, p []byte) error {
+func (f *fetch) read(ctx context.Context, off int64, p []byte) error {
 	if len(p) <= maxRequest {
 		return f.session.request(ctx, f.object, off, p)
 	}

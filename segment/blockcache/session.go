@@ -68,7 +68,7 @@ func (s *Session) Hold(o *Object, pieces ...*Piece) *Hold {
 			missing = append(missing, e)
 		}
 		s.use(e)
-		c.hold(e)
+		c.pin(e)
 		h.entries[i] = e
 		h.bytes += p.Length
 	}
@@ -91,14 +91,14 @@ func (h *Hold) Bytes() int64 { return h.bytes }
 // Ready reports whether Wait would return immediately.
 func (h *Hold) Ready() bool {
 	for _, e := range h.entries {
-		if !e.landed() {
+		if !e.fetched() {
 			return false
 		}
 	}
 	return true
 }
 
-func (e *entry) landed() bool {
+func (e *entry) fetched() bool {
 	select {
 	case <-e.done:
 		return true
@@ -119,7 +119,7 @@ func (h *Hold) Wait() error {
 }
 
 func (h *Hold) wait(e *entry) error {
-	if e.landed() {
+	if e.fetched() {
 		return e.err
 	}
 	select {
@@ -157,7 +157,7 @@ func (h *Hold) Release() {
 	}
 	h.released = true
 	for _, e := range h.entries {
-		c.letGo(e)
+		c.unpin(e)
 	}
 	c.shrink()
 }

@@ -12,7 +12,7 @@ const tailOffset = -1
 func (c *Cache) Tail(o *Object) []byte {
 	c.mu.Lock()
 	var f *file
-	if dir := c.disk.folders[o.Name]; dir != nil {
+	if dir := c.disk.dirs[o.Name]; dir != nil {
 		f = dir.tail
 	}
 	c.mu.Unlock()
@@ -36,17 +36,17 @@ func (c *Cache) KeepTail(o *Object, raw []byte) {
 	err := c.write(f, raw)
 	c.mu.Lock()
 	defer c.unlock()
-	c.written(f, err)
+	c.finishWrite(f, err)
 }
 
 func (c *Cache) reserveTail(o *Object, s span) *file {
 	c.mu.Lock()
 	defer c.unlock()
 	d := &c.disk
-	if dir := d.folders[o.Name]; dir != nil && dir.tail != nil {
+	if dir := d.dirs[o.Name]; dir != nil && dir.tail != nil {
 		c.dropFile(dir.tail)
 	}
-	if o.forgotten || o.Local || d.tailBytes+s.size() > c.cfg.DiskBytes/2 {
+	if o.evicted || o.Local || d.tailBytes+s.size() > c.cfg.DiskBytes/2 {
 		return nil
 	}
 	for d.bytes+s.size() > c.cfg.DiskBytes {
@@ -57,5 +57,5 @@ func (c *Cache) reserveTail(o *Object, s span) *file {
 		d.evictions++
 		c.dropFile(last)
 	}
-	return d.add(c.folder(o.Name), s)
+	return d.add(c.objectDir(o.Name), s)
 }

@@ -107,7 +107,7 @@ type accumulator struct {
 
 // If the final row count is unknown, the dictionary is dropped once its cardinality exceeds both
 // minCardinalityLimit and half of the rows so far.
-const accumulatorFree = 1 << 16
+const minCardinalityLimit = 1 << 16
 
 func newAccumulator(p *plan) *accumulator {
 	a := &accumulator{plan: p, data: data{typ: p.field.Type}}
@@ -131,13 +131,13 @@ func (a *accumulator) add(v *column.Vector) error {
 	}
 	d.ids = a.dict.encode(v, v.Nulls, 0, d.ids)
 	d.n += v.N
-	return a.settle()
+	return a.enforceLimits()
 }
 
 // enforceLimits falls back to raw values if the cardinality is too high, and rejects more than 4
 // GiB of string data.
-func (a *accumulator) settle() error {
-	if a.dict.values.N > a.mostValues() {
+func (a *accumulator) enforceLimits() error {
+	if a.dict.values.N > a.maxCardinality() {
 		d := &a.data
 		d.dict, a.dict = a.dict.values, nil
 		d.materialise()
@@ -150,14 +150,14 @@ func (a *accumulator) settle() error {
 }
 
 // maxCardinality returns the cardinality above which the dictionary is dropped.
-func (a *accumulator) mostValues() int {
+func (a *accumulator) maxCardinality() int {
 	switch {
 	case a.rows > 0:
 		return a.plan.cardinalityLimit(a.rows)
 	case a.plan.dict:
 		return math.MaxInt
 	}
-	return max(accumulatorFree, a.data.n/2)
+	return max(minCardinalityLimit, a.data.n/2)
 }
 
 // textBytes returns the size of the variable-length data that the column holds.

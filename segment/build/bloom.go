@@ -10,7 +10,7 @@ import (
 
 // bloom writes the Bloom filter of a column. A constant column needs none, because min/max pruning
 // suffices.
-func (e *encoded) bloom(d *data, p *plan) {
+func (e *encodedColumn) bloom(d *data, p *plan) {
 	if p.bloom == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return
 	}

@@ -50,7 +50,7 @@ func (y yielder) yield() {
 }
 
 // supports reports whether the file may use features of the given format version.
-func (c *Config) has(version uint32) bool { return c.Format == 0 || c.Format >= version }
+func (c *Config) supports(version uint32) bool { return c.Format == 0 || c.Format >= version }
 
 // Result describes a written segment.
 type Result struct {
@@ -85,7 +85,7 @@ func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config
 		return Result{}, err
 	}
 	for i := range plans {
-		plans[i].packTexts, plans[i].yielder = cfg.has(segment.FormatTexts), cfg.Yield
+		plans[i].packTexts, plans[i].yielder = cfg.supports(segment.FormatTexts), cfg.Yield
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {
@@ -211,7 +211,7 @@ func (b *builder) column(p *plan, d *data) error {
 	if b.perm != nil {
 		d.reorder(b.perm)
 	}
-	if err := b.truncated(d, p); err != nil {
+	if err := b.timestampIndex(d, p); err != nil {
 		return err
 	}
 	p.bases = &b.bases
@@ -221,8 +221,8 @@ func (b *builder) column(p *plan, d *data) error {
 // add encodes a column and writes its buffers.
 func (b *builder) add(d *data, p *plan) error {
 	e, err := encode(d, p)
-	if err == nil && b.cfg.has(segment.FormatVectors) {
-		err = e.vector(b.ctx, d, p, b.cfg.has(segment.FormatSketches))
+	if err == nil && b.cfg.supports(segment.FormatVectors) {
+		err = e.vector(b.ctx, d, p, b.cfg.supports(segment.FormatSketches))
 	}
 	if err != nil {
 		return err
@@ -231,17 +231,17 @@ func (b *builder) add(d *data, p *plan) error {
 	if err != nil {
 		return err
 	}
-	if b.cfg.has(segment.FormatStripes) {
-		stripe(&c, e, d.n)
+	if b.cfg.supports(segment.FormatStripes) {
+		addStripes(&c, e, d.n)
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name
-	b.trees.keep(p.field, d)
+	b.trees.retain(p.field, d)
 	b.footer.Columns = append(b.footer.Columns, c)
 	return nil
 }
 
 // place writes the buffers of an encoded column and returns its directory entry.
-func (b *builder) place(e *encoded) (format.Column, error) {
+func (b *builder) place(e *encodedColumn) (format.Column, error) {
 	c := e.entry
 	for _, p := range e.buffers {
 		buf, err := b.file.buffer(p)

@@ -22,23 +22,23 @@ var ctx = context.Background()
 
 // fakeSegment mimics a consuming segment. Its columns are raw or have insertion-order dictionaries
 // with unreferenced values.
-type arrival struct {
+type fakeSegment struct {
 	meta segment.Metadata
-	cols map[uint32]*arrivalColumn
+	cols map[uint32]*fakeColumn
 }
 
-func (a *arrival) Metadata() *segment.Metadata { return &a.meta }
-func (a *arrival) NumDocs() uint32             { return a.meta.NumDocs }
-func (a *arrival) Retain() bool                { return true }
-func (a *arrival) Release()                    {}
-func (a *arrival) Column(id uint32) (segment.Column, error) {
+func (a *fakeSegment) Metadata() *segment.Metadata { return &a.meta }
+func (a *fakeSegment) NumDocs() uint32             { return a.meta.NumDocs }
+func (a *fakeSegment) Retain() bool                { return true }
+func (a *fakeSegment) Release()                    {}
+func (a *fakeSegment) Column(id uint32) (segment.Column, error) {
 	if c := a.cols[id]; c != nil {
 		return c, nil
 	}
 	return nil, nil
 }
 
-type arrivalColumn struct {
+type fakeColumn struct {
 	segment.Column // nil; supplies the methods that builds never call
 	meta           segment.ColumnMeta
 	rows           *column.Vector
@@ -48,23 +48,23 @@ type arrivalColumn struct {
 	err            error
 }
 
-func (c *arrivalColumn) Meta() *segment.ColumnMeta          { return &c.meta }
-func (c *arrivalColumn) Nulls() *roaring.Bitmap             { return c.nulls }
-func (c *arrivalColumn) ReadIDs(from uint32, dst []uint32)  { copy(dst, c.ids[from:]) }
-func (c *arrivalColumn) Values() *segment.Values            { return segment.ValuesOf(c.dict) }
-func (c *arrivalColumn) Len() int                           { return c.dict.N }
-func (c *arrivalColumn) Sorted() bool                       { return false }
-func (c *arrivalColumn) Identity() *segment.Identity        { return nil }
-func (c *arrivalColumn) Lookup(column.Value) (uint32, bool) { return 0, false }
-func (c *arrivalColumn) LowerBound(column.Value) uint32     { return 0 }
-func (c *arrivalColumn) Dictionary() segment.Dictionary {
+func (c *fakeColumn) Meta() *segment.ColumnMeta          { return &c.meta }
+func (c *fakeColumn) Nulls() *roaring.Bitmap             { return c.nulls }
+func (c *fakeColumn) ReadIDs(from uint32, dst []uint32)  { copy(dst, c.ids[from:]) }
+func (c *fakeColumn) Values() *segment.Values            { return segment.ValuesOf(c.dict) }
+func (c *fakeColumn) Len() int                           { return c.dict.N }
+func (c *fakeColumn) Sorted() bool                       { return false }
+func (c *fakeColumn) Identity() *segment.Identity        { return nil }
+func (c *fakeColumn) Lookup(column.Value) (uint32, bool) { return 0, false }
+func (c *fakeColumn) LowerBound(column.Value) uint32     { return 0 }
+func (c *fakeColumn) Dictionary() segment.Dictionary {
 	if c.dict == nil {
 		return nil
 	}
 	return c
 }
 
-func (c *arrivalColumn) Read(from uint32, n int, dst *column.Vector) error {
+func (c *fakeColumn) Read(from uint32, n int, dst *column.Vector) error {
 	if c.err != nil {
 		return c.err
 	}
@@ -76,8 +76,8 @@ func (c *arrivalColumn) Read(from uint32, n int, dst *column.Vector) error {
 }
 
 // newFakeColumn wraps rows as a consuming column whose dictionary starts with extra.
-func arrive(rows *column.Vector, id uint32, withDict bool, extra ...column.Value) *arrivalColumn {
-	c := &arrivalColumn{meta: segment.ColumnMeta{ID: id, Type: rows.Type}, rows: rows, nulls: roaring.New()}
+func newFakeColumn(rows *column.Vector, id uint32, withDict bool, extra ...column.Value) *fakeColumn {
+	c := &fakeColumn{meta: segment.ColumnMeta{ID: id, Type: rows.Type}, rows: rows, nulls: roaring.New()}
 	for i := range rows.N {
 		if rows.IsNull(i) {
 			c.nulls.Add(uint32(i))
@@ -163,13 +163,13 @@ func TestSameRowsSameBytes(t *testing.T) {
 			t.Errorf("sorted %q: batches of other sizes give other bytes: %v", sorted, err)
 		}
 		for _, withDict := range []bool{false, true} {
-			src := &arrival{meta: *meta, cols: map[uint32]*arrivalColumn{}}
+			src := &fakeSegment{meta: *meta, cols: map[uint32]*fakeColumn{}}
 			src.meta.NumDocs, src.meta.Consuming = n, true
 			for i, c := range cols {
 				extra := column.NullValue(c.Type)
 				extra.Null, extra.B = false, []byte("unused")
 				extra.I, extra.F = -77, -77
-				src.cols[uint32(i+1)] = arrive(c, uint32(i+1), withDict, extra)
+				src.cols[uint32(i+1)] = newFakeColumn(c, uint32(i+1), withDict, extra)
 			}
 			got, err := Segment(ctx, fs, "c", src, Config{Table: cfg.Table})
 			if err != nil || got.CRC != want.CRC || got.Metadata.RowSum != want.Metadata.RowSum {
@@ -208,7 +208,7 @@ func TestWideningAndMissingColumns(t *testing.T) {
 	for i := range 10 {
 		old.Append(column.IntValue(schema.Int32, int64(i)))
 	}
-	src := &arrival{meta: segment.Metadata{NumDocs: 10}, cols: map[uint32]*arrivalColumn{1: arrive(old, 1, true)}}
+	src := &fakeSegment{meta: segment.Metadata{NumDocs: 10}, cols: map[uint32]*fakeColumn{1: newFakeColumn(old, 1, true)}}
 	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{
 		{ID: 1, Name: "a", Type: schema.Int64}, {ID: 9, Name: "added", Type: schema.Text},
 	}}}
@@ -249,7 +249,7 @@ func TestEveryWideningIsConverted(t *testing.T) {
 			}
 			table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: want.Type}}}}
 			for _, dictionary := range []bool{false, true} {
-				src := &arrival{meta: segment.Metadata{NumDocs: 2}, cols: map[uint32]*arrivalColumn{1: arrive(old, 1, dictionary)}}
+				src := &fakeSegment{meta: segment.Metadata{NumDocs: 2}, cols: map[uint32]*fakeColumn{1: newFakeColumn(old, 1, dictionary)}}
 				res, err := Segment(ctx, vfs.NewMem(), "a", src, Config{Table: table})
 				if err != nil {
 					t.Fatalf("%v to %v: %v", from.Type, want.Type, err)
@@ -267,9 +267,9 @@ func TestEveryWideningIsConverted(t *testing.T) {
 }
 
 func TestSourceErrorsAreReturned(t *testing.T) {
-	c := arrive(testRows(10)[2], 3, false)
+	c := newFakeColumn(testRows(10)[2], 3, false)
 	c.err = segment.Corruptf("block")
-	src := &arrival{meta: segment.Metadata{NumDocs: 10}, cols: map[uint32]*arrivalColumn{3: c}}
+	src := &fakeSegment{meta: segment.Metadata{NumDocs: 10}, cols: map[uint32]*fakeColumn{3: c}}
 	fs := vfs.NewMem()
 	if _, err := Segment(ctx, fs, "a", src, Config{Table: testTable("")}); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("corrupt source: %v", err)
@@ -370,7 +370,7 @@ func TestEncodingChoices(t *testing.T) {
 	}, nil, segment.EncodingChunked)
 }
 
-func TestBuilderRefusesWrongBatches(t *testing.T) {
+func TestBuilderRejectsInvalidBatches(t *testing.T) {
 	b, err := NewBuilder(Config{Table: testTable("")})
 	if err != nil {
 		t.Fatal(err)
@@ -432,9 +432,9 @@ func BenchmarkFromBatches(b *testing.B) {
 func BenchmarkSeal(b *testing.B) {
 	const n = 200_000
 	cols := testRows(n)
-	src := &arrival{meta: segment.Metadata{NumDocs: n}, cols: map[uint32]*arrivalColumn{}}
+	src := &fakeSegment{meta: segment.Metadata{NumDocs: n}, cols: map[uint32]*fakeColumn{}}
 	for i, c := range cols {
-		src.cols[uint32(i+1)] = arrive(c, uint32(i+1), i != 2)
+		src.cols[uint32(i+1)] = newFakeColumn(c, uint32(i+1), i != 2)
 	}
 	cfg := Config{Table: testTable("country")}
 	for b.Loop() {

@@ -106,7 +106,7 @@ func (a *accumulator) addRun(e *column.Encoded) error {
 	}
 	a.addIDs(e)
 	d.n += e.N
-	return a.settle()
+	return a.enforceLimits()
 }
 
 // addIDs translates ids of the run's dictionary into those of the column, each
@@ -128,7 +128,7 @@ func (a *accumulator) addIDs(e *column.Encoded) {
 // translate fills dst with the column's ids of the rows of e.
 func (a *accumulator) translate(dst []uint32, e *column.Encoded) {
 	if a.unknown > 0 {
-		a.learn(e)
+		a.mapNewIDs(e)
 	}
 	remap := a.remap
 	if e.Nulls == nil {
@@ -147,7 +147,7 @@ func (a *accumulator) translate(dst []uint32, e *column.Encoded) {
 }
 
 // mapNewIDs fills in remap for the ids that occur for the first time in e.
-func (a *accumulator) learn(e *column.Encoded) {
+func (a *accumulator) mapNewIDs(e *column.Encoded) {
 	a.fresh = a.fresh[:0]
 	for i, id := range e.IDs {
 		if a.remap[id] == unknownID && !e.Nulls.Get(i) {
@@ -156,7 +156,7 @@ func (a *accumulator) learn(e *column.Encoded) {
 		}
 	}
 	a.unknown -= len(a.fresh)
-	a.found = a.dict.addSome(e.Values, a.fresh, a.found[:0])
+	a.found = a.dict.encodeSelected(e.Values, a.fresh, a.found[:0])
 	for i, id := range a.fresh {
 		a.remap[id] = a.found[i]
 	}

@@ -74,11 +74,11 @@ func TestColumnsEqualBatches(t *testing.T) {
 }
 
 // failingColumns fails on the second column.
-type failing struct{ vectors }
+type failingColumns struct{ vectors }
 
 var errSource = errors.New("no second column")
 
-func (f failing) Read(ctx context.Context, i int, g func(*column.Encoded) error) error {
+func (f failingColumns) Read(ctx context.Context, i int, g func(*column.Encoded) error) error {
 	if i == 1 {
 		return errSource
 	}
@@ -94,7 +94,7 @@ func TestAheadStops(t *testing.T) {
 	}
 	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Ahead: true}
 	ctx, cancel := context.WithCancel(context.Background())
-	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failing{cols}, cfg); !errors.Is(err, errSource) {
+	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failingColumns{cols}, cfg); !errors.Is(err, errSource) {
 		t.Errorf("error %v, want that of the source", err)
 	}
 	cancel()

@@ -54,12 +54,12 @@ func floatKey(f float64) uint64 {
 
 // sortedOrder returns the permutation that stably sorts v.
 func sortedOrder(v vector) []uint32 {
-	rows, tmp := make([]keyed, v.N), make([]keyed, v.N)
+	rows, tmp := make([]keyedRow, v.N), make([]keyedRow, v.N)
 	for i := range rows {
 		rows[i].row = uint32(i)
 	}
 	if v.Kind() == schema.KindBytes {
-		sortTexts(v, rows, tmp, 0)
+		sortStrings(v, rows, tmp, 0)
 	} else {
 		key, compare := sortKey(v)
 		for i := range rows {
@@ -67,7 +67,7 @@ func sortedOrder(v vector) []uint32 {
 		}
 		sortByKey(rows, tmp)
 		if compare != nil {
-			slices.SortStableFunc(rows, func(a, b keyed) int { return compare(a.row, b.row) })
+			slices.SortStableFunc(rows, func(a, b keyedRow) int { return compare(a.row, b.row) })
 		}
 	}
 	order := make([]uint32, v.N)

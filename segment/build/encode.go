@@ -14,23 +14,23 @@ import (
 )
 
 // pendingBuffer is a buffer that has not been written yet.
-type pending struct {
+type pendingBuffer struct {
 	role     format.Role
 	required bool
 	bytes    []byte
 }
 
 // encodedColumn is a column ready to be written.
-type encoded struct {
+type encodedColumn struct {
 	entry   format.Column
-	buffers []pending
-	child   *encoded
+	buffers []pendingBuffer
+	child   *encodedColumn
 }
 
-func (e *encoded) buffer(role format.Role, b []byte) {
+func (e *encodedColumn) buffer(role format.Role, b []byte) {
 	// Indexes and zone maps can be ignored by a reader; everything else cannot.
 	required := !role.Optional()
-	e.buffers = append(e.buffers, pending{role: role, required: required, bytes: b})
+	e.buffers = append(e.buffers, pendingBuffer{role: role, required: required, bytes: b})
 }
 
 const (
@@ -41,8 +41,8 @@ const (
 )
 
 // encode chooses the encoding of a column and applies it.
-func encode(d *data, p *plan) (*encoded, error) {
-	e := &encoded{entry: format.Column{Meta: &segment.ColumnMeta{Type: d.typ, Nulls: uint32(d.nullCount())}}}
+func encode(d *data, p *plan) (*encodedColumn, error) {
+	e := &encodedColumn{entry: format.Column{Meta: &segment.ColumnMeta{Type: d.typ, Nulls: uint32(d.nullCount())}}}
 	if d.allNull {
 		e.entry.Meta.Encoding = segment.EncodingConst
 		return e, nil
@@ -72,7 +72,7 @@ func encode(d *data, p *plan) (*encoded, error) {
 }
 
 // indexes writes the indexes that a column may have whatever its encoding is.
-func (e *encoded) indexes(d *data, p *plan) error {
+func (e *encodedColumn) indexes(d *data, p *plan) error {
 	e.bloom(d, p)
 	e.ranges(d, p)
 	if err := e.json(d, p); err != nil {
@@ -92,7 +92,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		return false, nil
 	}
 	if d.dict == nil && !d.manyValues {
-		if needless, err := d.needlessDictionary(p); needless || err != nil {
+		if needless, err := d.skipDictionary(p); needless || err != nil {
 			return false, err
 		}
 	}
@@ -119,7 +119,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
-	return dictionaryPays(d, p, size+d.idBytes())
+	return preferDictionary(d, p, size+d.idBytes())
 }
 
 // idBytes returns the size of the ids as they will be stored.
@@ -143,7 +143,7 @@ const (
 // preferDictionary compares the dictionary-encoded size with the raw size. A dictionary speeds up
 // filters and GROUP BY, so it may be somewhat larger. Metrics are only aggregated, so their
 // dictionary must halve the size.
-func dictionaryPays(d *data, p *plan, size int) (bool, error) {
+func preferDictionary(d *data, p *plan, size int) (bool, error) {
 	kind, metric := d.typ.Kind(), p.field.Role == schema.Metric && !p.sorted
 	switch {
 	case d.dict.N <= min(smallCardinality, d.n/4) && !metric:
@@ -215,7 +215,7 @@ func intSize[T int32 | int64](v []T) int {
 }
 
 // dictionary encodes the dictionary form.
-func (e *encoded) dictionary(d *data, p *plan) error {
+func (e *encodedColumn) dictionary(d *data, p *plan) error {
 	m := e.entry.Meta
 	card := d.dict.N
 	m.Cardinality = uint32(card)
@@ -249,7 +249,7 @@ func (e *encoded) dictionary(d *data, p *plan) error {
 
 // values writes the dictionary. Dictionaries of list elements are never packed, because list
 // predicates read them in full.
-func (e *encoded) values(d *data, p *plan) error {
+func (e *encodedColumn) values(d *data, p *plan) error {
 	if p.packTexts {
 		packed, err := index.PackDictionary(d.dict)
 		if err != nil {
@@ -265,7 +265,7 @@ func (e *encoded) values(d *data, p *plan) error {
 }
 
 // raw encodes the values form.
-func (e *encoded) raw(d *data, p *plan) error {
+func (e *encodedColumn) raw(d *data, p *plan) error {
 	m, v := e.entry.Meta, d.values
 	e.valueRange(d)
 	switch d.typ.Kind() {
@@ -298,7 +298,7 @@ func (e *encoded) raw(d *data, p *plan) error {
 }
 
 // encodeInts chooses between plain values, frame of reference and deltas.
-func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
+func encodeInts[T int32 | int64](e *encodedColumn, v []T, d *data, p *plan) {
 	m := e.entry.Meta
 	m.Sorted = d.nulls == nil && slices.IsSorted(v)
 	if d.n > segment.BlockRows {
@@ -352,7 +352,7 @@ func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 }
 
 // decimals stores decimals of one scale that fit as scaled integers.
-func (e *encoded) decimals(d *data) {
+func (e *encodedColumn) decimals(d *data) {
 	m := e.entry.Meta
 	if ints, scale, ok := scaledInts(d); ok {
 		m.Encoding = segment.EncodingFOR
@@ -391,7 +391,7 @@ func elements(v *column.Vector) (*data, error) {
 }
 
 // setRange sets Min and Max, truncated when they are long.
-func (e *encoded) setRange(lo, hi column.Value) {
+func (e *encodedColumn) setRange(lo, hi column.Value) {
 	m := e.entry.Meta
 	lo, hi, cut, ok := segment.TruncateBounds(lo, hi, maxBound)
 	if !ok {
@@ -402,7 +402,7 @@ func (e *encoded) setRange(lo, hi column.Value) {
 }
 
 // valueRange finds Min and Max of the values form.
-func (e *encoded) valueRange(d *data) {
+func (e *encodedColumn) valueRange(d *data) {
 	if d.typ.Kind() == schema.KindList {
 		return
 	}

@@ -43,7 +43,7 @@ func (w *fileWriter) pad(align int64) error {
 }
 
 // buffer writes one buffer, aligned, and returns its directory entry.
-func (w *fileWriter) buffer(p pending) (format.Buffer, error) {
+func (w *fileWriter) buffer(p pendingBuffer) (format.Buffer, error) {
 	if w.size == 0 {
 		if err := w.write(format.Header()); err != nil {
 			return format.Buffer{}, err

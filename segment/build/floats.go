@@ -11,7 +11,7 @@ import (
 
 // encodeALP returns the ALP encoding of v, or nil if it saves less than 25% or compression is
 // disabled.
-func scaledFloats[T encoding.Float](v []T, d *data, p *plan) []byte {
+func encodeALP[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil
 	}
@@ -25,17 +25,17 @@ func scaledFloats[T encoding.Float](v []T, d *data, p *plan) []byte {
 
 // floatSize returns the size of floats without a dictionary.
 func floatSize[T encoding.Float](v []T, d *data, p *plan) int {
-	if b := scaledFloats(v, d, p); b != nil {
+	if b := encodeALP(v, d, p); b != nil {
 		return len(b)
 	}
 	return encoding.SizeRaw(v)
 }
 
 // encodeFloats chooses between ALP and raw encoding.
-func encodeFloats[T encoding.Float](e *encoded, v []T, d *data, p *plan) {
+func encodeFloats[T encoding.Float](e *encodedColumn, v []T, d *data, p *plan) {
 	m := e.entry.Meta
 	m.Sorted = d.nulls == nil && slices.IsSortedFunc(v, segment.CompareFloat[T])
-	if b := scaledFloats(v, d, p); b != nil {
+	if b := encodeALP(v, d, p); b != nil {
 		m.Encoding = segment.EncodingALP
 		e.buffer(format.RoleForward, b)
 	} else {

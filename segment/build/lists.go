@@ -36,7 +36,7 @@ func (p *plan) planList() error {
 }
 
 // list writes the offsets, the elements as a child column and, if configured, an inverted index.
-func (e *encoded) list(d *data, p *plan) error {
+func (e *encodedColumn) list(d *data, p *plan) error {
 	v := d.values
 	e.entry.Meta.Encoding = segment.EncodingRaw
 	starts := make([]int64, d.n+1)

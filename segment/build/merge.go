@@ -25,7 +25,7 @@ type Piece struct {
 // rows keep their sequence numbers, which are stored explicitly if they no longer follow from row
 // positions.
 func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config) (Result, error) {
-	src, err := newMerged(pieces, cfg)
+	src, err := newMergeSource(pieces, cfg)
 	if err != nil {
 		return Result{}, err
 	}
@@ -33,7 +33,7 @@ func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Co
 }
 
 // mergeSource is the concatenation of several segments.
-type merged struct {
+type mergeSource struct {
 	pieces []Piece
 	keep   [][]uint32 // surviving documents of each input, nil for all
 	plans  []plan
@@ -41,12 +41,12 @@ type merged struct {
 	n      int
 }
 
-func newMerged(pieces []Piece, cfg Config) (*merged, error) {
+func newMergeSource(pieces []Piece, cfg Config) (*mergeSource, error) {
 	plans, err := planColumns(cfg.Table)
 	if err != nil {
 		return nil, err
 	}
-	m := &merged{pieces: pieces, keep: make([][]uint32, len(pieces)), plans: plans, meta: cfg.Meta}
+	m := &mergeSource{pieces: pieces, keep: make([][]uint32, len(pieces)), plans: plans, meta: cfg.Meta}
 	for i, p := range pieces {
 		n := int(p.NumDocs())
 		if p.Drop != nil && !p.Drop.IsEmpty() {
@@ -64,9 +64,9 @@ func newMerged(pieces []Piece, cfg Config) (*merged, error) {
 	return m, nil
 }
 
-func (m *merged) rows() int { return m.n }
+func (m *mergeSource) rows() int { return m.n }
 
-func (m *merged) load(f *schema.Field) (*data, error) {
+func (m *mergeSource) load(f *schema.Field) (*data, error) {
 	at := slices.IndexFunc(m.plans, func(p plan) bool { return p.field.ID == f.ID })
 	if at < 0 {
 		return nil, nil
@@ -113,7 +113,7 @@ func (a *accumulator) addData(d *data) error {
 }
 
 // seqs returns the sequence numbers, or nil if they are consecutive from FirstSeq.
-func (m *merged) seqs() ([]int64, error) {
+func (m *mergeSource) seqs() ([]int64, error) {
 	if !m.meta.Streamed {
 		return nil, nil
 	}

@@ -47,7 +47,7 @@ func mergeRows(def *schema.Table, rng *rand.Rand, n, values int) *column.Batch {
 }
 
 // buildStreamed builds and opens a streamed segment.
-func piece(t *testing.T, fs vfs.FS, name string, def *schema.Table, first uint64, b *column.Batch) *immutable.Segment {
+func buildStreamed(t *testing.T, fs vfs.FS, name string, def *schema.Table, first uint64, b *column.Batch) *immutable.Segment {
 	t.Helper()
 	meta := &segment.Metadata{Name: name, Streamed: true, FirstSeq: first}
 	if _, err := FromBatches(ctx, fs, "/"+name, []*column.Batch{b}, Config{Table: def, Meta: meta}); err != nil {
@@ -111,7 +111,7 @@ func TestMergeEqualsBuildingAtOnce(t *testing.T) {
 		dropped := rng.IntN(2) == 0
 		for i := range 1 + rng.IntN(4) {
 			b := mergeRows(def, rng, rng.IntN(300), 1+rng.IntN(500))
-			s := piece(t, fs, fmt.Sprint("p", i), def, uint64(100+rows), b)
+			s := buildStreamed(t, fs, fmt.Sprint("p", i), def, uint64(100+rows), b)
 			p := Piece{Segment: s}
 			if dropped {
 				p.Drop = roaring.New()
@@ -179,7 +179,7 @@ func TestRollUp(t *testing.T) {
 				}
 				want[key] = s
 			}
-			pieces = append(pieces, Piece{Segment: piece(t, fs, fmt.Sprint("p", i), def, 0, b)})
+			pieces = append(pieces, Piece{Segment: buildStreamed(t, fs, fmt.Sprint("p", i), def, 0, b)})
 		}
 		_, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Round: map[string]int64{"at": 4}})
 		if err != nil {
@@ -225,7 +225,7 @@ func TestRollUpTypes(t *testing.T) {
 				v.Append(column.IntValue(typ, n.Coef.Int64()))
 			}
 		}
-		pieces := []Piece{{Segment: piece(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
+		pieces := []Piece{{Segment: buildStreamed(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
 		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": how}}); err != nil {
 			t.Fatalf("%s of %s: %v", how, values, err)
 		}

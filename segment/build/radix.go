@@ -8,25 +8,25 @@ import (
 )
 
 // keyedRow is a row number with the leading 64 bits of its sort key.
-type keyed struct {
+type keyedRow struct {
 	key uint64
 	row uint32
 }
 
 const (
 	// minRadixRows is the size from which radix sort beats comparison sort.
-	radixLeast = 256
+	minRadixRows = 256
 	// maxRadixDepth is the common prefix length at which sortStrings falls back to comparison sort.
-	textDepth = 128
+	maxRadixDepth = 128
 	// Up to smallSortStrings strings are compared directly, which is cheaper than extracting keys.
-	fewTexts = 12
+	smallSortStrings = 12
 )
 
 // sortByKey is an LSD radix sort by key, then row number. rows must be in row number order, and tmp
 // must be at least as long.
-func sortByKey(rows, tmp []keyed) {
-	if len(rows) < radixLeast {
-		slices.SortFunc(rows, func(a, b keyed) int {
+func sortByKey(rows, tmp []keyedRow) {
+	if len(rows) < minRadixRows {
+		slices.SortFunc(rows, func(a, b keyedRow) int {
 			if a.key != b.key {
 				return cmp.Compare(a.key, b.key)
 			}
@@ -51,7 +51,7 @@ func sortByKey(rows, tmp []keyed) {
 }
 
 // scatter is one counting sort pass on the key byte at shift.
-func scatter(to, from []keyed, shift int) {
+func scatter(to, from []keyedRow, shift int) {
 	var at [256]uint32
 	for i := range from {
 		at[byte(from[i].key>>shift)]++
@@ -70,9 +70,9 @@ func scatter(to, from []keyed, shift int) {
 
 // sortStrings is a stable MSD radix sort, eight bytes at a time, of rows that share their first
 // depth bytes.
-func sortTexts(v vector, rows, tmp []keyed, depth int) {
-	if depth >= textDepth || len(rows) <= fewTexts {
-		slices.SortFunc(rows, func(a, b keyed) int {
+func sortStrings(v vector, rows, tmp []keyedRow, depth int) {
+	if depth >= maxRadixDepth || len(rows) <= smallSortStrings {
+		slices.SortFunc(rows, func(a, b keyedRow) int {
 			if c := bytes.Compare(v.Bytes(int(a.row))[depth:], v.Bytes(int(b.row))[depth:]); c != 0 {
 				return c
 			}
@@ -91,7 +91,7 @@ func sortTexts(v vector, rows, tmp []keyed, depth int) {
 			j++
 		}
 		if j-i > 1 {
-			sortAlike(v, rows[i:j], tmp, depth+8)
+			sortTies(v, rows[i:j], tmp, depth+8)
 		}
 		i = j
 	}
@@ -99,14 +99,14 @@ func sortTexts(v vector, rows, tmp []keyed, depth int) {
 
 // sortTies sorts rows whose first depth bytes are equal after zero padding. Strings that end within
 // depth are prefixes of the longer ones, so they sort first, by length.
-func sortAlike(v vector, rows, tmp []keyed, depth int) {
+func sortTies(v vector, rows, tmp []keyedRow, depth int) {
 	ends := false
 	for i := range rows {
 		rows[i].key = uint64(min(v.Offsets[rows[i].row+1]-v.Offsets[rows[i].row], uint32(depth)+1))
 		ends = ends || rows[i].key <= uint64(depth)
 	}
 	if !ends {
-		sortTexts(v, rows, tmp, depth)
+		sortStrings(v, rows, tmp, depth)
 		return
 	}
 	sortByKey(rows, tmp)
@@ -115,7 +115,7 @@ func sortAlike(v vector, rows, tmp []keyed, depth int) {
 		longer--
 	}
 	if rest := rows[longer:]; len(rest) > 1 {
-		sortTexts(v, rest, tmp, depth)
+		sortStrings(v, rest, tmp, depth)
 	}
 }
 

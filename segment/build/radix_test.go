@@ -13,7 +13,7 @@ import (
 
 // TestSortedOrderOfStrings checks the radix sort against a comparison sort, with prefixes, zero
 // bytes, long common prefixes and duplicates.
-func TestSortedOrderOfTexts(t *testing.T) {
+func TestSortedOrderOfStrings(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	long := bytes.Repeat([]byte("http://a.example/"), 12)
 	for _, n := range []int{0, 1, 2, 50, 700, 5000} {

@@ -34,11 +34,11 @@ type Rollup struct {
 // MergeRolledUp is Merge with rows rolled up. The rows have no sequence numbers any
 // more.
 func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config, how Rollup) (Result, error) {
-	all, err := newMerged(pieces, cfg)
+	all, err := newMergeSource(pieces, cfg)
 	if err != nil {
 		return Result{}, err
 	}
-	src := &rolledUp{all: all, how: how, fields: cfg.Table.Schema.Fields}
+	src := &rollupSource{all: all, how: how, fields: cfg.Table.Schema.Fields}
 	if err := src.group(ctx); err != nil {
 		return Result{}, err
 	}
@@ -46,21 +46,21 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Piece
 }
 
 // rollupSource produces one row per group of the merged segments.
-type rolledUp struct {
-	all    *merged
+type rollupSource struct {
+	all    *mergeSource
 	how    Rollup
 	fields []schema.Field
 	groups []uint32 // group of each row
 	first  []uint32 // first row of each group
 }
 
-func (r *rolledUp) rows() int { return len(r.first) }
+func (r *rollupSource) rows() int { return len(r.first) }
 
-func (r *rolledUp) seqs() ([]int64, error) { return nil, nil }
+func (r *rollupSource) seqs() ([]int64, error) { return nil, nil }
 
 // group assigns rows to groups by partition refinement, one dimension at a time. Groups are ordered
 // by their first row.
-func (r *rolledUp) group(ctx context.Context) error {
+func (r *rollupSource) group(ctx context.Context) error {
 	r.groups = make([]uint32, r.all.n)
 	r.first = []uint32{0}
 	for i := range r.fields {
@@ -76,7 +76,7 @@ func (r *rolledUp) group(ctx context.Context) error {
 			return err
 		}
 		if !d.allNull {
-			r.divide(d.keys())
+			r.refine(d.keys())
 		}
 	}
 	if r.all.n == 0 {
@@ -86,7 +86,7 @@ func (r *rolledUp) group(ctx context.Context) error {
 }
 
 // refine splits each group by the keys of its rows.
-func (r *rolledUp) divide(keys []uint32) {
+func (r *rollupSource) refine(keys []uint32) {
 	next := map[uint64]uint32{}
 	r.first = r.first[:0]
 	for row, key := range keys {
@@ -118,7 +118,7 @@ func (d *data) keys() []uint32 {
 }
 
 // dimension loads a column that rows are grouped by.
-func (r *rolledUp) dimension(f *schema.Field) (*data, error) {
+func (r *rollupSource) dimension(f *schema.Field) (*data, error) {
 	d, err := r.all.load(f)
 	width := r.how.Round[f.Name]
 	if err != nil || width <= 1 || d.allNull {
@@ -148,7 +148,7 @@ func (r *rolledUp) dimension(f *schema.Field) (*data, error) {
 
 func floorMod(v, width int64) int64 { return ((v % width) + width) % width }
 
-func (r *rolledUp) load(f *schema.Field) (*data, error) {
+func (r *rollupSource) load(f *schema.Field) (*data, error) {
 	if f.Role != schema.Metric {
 		d, err := r.dimension(f)
 		if err == nil && d != nil {
@@ -173,7 +173,7 @@ func (r *rolledUp) load(f *schema.Field) (*data, error) {
 	return out, nil
 }
 
-func (r *rolledUp) aggregate(metric *schema.Field) Aggregate {
+func (r *rollupSource) aggregate(metric *schema.Field) Aggregate {
 	return cmp.Or(r.how.Metrics[metric.Name], Sum)
 }
 

@@ -15,10 +15,10 @@ import (
 
 // boundSums splits groups whose sums could overflow. It adds absolute values, so that a sum still
 // fits if another metric splits the group further.
-func (r *rolledUp) boundSums(ctx context.Context) error {
+func (r *rollupSource) boundSums(ctx context.Context) error {
 	for i := range r.fields {
 		f := &r.fields[i]
-		room, bounded := roomOf(f.Type)
+		limit, bounded := maxMagnitude(f.Type)
 		if f.Role != schema.Metric || !bounded || r.aggregate(f) != Sum {
 			continue
 		}
@@ -31,14 +31,14 @@ func (r *rolledUp) boundSums(ctx context.Context) error {
 		}
 		if !d.allNull {
 			d.materialise()
-			r.bound(d, room)
+			r.bound(d, limit)
 		}
 	}
 	return nil
 }
 
 // bound starts a new subgroup whenever the sum of absolute values would exceed limit.
-func (r *rolledUp) bound(d *data, room float64) {
+func (r *rollupSource) bound(d *data, limit float64) {
 	type part struct {
 		sum    float64
 		number uint32
@@ -50,19 +50,19 @@ func (r *rolledUp) bound(d *data, room float64) {
 		p := &parts[g]
 		if nulls == nil || !nulls.Get(row) {
 			x, scale := magnitude(d.values, row)
-			if p.sum, p.scale = p.sum+x, max(p.scale, scale); p.sum*math.Pow10(int(p.scale)) > room {
+			if p.sum, p.scale = p.sum+x, max(p.scale, scale); p.sum*math.Pow10(int(p.scale)) > limit {
 				*p, parted = part{x, p.number + 1, scale}, true
 			}
 		}
 		keys[row] = p.number
 	}
 	if parted {
-		r.divide(keys)
+		r.refine(keys)
 	}
 }
 
 // maxMagnitude returns a safe bound on the absolute unscaled value of type t.
-func roomOf(t schema.Type) (room float64, bounded bool) {
+func maxMagnitude(t schema.Type) (limit float64, bounded bool) {
 	const rounding = 1 - 1e-6 // magnitudes are added as floats
 	switch {
 	case t.ID == schema.TypeNumeric:
@@ -94,21 +94,21 @@ func magnitude(v *column.Vector, row int) (x float64, scale uint8) {
 }
 
 // fold aggregates each group, ignoring NULLs. An all-NULL group yields NULL.
-func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
+func (r *rollupSource) fold(d *data, how Aggregate) (*data, error) {
 	out := &data{typ: d.typ, n: len(r.first), values: &column.Vector{Type: d.typ, N: len(r.first)}}
 	seen := column.NewBitmap(len(r.first))
 	switch d.typ.Kind() {
 	case schema.KindInt32:
-		out.values.Int32s = foldedNumbers(r, d, seen, d.values.Int32s, how)
+		out.values.Int32s = foldNumbers(r, d, seen, d.values.Int32s, how)
 	case schema.KindInt64:
-		out.values.Int64s = foldedNumbers(r, d, seen, d.values.Int64s, how)
+		out.values.Int64s = foldNumbers(r, d, seen, d.values.Int64s, how)
 	case schema.KindFloat32:
-		out.values.Float32s = foldedNumbers(r, d, seen, d.values.Float32s, how)
+		out.values.Float32s = foldNumbers(r, d, seen, d.values.Float32s, how)
 	case schema.KindFloat64:
-		out.values.Float64s = foldedNumbers(r, d, seen, d.values.Float64s, how)
+		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, how)
 	case schema.KindDecimal:
 		out.values = column.New(d.typ, len(r.first))
-		for _, n := range folded(r, d, seen, d.values.Numeric, how.ofNumerics) {
+		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.ofNumerics) {
 			out.values.AppendNumeric(n)
 		}
 	default:
@@ -125,7 +125,7 @@ func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
 }
 
 // foldGroups combines the values of each group and marks the groups with a non-NULL value in seen.
-func folded[T any](r *rolledUp, d *data, seen column.Bitmap, value func(row int) T, combine func(a, b T) T) []T {
+func foldGroups[T any](r *rollupSource, d *data, seen column.Bitmap, value func(row int) T, combine func(a, b T) T) []T {
 	out, nulls := make([]T, len(r.first)), d.nullBits()
 	for row, g := range r.groups {
 		switch {
@@ -140,8 +140,8 @@ func folded[T any](r *rolledUp, d *data, seen column.Bitmap, value func(row int)
 	return out
 }
 
-func foldedNumbers[T int32 | int64 | float32 | float64](r *rolledUp, d *data, seen column.Bitmap, values []T, how Aggregate) []T {
-	return folded(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
+func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, seen column.Bitmap, values []T, how Aggregate) []T {
+	return foldGroups(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
 		switch how {
 		case Min:
 			return min(a, b)

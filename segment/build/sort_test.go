@@ -25,7 +25,7 @@ func TestPartitionBy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		src := &arrival{cols: map[uint32]*arrivalColumn{1: {rows: vf}, 2: {rows: field}}}
+		src := &fakeSegment{cols: map[uint32]*fakeColumn{1: {rows: vf}, 2: {rows: field}}}
 		src.meta.NumDocs, src.cols[1].meta.Type, src.cols[2].meta.Type = uint32(len(days)), schema.Date, schema.Text
 		b := &builder{src: segmentSource{seg: src}, cfg: cfg, plans: plans}
 		if err := b.sortRows(); err != nil || !slices.Equal(b.perm, want) {

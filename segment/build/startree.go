@@ -26,11 +26,11 @@ type treeDimension struct {
 // starTrees collects the input for the star-trees of a segment. Dimension ids are retained as
 // columns are written. Metric columns are reloaded later, one metric at a time.
 type starTrees struct {
-	configs []schema.StarTreeConfig
-	auto    bool
-	wanted  map[uint32]bool // ids of the columns to keep
-	kept    map[uint32]*treeDimension
-	raw     map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
+	configs  []schema.StarTreeConfig
+	auto     bool
+	wanted   map[uint32]bool // ids of the columns to keep
+	retained map[uint32]*treeDimension
+	raw      map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
 }
 
 // starTreePlan returns the star-trees that the table asks for, nil for none.
@@ -45,7 +45,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 	if cfg.StarTrees == nil {
 		return nil, segment.Unsupportedf("building star-trees when no aggregation compiler is configured")
 	}
-	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
+	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, retained: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
 		for _, n := range t.configs[i].Dimensions {
 			if id, ok := dimensionID(cfg.Table.Schema, n); ok {
@@ -79,7 +79,7 @@ func forceDictionary(ix *schema.IndexingConfig, name string) bool {
 const autoCardinality = 10_000
 
 // retain saves the ids of an encoded column if it may be a tree dimension.
-func (t *starTrees) keep(f *schema.Field, d *data) {
+func (t *starTrees) retain(f *schema.Field, d *data) {
 	if t == nil {
 		return
 	}
@@ -98,7 +98,7 @@ func (t *starTrees) keep(f *schema.Field, d *data) {
 	} else {
 		k.ids, k.card = d.ids, d.dict.N
 	}
-	t.kept[f.ID] = k
+	t.retained[f.ID] = k
 }
 
 // defaultTree implements enableDefaultStarTree: count(*) and the sum of each numeric metric over
@@ -106,7 +106,7 @@ func (t *starTrees) keep(f *schema.Field, d *data) {
 func (t *starTrees) defaultTree(s *schema.Schema) (schema.StarTreeConfig, bool) {
 	var dims []*treeDimension
 	for i := range s.Fields {
-		if k := t.kept[s.Fields[i].ID]; k != nil && k.field.Role != schema.Metric && k.card <= autoCardinality {
+		if k := t.retained[s.Fields[i].ID]; k != nil && k.field.Role != schema.Metric && k.card <= autoCardinality {
 			dims = append(dims, k)
 		}
 	}
@@ -159,7 +159,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		if b.trees.raw[id] {
 			return nil, nil
 		}
-		k := b.trees.kept[id]
+		k := b.trees.retained[id]
 		if k == nil {
 			return nil, segment.Unsupportedf("using column %q as a star-tree dimension", n)
 		}
@@ -175,7 +175,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		MaxLeaf: uint32(maxLeaf), Base: uint32(shape.Base), Records: uint32(shape.Records()), Nodes: uint32(shape.Nodes()),
 	}}
 	var err error
-	if t.Nodes, err = b.file.buffer(pending{role: format.RoleNodes, bytes: shape.AppendNodes(nil)}); err != nil {
+	if t.Nodes, err = b.file.buffer(pendingBuffer{role: format.RoleNodes, bytes: shape.AppendNodes(nil)}); err != nil {
 		return nil, err
 	}
 	for i, k := range kept {
@@ -192,7 +192,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 // treeDimension writes the ids of one dimension of the records.
 func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) (format.Column, error) {
 	ids, nulls := shape.IDs(i)
-	e := &encoded{entry: format.Column{Meta: &segment.ColumnMeta{
+	e := &encodedColumn{entry: format.Column{Meta: &segment.ColumnMeta{
 		ID: k.field.ID, Name: k.field.Name, Type: k.field.Type, Encoding: segment.EncodingDict, Cardinality: uint32(k.card),
 	}}}
 	if nulls != nil {

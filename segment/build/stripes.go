@@ -7,7 +7,7 @@ import (
 
 // addStripes records the stripe directory of a large forward buffer, so that remote readers can
 // fetch it in parts.
-func stripe(c *format.Column, e *encoded, rows int) {
+func addStripes(c *format.Column, e *encodedColumn, rows int) {
 	for i, p := range e.buffers {
 		if p.role != format.RoleForward || len(p.bytes) <= format.StripeBytes {
 			continue

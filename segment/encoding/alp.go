@@ -86,7 +86,7 @@ func NewALP[T Float](buf []byte, n int) (*ALP[T], error) {
 		positions: View[uint16](buf[positions:])[:count:count],
 		ints:      ints,
 	}
-	if !a.sound() {
+	if !a.valid() {
 		return nil, segment.Corruptf("invalid exception list in the encoding of %d floating-point values", n)
 	}
 	return a, nil
@@ -94,7 +94,7 @@ func NewALP[T Float](buf []byte, n int) (*ALP[T], error) {
 
 // valid checks that the blocks' exception ranges are contiguous and that positions ascend within
 // each block.
-func (a *ALP[T]) sound() bool {
+func (a *ALP[T]) valid() bool {
 	next := 0
 	for i := range a.entries {
 		e := &a.entries[i]

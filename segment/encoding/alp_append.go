@@ -49,7 +49,7 @@ func cost[T Float](v []T, p exponents) int {
 }
 
 // sampleEvenly returns up to n evenly spaced values of v.
-func evenly[T Float](v []T, n int) []T {
+func sampleEvenly[T Float](v []T, n int) []T {
 	if len(v) <= n {
 		return v
 	}
@@ -67,7 +67,7 @@ func chooseExponents[T Float](v []T) []exponents {
 		exponents
 		cost int
 	}
-	sample := evenly(v, alpSample)
+	sample := sampleEvenly(v, alpSample)
 	var all []choice
 	for e := range uint8(maxExponent + 1) {
 		for f := range e + 1 {
@@ -98,7 +98,7 @@ type alpColumn[T Float] struct {
 func scaleFloats[T Float](v []T) *alpColumn[T] {
 	choices := chooseExponents(v)
 	bad := 0
-	sample := evenly(v, alpSample)
+	sample := sampleEvenly(v, alpSample)
 	for _, x := range sample {
 		if _, ok := scale(x, choices[0]); !ok {
 			bad++
@@ -110,7 +110,7 @@ func scaleFloats[T Float](v []T) *alpColumn[T] {
 	c := &alpColumn[T]{ints: make([]int64, len(v))}
 	for from := 0; from < len(v); from += BlockLen {
 		part := v[from:min(len(v), from+BlockLen)]
-		c.block(part, c.ints[from:], bestOf(evenly(part, alpBlockSample), choices))
+		c.block(part, c.ints[from:], bestOf(sampleEvenly(part, alpBlockSample), choices))
 	}
 	return c
 }

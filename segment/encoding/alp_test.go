@@ -31,7 +31,7 @@ func checkALP[T Float](t *testing.T, rng *rand.Rand, v []T) int {
 	return len(buf)
 }
 
-func TestScaledFloats(t *testing.T) {
+func TestALP(t *testing.T) {
 	rng := rand.New(rand.NewPCG(51, 52))
 	special := []float64{math.NaN(), math.Inf(1), math.Inf(-1), math.Copysign(0, -1), math.Pi, 1e300, 5e-324, math.MaxFloat64}
 	shapes := map[string]func(i int) float64{
@@ -59,7 +59,7 @@ func TestScaledFloats(t *testing.T) {
 	}
 }
 
-func TestScaledFloatsGiveUp(t *testing.T) {
+func TestALPRejectsRandomFloats(t *testing.T) {
 	rng := rand.New(rand.NewPCG(53, 54))
 	v := make([]float64, 2000)
 	for i := range v {

@@ -60,15 +60,15 @@ func (d *Delta[T]) decode(b int, s *scratch) {
 	words := d.words[at : at+uint64(w)*8]
 	if w > 32 {
 		unpack64(&s.u64, words, w)
-		addUp(&s.u64, &s.u64, uint64(h.First), uint64(h.Min))
+		prefixSum(&s.u64, &s.u64, uint64(h.First), uint64(h.Min))
 		return
 	}
 	unpack32(&s.u32, words, w)
-	addUp(&s.u64, &s.u32, uint64(h.First), uint64(h.Min))
+	prefixSum(&s.u64, &s.u32, uint64(h.First), uint64(h.Min))
 }
 
 // prefixSum sets dst[0] = first and dst[i] = dst[i-1] + least + src[i].
-func addUp[T uint32 | uint64](dst *[BlockLen]uint64, src *[BlockLen]T, first, least uint64) {
+func prefixSum[T uint32 | uint64](dst *[BlockLen]uint64, src *[BlockLen]T, first, least uint64) {
 	dst[0] = first
 	for i := 1; i < BlockLen; i++ {
 		first += uint64(src[i]) + least

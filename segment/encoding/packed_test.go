@@ -89,7 +89,7 @@ func TestPackedEqualsIDs(t *testing.T) {
 	}
 }
 
-func TestPackedRefusesIDsBeyondDictionary(t *testing.T) {
+func TestPackedRejectsOutOfRangeIDs(t *testing.T) {
 	ids := []uint32{1, 2, 6, 3}
 	buf := aligned(AppendPacked(nil, ids, 3))
 	if _, err := NewPacked(buf, 4, 3, 7); err != nil {

@@ -52,14 +52,14 @@ func openRunMap(buf []byte, n int) (*runMap, []byte, error) {
 	if maps > 0 {
 		m.maps = unsafe.Slice((*[blockWords]uint64)(unsafe.Pointer(&buf[table])), maps)
 	}
-	if !m.sound(n) {
+	if !m.valid(n) {
 		return nil, nil, segment.Corruptf("run-length data for %d rows is inconsistent", n)
 	}
 	return m, buf[body:], nil
 }
 
 // valid checks that run numbers are contiguous across blocks and add up to m.runs.
-func (m *runMap) sound(n int) bool {
+func (m *runMap) valid(n int) bool {
 	last := -1
 	for b := range m.entries {
 		e := &m.entries[b]

@@ -91,7 +91,7 @@ func TestCutRunsGivesUp(t *testing.T) {
 	}
 }
 
-func TestRunLengthsRefuseDamage(t *testing.T) {
+func TestRunLengthsRejectCorruption(t *testing.T) {
 	ids := runsOf(rand.New(rand.NewPCG(45, 46)), 2000, 8, 5)
 	buf := appendRLEIDs(ids, 8)
 	refuse := func(name string, change func(b []byte)) {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestBitmapsWithoutTheLibrary(t *testing.T) {
+func TestSetBitmapAndAppendValues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	for range testutil.Scale(30, 200) {
 		b := randomBitmap(rng, 1+rng.IntN(1<<19))

@@ -38,7 +38,7 @@ func init() {
 		simd.Func("expand-runs64", &expandRuns64, func() { s := samples(); expandRuns64(s.u64[:], s.runs64[:], &s.starts, 0) },
 			simd.For(simd.AVX2, expandRuns64AVX2), simd.For(simd.AVX512, expandRuns64AVX512)),
 		simd.Func("spread-run-bits", &spreadRunBits, func() { s := samples(); spreadRunBits(&s.bits, &s.starts, s.words, 5) },
-			spreadTwins()...),
+			spreadVariants()...),
 		simd.Switch("add-base32", &level.addBase32, func() { s := samples(); addBase32(s.i32, s.ids[:], 7) }, simd.AVX2, simd.AVX512),
 		simd.Switch("add-base64", &level.addBase64, func() { s := samples(); addBase64(s.i64, s.ids[:], 7) }, simd.AVX2, simd.AVX512),
 		simd.Switch("unscale", &level.unscale, func() { s := samples(); unscaleAll(s.f64, s.i64, &alpEntry{E: 2}) }, simd.AVX512),
@@ -59,7 +59,7 @@ func unpackKernel() simd.Kernel {
 }
 
 // spreadVariants returns the SIMD variant of spreadRunBits if the CPU supports AVX-512 VBMI2.
-func spreadTwins() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
+func spreadVariants() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
 	if !archsimd.X86.AVX512VBMI2() {
 		return nil
 	}

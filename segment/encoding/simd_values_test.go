@@ -146,7 +146,7 @@ func BenchmarkValueKernel(b *testing.B) {
 	}
 }
 
-func checkRunTwins(t *testing.T, starts *[blockWords]uint64, runs []uint64, at int, vals []uint32) {
+func checkRunKernels(t *testing.T, starts *[blockWords]uint64, runs []uint64, at int, vals []uint32) {
 	t.Helper()
 	starts[0] &^= 1
 	var got32, want32 [BlockLen]uint32
@@ -192,6 +192,6 @@ func TestRunKernelsEqualPlain(t *testing.T) {
 		for i := range runs {
 			runs[i] = rng.Uint64()
 		}
-		checkRunTwins(t, &starts, runs, rng.IntN(500), vals)
+		checkRunKernels(t, &starts, runs, rng.IntN(500), vals)
 	}
 }

@@ -162,7 +162,7 @@ func (s *Stripe) deltas() ([]byte, error) {
 }
 
 // countHeader returns a 64-byte header that contains n.
-func counted(n int) []byte {
+func countHeader(n int) []byte {
 	return appendPadded(nil, binary.LittleEndian.AppendUint32(nil, uint32(n)))
 }
 
@@ -183,7 +183,7 @@ func (s *Stripe) scaled() ([]byte, error) {
 	for i := range entries {
 		entries[i].First -= uint32(first)
 	}
-	dst := appendPadded(counted(end-first), Bytes(entries))
+	dst := appendPadded(countHeader(end-first), Bytes(entries))
 	dst = appendPadded(dst, s.Head[values+first*s.Width:values+end*s.Width])
 	dst = appendPadded(dst, s.Head[positions+first*2:positions+end*2])
 	return s.appendFOR(dst, s.Head[ints:])
@@ -204,5 +204,5 @@ func (s *Stripe) chunks() ([]byte, error) {
 		entries[i].First -= uint32(s.From)
 		entries[i].Offset -= uint64(s.Skip)
 	}
-	return append(appendPadded(counted(len(entries)), Bytes(entries)), s.Body...), nil
+	return append(appendPadded(countHeader(len(entries)), Bytes(entries)), s.Body...), nil
 }

@@ -55,7 +55,7 @@ func TestFooter(t *testing.T) {
 	}
 }
 
-func TestFooterRefusesDamage(t *testing.T) {
+func TestFooterRejectsCorruption(t *testing.T) {
 	b := AppendFooter(nil, sampleFooter())
 	for n := range b {
 		if _, err := ReadFooter(b[:n], 1000); !errors.Is(err, segment.ErrCorrupt) {

@@ -47,14 +47,14 @@ func (b *Buffer) Stripes(rows uint32) (head Stripe, stripes []Stripe, err error)
 	r := &reader{b: b.Params[1:]}
 	head.Length, head.CRC = r.uvarint(), r.uint32()
 	stripes = make([]Stripe, r.count(6))
-	at, sound := head.Length, head.Length <= b.Length && len(stripes) > 0
-	for i := 0; i < len(stripes) && sound; i++ {
+	at, valid := head.Length, head.Length <= b.Length && len(stripes) > 0
+	for i := 0; i < len(stripes) && valid; i++ {
 		s := &stripes[i]
 		s.Row, s.Offset, s.Length, s.CRC = r.uint32v(), at, r.uvarint(), r.uint32()
-		sound = s.Length <= b.Length-at && s.Row < rows && (i == 0 && s.Row == 0 || i > 0 && s.Row > stripes[i-1].Row)
+		valid = s.Length <= b.Length-at && s.Row < rows && (i == 0 && s.Row == 0 || i > 0 && s.Row > stripes[i-1].Row)
 		at += s.Length
 	}
-	if r.err != nil || !sound || at != b.Length || len(r.b) > 0 {
+	if r.err != nil || !valid || at != b.Length || len(r.b) > 0 {
 		return head, nil, segment.Corruptf("column stripes do not add up to the size of their buffer")
 	}
 	return head, stripes, nil

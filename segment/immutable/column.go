@@ -117,7 +117,7 @@ func (c *Column) openConst() error {
 	return nil
 }
 
-func (c *Column) openValuesByID() error {
+func (c *Column) openDictionaryBuffer() error {
 	open, role := index.OpenDictionary, format.RoleDictionary
 	if c.entry.Buffer(format.RoleTexts) != nil {
 		open, role = index.OpenTexts, format.RoleTexts
@@ -131,7 +131,7 @@ func (c *Column) openValuesByID() error {
 }
 
 func (c *Column) openDict() error {
-	if err := c.openValuesByID(); err != nil {
+	if err := c.openDictionaryBuffer(); err != nil {
 		return err
 	}
 	raw, err := c.seg.required(c.entry, format.RoleForward)

@@ -310,7 +310,7 @@ func openBytes(b []byte) (uint64, error) {
 }
 
 // checkCorrupt requires the correct result, ErrCorrupt or ErrUnsupported.
-func checkDamaged(t *testing.T, b []byte, what string) {
+func checkCorrupt(t *testing.T, b []byte, what string) {
 	t.Helper()
 	digest, err := openBytes(b)
 	switch {
@@ -396,7 +396,7 @@ func TestEveryFlippedByte(t *testing.T) {
 	for pos := 0; pos < len(buf); pos += step {
 		copy(buf, sm.file)
 		buf[pos] ^= 1 << rng.IntN(8)
-		checkDamaged(t, buf, fmt.Sprintf("bit of byte %d", pos))
+		checkCorrupt(t, buf, fmt.Sprintf("bit of byte %d", pos))
 		if pos < len(buf)-format.TrailerBytes {
 			_, _ = openBytes(repair(buf, sm))
 		}
@@ -424,7 +424,7 @@ func FuzzOpen(f *testing.F) {
 			_, _ = openBytes(repair(b, sm))
 			return
 		}
-		checkDamaged(t, b, "patched file")
+		checkCorrupt(t, b, "patched file")
 	})
 }
 

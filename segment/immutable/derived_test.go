@@ -57,7 +57,7 @@ func customers(t *testing.T, rows int) (*Segment, []*column.Vector) {
 	return seg, cols
 }
 
-func TestColumnsThatFollowFromOthers(t *testing.T) {
+func TestDerivedColumns(t *testing.T) {
 	const rows = 20_000
 	s, cols := customers(t, rows)
 	want := map[uint32]segment.Encoding{
@@ -111,7 +111,7 @@ func checkMatchIDs(t *testing.T, c segment.Column, rows int) {
 	}
 }
 
-func TestDerivedRefusesStrangeBases(t *testing.T) {
+func TestDerivedRejectsInvalidBases(t *testing.T) {
 	s, _ := customers(t, 20_000)
 	c, err := s.column(s.byID[3])
 	if err != nil {

@@ -19,7 +19,7 @@ type Remote struct {
 	size     uint64
 	footer   *format.Footer
 	byID     map[uint32]int
-	columns  []atomic.Pointer[pieces] // created lazily
+	columns  []atomic.Pointer[columnPieces] // created lazily
 	trees    []blockcache.Piece
 	identity *segment.Identity
 }
@@ -47,7 +47,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		s.Cache().KeepTail(o, tail)
 	}
 	r := &Remote{
-		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[pieces], len(f.Columns)),
+		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
 		trees: make([]blockcache.Piece, len(f.StarTrees)), identity: new(segment.Identity),
 	}
 	for i := range f.StarTrees {
@@ -114,7 +114,7 @@ func (r *Remote) Retain() bool { return true }
 func (r *Remote) Release() {}
 
 // columnPieces maps the buffers of one column to cache pieces.
-type pieces struct {
+type columnPieces struct {
 	entry *format.Column
 	// buffers has a piece for each buffer of the entry.
 	buffers []blockcache.Piece
@@ -127,14 +127,14 @@ type pieces struct {
 	// head is the buffer header that precedes the stripes, or nil.
 	head *blockcache.Piece
 	// base is the base of a derived column. It is nil until the lookup table is read.
-	base atomic.Pointer[pieces]
+	base atomic.Pointer[columnPieces]
 	// dictionary is the dictionary's identity, which is stable across evictions.
 	dictionary *segment.Identity
 	err        error
 }
 
 // pieces returns the pieces of a column, or nil if the segment lacks it.
-func (r *Remote) pieces(id uint32) *pieces {
+func (r *Remote) pieces(id uint32) *columnPieces {
 	i, ok := r.byID[id]
 	if !ok {
 		return nil
@@ -145,8 +145,8 @@ func (r *Remote) pieces(id uint32) *pieces {
 	return r.columns[i].Load()
 }
 
-func newPieces(c *format.Column, rows uint32) *pieces {
-	p := &pieces{entry: c, buffers: make([]blockcache.Piece, len(c.Buffers)), dictionary: new(segment.Identity), err: c.Unsupported()}
+func newPieces(c *format.Column, rows uint32) *columnPieces {
+	p := &columnPieces{entry: c, buffers: make([]blockcache.Piece, len(c.Buffers)), dictionary: new(segment.Identity), err: c.Unsupported()}
 	for i := range c.Buffers {
 		p.buffers[i].Sum = rangeOf(&c.Buffers[i])
 	}
@@ -181,7 +181,7 @@ func cover(p *blockcache.Piece, buffers []format.Buffer) {
 }
 
 // divide finds the stripes of the forward buffer.
-func (p *pieces) divide(b *format.Buffer, rows uint32) error {
+func (p *columnPieces) divide(b *format.Buffer, rows uint32) error {
 	head, stripes, err := b.Stripes(rows)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (p *pieces) divide(b *format.Buffer, rows uint32) error {
 }
 
 // buffer returns the piece of the buffer with a role, nil if there is none.
-func (p *pieces) buffer(role format.Role) *blockcache.Piece {
+func (p *columnPieces) buffer(role format.Role) *blockcache.Piece {
 	for i := range p.buffers {
 		if p.entry.Buffers[i].Role == role {
 			return &p.buffers[i]
@@ -214,14 +214,14 @@ func (p *pieces) buffer(role format.Role) *blockcache.Piece {
 }
 
 // values returns the piece of the dictionary, nil if there is none.
-func (p *pieces) values() *blockcache.Piece {
+func (p *columnPieces) values() *blockcache.Piece {
 	if texts := p.buffer(format.RoleTexts); texts != nil {
 		return texts
 	}
 	return p.buffer(format.RoleDictionary)
 }
 
-func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcache.Piece {
+func appendNonNil(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcache.Piece {
 	for _, p := range some {
 		if p != nil {
 			dst = append(dst, p)
@@ -231,20 +231,20 @@ func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcach
 }
 
 // appendCore appends the pieces needed to open the column.
-func (p *pieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
+func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	if p.list != nil || p.err != nil {
-		return appendSome(dst, p.list)
+		return appendNonNil(dst, p.list)
 	}
-	dst = appendSome(dst, p.values(), p.buffer(format.RoleNulls))
+	dst = appendNonNil(dst, p.values(), p.buffer(format.RoleNulls))
 	if p.stripes == nil {
-		dst = appendSome(dst, p.buffer(format.RoleForward))
+		dst = appendNonNil(dst, p.buffer(format.RoleForward))
 	}
 	return dst
 }
 
 // index returns the piece of an inverted or range index. It returns nil if there is none, or if
 // fetching and scanning the column would be faster than fetching the index.
-func (p *pieces) index(role format.Role) *blockcache.Piece {
+func (p *columnPieces) index(role format.Role) *blockcache.Piece {
 	x, rows := p.buffer(role), p.entry.Buffer(format.RoleForward)
 	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+format.StripeBytes {
 		return nil
@@ -253,19 +253,19 @@ func (p *pieces) index(role format.Role) *blockcache.Piece {
 }
 
 // stripeOf returns the stripe that has a row.
-func (p *pieces) stripeOf(row uint32) int {
+func (p *columnPieces) stripeOf(row uint32) int {
 	return sort.Search(len(p.stripes)-1, func(i int) bool { return p.starts[i+1] > row })
 }
 
 // appendRows appends the stripes that overlap docs, and their header.
-func (p *pieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
+func (p *columnPieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
 	if base := p.base.Load(); base != nil {
 		p = base
 	}
 	if p.stripes == nil || len(docs) == 0 {
 		return dst
 	}
-	dst = appendSome(dst, p.head)
+	dst = appendNonNil(dst, p.head)
 	last := -1
 	for _, d := range docs {
 		for i := p.stripeOf(d.From); i < len(p.stripes) && p.starts[i] < d.To; i++ {

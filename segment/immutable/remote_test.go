@@ -21,7 +21,7 @@ import (
 )
 
 // openRemoteView opens file as a remote segment with a cache of memory bytes.
-func openFar(file []byte, memory int64) (*View, error) {
+func openRemoteView(file []byte, memory int64) (*View, error) {
 	s := blockcache.New(blockcache.Config{MemoryBytes: memory}).Session(context.Background())
 	o := &blockcache.Object{Name: "seg", Counters: &blockcache.Counters{}, Read: func(_ context.Context, off int64, p []byte) error {
 		copy(p, file[off:off+int64(len(p))])
@@ -35,7 +35,7 @@ func openFar(file []byte, memory int64) (*View, error) {
 }
 
 // expectAll declares all columns as opened and searched.
-func everything(v *View) {
+func expectAll(v *View) {
 	var ids []uint32
 	for _, c := range v.Metadata().Columns {
 		ids = append(ids, c.ID)
@@ -58,11 +58,11 @@ func TestRemoteRoundTrip(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 99))
 		tb := randomTable(rng, []int{0, 1, 40, 600, 3000}[rng.IntN(5)])
 		tb.cfg.Table.Config.Indexing.SortedColumn = ""
-		v, err := openFar(fileOf(t, tb), 64<<10)
+		v, err := openRemoteView(fileOf(t, tb), 64<<10)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		everything(v)
+		expectAll(v)
 		order := make([]int, tb.n)
 		for i := range order {
 			order[i] = i
@@ -119,7 +119,7 @@ var stripedFile = sync.OnceValue(func() []byte { return fileOf(&testing.T{}, str
 func TestStripes(t *testing.T) {
 	testutil.Slow(t)
 	tb, rng := stripedTable(), rand.New(rand.NewPCG(5, 6))
-	v, err := openFar(stripedFile(), 16<<20)
+	v, err := openRemoteView(stripedFile(), 16<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestStripes(t *testing.T) {
 			t.Errorf("%s: one row took %d of %d bytes", f.Name, n, p.entry.Meta.Bytes)
 		}
 	}
-	everything(v)
+	expectAll(v)
 	for i, f := range tb.cfg.Table.Schema.Fields {
 		c, _ := v.Column(f.ID)
 		from, got := uint32(1+rng.IntN(1000)), new(column.Vector)
@@ -186,13 +186,13 @@ func checkMatchAcross(t *testing.T, c segment.Column, from uint32, values *colum
 }
 
 // readRemote reads one column of a remote file, or all columns if id is 0.
-func readFar(file []byte, id uint32) error {
-	v, err := openFar(file, 1<<20)
+func readRemote(file []byte, id uint32) error {
+	v, err := openRemoteView(file, 1<<20)
 	if err != nil {
 		return err
 	}
 	defer v.Release()
-	everything(v)
+	expectAll(v)
 	return segment.Guard(func() error {
 		for _, m := range v.Metadata().Columns {
 			if id != 0 && m.ID != id {
@@ -239,7 +239,7 @@ func withStripes(i int, params []byte, at int, patch []byte) []byte {
 
 // FuzzStripes fuzzes the stripe directory and data of a column, keeping checksums valid.
 func FuzzStripes(f *testing.F) {
-	v, _ := openFar(stripedFile(), 0)
+	v, _ := openRemoteView(stripedFile(), 0)
 	for i := range v.footer.Columns {
 		b := v.footer.Columns[i].Buffer(format.RoleForward)
 		f.Add(uint8(i), b.Params, uint16(0), []byte{0xff, 0xff, 0xff, 0x7f})
@@ -253,20 +253,20 @@ func FuzzStripes(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, col uint8, params []byte, at uint16, patch []byte) {
 		i := int(col) % len(v.footer.Columns)
-		if err := readFar(withStripes(i, params, int(at), patch), uint32(i+1)); err != nil && !errors.Is(err, segment.ErrCorrupt) {
+		if err := readRemote(withStripes(i, params, int(at), patch), uint32(i+1)); err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			t.Fatal(err)
 		}
 	})
 }
 
-func TestDamagedStripe(t *testing.T) {
+func TestCorruptStripe(t *testing.T) {
 	file := slices.Clone(stripedFile())
-	v, _ := openFar(file, 0)
+	v, _ := openRemoteView(file, 0)
 	for _, m := range v.Metadata().Columns {
 		p := v.pieces(m.ID)
-		for _, piece := range appendSome(p.appendRows(nil, []segment.DocRange{{From: stripedRows - 1, To: stripedRows}}), p.values()) {
+		for _, piece := range appendNonNil(p.appendRows(nil, []segment.DocRange{{From: stripedRows - 1, To: stripedRows}}), p.values()) {
 			file[piece.Offset+piece.Length-1] ^= 4
-			if err := readFar(file, m.ID); !errors.Is(err, segment.ErrCorrupt) {
+			if err := readRemote(file, m.ID); !errors.Is(err, segment.ErrCorrupt) {
 				t.Errorf("%s, at %d: %v", m.Name, piece.Offset, err)
 			}
 			file[piece.Offset+piece.Length-1] ^= 4
@@ -280,7 +280,7 @@ func TestRemoteFlippedBytes(t *testing.T) {
 	for pos := 0; pos < len(sm.file)-format.TrailerBytes; pos += 5 * testutil.ScaleFlag("flip-step", 131, *flipStep) {
 		b := slices.Clone(sm.file)
 		b[pos] ^= 1 << (pos % 8)
-		if err := readFar(repair(b, sm), 0); err != nil && !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {
+		if err := readRemote(repair(b, sm), 0); err != nil && !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {
 			t.Fatalf("byte %d: %v", pos, err)
 		}
 	}
@@ -291,13 +291,13 @@ func TestOlderFormatHasNoStripes(t *testing.T) {
 	tb := *stripedTable()
 	tb.cfg.Format = segment.FormatStripes - 1
 	file := fileOf(t, &tb)
-	v, _ := openFar(file, 0)
+	v, _ := openRemoteView(file, 0)
 	for _, c := range v.footer.Columns {
 		if len(c.Buffer(format.RoleForward).Params) > 0 {
 			t.Errorf("%s has stripes", c.Meta.Name)
 		}
 	}
-	if err := readFar(file, 0); err != nil {
+	if err := readRemote(file, 0); err != nil {
 		t.Error(err)
 	}
 }
@@ -305,7 +305,7 @@ func TestOlderFormatHasNoStripes(t *testing.T) {
 func TestLongFooter(t *testing.T) {
 	tb := randomTable(rand.New(rand.NewPCG(1, 2)), 10)
 	tb.cfg.Meta.EndOffset = string(make([]byte, 2*tailBytes))
-	if v, err := openFar(fileOf(t, tb), 0); err != nil || v.Metadata().EndOffset != tb.cfg.Meta.EndOffset || v.session.Requests.Load() != 2 {
+	if v, err := openRemoteView(fileOf(t, tb), 0); err != nil || v.Metadata().EndOffset != tb.cfg.Meta.EndOffset || v.session.Requests.Load() != 2 {
 		t.Error(err)
 	}
 }

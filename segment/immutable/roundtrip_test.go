@@ -89,7 +89,7 @@ func randomTable(rng *rand.Rand, rows int) *table {
 		s.Fields = append(s.Fields, f)
 		tb.cols = append(tb.cols, randomColumn(rng, f.Type, rows))
 		if i > 0 && rng.IntN(4) == 0 {
-			tb.follow(rng, i)
+			tb.makeDependent(rng, i)
 		}
 		randomIndexing(rng, &f, &ix)
 	}
@@ -111,7 +111,7 @@ func randomTable(rng *rand.Rand, rows int) *table {
 }
 
 // makeDependent makes column i functionally dependent on column i-1.
-func (tb *table) follow(rng *rand.Rand, i int) {
+func (tb *table) makeDependent(rng *rand.Rand, i int) {
 	base, v := &tb.cols[i-1], tb.cols[i]
 	if (*base).Kind() == schema.KindBool || (*base).Kind() == schema.KindList || v.Kind() == schema.KindList {
 		return

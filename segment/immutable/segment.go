@@ -42,7 +42,7 @@ type Segment struct {
 	refs    atomic.Int64
 	// identity is allocated separately, so that cache keys do not keep the segment alive.
 	identity *segment.Identity
-	shelf    segment.Shelf
+	memo     segment.Shelf
 }
 
 // lazyColumn is a column that is opened at its first use.
@@ -59,7 +59,7 @@ var _ segment.Identified = (*Segment)(nil)
 var _ segment.Shelved = (*Segment)(nil)
 
 // Memo implements segment.Memoizer.
-func (s *Segment) Shelf() *segment.Shelf { return &s.shelf }
+func (s *Segment) Shelf() *segment.Shelf { return &s.memo }
 
 // Open maps the file at path and verifies its footer. The caller owns one
 // reference, which Release gives back.

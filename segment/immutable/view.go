@@ -19,17 +19,17 @@ type View struct {
 	session *blockcache.Session
 	needs   segment.Needs
 
-	mu    sync.Mutex // guards the fields below
-	open  map[uint32]*viewColumn
-	holds []*blockcache.Hold
-	held  map[*blockcache.Piece]place
-	bytes int64 // total size of pinned
+	mu     sync.Mutex // guards the fields below
+	open   map[uint32]*viewColumn
+	pins   []*blockcache.Hold
+	pinned map[*blockcache.Piece]pinRef
+	bytes  int64 // total size of pinned
 }
 
 // pinRef locates a piece within a pin.
-type place struct {
-	hold *blockcache.Hold
-	i    int
+type pinRef struct {
+	pin *blockcache.Hold
+	i   int
 }
 
 var (
@@ -62,9 +62,9 @@ func (v *View) Expect(n segment.Needs) (bytes int64) {
 	v.Unload()
 	v.needs, v.open = n, nil
 	all := v.toLoad()
-	v.each(n.Late, func(p *pieces) { all = p.appendCore(all) })
-	v.each(n.Searched, func(p *pieces) {
-		all = appendSome(all, p.buffer(format.RoleText), p.buffer(format.RoleJSON), p.buffer(format.RoleGeo))
+	v.each(n.Late, func(p *columnPieces) { all = p.appendCore(all) })
+	v.each(n.Searched, func(p *columnPieces) {
+		all = appendNonNil(all, p.buffer(format.RoleText), p.buffer(format.RoleJSON), p.buffer(format.RoleGeo))
 	})
 	for i := 0; n.Trees && i < len(v.trees); i++ {
 		all = append(all, &v.trees[i])
@@ -76,7 +76,7 @@ func (v *View) Expect(n segment.Needs) (bytes int64) {
 }
 
 // each calls f for each listed column that exists in the segment.
-func (v *View) each(columns []uint32, f func(*pieces)) {
+func (v *View) each(columns []uint32, f func(*columnPieces)) {
 	for _, id := range columns {
 		if p := v.pieces(id); p != nil {
 			f(p)
@@ -86,14 +86,14 @@ func (v *View) each(columns []uint32, f func(*pieces)) {
 
 // toLoad returns the pieces that planning always reads.
 func (v *View) toLoad() (all []*blockcache.Piece) {
-	v.each(v.needs.Opened, func(p *pieces) {
+	v.each(v.needs.Opened, func(p *columnPieces) {
 		all = p.appendCore(all)
 		id := p.entry.Meta.ID
 		if v.searched(id) {
-			all = appendSome(all, p.index(format.RoleInverted), p.index(format.RoleRange))
+			all = appendNonNil(all, p.index(format.RoleInverted), p.index(format.RoleRange))
 		}
 		if v.zoned(id) {
-			all = appendSome(all, p.buffer(format.RoleZones))
+			all = appendNonNil(all, p.buffer(format.RoleZones))
 		}
 	})
 	return all
@@ -105,33 +105,33 @@ func (v *View) zoned(id uint32) bool { return v.searched(id) || slices.Contains(
 
 // Load implements segment.Remote.
 func (v *View) Load() error {
-	if h := v.keep(v.toLoad()); h != nil {
-		return v.named(h.Wait())
+	if h := v.pin(v.toLoad()); h != nil {
+		return v.segmentError(h.Wait())
 	}
 	return nil
 }
 
 // pin pins pieces until Unload. It returns the pin of the newly pinned pieces, or nil if there are
 // none.
-func (v *View) keep(all []*blockcache.Piece) *blockcache.Hold {
+func (v *View) pin(all []*blockcache.Piece) *blockcache.Hold {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.keepLocked(all)
+	return v.pinLocked(all)
 }
 
-func (v *View) keepLocked(all []*blockcache.Piece) *blockcache.Hold {
-	all = slices.DeleteFunc(all, func(p *blockcache.Piece) bool { return v.held[p].hold != nil })
+func (v *View) pinLocked(all []*blockcache.Piece) *blockcache.Hold {
+	all = slices.DeleteFunc(all, func(p *blockcache.Piece) bool { return v.pinned[p].pin != nil })
 	if len(all) == 0 {
 		return nil
 	}
 	h := v.session.Hold(v.object, all...)
-	if v.held == nil {
-		v.held = make(map[*blockcache.Piece]place, len(all))
+	if v.pinned == nil {
+		v.pinned = make(map[*blockcache.Piece]pinRef, len(all))
 	}
 	for i, p := range all {
-		v.held[p] = place{h, i}
+		v.pinned[p] = pinRef{h, i}
 	}
-	v.holds, v.bytes = append(v.holds, h), v.bytes+h.Bytes()
+	v.pins, v.bytes = append(v.pins, h), v.bytes+h.Bytes()
 	return h
 }
 
@@ -146,17 +146,17 @@ func (v *View) Held() int64 {
 func (v *View) Unload() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, h := range v.holds {
+	for _, h := range v.pins {
 		h.Release()
 	}
 	for id, c := range v.open {
 		if c.late {
-			c.lately.Store(nil)
+			c.lateCol.Store(nil)
 		} else {
 			delete(v.open, id) // let the dictionary be garbage-collected
 		}
 	}
-	v.holds, v.held, v.bytes = nil, nil, 0
+	v.pins, v.pinned, v.bytes = nil, nil, 0
 }
 
 // Fetch implements segment.Remote.
@@ -172,18 +172,18 @@ func (v *View) Fetch(rows []segment.Rows) segment.Fetching {
 		}
 		all = p.appendRows(all, r.Docs)
 	}
-	return fetching{v.session.Hold(v.object, all...), v}
+	return prefetch{v.session.Hold(v.object, all...), v}
 }
 
 // prefetch wraps a pin to add the segment name to errors.
-type fetching struct {
+type prefetch struct {
 	*blockcache.Hold
 	view *View
 }
 
-func (f fetching) Wait() error { return f.view.named(f.Hold.Wait()) }
+func (f prefetch) Wait() error { return f.view.segmentError(f.Hold.Wait()) }
 
-func (v *View) named(err error) error {
+func (v *View) segmentError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -192,12 +192,12 @@ func (v *View) named(err error) error {
 
 // openPiece pins p until Unload and decodes it with open, which receives a Segment backed by only
 // that piece. The result is shared with other queries, so it must not reference the view.
-func opened[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, error)) (x T, err error) {
+func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, error)) (x T, err error) {
 	v.mu.Lock()
-	v.keepLocked([]*blockcache.Piece{p})
-	at := v.held[p]
+	v.pinLocked([]*blockcache.Piece{p})
+	at := v.pinned[p]
 	v.mu.Unlock()
-	value, err := at.hold.Open(at.i, func(raw []byte) (any, error) { return open(v.window(p, raw)) })
+	value, err := at.pin.Open(at.i, func(raw []byte) (any, error) { return open(v.window(p, raw)) })
 	if err != nil {
 		return x, err
 	}
@@ -250,24 +250,24 @@ func (t viewTree) Meta() *segment.StarTreeMeta { return &t.view.footer.StarTrees
 func (t viewTree) Records() (segment.StarTreeRecords, error) {
 	v, entry, piece := t.view, &t.view.footer.StarTrees[t.i], &t.view.trees[t.i]
 	all := []*blockcache.Piece{piece}
-	v.each(entry.Meta.Dimensions, func(p *pieces) { all = appendSome(all, p.values()) })
-	v.keep(all)
+	v.each(entry.Meta.Dimensions, func(p *columnPieces) { all = appendNonNil(all, p.values()) })
+	v.pin(all)
 	dims := map[uint32]*Column{}
 	for i := range entry.Dimensions {
 		id := entry.Dimensions[i].Meta.ID
 		if p := v.pieces(id); p != nil {
 			dims[id] = &Column{entry: p.entry, meta: p.entry.Meta, rows: v.NumDocs()}
 			if err := v.openDictionary(dims[id], p); err != nil {
-				return nil, fmt.Errorf("star-tree: %w", v.named(err))
+				return nil, fmt.Errorf("star-tree: %w", v.segmentError(err))
 			}
 		}
 	}
-	recs, err := opened(v, piece, func(s *Segment) (*treeRecords, error) {
+	recs, err := openPiece(v, piece, func(s *Segment) (*treeRecords, error) {
 		tree := starTree{seg: s, entry: entry}
 		return tree.open(func(id uint32) (*Column, error) { return dims[id], nil })
 	})
 	if err != nil {
-		return nil, fmt.Errorf("star-tree: %w", v.named(err))
+		return nil, fmt.Errorf("star-tree: %w", v.segmentError(err))
 	}
 	return recs, nil
 }

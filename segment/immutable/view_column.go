@@ -19,13 +19,13 @@ import (
 // viewColumn is a column of a View. It exposes only the features declared in Expect.
 type viewColumn struct {
 	view   *View
-	pieces *pieces
+	pieces *columnPieces
 	// late hides the dictionary, so that the column is opened when a value is read.
 	late, searched, zoned bool
 
 	// col is the open column. A late column uses lateCol instead, from its first read until Unload.
-	col    *Column
-	lately atomic.Pointer[Column]
+	col     *Column
+	lateCol atomic.Pointer[Column]
 
 	zonesOnce sync.Once
 	zones     *segment.Zones
@@ -76,18 +76,18 @@ func (c *viewColumn) must() *Column {
 	if !c.late {
 		return c.col
 	}
-	col := c.lately.Load()
+	col := c.lateCol.Load()
 	if col == nil {
 		var err error
 		col, err = c.view.openColumn(c.pieces)
 		c.view.check(c.pieces, err)
-		c.lately.Store(col)
+		c.lateCol.Store(col)
 	}
 	return col
 }
 
 // columnError adds the segment and column names to err.
-func (v *View) about(p *pieces, err error) error {
+func (v *View) columnError(p *columnPieces, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -95,28 +95,28 @@ func (v *View) about(p *pieces, err error) error {
 }
 
 // check panics with *segment.FetchPanic if err is not nil.
-func (v *View) check(p *pieces, err error) {
+func (v *View) check(p *columnPieces, err error) {
 	if err != nil {
-		panic(&segment.Unread{Err: v.about(p, err)})
+		panic(&segment.Unread{Err: v.columnError(p, err)})
 	}
 }
 
 // blank returns an unopened column backed by s.
-func (p *pieces) blank(s *Segment, rows uint32) *Column {
+func (p *columnPieces) blank(s *Segment, rows uint32) *Column {
 	return &Column{seg: s, entry: p.entry, meta: p.entry.Meta, rows: rows}
 }
 
-func (v *View) openColumn(p *pieces) (c *Column, err error) {
+func (v *View) openColumn(p *columnPieces) (c *Column, err error) {
 	rows := v.NumDocs()
-	v.keep(p.appendCore(nil))
+	v.pin(p.appendCore(nil))
 	if p.list != nil {
-		return opened(v, p.list, func(s *Segment) (*Column, error) { return s.openColumn(p.entry, rows) })
+		return openPiece(v, p.list, func(s *Segment) (*Column, error) { return s.openColumn(p.entry, rows) })
 	}
 	c = p.blank(nil, rows)
 	if nulls := p.buffer(format.RoleNulls); nulls == nil {
 		err = c.openNulls() // no NULLs, or only NULLs
 	} else {
-		c.nulls, err = opened(v, nulls, func(s *Segment) (*roaring.Bitmap, error) {
+		c.nulls, err = openPiece(v, nulls, func(s *Segment) (*roaring.Bitmap, error) {
 			x := p.blank(s, rows)
 			err := x.openNulls()
 			return x.nulls, err
@@ -133,7 +133,7 @@ func (v *View) openColumn(p *pieces) (c *Column, err error) {
 
 // openDictionary opens the dictionary of c, if any. For a constant column it also sets up the row
 // reader.
-func (v *View) openDictionary(c *Column, p *pieces) (err error) {
+func (v *View) openDictionary(c *Column, p *columnPieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
 		if err = c.openConst(); c.dict != nil {
@@ -143,9 +143,9 @@ func (v *View) openDictionary(c *Column, p *pieces) (err error) {
 	case p.values() == nil:
 		err = segment.Corruptf("the %v buffer is missing", format.RoleDictionary)
 	default:
-		c.dict, err = opened(v, p.values(), func(s *Segment) (*index.Dictionary, error) {
+		c.dict, err = openPiece(v, p.values(), func(s *Segment) (*index.Dictionary, error) {
 			x := p.blank(s, c.rows)
-			if err := x.openValuesByID(); err != nil {
+			if err := x.openDictionaryBuffer(); err != nil {
 				return nil, err
 			}
 			x.dict.KnownAs(p.dictionary)
@@ -156,11 +156,11 @@ func (v *View) openDictionary(c *Column, p *pieces) (err error) {
 }
 
 // openRows sets up the id or value reader of c.
-func (v *View) openRows(c *Column, p *pieces) (err error) {
+func (v *View) openRows(c *Column, p *columnPieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
 	case c.meta.Encoding == segment.EncodingSortedRuns:
-		c.runs, err = opened(v, p.buffer(format.RoleForward), func(s *Segment) (*encoding.Runs, error) {
+		c.runs, err = openPiece(v, p.buffer(format.RoleForward), func(s *Segment) (*encoding.Runs, error) {
 			return encoding.NewRuns(s.data, int(c.rows), int(c.meta.Cardinality))
 		})
 		c.ids = c.runs
@@ -176,12 +176,12 @@ func (v *View) openRows(c *Column, p *pieces) (err error) {
 
 // derivedTable maps the ids of a base column to the ids of a derived column.
 type derivedTable struct {
-	base *pieces
+	base *columnPieces
 	ids  encoding.IDs
 }
 
-func (v *View) openDerived(c *Column, p *pieces) error {
-	t, err := opened(v, p.buffer(format.RoleForward), func(s *Segment) (t derivedTable, err error) {
+func (v *View) openDerived(c *Column, p *columnPieces) error {
+	t, err := openPiece(v, p.buffer(format.RoleForward), func(s *Segment) (t derivedTable, err error) {
 		i, err := c.baseOf(s.data, v.footer, v.byID)
 		if err != nil {
 			return t, err
@@ -263,11 +263,11 @@ func (c *viewColumn) Elements() segment.Elements {
 }
 
 // openIndex decodes an index piece with open. It returns the zero value if piece is nil.
-func indexOf[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (T, error)) (x T, err error) {
+func openIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (T, error)) (x T, err error) {
 	if piece == nil {
 		return x, nil
 	}
-	return opened(c.view, piece, func(s *Segment) (T, error) {
+	return openPiece(c.view, piece, func(s *Segment) (T, error) {
 		over := c.pieces.blank(s, c.col.rows)
 		over.dict = c.col.dict
 		return open(over)
@@ -276,11 +276,11 @@ func indexOf[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (
 
 // openSearchIndex is openIndex for accessors without an error result. It returns the zero value
 // unless the column is searched.
-func searchedBy[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) T) (x T) {
+func openSearchIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) T) (x T) {
 	if !c.searched {
 		return x
 	}
-	x, err := indexOf(c, piece, func(over *Column) (T, error) { return open(over), nil })
+	x, err := openIndex(c, piece, func(over *Column) (T, error) { return open(over), nil })
 	c.view.check(c.pieces, err)
 	return x
 }
@@ -291,7 +291,7 @@ func (c *viewColumn) Zones() *segment.Zones {
 		return nil
 	}
 	c.zonesOnce.Do(func() {
-		c.zones, c.zonesErr = indexOf(c, c.pieces.buffer(format.RoleZones), func(over *Column) (*segment.Zones, error) {
+		c.zones, c.zonesErr = openIndex(c, c.pieces.buffer(format.RoleZones), func(over *Column) (*segment.Zones, error) {
 			err := over.openZones()
 			return over.zones, err
 		})
@@ -302,7 +302,7 @@ func (c *viewColumn) Zones() *segment.Zones {
 
 // Inverted implements segment.Column.
 func (c *viewColumn) Inverted() segment.InvertedIndex {
-	return searchedBy(c, c.pieces.index(format.RoleInverted), (*Column).Inverted)
+	return openSearchIndex(c, c.pieces.index(format.RoleInverted), (*Column).Inverted)
 }
 
 // RangeIndex implements segment.RangeIndexed.
@@ -310,22 +310,22 @@ func (c *viewColumn) RangeIndex() (segment.RangeIndex, error) {
 	if !c.searched {
 		return nil, nil
 	}
-	return indexOf(c, c.pieces.index(format.RoleRange), (*Column).RangeIndex)
+	return openIndex(c, c.pieces.index(format.RoleRange), (*Column).RangeIndex)
 }
 
 // Text implements segment.TextIndexed.
 func (c *viewColumn) Text() segment.TextIndex {
-	return searchedBy(c, c.pieces.buffer(format.RoleText), (*Column).Text)
+	return openSearchIndex(c, c.pieces.buffer(format.RoleText), (*Column).Text)
 }
 
 // JSON implements segment.JSONIndexed.
 func (c *viewColumn) JSON() segment.JSONIndex {
-	return searchedBy(c, c.pieces.buffer(format.RoleJSON), (*Column).JSON)
+	return openSearchIndex(c, c.pieces.buffer(format.RoleJSON), (*Column).JSON)
 }
 
 // Geo implements segment.GeoIndexed.
 func (c *viewColumn) Geo() segment.GeoIndex {
-	return searchedBy(c, c.pieces.buffer(format.RoleGeo), (*Column).Geo)
+	return openSearchIndex(c, c.pieces.buffer(format.RoleGeo), (*Column).Geo)
 }
 
 // Vectors implements segment.VectorIndexed. The index is fetched together with the list column.

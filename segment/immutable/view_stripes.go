@@ -15,7 +15,7 @@ import (
 // and looked up in the cache on every read, so a scan does not pin stripes it has finished.
 type striped struct {
 	view   *View
-	pieces *pieces
+	pieces *columnPieces
 }
 
 // largeStripe is the size from which a stripe that missed the cache stays pinned until Unload. It
@@ -28,10 +28,10 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
-	h := v.session.Hold(v.object, appendSome([]*blockcache.Piece{piece}, p.head)...)
+	h := v.session.Hold(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
 	defer h.Release()
 	if piece.Length >= largeStripe && !h.Ready() {
-		v.keep([]*blockcache.Piece{piece})
+		v.pin([]*blockcache.Piece{piece})
 	}
 	var head []byte
 	if p.head != nil {
@@ -44,7 +44,7 @@ func (s striped) stripe(i int) *Column {
 	return c.(*Column)
 }
 
-func (p *pieces) openStripe(i int, head, raw []byte) (c *Column, err error) {
+func (p *columnPieces) openStripe(i int, head, raw []byte) (c *Column, err error) {
 	c = p.blank(nil, p.starts[i+1]-p.starts[i])
 	if len(p.stripes) > 1 || p.head != nil {
 		s := encoding.Stripe{
@@ -63,7 +63,7 @@ func (p *pieces) openStripe(i int, head, raw []byte) (c *Column, err error) {
 
 // eachRange calls f for each stripe that overlaps the rows [from, from+n), with the first
 // stripe-relative row, the output position and the row count.
-func (s striped) ranges(from uint32, n int, f func(c *Column, first uint32, at, k int)) {
+func (s striped) eachRange(from uint32, n int, f func(c *Column, first uint32, at, k int)) {
 	p := s.pieces
 	for at, i := 0, p.stripeOf(from); at < n; i++ {
 		row := from + uint32(at)
@@ -77,7 +77,7 @@ var docsPool = sync.Pool{New: func() any { return new([]uint32) }}
 
 // eachDocList calls f for each stripe that contains some of docs, with the stripe-relative
 // documents and their position in docs.
-func (s striped) lists(docs []uint32, f func(c *Column, docs []uint32, at int)) {
+func (s striped) eachDocList(docs []uint32, f func(c *Column, docs []uint32, at int)) {
 	p, own := s.pieces, docsPool.Get().(*[]uint32)
 	defer docsPool.Put(own)
 	for at := 0; at < len(docs); {
@@ -97,7 +97,7 @@ func (s striped) lists(docs []uint32, f func(c *Column, docs []uint32, at int)) 
 
 // matches calls match for each stripe and assembles the results in dst.
 func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Column, first uint32, k int, dst column.Bitmap)) {
-	s.ranges(from, n, func(c *Column, first uint32, at, k int) {
+	s.eachRange(from, n, func(c *Column, first uint32, at, k int) {
 		if at%64 == 0 {
 			match(c, first, k, dst[at/64:])
 			return
@@ -126,12 +126,12 @@ func (s stripedIDs) ids(c *Column) encoding.IDs {
 
 // Read implements encoding.IDs.
 func (s stripedIDs) Read(from uint32, dst []uint32) {
-	s.ranges(from, len(dst), func(c *Column, first uint32, at, k int) { s.ids(c).Read(first, dst[at:at+k]) })
+	s.eachRange(from, len(dst), func(c *Column, first uint32, at, k int) { s.ids(c).Read(first, dst[at:at+k]) })
 }
 
 // Gather implements encoding.IDs.
 func (s stripedIDs) Gather(docs []uint32, dst []uint32) {
-	s.lists(docs, func(c *Column, docs []uint32, at int) { s.ids(c).Gather(docs, dst[at:]) })
+	s.eachDocList(docs, func(c *Column, docs []uint32, at int) { s.ids(c).Gather(docs, dst[at:]) })
 }
 
 // Match implements encoding.IDs.
@@ -160,21 +160,21 @@ func fill(dst *column.Vector, at int, read func(*column.Vector) error) error {
 }
 
 func (s stripedValues) read(from uint32, n int, dst *column.Vector) (err error) {
-	s.ranges(from, n, func(c *Column, first uint32, at, k int) {
+	s.eachRange(from, n, func(c *Column, first uint32, at, k int) {
 		if err == nil {
 			err = fill(dst, at, func(v *column.Vector) error { return c.vals.read(first, k, v) })
 		}
 	})
-	return s.view.about(s.pieces, err)
+	return s.view.columnError(s.pieces, err)
 }
 
 func (s stripedValues) gather(docs []uint32, dst *column.Vector) (err error) {
-	s.lists(docs, func(c *Column, docs []uint32, at int) {
+	s.eachDocList(docs, func(c *Column, docs []uint32, at int) {
 		if err == nil {
 			err = fill(dst, at, func(v *column.Vector) error { return c.vals.gather(docs, v) })
 		}
 	})
-	return s.view.about(s.pieces, err)
+	return s.view.columnError(s.pieces, err)
 }
 
 func (s stripedValues) match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool {

@@ -38,14 +38,14 @@ func OpenBloom(buf []byte) (*Bloom, error) {
 }
 
 // bloomBlockOffset returns the byte offset of the block for hash.
-func bloomPlace(hash uint64, size int) int {
+func bloomBlockOffset(hash uint64, size int) int {
 	hi, _ := bits.Mul64(hash&^math.MaxUint32, uint64(size/bloomBlock))
 	return int(hi) * bloomBlock
 }
 
 // MayContain implements segment.BloomFilter.
 func (x *Bloom) MayContain(hash uint64) bool {
-	block := x.blocks[bloomPlace(hash, len(x.blocks)):][:bloomBlock]
+	block := x.blocks[bloomBlockOffset(hash, len(x.blocks)):][:bloomBlock]
 	for i, salt := range bloomSalts {
 		word := binary.LittleEndian.Uint32(block[4*i:])
 		if word>>(uint32(hash)*salt>>27)&1 == 0 {
@@ -72,7 +72,7 @@ func AppendBloom(dst []byte, hashes []uint64, size int) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, size)...)
 	for _, h := range hashes {
-		block := dst[at+bloomPlace(h, size):][:bloomBlock]
+		block := dst[at+bloomBlockOffset(h, size):][:bloomBlock]
 		for i, salt := range bloomSalts {
 			word := block[4*i:]
 			set := binary.LittleEndian.Uint32(word) | 1<<(uint32(h)*salt>>27)

@@ -20,7 +20,7 @@ func bloomOf(t *testing.T, hashes []uint64, fpp float64, limit int) *Bloom {
 	return x
 }
 
-func TestBloomLetsItsValuesPass(t *testing.T) {
+func TestBloomAccuracy(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, fpp := range []float64{0.2, 0.05, 0.01, 0.001} {
 		hashes := make([]uint64, 20_000)
@@ -79,7 +79,7 @@ func TestBloomGolden(t *testing.T) {
 	}
 }
 
-func TestOpenBloomRefuses(t *testing.T) {
+func TestOpenBloomRejectsInvalidSize(t *testing.T) {
 	for _, n := range []int{0, 1, 31, 33} {
 		if _, err := OpenBloom(make([]byte, n)); !errors.Is(err, segment.ErrCorrupt) {
 			t.Errorf("%d bytes: %v", n, err)

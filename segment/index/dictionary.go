@@ -26,7 +26,7 @@ import (
 // encoding.PackedStrings instead.
 type Dictionary struct {
 	values   *column.Vector  // nil if the values are packed
-	texts    *encoding.Texts // set if the values are packed
+	packed   *encoding.Texts // set if the values are packed
 	all      *segment.Values
 	identity *segment.Identity
 }
@@ -47,7 +47,7 @@ func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Dictionary{texts: x, all: segment.PackedValues(t, n, x), identity: new(segment.Identity)}, nil
+	return &Dictionary{packed: x, all: segment.PackedValues(t, n, x), identity: new(segment.Identity)}, nil
 }
 
 // SetIdentity gives a newly opened dictionary the identity of an earlier instance with the same
@@ -55,12 +55,12 @@ func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 func (d *Dictionary) KnownAs(id *segment.Identity) { d.identity = id }
 
 // PackedStrings returns the packed values, or nil if the dictionary is not packed.
-func (d *Dictionary) Texts() *encoding.Texts { return d.texts }
+func (d *Dictionary) Texts() *encoding.Texts { return d.packed }
 
 // Forget evicts the dictionary's decompressed blocks from the string cache.
 func (d *Dictionary) Forget() {
-	if d.texts != nil {
-		d.texts.Forget()
+	if d.packed != nil {
+		d.packed.Forget()
 	}
 }
 
@@ -134,8 +134,8 @@ func offsetsBound(offsets []uint32, size int) bool {
 
 // CheckOrder returns ErrCorrupt unless the values ascend strictly.
 func (d *Dictionary) CheckOrder() error {
-	if d.texts != nil {
-		return d.texts.Check()
+	if d.packed != nil {
+		return d.packed.Check()
 	}
 	v := d.values
 	ok := true
@@ -204,8 +204,8 @@ func (d *Dictionary) Lookup(x column.Value) (uint32, bool) {
 
 // LowerBound implements segment.Dictionary.
 func (d *Dictionary) LowerBound(x column.Value) uint32 {
-	if d.texts != nil {
-		return d.texts.LowerBound(x.B)
+	if d.packed != nil {
+		return d.packed.LowerBound(x.B)
 	}
 	v := d.values
 	var at int
@@ -259,14 +259,14 @@ func AppendDictionary(dst []byte, v *column.Vector) []byte {
 	case schema.KindDecimal:
 		dst = encoding.AppendDecimals(dst, v.Decimals[:v.N])
 	case schema.KindBytes:
-		dst = appendTexts(dst, v)
+		dst = appendStrings(dst, v)
 	}
 	return dst
 }
 
 const (
 	// minPackedStrings is the minimum cardinality for packing a dictionary.
-	packTexts = 2048
+	minPackedStrings = 2048
 	// packQuarters is the maximum packed size, in quarters of the plain size.
 	packQuarters = 3
 )
@@ -274,7 +274,7 @@ const (
 // PackDictionary encodes sorted strings as encoding.PackedStrings. It returns nil if there are too
 // few or packing saves less than 25%.
 func PackDictionary(v *column.Vector) ([]byte, error) {
-	if v.Kind() != schema.KindBytes || v.N < packTexts {
+	if v.Kind() != schema.KindBytes || v.N < minPackedStrings {
 		return nil, nil
 	}
 	b, ok, err := encoding.AppendTexts(nil, v)
@@ -284,7 +284,7 @@ func PackDictionary(v *column.Vector) ([]byte, error) {
 	return b, nil
 }
 
-func appendTexts(dst []byte, v *column.Vector) []byte {
+func appendStrings(dst []byte, v *column.Vector) []byte {
 	offsets := make([]uint32, v.N+1)
 	for i := range offsets {
 		offsets[i] = v.Offsets[i] - v.Offsets[0]

@@ -77,7 +77,7 @@ func TestDictionaryOfNaN(t *testing.T) {
 	}
 }
 
-func TestDictionaryRefusesDisorder(t *testing.T) {
+func TestDictionaryRejectsUnsortedValues(t *testing.T) {
 	f := func(v *column.Vector) {
 		t.Helper()
 		d, err := OpenDictionary(encoding.AlignedCopy(AppendDictionary(nil, v)), v.N, v.Type)

@@ -155,14 +155,14 @@ func (x *Inverted) SetDocs(id uint32, dst column.Bitmap) error {
 }
 
 // validated reports whether the posting list of id has passed validation.
-func (x *Inverted) sound(id uint32) bool {
+func (x *Inverted) validated(id uint32) bool {
 	x.once.Do(func() { x.checked = make([]atomic.Uint64, (x.ids+63)/64) })
 	return x.checked[id>>6].Load()&(1<<(id&63)) != 0
 }
 
 // checkOnce validates a bitmap posting list of n documents on first use.
 func (x *Inverted) checkOnce(id, n uint32, b []byte) error {
-	if x.sound(id) {
+	if x.validated(id) {
 		return nil
 	}
 	found, err := encoding.CheckBitmap(b, x.docs)

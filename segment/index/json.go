@@ -32,10 +32,10 @@ import (
 // concurrent use.
 type JSON struct {
 	options segment.JSONOptions
-	paths   texts
-	terms   texts
+	paths   stringList
+	terms   stringList
 	first   []int64 // first term of each path
-	forms   *encoding.FOR[int64]
+	records *encoding.FOR[int64]
 	posts   *Inverted
 	docs    uint32
 	total   uint32 // number of flattened records
@@ -43,7 +43,7 @@ type JSON struct {
 
 var _ segment.JSONIndex = (*JSON)(nil)
 
-// keyPosition is appended to the key of an array element to form the path of its index. No member
+// keyPosition is appended to the key of an array element to record the path of its index. No member
 // key starts with this byte.
 const keyPosition = 0x03
 
@@ -60,19 +60,19 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.paths, err = openTexts(s[1], s[2], paths); err != nil {
+	if x.paths, err = openStringList(s[1], s[2], paths); err != nil {
 		return nil, err
 	}
 	if err := x.readFirst(s[3], paths, terms); err != nil {
 		return nil, err
 	}
-	if x.terms, err = openTexts(s[4], s[5], terms); err != nil {
+	if x.terms, err = openStringList(s[4], s[5], terms); err != nil {
 		return nil, err
 	}
 	if docs == 0 && x.total != 0 {
 		return nil, segment.Corruptf("an empty JSON index contains flattened documents")
 	}
-	if x.forms, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
+	if x.records, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
 		return nil, err
 	}
 	if x.posts, err = OpenInverted(s[7], terms+paths, x.total); err != nil {
@@ -91,11 +91,11 @@ func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
 	for _, l := range []*[]string{&x.options.Include, &x.options.Exclude, &x.options.ExcludeFields} {
 		*l = r.strings()
 	}
-	p, t, forms := r.uvarint(), r.uvarint(), r.uvarint()
-	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || forms >= 1<<32 {
+	p, t, records := r.uvarint(), r.uvarint(), r.uvarint()
+	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || records >= 1<<32 {
 		return 0, 0, segment.Corruptf("invalid JSON index options")
 	}
-	x.total = uint32(forms)
+	x.total = uint32(records)
 	return int(p), int(t), nil
 }
 
@@ -116,7 +116,7 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 func (x *JSON) Options() segment.JSONOptions { return x.options }
 
 // Sizes returns the number of paths, terms and flattened records.
-func (x *JSON) Sizes() (paths, terms int, forms uint32) { return x.paths.n, x.terms.n, x.total }
+func (x *JSON) Sizes() (paths, terms int, records uint32) { return x.paths.n, x.terms.n, x.total }
 
 // Path returns the key of a path and the number of its terms.
 func (x *JSON) Path(i int) (key string, terms int) {
@@ -132,7 +132,7 @@ func (x *JSON) Check() error {
 		return err
 	}
 	all := make([]int64, x.docs+1)
-	x.forms.Read(0, all)
+	x.records.Read(0, all)
 	if all[0] != 0 || all[x.docs] != int64(x.total) || !sort.SliceIsSorted(all, func(i, j int) bool { return all[i] < all[j] }) {
 		return segment.Corruptf("the flattened documents of a JSON index do not match its rows")
 	}
@@ -143,11 +143,11 @@ func (x *JSON) Check() error {
 func (x *JSON) find(key string) (int, bool) { return x.paths.find(0, x.paths.n, []byte(key)) }
 
 // toDocs maps flattened records to their documents.
-func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
+func (x *JSON) toDocs(records *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
-	w := formWalk{x: x}
+	w := recordCursor{x: x}
 	list := make([]uint32, 0, 512)
-	for it := forms.Iterator(); it.HasNext(); {
+	for it := records.Iterator(); it.HasNext(); {
 		doc, end := w.docOf(it.Next())
 		if len(list) == cap(list) {
 			out.AddMany(list)
@@ -161,12 +161,12 @@ func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
 }
 
 // toRecords returns all flattened records of docs.
-func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
+func (x *JSON) toRecords(docs *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
 	var b [2]int64
 	for it := docs.Iterator(); it.HasNext(); {
 		d := it.Next()
-		x.forms.Gather([]uint32{d, d + 1}, b[:])
+		x.records.Gather([]uint32{d, d + 1}, b[:])
 		if b[0] >= 0 && b[0] < b[1] && b[1] <= int64(x.total) {
 			out.AddRange(uint64(b[0]), uint64(b[1]))
 		}
@@ -176,7 +176,7 @@ func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
 
 // recordCursor maps ascending record numbers to documents, decoding the offsets of 512 documents at
 // a time.
-type formWalk struct {
+type recordCursor struct {
 	x     *JSON
 	from  uint32 // the document that first[0] describes
 	first [513]int64
@@ -184,11 +184,11 @@ type formWalk struct {
 }
 
 // docOf returns the document of a record and the first record of the next document.
-func (w *formWalk) docOf(form uint32) (doc, end uint32) {
-	if w.n == 0 || int64(form) >= w.first[w.n] {
-		w.load(form)
+func (w *recordCursor) docOf(record uint32) (doc, end uint32) {
+	if w.n == 0 || int64(record) >= w.first[w.n] {
+		w.load(record)
 	}
-	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(form) })
+	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(record) })
 	if i == w.n { // corrupt: the record belongs to no document
 		return w.from + uint32(w.n-1), w.x.total
 	}
@@ -196,17 +196,17 @@ func (w *formWalk) docOf(form uint32) (doc, end uint32) {
 }
 
 // load decodes the block of offsets that covers record.
-func (w *formWalk) load(form uint32) {
+func (w *recordCursor) load(record uint32) {
 	docs := int(w.x.docs)
 	stretch := sort.Search((docs+511)/512, func(i int) bool {
 		var b [1]int64
-		w.x.forms.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
-		return b[0] > int64(form)
+		w.x.records.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
+		return b[0] > int64(record)
 	})
 	stretch = min(stretch, max(0, (docs-1)/512))
 	w.from = uint32(512 * stretch)
 	w.n = min(512, docs-512*stretch)
-	w.x.forms.Read(w.from, w.first[:w.n+1])
+	w.x.records.Read(w.from, w.first[:w.n+1])
 }
 
 // covers reports whether the index holds all values of a path.

@@ -54,7 +54,7 @@ type JSONBuilder struct {
 	terms   int
 	starts  []int64 // first record of each document
 	postTo  []uint32
-	forms   []uint32 // record of each term in postTo; ascending
+	records []uint32 // record of each term in postTo; ascending
 }
 
 // jsonNode is a path with the scalars found there.
@@ -114,26 +114,26 @@ func (b *JSONBuilder) elementOf(n *jsonNode) *jsonNode {
 // Flatten returns the flattened records of a document as lists of term ids. There is at least one
 // record.
 func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
-	forms := b.flatten(b.root, doc)
-	if len(forms) == 0 {
-		forms = [][]uint32{nil}
+	records := b.flatten(b.root, doc)
+	if len(records) == 0 {
+		records = [][]uint32{nil}
 	}
-	return forms
+	return records
 }
 
 // AddRecords adds the next document, given the result of Flatten, or nil for NULL.
-func (b *JSONBuilder) AddForms(forms [][]uint32) error {
+func (b *JSONBuilder) AddForms(records [][]uint32) error {
 	next := b.starts[len(b.starts)-1]
-	if next+int64(len(forms)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
+	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
 		return ErrIndexTooLarge
 	}
-	for i, terms := range forms {
+	for i, terms := range records {
 		for _, t := range terms {
 			b.postTo = append(b.postTo, t)
-			b.forms = append(b.forms, uint32(next)+uint32(i))
+			b.records = append(b.records, uint32(next)+uint32(i))
 		}
 	}
-	b.starts = append(b.starts, next+int64(len(forms)))
+	b.starts = append(b.starts, next+int64(len(records)))
 	return nil
 }
 
@@ -171,12 +171,12 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32
 	eachLastMember(value, func(key, v []byte) {
-		switch forms := b.flatten(b.member(n, key), v); len(forms) {
+		switch records := b.flatten(b.member(n, key), v); len(records) {
 		case 0:
 		case 1:
-			single = append(single, forms[0]...)
+			single = append(single, records[0]...)
 		default:
-			many = append(many, forms...)
+			many = append(many, records...)
 		}
 	})
 	if len(many) == 0 {
@@ -213,13 +213,13 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 	e := b.elementOf(n)
 	k := 0
 	jsontext.EachItem(value, func(v []byte) bool {
-		forms := b.flatten(e, v)
-		if len(forms) > 0 {
+		records := b.flatten(e, v)
+		if len(records) > 0 {
 			at := b.term(n.position, strconv.AppendInt(nil, int64(k), 10))
-			for i := range forms {
-				forms[i] = append(forms[i], at)
+			for i := range records {
+				records[i] = append(records[i], at)
 			}
-			out = append(out, forms...)
+			out = append(out, records...)
 		}
 		k++
 		return !e.skip
@@ -246,8 +246,8 @@ func (b *JSONBuilder) Append(dst []byte) ([]byte, error) {
 	lists, starts := b.group(order, pathOf, len(nodes))
 	posts := appendPostings(nil, lists, starts)
 	s := sections{b.appendOptions(len(nodes)), nil, nil, encoding.AppendFOR(nil, first), nil, nil, encoding.AppendFOR(nil, b.starts), posts}
-	s[1], s[2] = appendTextList(keys)
-	s[4], s[5] = appendTextList(terms)
+	s[1], s[2] = appendStringList(keys)
+	s[4], s[5] = appendStringList(terms)
 	return s.append(dst), nil
 }
 
@@ -284,13 +284,13 @@ func (b *JSONBuilder) group(order, pathOf []uint32, paths int) (lists, starts []
 		starts[i] += starts[i-1]
 	}
 	lists = make([]uint32, starts[n+1])
-	put := func(at int, form uint32) {
-		lists[starts[at+1]] = form
+	put := func(at int, record uint32) {
+		lists[starts[at+1]] = record
 		starts[at+1]++
 	}
 	for i, t := range b.postTo {
-		put(int(order[t]), b.forms[i])
-		put(len(order)+int(pathOf[t]), b.forms[i])
+		put(int(order[t]), b.records[i])
+		put(len(order)+int(pathOf[t]), b.records[i])
 	}
 	return lists, starts[:n+1]
 }

@@ -15,11 +15,11 @@ func (x *JSON) Match(c *jsonmatch.Cond) (docs *roaring.Bitmap, exact, covered bo
 	if !covered {
 		return nil, false, false, nil
 	}
-	forms, exact, err := x.match(c)
+	records, exact, err := x.match(c)
 	if err != nil {
 		return nil, false, true, err
 	}
-	return x.toDocs(forms), exact, true, nil
+	return x.toDocs(records), exact, true, nil
 }
 
 // Terms implements segment.JSONIndex.
@@ -42,26 +42,26 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 
 // match returns a superset of the records that satisfy c, and whether it is exact. The caller owns
 // the bitmap.
-func (x *JSON) match(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err error) {
+func (x *JSON) match(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, err error) {
 	switch c.Op {
 	case jsonmatch.OpTest:
-		forms, err = x.matchTest(c)
-		return forms, true, err
+		records, err = x.matchTest(c)
+		return records, true, err
 	case jsonmatch.OpNot:
 		return x.matchNot(c.Args[0])
 	case jsonmatch.OpAnd:
 		return x.matchAnd(c)
 	}
-	forms, exact = roaring.New(), true
+	records, exact = roaring.New(), true
 	for _, a := range c.Args {
 		part, ok, err := x.match(a)
 		if err != nil {
 			return nil, false, err
 		}
-		forms.Or(part)
+		records.Or(part)
 		exact = exact && ok
 	}
-	return forms, exact, nil
+	return records, exact, nil
 }
 
 // matchNot returns the records of the documents that have no record satisfying c. If c cannot be
@@ -69,17 +69,17 @@ func (x *JSON) match(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err 
 func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
 	all := roaring.New()
 	all.AddRange(0, uint64(x.total))
-	forms, exact, err := x.match(c)
+	records, exact, err := x.match(c)
 	if err != nil || !exact {
 		return all, false, err
 	}
-	all.AndNot(x.toForms(x.toDocs(forms)))
+	all.AndNot(x.toRecords(x.toDocs(records)))
 	return all, true, nil
 }
 
 // matchAnd intersects records if a single record can decide all conjuncts. Otherwise it intersects
 // documents, and the result is inexact.
-func (x *JSON) matchAnd(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, err error) {
+func (x *JSON) matchAnd(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, err error) {
 	joins := c.Joins()
 	exact = joins
 	for i, a := range c.Args {
@@ -92,35 +92,35 @@ func (x *JSON) matchAnd(c *jsonmatch.Cond) (forms *roaring.Bitmap, exact bool, e
 			part = x.toDocs(part)
 		}
 		if i == 0 {
-			forms = part
+			records = part
 		} else {
-			forms.And(part)
+			records.And(part)
 		}
 	}
 	if !joins {
-		forms = x.toForms(forms)
+		records = x.toRecords(records)
 	}
-	return forms, exact, nil
+	return records, exact, nil
 }
 
 // matchTest returns the records that satisfy a leaf predicate.
 func (x *JSON) matchTest(c *jsonmatch.Cond) (*roaring.Bitmap, error) {
-	forms := roaring.New()
+	records := roaring.New()
 	path, ok := x.find(c.Path.Key())
 	if !ok {
-		return forms, nil
+		return records, nil
 	}
 	err := x.eachTerm(c.Test, path, func(id int) error {
 		p, err := x.posts.Postings(uint32(id))
 		if err == nil {
-			forms.Or(p)
+			records.Or(p)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return forms, x.atPositions(c.Path, forms)
+	return records, x.atPositions(c.Path, records)
 }
 
 // eachTerm calls f for the posting lists whose union satisfies t.
@@ -157,7 +157,7 @@ func (x *JSON) eachValue(t *jsonmatch.Equals, lo, hi int, f func(id int) error) 
 }
 
 // atPositions restricts records to the explicit array indexes in p.
-func (x *JSON) atPositions(p jsonmatch.Path, forms *roaring.Bitmap) error {
+func (x *JSON) atPositions(p jsonmatch.Path, records *roaring.Bitmap) error {
 	for i, s := range p {
 		if !s.Array || s.Index == jsonmatch.AnyElement {
 			continue
@@ -168,14 +168,14 @@ func (x *JSON) atPositions(p jsonmatch.Path, forms *roaring.Bitmap) error {
 			id, found = x.terms.find(int(x.first[path]), int(x.first[path+1]), []byte(strconv.Itoa(s.Index)))
 		}
 		if !found {
-			forms.Clear()
+			records.Clear()
 			return nil
 		}
 		at, err := x.posts.Postings(uint32(id))
 		if err != nil {
 			return err
 		}
-		forms.And(at)
+		records.And(at)
 	}
 	return nil
 }

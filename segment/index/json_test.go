@@ -49,11 +49,11 @@ func buildJSON(tb testing.TB, o segment.JSONOptions, docs []string) []byte {
 	tb.Helper()
 	b := NewJSONBuilder(o)
 	for _, d := range docs {
-		var forms [][]uint32
+		var records [][]uint32
 		if d != "" {
-			forms = b.Flatten([]byte(d))
+			records = b.Flatten([]byte(d))
 		}
-		if err := b.AddForms(forms); err != nil {
+		if err := b.AddForms(records); err != nil {
 			tb.Fatal(err)
 		}
 	}

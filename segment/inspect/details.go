@@ -13,8 +13,8 @@ func indexDetails(c segment.Column) []string {
 	var out []string
 	if x, ok := c.(segment.JSONIndexed); ok {
 		if j, ok := x.JSON().(*index.JSON); ok {
-			paths, terms, forms := j.Sizes()
-			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flattened documents", paths, terms, forms))
+			paths, terms, records := j.Sizes()
+			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flattened documents", paths, terms, records))
 		}
 	}
 	if x, ok := c.(segment.TextIndexed); ok {

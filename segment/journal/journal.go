@@ -52,7 +52,7 @@ type Journal struct {
 	cfg mutable.Config
 	key string
 
-	shown shownFile
+	watermark watermarkFile
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
@@ -61,7 +61,7 @@ type Journal struct {
 	// unsynced lists the files not yet fsynced. old lists the superseded rows files, which recovery
 	// may need until then.
 	unsynced, old []string
-	steps         int
+	checkpoints   int
 }
 
 // rowsFile is the rows file being appended to.
@@ -98,10 +98,10 @@ func (j *Journal) Step(seg *mutable.Segment, note string) (map[int]*mutable.Bloc
 	if j.closed {
 		return nil, nil
 	}
-	return j.step(seg.Snapshot(), note) // snapshot under the lock, so that checkpoints are monotonic
+	return j.checkpoint(seg.Snapshot(), note) // snapshot under the lock, so that checkpoints are monotonic
 }
 
-func (j *Journal) step(v *mutable.View, note string) (map[int]*mutable.Block, error) {
+func (j *Journal) checkpoint(v *mutable.View, note string) (map[int]*mutable.Block, error) {
 	at := v.Position()
 	if last := &j.rows.at; j.rows.frames > 0 && last.Rows == at.Rows && last.NextOffset == at.NextOffset && j.rows.note == note {
 		return nil, nil
@@ -116,7 +116,7 @@ func (j *Journal) step(v *mutable.View, note string) (map[int]*mutable.Block, er
 		j.abandon()
 		return blocks, err
 	}
-	if j.steps++; j.steps >= syncEvery && len(j.old) > 0 {
+	if j.checkpoints++; j.checkpoints >= syncEvery && len(j.old) > 0 {
 		return blocks, j.sync()
 	}
 	return blocks, nil
@@ -176,7 +176,7 @@ func (j *Journal) writeRows(v *mutable.View, at mutable.Position, note string, s
 	r := &j.rows
 	first := uint32(j.blocks) * segment.BlockRows
 	if r.file == nil || r.at.Rows < first || r.frames >= maxFrames {
-		if err := j.nextRows(first); err != nil {
+		if err := j.rotate(first); err != nil {
 			return err
 		}
 	}
@@ -197,7 +197,7 @@ func (j *Journal) writeRows(v *mutable.View, at mutable.Position, note string, s
 }
 
 // rotate starts an empty rows file.
-func (j *Journal) nextRows(first uint32) error {
+func (j *Journal) rotate(first uint32) error {
 	j.abandon()
 	r := &j.rows
 	r.number++
@@ -229,7 +229,7 @@ func (j *Journal) abandon() {
 
 // sync fsyncs the written files and their directories, then deletes the superseded rows files.
 func (j *Journal) sync() error {
-	j.steps = 0
+	j.checkpoints = 0
 	for _, name := range slices.Compact(append(j.unsynced, j.rows.name)) {
 		if err := j.syncFile(name); err != nil {
 			return err
@@ -270,8 +270,8 @@ func (j *Journal) End(v *mutable.View, note string) error {
 }
 
 func (j *Journal) end(v *mutable.View, note string) error {
-	back := j.goBack(v)
-	if _, err := j.step(v, note); err != nil || !back {
+	back := j.rewind(v)
+	if _, err := j.checkpoint(v, note); err != nil || !back {
 		return err
 	}
 	if err := j.sync(); err != nil {
@@ -282,7 +282,7 @@ func (j *Journal) end(v *mutable.View, note string) error {
 
 // rewind reports whether the journal is ahead of v. If so, it makes the next checkpoint rewrite the
 // open block of v.
-func (j *Journal) goBack(v *mutable.View) bool {
+func (j *Journal) rewind(v *mutable.View) bool {
 	at, last := v.Position(), &j.rows.at
 	if v.Blocks() >= j.blocks && at.NextOffset >= last.NextOffset && at.Records >= last.Records {
 		return false
@@ -305,10 +305,10 @@ func (j *Journal) Settle(v *mutable.View, note string, shown uint32) error {
 	if err := j.end(v, note); err != nil {
 		return err
 	}
-	if err := j.shown.write(shown); err != nil {
+	if err := j.watermark.write(shown); err != nil {
 		return err
 	}
-	j.unsynced = append(j.unsynced, shownName)
+	j.unsynced = append(j.unsynced, watermarkName)
 	return j.sync()
 }
 
@@ -331,7 +331,7 @@ func (j *Journal) close() {
 		j.rows.file.Close() // checksums detect lost writes on recovery
 		j.rows.file = nil
 	}
-	j.shown.close()
+	j.watermark.close()
 }
 
 func (j *Journal) path(name string) string { return filepath.Join(j.dir, name) }

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-const folder = "consuming/1/events"
+const testDir = "consuming/1/events"
 
 func config() mutable.Config {
 	s := &schema.Schema{Name: "events", Version: 1, Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}, {ID: 2, Name: "who", Type: schema.Text}}}
@@ -48,7 +48,7 @@ func who(i int) string { return fmt.Sprint("u", i%1000) }
 // open opens the journal and checks that the segment is as it was at some commit.
 func open(t testing.TB, fs vfs.FS, end string) (*Journal, *mutable.Segment, Restored) {
 	t.Helper()
-	j, s, res, err := Open(fs, folder, config(), end)
+	j, s, res, err := Open(fs, testDir, config(), end)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,14 +81,14 @@ func checkRows(t testing.TB, v *mutable.View) {
 	}
 }
 
-func step(t testing.TB, j *Journal, s *mutable.Segment) {
+func checkpoint(t testing.TB, j *Journal, s *mutable.Segment) {
 	t.Helper()
-	if err := tryStep(j, s); err != nil {
+	if err := tryCheckpoint(j, s); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func tryStep(j *Journal, s *mutable.Segment) error {
+func tryCheckpoint(j *Journal, s *mutable.Segment) error {
 	blocks, err := j.Step(s, fmt.Sprint("note ", s.Rows()))
 	s.Adopt(blocks)
 	return err
@@ -96,13 +96,13 @@ func tryStep(j *Journal, s *mutable.Segment) error {
 
 func memory(t testing.TB) *vfs.MemFS {
 	fs := vfs.NewMem()
-	if err := fs.MkdirAll(folder); err != nil {
+	if err := fs.MkdirAll(testDir); err != nil {
 		t.Fatal(err)
 	}
 	return fs
 }
 
-func TestStepsAreRestored(t *testing.T) {
+func TestCheckpointsAreRestored(t *testing.T) {
 	testutil.Slow(t)
 	fs := memory(t)
 	for range 3 {
@@ -113,7 +113,7 @@ func TestStepsAreRestored(t *testing.T) {
 		before := s.Rows()
 		for _, n := range []int{3, 70_000, 1, 0, 140_000, 5} {
 			fill(t, s, n)
-			step(t, j, s)
+			checkpoint(t, j, s)
 		}
 		checkRows(t, s.Snapshot())
 		fill(t, s, 9) // never written
@@ -129,7 +129,7 @@ func TestBlocksNeedNoMemory(t *testing.T) {
 	j, s, _ := open(t, memory(t), "")
 	fill(t, s, 10*segment.BlockRows+10)
 	before := s.Bytes()
-	step(t, j, s)
+	checkpoint(t, j, s)
 	if freed := before - s.Bytes(); freed < 10*160_000 {
 		t.Errorf("%d bytes of %d freed by ten blocks", freed, before)
 	}
@@ -141,7 +141,7 @@ func TestRestoreUpToAnEnd(t *testing.T) {
 	j, s, _ := open(t, fs, "")
 	for range 5 {
 		fill(t, s, 100)
-		step(t, j, s)
+		checkpoint(t, j, s)
 	}
 	j.Close()
 	if _, again, _ := open(t, fs, offset(350)); again.Rows() != 300 {
@@ -151,7 +151,7 @@ func TestRestoreUpToAnEnd(t *testing.T) {
 
 // A segment sealed before its last checkpoint recovers exactly the sealed rows, after a stop or a
 // crash, whether or not Open is given the end offset.
-func TestSealedBehindWhatWasWritten(t *testing.T) {
+func TestSealBeforeLastCheckpoint(t *testing.T) {
 	testutil.Slow(t)
 	const block = segment.BlockRows
 	f := func(sealed, written int) {
@@ -160,11 +160,11 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 			fs := memory(t)
 			j, s, _ := open(t, fs, "")
 			fill(t, s, 60)
-			step(t, j, s)
+			checkpoint(t, j, s)
 			fill(t, s, sealed-60)
 			v := s.Snapshot()
 			fill(t, s, written-sealed)
-			step(t, j, s)
+			checkpoint(t, j, s)
 			end := func() error { return j.End(v, "sealed") }
 			if stop {
 				end = func() error { return j.Settle(v, "sealed", s.Rows()) }
@@ -173,7 +173,7 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkRows(t, v)
-			step(t, j, s) // the journal is closed: it changes nothing
+			checkpoint(t, j, s) // the journal is closed: it changes nothing
 			for _, end := range []string{"", offset(sealed)} {
 				for _, disk := range []*vfs.MemFS{fs, fs.CrashClone()} {
 					_, again, res := open(t, disk, end)
@@ -204,7 +204,7 @@ func TestFaultAtEveryOperation(t *testing.T) {
 			written := uint32(0)
 			for i := range 20 {
 				fill(t, s, []int{50, 65_000}[i/19])
-				if tryStep(j, s) == nil {
+				if tryCheckpoint(j, s) == nil {
 					written = s.Rows()
 				}
 			}
@@ -231,23 +231,23 @@ func TestFaultAtEveryOperation(t *testing.T) {
 
 // TestCorruption truncates or corrupts each file and checks that only the rows that depend on it
 // are lost.
-func TestDamage(t *testing.T) {
+func TestCorruption(t *testing.T) {
 	f := func(name string, damage func([]byte) []byte, least uint32, fault error) {
 		t.Helper()
 		fs := memory(t)
 		j, s, _ := open(t, fs, "")
 		fill(t, s, 500)
-		step(t, j, s)
+		checkpoint(t, j, s)
 		fill(t, s, segment.BlockRows)
-		step(t, j, s)
+		checkpoint(t, j, s)
 		fill(t, s, 100)
-		step(t, j, s)
+		checkpoint(t, j, s)
 		j.Close()
-		raw, err := vfs.ReadFile(fs, filepath.Join(folder, name))
+		raw, err := vfs.ReadFile(fs, filepath.Join(testDir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := vfs.WriteFile(fs, filepath.Join(folder, name), damage(raw)); err != nil {
+		if err := vfs.WriteFile(fs, filepath.Join(testDir, name), damage(raw)); err != nil {
 			t.Fatal(err)
 		}
 		_, again, res := open(t, fs, "")

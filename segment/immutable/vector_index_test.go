@@ -36,26 +36,26 @@ func vectorFile(t *testing.T, form uint32) []byte {
 }
 
 // openLocalAndRemote opens file as both a local and a remote segment.
-func nearAndFar(t *testing.T, file []byte) (*Segment, *View) {
+func openLocalAndRemote(t *testing.T, file []byte) (*Segment, *View) {
 	fs := vfs.NewMem()
 	if err := vfs.WriteFile(fs, "seg", file); err != nil {
 		t.Fatal(err)
 	}
 	near, err := Open(fs, "seg", Options{})
-	far, other := openFar(file, 1<<20)
+	far, other := openRemoteView(file, 1<<20)
 	if err = errors.Join(err, other); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(near.Release)
 	t.Cleanup(far.Release)
-	everything(far)
+	expectAll(far)
 	return near, far
 }
 
 func TestVectorIndex(t *testing.T) {
 	f := func(file []byte, want []uint32, wantErr error) {
 		t.Helper()
-		near, far := nearAndFar(t, file)
+		near, far := openLocalAndRemote(t, file)
 		for _, seg := range []segment.Segment{near, far} {
 			var x segment.VectorIndex
 			var m segment.VectorMatches
@@ -75,7 +75,7 @@ func TestVectorIndex(t *testing.T) {
 	file := vectorFile(t, segment.FormatVectors)
 	f(file, []uint32{6, 7, 8}, nil)
 
-	near, _ := nearAndFar(t, file)
+	near, _ := openLocalAndRemote(t, file)
 	b := near.Directory().Columns[1].Buffer(format.RoleVector)
 	if b.Required {
 		t.Error("older releases would refuse the column")

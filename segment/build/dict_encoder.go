@@ -46,7 +46,7 @@ func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []u
 	for from := 0; from < part.N; from += keyStep {
 		n := min(keyStep, part.N-from)
 		hashKeys(part, from, keys[:n])
-		e.touch(keys[:n])
+		e.prefetch(keys[:n])
 		for i, key := range keys[:n] {
 			if nulls != nil && nulls.Get(base+from+i) {
 				ids = append(ids, 0)
@@ -102,14 +102,14 @@ func hashKeys(v vector, from int, keys []uint64) {
 }
 
 // encodeSelected appends the ids of the selected rows of part to ids.
-func (e *dictEncoder) addSome(part vector, rows, ids []uint32) []uint32 {
+func (e *dictEncoder) encodeSelected(part vector, rows, ids []uint32) []uint32 {
 	var keys [keyStep]uint64
 	for len(rows) > 0 {
 		n := min(keyStep, len(rows))
 		for i, row := range rows[:n] {
 			hashKeys(part, int(row), keys[i:i+1])
 		}
-		e.touch(keys[:n])
+		e.prefetch(keys[:n])
 		for i, row := range rows[:n] {
 			ids = append(ids, e.id(part, int(row), keys[i]))
 		}
@@ -122,7 +122,7 @@ func (e *dictEncoder) addSome(part vector, rows, ids []uint32) []uint32 {
 const cachedSlots = 1 << 13
 
 // prefetch loads the slots and strings of up to keyStep keys, so that their cache misses overlap.
-func (e *dictEncoder) touch(keys []uint64) {
+func (e *dictEncoder) prefetch(keys []uint64) {
 	if len(e.slots) <= cachedSlots {
 		return
 	}

@@ -10,11 +10,11 @@ import (
 // skipDictionary detects long, mostly distinct strings whose dictionary preferDictionary would
 // reject. Building that dictionary would take several times the column's memory and dominate the
 // build time. d must be in the values form.
-func (d *data) needlessDictionary(p *plan) (bool, error) {
+func (d *data) skipDictionary(p *plan) (bool, error) {
 	if p.dict || d.typ.Kind() != schema.KindBytes || len(d.values.Data) <= shortText*d.n {
 		return false, nil
 	}
-	count, bytes := d.leastDistinct(p)
+	count, bytes := d.distinctLowerBound(p)
 	if count <= max(smallCardinality, d.n/2) || bytes <= shortText*d.n {
 		return false, nil
 	}
@@ -24,7 +24,7 @@ func (d *data) needlessDictionary(p *plan) (bool, error) {
 
 // distinctLowerBound returns lower bounds on the number and total size of distinct strings, by
 // comparing hashes.
-func (d *data) leastDistinct(p *plan) (count, bytes int) {
+func (d *data) distinctLowerBound(p *plan) (count, bytes int) {
 	nulls, seen := d.nullBits(), map[uint64]struct{}{}
 	for i := range d.n {
 		if i%4096 == 0 {

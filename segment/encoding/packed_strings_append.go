@@ -9,9 +9,9 @@ import (
 const (
 	// stringBlockBytes is the target uncompressed block size, which determines the cost of a cache
 	// miss.
-	textsTarget = 64 << 10
+	stringBlockBytes = 64 << 10
 	// stringBlockShift is log2 of the maximum number of strings per block.
-	textsShift = 10
+	stringBlockShift = 10
 )
 
 // AppendPackedStrings encodes sorted strings. It returns dst unchanged and false if a block would
@@ -19,18 +19,18 @@ const (
 func AppendTexts(dst []byte, v *column.Vector) (_ []byte, ok bool, err error) {
 	start := len(dst)
 	size := int(v.Offsets[v.N] - v.Offsets[0])
-	shift := textsShift
-	for shift > 0 && size/v.N<<shift > textsTarget {
+	shift := stringBlockShift
+	for shift > 0 && size/v.N<<shift > stringBlockBytes {
 		shift--
 	}
-	var entries []textsEntry
+	var entries []stringBlockEntry
 	var raw, body []byte
 	heads := []uint32{0}
 	var firsts []byte
 	for from := 0; from < v.N; from += 1 << shift {
 		to := min(from+1<<shift, v.N)
-		e := textsEntry{Offset: uint32(len(body))}
-		if raw, e.Width = appendFolded(raw[:0], v, from, to); len(raw) > maxChunkBytes {
+		e := stringBlockEntry{Offset: uint32(len(body))}
+		if raw, e.Width = appendFrontCoded(raw[:0], v, from, to); len(raw) > maxChunkBytes {
 			return dst[:start], false, nil
 		}
 		var used Codec
@@ -44,7 +44,7 @@ func AppendTexts(dst []byte, v *column.Vector) (_ []byte, ok bool, err error) {
 	}
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(size))
 	dst = append(dst, byte(shift))
-	dst = append(dst, make([]byte, textsHead-9)...)
+	dst = append(dst, make([]byte, stringsHead-9)...)
 	dst = appendAligned(dst, Bytes(entries))
 	dst = appendAligned(dst, append(Bytes(heads), firsts...))
 	return append(dst, body...), true, nil
@@ -58,7 +58,7 @@ func appendAligned(dst, b []byte) []byte {
 
 // appendFrontCoded appends the block of strings [from, to) and returns the byte width of its length
 // fields.
-func appendFolded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8) {
+func appendFrontCoded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8) {
 	same, more, longest := make([]uint32, 0, to-from), make([]uint32, 0, to-from), 0
 	for i := from + 1; i < to; i++ {
 		n, all := commonPrefix(v.Bytes(i-1), v.Bytes(i)), len(v.Bytes(i))

@@ -17,7 +17,7 @@ import (
 )
 
 // sortedStrings returns n sorted, distinct strings, many with shared prefixes and some long.
-func ascendingTexts(r *rand.Rand, n, long int) *column.Vector {
+func sortedStrings(r *rand.Rand, n, long int) *column.Vector {
 	seen := map[string]bool{}
 	for len(seen) < n {
 		s := fmt.Sprintf("http://site%d.org/%s/%d", r.IntN(1+n/50), strings.Repeat("path/", r.IntN(4)), r.IntN(10*n))
@@ -55,10 +55,10 @@ func packTexts(t testing.TB, v *column.Vector) *Texts {
 	return x
 }
 
-func TestTexts(t *testing.T) {
+func TestPackedStrings(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
 	for _, c := range []struct{ n, long int }{{1, 5}, {2, 5}, {1023, 300}, {1024, 3}, {1025, 70_000}, {5000, 400}} {
-		v := ascendingTexts(r, c.n, c.long)
+		v := sortedStrings(r, c.n, c.long)
 		x := packTexts(t, v)
 		if err := x.Check(); err != nil {
 			t.Fatalf("%d texts: %v", c.n, err)
@@ -105,11 +105,11 @@ func TestTexts(t *testing.T) {
 }
 
 // TestStringCache concurrently reads more strings than fit in the cache.
-func TestKeptTexts(t *testing.T) {
-	defer KeepTexts(keptTexts.limit)
+func TestStringCache(t *testing.T) {
+	defer KeepTexts(stringCache.limit)
 	const limit = 1 << 20
 	KeepTexts(limit)
-	v := ascendingTexts(rand.New(rand.NewPCG(3, 7)), 40_000, 100)
+	v := sortedStrings(rand.New(rand.NewPCG(3, 7)), 40_000, 100)
 	x := packTexts(t, v)
 	var readers sync.WaitGroup
 	for w := range uint64(4) {
@@ -135,8 +135,8 @@ func TestKeptTexts(t *testing.T) {
 	}
 }
 
-func TestKeptTextsTakeNoMemory(t *testing.T) {
-	v := ascendingTexts(rand.New(rand.NewPCG(4, 7)), 10_000, 100)
+func TestStringCacheHitsDoNotAllocate(t *testing.T) {
+	v := sortedStrings(rand.New(rand.NewPCG(4, 7)), 10_000, 100)
 	x := packTexts(t, v)
 	all := segment.PackedValues(schema.Text, v.N, x)
 	read := func() {
@@ -154,7 +154,7 @@ func TestKeptTextsTakeNoMemory(t *testing.T) {
 func FuzzTexts(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 7))
 	for _, n := range []int{1, 40, 1500} {
-		b, _, _ := AppendTexts(nil, ascendingTexts(r, n, 300))
+		b, _, _ := AppendTexts(nil, sortedStrings(r, n, 300))
 		f.Add(b, uint32(n))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, n uint32) {

@@ -5,13 +5,13 @@ import "sync/atomic"
 // Memo is a small FIFO cache of values derived from a segment, with the lifetime of the segment. It
 // is safe for concurrent use. Cached values are read-only.
 type Shelf struct {
-	slots [shelfSlots]atomic.Pointer[shelved]
+	slots [memoSlots]atomic.Pointer[memoEntry]
 	next  atomic.Uint32
 }
 
-const shelfSlots = 8
+const memoSlots = 8
 
-type shelved struct{ key, value any }
+type memoEntry struct{ key, value any }
 
 // Memoizer is a segment with a Memo.
 type Shelved interface{ Shelf() *Shelf }
@@ -30,9 +30,9 @@ func (s *Shelf) Get(key any) any {
 func (s *Shelf) Put(key, value any) {
 	for i := range s.slots {
 		if x := s.slots[i].Load(); x != nil && x.key == key {
-			s.slots[i].CompareAndSwap(x, &shelved{key, value})
+			s.slots[i].CompareAndSwap(x, &memoEntry{key, value})
 			return
 		}
 	}
-	s.slots[s.next.Add(1)%shelfSlots].Store(&shelved{key, value})
+	s.slots[s.next.Add(1)%memoSlots].Store(&memoEntry{key, value})
 }

@@ -23,7 +23,7 @@ func planText(f *schema.Field, ix *schema.IndexingConfig) (bool, error) {
 
 // text writes the text index of a column. The index is omitted if the column is constant or the
 // index would exceed the format's limits; queries then scan.
-func (e *encoded) text(d *data, p *plan) error {
+func (e *encodedColumn) text(d *data, p *plan) error {
 	if !p.text || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
 	}

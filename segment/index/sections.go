@@ -55,13 +55,13 @@ func openSections(buf []byte, n int) (sections, error) {
 }
 
 // stringList is a list of strings with FOR-encoded offsets.
-type texts struct {
+type stringList struct {
 	offsets *encoding.FOR[int64]
 	data    []byte
 	n       int
 }
 
-func appendTextList(list [][]byte) (offsets, data []byte) {
+func appendStringList(list [][]byte) (offsets, data []byte) {
 	ends := make([]int64, len(list)+1)
 	for i, t := range list {
 		data = append(data, t...)
@@ -70,13 +70,13 @@ func appendTextList(list [][]byte) (offsets, data []byte) {
 	return encoding.AppendFOR(nil, ends), data
 }
 
-func openTexts(offsets, data []byte, n int) (texts, error) {
+func openStringList(offsets, data []byte, n int) (stringList, error) {
 	f, err := encoding.NewFOR[int64](offsets, n+1)
-	return texts{f, data, n}, err
+	return stringList{f, data, n}, err
 }
 
 // at returns string i, or nil if its offsets are corrupt (see check).
-func (t *texts) at(i int) []byte {
+func (t *stringList) at(i int) []byte {
 	var b [2]int64
 	docs := [2]uint32{uint32(i), uint32(i + 1)}
 	t.offsets.Gather(docs[:], b[:])
@@ -87,18 +87,18 @@ func (t *texts) at(i int) []byte {
 }
 
 // search returns the lower bound of key in the sorted range [from, to).
-func (t *texts) search(from, to int, key []byte) int {
+func (t *stringList) search(from, to int, key []byte) int {
 	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(t.at(from+i), key) >= 0 })
 }
 
 // find returns the position of key in the sorted range [from, to).
-func (t *texts) find(from, to int, key []byte) (int, bool) {
+func (t *stringList) find(from, to int, key []byte) (int, bool) {
 	i := t.search(from, to, key)
 	return i, i < to && bytes.Equal(t.at(i), key)
 }
 
 // check verifies that the offsets ascend and cover the data.
-func (t *texts) check() error {
+func (t *stringList) check() error {
 	all := make([]int64, t.n+1)
 	t.offsets.Read(0, all)
 	if all[0] != 0 || all[t.n] != int64(len(t.data)) || !slices.IsSorted(all) {

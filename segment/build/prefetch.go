@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-type loaded struct {
+type loadResult struct {
 	d   *data
 	err error
 }
@@ -50,7 +50,7 @@ func (b *builder) load(p *plan) (*data, error) {
 // loadAhead starts a goroutine that prefetches columns. next returns them in schema order. Once
 // stop returns, the source is no longer read.
 func (b *builder) loadAhead() (next func(*plan) (*data, error), stop func()) {
-	columns, quit := make(chan loaded), make(chan struct{})
+	columns, quit := make(chan loadResult), make(chan struct{})
 	var loader sync.WaitGroup
 	safego.Daemon(&loader, func() {
 		for i := range b.plans {
@@ -62,7 +62,7 @@ func (b *builder) loadAhead() (next func(*plan) (*data, error), stop func()) {
 				})
 			})
 			select {
-			case columns <- loaded{d, err}:
+			case columns <- loadResult{d, err}:
 			case <-quit:
 				return
 			}

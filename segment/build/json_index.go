@@ -42,7 +42,7 @@ func pathKeys(paths []string) ([]string, error) {
 
 // json writes the JSON index of a column. The index is omitted if the column is constant or the
 // index would exceed the format's limits; queries then scan.
-func (e *encoded) json(d *data, p *plan) error {
+func (e *encodedColumn) json(d *data, p *plan) error {
 	if p.json == nil || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
 	}
@@ -64,12 +64,12 @@ func (e *encoded) json(d *data, p *plan) error {
 func addDocuments(b *index.JSONBuilder, d *data) error {
 	nulls := d.nullBits()
 	if d.dict != nil {
-		forms := make([][][]uint32, d.dict.N)
-		for i := range forms {
-			forms[i] = b.Flatten(d.dict.Bytes(i))
+		records := make([][][]uint32, d.dict.N)
+		for i := range records {
+			records[i] = b.Flatten(d.dict.Bytes(i))
 		}
 		for i, id := range d.ids {
-			f := forms[id]
+			f := records[id]
 			if nulls.Get(i) {
 				f = nil
 			}
@@ -80,11 +80,11 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 		return nil
 	}
 	for i := range d.n {
-		forms := [][]uint32(nil)
+		records := [][]uint32(nil)
 		if !nulls.Get(i) {
-			forms = b.Flatten(d.values.Bytes(i))
+			records = b.Flatten(d.values.Bytes(i))
 		}
-		if err := b.AddForms(forms); err != nil {
+		if err := b.AddForms(records); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // stringBlockEntry describes a block of front-coded strings.
-type textsEntry struct {
+type stringBlockEntry struct {
 	Offset uint32 // in the body
 	Raw    uint32 // bytes before compression
 	Codec  uint8
@@ -24,9 +24,9 @@ type textsEntry struct {
 }
 
 const (
-	textsEntryBytes = int(unsafe.Sizeof(textsEntry{}))
-	textsHead       = 64
-	maxTextsShift   = 16
+	stringBlockEntryBytes = int(unsafe.Sizeof(stringBlockEntry{}))
+	stringsHead           = 64
+	maxStringBlockShift   = 16
 )
 
 // PackedStrings reads sorted, distinct strings that are front-coded and compressed in blocks of
@@ -44,30 +44,30 @@ type Texts struct {
 	n       int
 	shift   uint8
 	size    int64
-	entries []textsEntry
+	entries []stringBlockEntry
 	firsts  column.Vector
 	body    []byte
-	kept    []atomic.Pointer[textsPart]
+	cached  []atomic.Pointer[stringBlock]
 }
 
 var _ segment.Parts = (*Texts)(nil)
 
 // NewPackedStrings returns a reader of n strings.
 func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
-	if len(buf) < textsHead || n < 1 {
+	if len(buf) < stringsHead || n < 1 {
 		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
 	}
 	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
-	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxTextsShift {
+	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxStringBlockShift {
 		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", x.size, x.shift)
 	}
 	count := (n-1)>>x.shift + 1
-	table, heads := align64(count*textsEntryBytes), 4*(count+1)
-	if len(buf)-textsHead < table+heads {
+	table, heads := align64(count*stringBlockEntryBytes), 4*(count+1)
+	if len(buf)-stringsHead < table+heads {
 		return nil, segment.Corruptf("the buffer for %d string blocks is truncated to %d bytes", count, len(buf))
 	}
-	x.entries = View[textsEntry](buf[textsHead:])[:count]
-	rest := buf[textsHead+table:]
+	x.entries = View[stringBlockEntry](buf[stringsHead:])[:count]
+	rest := buf[stringsHead+table:]
 	x.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
 	end := align64(heads + int(x.firsts.Offsets[count]))
 	if !ascendFrom0(x.firsts.Offsets) || end > len(rest) {
@@ -79,7 +79,7 @@ func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 			return nil, segment.Corruptf("string block %d extends beyond its buffer", i)
 		}
 	}
-	x.kept = make([]atomic.Pointer[textsPart], count)
+	x.cached = make([]atomic.Pointer[stringBlock], count)
 	return x, nil
 }
 
@@ -142,7 +142,7 @@ func (x *Texts) LowerBound(b []byte) uint32 {
 
 // Append appends the strings with the given ids to dst.
 func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
-	var p *textsPart
+	var p *stringBlock
 	at := uint32(math.MaxUint32)
 	for _, id := range ids {
 		if block := id >> x.shift; block != at {
@@ -185,13 +185,13 @@ func (x *Texts) Check() error {
 	return nil
 }
 
-var rawTexts = sync.Pool{New: func() any { return new([]byte) }}
+var rawBlockPool = sync.Pool{New: func() any { return new([]byte) }}
 
 // unpack decompresses block i into v.
 func (x *Texts) unpack(i int, v *column.Vector) error {
 	e := &x.entries[i]
-	buf := rawTexts.Get().(*[]byte)
-	defer rawTexts.Put(buf)
+	buf := rawBlockPool.Get().(*[]byte)
+	defer rawBlockPool.Put(buf)
 	raw, err := Codec(e.Codec).decompress((*buf)[:0], x.body[e.Offset:x.end(i)], int(e.Raw))
 	if err != nil {
 		return err
@@ -202,17 +202,17 @@ func (x *Texts) unpack(i int, v *column.Vector) error {
 	n := x.count(i)
 	v.N, v.Offsets = n, make([]uint32, n+1)
 	lengths := 2 * int(e.Width) * (n - 1)
-	if !joinLengths(v.Offsets, x.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
+	if !decodeOffsets(v.Offsets, x.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
 		return segment.Corruptf("invalid lengths in string block %d", i)
 	}
 	v.Data = make([]byte, v.Offsets[n])
-	joinTexts(v, x.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
+	decodeFrontCoded(v, x.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
 	return nil
 }
 
 // decodeOffsets computes offsets from the prefix and suffix lengths of a block. It reports whether
 // they are valid and the suffixes total size bytes.
-func joinLengths(offsets []uint32, first, lengths []byte, width, size int) bool {
+func decodeOffsets(offsets []uint32, first, lengths []byte, width, size int) bool {
 	n := len(offsets) - 1
 	length, pos, used := uint64(len(first)), uint64(len(first)), uint64(0)
 	offsets[1] = uint32(pos)
@@ -240,7 +240,7 @@ func lengthAt(b []byte, i, width int) uint32 {
 
 // decodeFrontCoded fills v.Data, building each string from a prefix of its predecessor and its own
 // suffix.
-func joinTexts(v *column.Vector, first, same []byte, width int, rest []byte) {
+func decodeFrontCoded(v *column.Vector, first, same []byte, width int, rest []byte) {
 	data := v.Data
 	copy(data, first)
 	for i := 1; i < v.N; i++ {

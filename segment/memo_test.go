@@ -2,9 +2,9 @@ package segment
 
 import "testing"
 
-func TestShelf(t *testing.T) {
+func TestMemo(t *testing.T) {
 	var s Shelf
-	keys := make([]int, 3*shelfSlots)
+	keys := make([]int, 3*memoSlots)
 	for i := range keys {
 		if s.Put(&keys[i], i); s.Get(&keys[i]) != i {
 			t.Fatalf("%d is not there", i)
@@ -13,7 +13,7 @@ func TestShelf(t *testing.T) {
 	}
 	for i := range keys {
 		want := any(-i)
-		if i < len(keys)-shelfSlots {
+		if i < len(keys)-memoSlots {
 			want = nil
 		}
 		if got := s.Get(&keys[i]); got != want {

@@ -48,7 +48,7 @@ func packedTexts() *format.Buffer { return packedFile().footer.Columns[0].Buffer
 
 // checkCorruptStrings patches a packed dictionary. The checksum must detect the change; with a
 // repaired checksum, reads must succeed or report corruption without crashing.
-func checkDamagedTexts(t *testing.T, pos uint32, patch []byte) {
+func checkCorruptStrings(t *testing.T, pos uint32, patch []byte) {
 	t.Helper()
 	sm, texts := packedFile(), packedTexts()
 	b := append([]byte(nil), sm.file...)
@@ -74,19 +74,19 @@ func checkDamagedTexts(t *testing.T, pos uint32, patch []byte) {
 	}
 }
 
-func TestDamagedPackedTexts(t *testing.T) {
+func TestCorruptPackedStrings(t *testing.T) {
 	if packedTexts() == nil {
 		t.Fatal("the texts are not packed")
 	}
 	r := rand.New(rand.NewPCG(11, 5))
 	for pos := range uint32(80) { // in the header and block table, and at random
-		checkDamagedTexts(t, pos*3, []byte{byte(r.IntN(256))})
-		checkDamagedTexts(t, r.Uint32(), []byte{byte(r.IntN(256)), 0xff})
+		checkCorruptStrings(t, pos*3, []byte{byte(r.IntN(256))})
+		checkCorruptStrings(t, r.Uint32(), []byte{byte(r.IntN(256)), 0xff})
 	}
 }
 
 func FuzzPackedTexts(f *testing.F) {
 	f.Add(uint32(8), []byte{1})
 	f.Add(uint32(70), []byte{0xff, 0xff, 0xff, 0xff})
-	f.Fuzz(checkDamagedTexts)
+	f.Fuzz(checkCorruptStrings)
 }

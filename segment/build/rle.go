@@ -7,7 +7,7 @@ import (
 )
 
 // preferRLE requires a 25% saving, because RLE makes random access slower.
-func runsPay(runs, plain int) bool { return runs < plain-plain/4 }
+func preferRLE(runs, plain int) bool { return runs < plain-plain/4 }
 
 // idRuns run-length encodes the ids, which must be in their final order, and returns the stored
 // size. runs is nil if plain bit-packing is preferable.
@@ -18,7 +18,7 @@ func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 		d.runs, d.cut = encoding.CutRuns(d.ids, d.n/2), true
 	}
 	if d.runs != nil {
-		if short := d.runs.MapBytes() + encoding.PackedBytes(len(d.runs.Values), w); runsPay(short, size) {
+		if short := d.runs.MapBytes() + encoding.PackedBytes(len(d.runs.Values), w); preferRLE(short, size) {
 			return d.runs, short
 		}
 	}
@@ -29,18 +29,18 @@ func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 // bytes.
 func intRuns[T int32 | int64](v []T, best int) *encoding.RunLengths[T] {
 	runs := encoding.CutRuns(v, len(v)/2)
-	if runs == nil || !runsPay(runs.MapBytes()+encoding.SizeFOR(runs.Values), best) {
+	if runs == nil || !preferRLE(runs.MapBytes()+encoding.SizeFOR(runs.Values), best) {
 		return nil
 	}
 	return runs
 }
 
 // ids writes the dictionary ids using derived encoding, RLE or bit-packing.
-func (e *encoded) ids(d *data, p *plan) {
+func (e *encodedColumn) ids(d *data, p *plan) {
 	if e.derived(d, p) {
 		return
 	}
-	p.bases.keep(p.field.ID, d)
+	p.bases.add(p.field.ID, d)
 	if runs, _ := d.idRuns(); runs != nil {
 		e.entry.Meta.Encoding = segment.EncodingRLE
 		b := runs.AppendMap(nil)

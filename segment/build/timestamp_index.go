@@ -10,7 +10,7 @@ import (
 
 // timestampIndex writes one hidden column of truncated times per configured granularity. d must be
 // in its final row order.
-func (b *builder) truncated(d *data, p *plan) error {
+func (b *builder) timestampIndex(d *data, p *plan) error {
 	for _, g := range p.granularities {
 		id, ok := segment.TruncatedColumnID(p.field.ID, g)
 		if !ok {

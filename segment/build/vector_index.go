@@ -24,7 +24,7 @@ func planVector(f *schema.Field, ix *schema.IndexingConfig) (*schema.VectorIndex
 
 // vector writes the vector index of a column. This dominates the build time, so it can be canceled
 // through ctx.
-func (e *encoded) vector(ctx context.Context, d *data, p *plan, sketches bool) error {
+func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan, sketches bool) error {
 	if p.vector == nil || d.allNull {
 		return nil
 	}

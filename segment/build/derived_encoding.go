@@ -20,7 +20,7 @@ type baseColumn struct {
 
 // add retains a column as a candidate base. Low-cardinality columns are unlikely to be keys and are
 // skipped.
-func (b *bases) keep(id uint32, d *data) {
+func (b *bases) add(id uint32, d *data) {
 	if b != nil && len(b.columns) < maxBases && d.nulls == nil && d.dict.N > smallCardinality && d.dict.N <= d.n/4 {
 		b.columns = append(b.columns, baseColumn{id, d.ids, d.dict.N})
 	}
@@ -38,7 +38,7 @@ func (b *bases) find(d *data) (*baseColumn, []uint32) {
 		if c.card < d.dict.N || c.card > 2*d.dict.N {
 			continue
 		}
-		if table := follows(c, d.ids); table != nil {
+		if table := dependencyTable(c, d.ids); table != nil {
 			return c, table
 		}
 	}
@@ -47,7 +47,7 @@ func (b *bases) find(d *data) (*baseColumn, []uint32) {
 
 // dependencyTable returns the mapping from the ids of c to ids, or nil if there is no functional
 // dependency.
-func follows(c *baseColumn, ids []uint32) []uint32 {
+func dependencyTable(c *baseColumn, ids []uint32) []uint32 {
 	table := make([]uint32, c.card) // id+1, 0 for unseen
 	for i, from := range c.ids {
 		switch table[from] {
@@ -66,7 +66,7 @@ func follows(c *baseColumn, ids []uint32) []uint32 {
 
 // derived encodes the ids as a lookup table over a base column and reports whether a base was
 // found.
-func (e *encoded) derived(d *data, p *plan) bool {
+func (e *encodedColumn) derived(d *data, p *plan) bool {
 	base, table := p.bases.find(d)
 	if base == nil {
 		return false

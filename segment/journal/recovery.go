@@ -39,34 +39,34 @@ type Restored struct {
 // checkpoints past that offset are ignored. Open fails only if mutable.New rejects cfg or the
 // encryption key is unavailable (vfs.ErrLocked); other errors are reported in Restored.Fault.
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
-	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), shown: shownFile{fs: fsys, path: filepath.Join(dir, shownName)}}
-	o := opener{j: j, end: end}
+	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}}
+	o := recovery{j: j, end: end}
 	seg, err := o.open()
 	if err != nil {
 		return nil, nil, Restored{}, err
 	}
-	j.shown.rows.Store(j.shown.read())
-	return j, seg, Restored{Note: o.note, Shown: j.Shown(), Fault: o.fault}, nil
+	j.watermark.rows.Store(j.watermark.read())
+	return j, seg, Restored{Note: o.note, Shown: j.Shown(), Fault: o.err}, nil
 }
 
 // Remove deletes the journal directory of a segment that was sealed, dropped or moved.
 func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
 
 // recovery searches for the latest complete checkpoint.
-type opener struct {
+type recovery struct {
 	j      *Journal
 	end    string
 	blocks []*mutable.Block // the intact prefix of the blocks
 	broken bool             // the next block is unreadable
 	note   string
-	fault  error
+	err    error
 }
 
 // open restores the segment from the newest usable rows file.
-func (o *opener) open() (*mutable.Segment, error) {
+func (o *recovery) open() (*mutable.Segment, error) {
 	names, err := o.j.fs.List(o.j.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		o.fault = err
+		o.err = err
 	}
 	slices.Sort(names)
 	for _, name := range slices.Backward(names) {
@@ -78,12 +78,12 @@ func (o *opener) open() (*mutable.Segment, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := o.restore(seg, name, block); errors.Is(err, errBehindEnd) {
+		if err := o.restore(seg, name, block); errors.Is(err, errPastEnd) {
 			continue
 		} else if errors.Is(err, vfs.ErrLocked) {
 			return nil, err // do not delete any files
 		} else if err != nil {
-			o.fault = errors.Join(o.fault, fmt.Errorf("%s: %w", name, err))
+			o.err = errors.Join(o.err, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
 		o.j.blocks, o.j.rows.number, o.j.old = block, number, []string{name}
@@ -99,9 +99,9 @@ func (o *opener) open() (*mutable.Segment, error) {
 }
 
 // clear removes all files except the given rows file, its blocks and the watermark.
-func (o *opener) clear(names []string, rows string) {
+func (o *recovery) clear(names []string, rows string) {
 	for _, name := range names {
-		kept := name == rows || name == shownName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
+		kept := name == rows || name == watermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
 		if !kept {
 			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
 		}
@@ -109,15 +109,15 @@ func (o *opener) clear(names []string, rows string) {
 }
 
 var (
-	errNothing   = errors.New("the journal has no usable rows")
-	errBehindEnd = errors.New("all journal entries are past the segment's end offset")
+	errNoUsableRows = errors.New("the journal has no usable rows")
+	errPastEnd      = errors.New("all journal entries are past the segment's end offset")
 )
 
 // restore loads a rows file and its preceding blocks into seg.
-func (o *opener) restore(seg *mutable.Segment, name string, block int) error {
+func (o *recovery) restore(seg *mutable.Segment, name string, block int) error {
 	raw, err := vfs.ReadFile(o.j.fs, o.j.path(name))
 	if errors.Is(err, segment.ErrCorrupt) && len(raw) > 0 {
-		o.fault = err // frames before the corruption are still usable
+		o.err = err // frames before the corruption are still usable
 	} else if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (o *opener) restore(seg *mutable.Segment, name string, block int) error {
 
 // readRows decodes frames until one is torn or past o.end, and returns their rows and the last
 // position.
-func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
+func (o *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
 	o.note = ""
 	for len(raw) > 0 {
 		var r *frame.Reader
@@ -155,7 +155,7 @@ func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutab
 		note := r.Text()
 		if o.end != "" && next.NextOffset > o.end {
 			if len(rows) == 0 {
-				return nil, at, errBehindEnd
+				return nil, at, errPastEnd
 			}
 			break
 		}
@@ -167,10 +167,10 @@ func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutab
 		rows, at, o.note = append(rows, b), next, note
 	}
 	if len(rows) == 0 {
-		return nil, at, errors.Join(errNothing, err)
+		return nil, at, errors.Join(errNoUsableRows, err)
 	}
 	if err != nil {
-		o.fault = err
+		o.err = err
 	}
 	return rows, at, nil
 }
@@ -183,5 +183,5 @@ func IsFile(name string) bool {
 		return true
 	}
 	_, err := fmt.Sscanf(name, "%06d"+blockSuffix, &block)
-	return err == nil && name == blockName(block) || name == shownName
+	return err == nil && name == blockName(block) || name == watermarkName
 }

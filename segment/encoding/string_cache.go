@@ -8,63 +8,63 @@ import (
 )
 
 // stringBlock is an immutable decompressed block. It stays valid after eviction.
-type textsPart struct {
+type stringBlock struct {
 	values column.Vector
 	of     *Texts
 	block  int
 	used   atomic.Bool // CLOCK reference bit
 }
 
-func (p *textsPart) bytes() int64 { return int64(cap(p.values.Data) + 4*cap(p.values.Offsets)) }
+func (p *stringBlock) bytes() int64 { return int64(cap(p.values.Data) + 4*cap(p.values.Offsets)) }
 
 // stringBlockCache caches decompressed blocks with CLOCK (second-chance) eviction. Hits take no
 // lock.
-type textsRoom struct {
+type stringBlockCache struct {
 	mu          sync.Mutex
 	limit, held int64
-	parts       []*textsPart // in eviction order
+	parts       []*stringBlock // in eviction order
 }
 
 // stringCache is shared by all dictionaries in the process.
-var keptTexts = textsRoom{limit: 256 << 20}
+var stringCache = stringBlockCache{limit: 256 << 20}
 
 // SetStringCacheLimit sets the size of the process-wide cache of decompressed dictionary blocks.
 func KeepTexts(bytes int64) {
-	keptTexts.mu.Lock()
-	defer keptTexts.mu.Unlock()
-	keptTexts.limit = max(bytes, 0)
-	keptTexts.shrink()
+	stringCache.mu.Lock()
+	defer stringCache.mu.Unlock()
+	stringCache.limit = max(bytes, 0)
+	stringCache.shrink()
 }
 
 // StringCacheUsage returns the number and size of the cached dictionary blocks.
 func KeptTexts() (blocks int, bytes int64) {
-	keptTexts.mu.Lock()
-	defer keptTexts.mu.Unlock()
-	return len(keptTexts.parts), keptTexts.held
+	stringCache.mu.Lock()
+	defer stringCache.mu.Unlock()
+	return len(stringCache.parts), stringCache.held
 }
 
 // part returns block i unpacked.
-func (x *Texts) part(i int) (*textsPart, error) {
-	if p := x.kept[i].Load(); p != nil {
+func (x *Texts) part(i int) (*stringBlock, error) {
+	if p := x.cached[i].Load(); p != nil {
 		if !p.used.Load() { // avoid dirtying the cache line
 			p.used.Store(true)
 		}
 		return p, nil
 	}
-	p := &textsPart{of: x, block: i, values: column.Vector{Type: x.typ}}
+	p := &stringBlock{of: x, block: i, values: column.Vector{Type: x.typ}}
 	if err := x.unpack(i, &p.values); err != nil {
 		return nil, err
 	}
-	keptTexts.add(p)
+	stringCache.add(p)
 	return p, nil
 }
 
 // add caches a block unless it exceeds an eighth of the cache or is already cached.
-func (r *textsRoom) add(p *textsPart) {
+func (r *stringBlockCache) add(p *stringBlock) {
 	size := p.bytes()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if size > r.limit/8 || !p.of.kept[p.block].CompareAndSwap(nil, p) {
+	if size > r.limit/8 || !p.of.cached[p.block].CompareAndSwap(nil, p) {
 		return
 	}
 	r.parts, r.held = append(r.parts, p), r.held+size
@@ -72,7 +72,7 @@ func (r *textsRoom) add(p *textsPart) {
 }
 
 // shrink evicts blocks until the cache is within its limit. The caller holds mu.
-func (r *textsRoom) shrink() {
+func (r *stringBlockCache) shrink() {
 	for r.held > r.limit {
 		p := r.parts[0]
 		r.parts[0], r.parts = nil, r.parts[1:]
@@ -80,14 +80,14 @@ func (r *textsRoom) shrink() {
 			r.parts = append(r.parts, p)
 			continue
 		}
-		p.of.kept[p.block].Store(nil)
+		p.of.cached[p.block].Store(nil)
 		r.held -= p.bytes()
 	}
 }
 
 // Forget evicts the cached blocks of x. Call it when x is no longer in use.
 func (x *Texts) Forget() {
-	r := &keptTexts
+	r := &stringCache
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rest := r.parts[:0]
@@ -96,7 +96,7 @@ func (x *Texts) Forget() {
 			rest = append(rest, p)
 			continue
 		}
-		x.kept[p.block].Store(nil)
+		x.cached[p.block].Store(nil)
 		r.held -= p.bytes()
 	}
 	clear(r.parts[len(rest):])

@@ -17,7 +17,7 @@ import (
 //
 //	0  4  row count
 //	4  4  CRC32C of the row count
-type shownFile struct {
+type watermarkFile struct {
 	fs   vfs.FS
 	path string
 	file vfs.File      // nil until something is written
@@ -25,18 +25,18 @@ type shownFile struct {
 }
 
 const (
-	shownName  = "shown"
-	shownBytes = 8
+	watermarkName       = "shown"
+	watermarkEntryBytes = 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // write appends an entry.
-func (s *shownFile) write(rows uint32) error {
+func (s *watermarkFile) write(rows uint32) error {
 	if err := s.open(); err != nil {
 		return err
 	}
-	var b [shownBytes]byte
+	var b [watermarkEntryBytes]byte
 	binary.LittleEndian.PutUint32(b[:], rows)
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[:4], castagnoli))
 	if _, err := s.file.Write(b[:]); err != nil {
@@ -48,7 +48,7 @@ func (s *shownFile) write(rows uint32) error {
 }
 
 // open opens the file for the next entry.
-func (s *shownFile) open() error {
+func (s *watermarkFile) open() error {
 	if s.file != nil {
 		return nil
 	}
@@ -60,8 +60,8 @@ func (s *shownFile) open() error {
 		return err
 	}
 	size, err := f.Size()
-	if err == nil && size%shownBytes != 0 {
-		err = f.Truncate(size - size%shownBytes)
+	if err == nil && size%watermarkEntryBytes != 0 {
+		err = f.Truncate(size - size%watermarkEntryBytes)
 	}
 	if err != nil {
 		f.Close()
@@ -72,13 +72,13 @@ func (s *shownFile) open() error {
 }
 
 // read returns the last intact entry, or 0.
-func (s *shownFile) read() uint32 {
+func (s *watermarkFile) read() uint32 {
 	raw, err := vfs.ReadFile(s.fs, s.path)
 	if err != nil {
 		return 0
 	}
-	for n := len(raw) / shownBytes; n > 0; n-- {
-		b := raw[(n-1)*shownBytes:][:shownBytes]
+	for n := len(raw) / watermarkEntryBytes; n > 0; n-- {
+		b := raw[(n-1)*watermarkEntryBytes:][:watermarkEntryBytes]
 		if crc32.Checksum(b[:4], castagnoli) == binary.LittleEndian.Uint32(b[4:]) {
 			return binary.LittleEndian.Uint32(b)
 		}
@@ -86,7 +86,7 @@ func (s *shownFile) read() uint32 {
 	return 0
 }
 
-func (s *shownFile) close() {
+func (s *watermarkFile) close() {
 	if s.file != nil {
 		s.file.Close() // entries are checked when they are read
 		s.file = nil
@@ -94,25 +94,25 @@ func (s *shownFile) close() {
 }
 
 // watermarkStep is the number of extra rows reserved by each watermark write.
-const ahead = 1 << 18
+const watermarkStep = 1 << 18
 
 // AdvanceWatermark must be called by the ingesting goroutine before it publishes the first rows
 // rows. It writes about once per watermarkStep rows. A failed write is not retried until the next
 // step, so after a crash, rows that queries had seen may be briefly missing.
 func (j *Journal) Show(rows uint32) error {
-	s := &j.shown
+	s := &j.watermark
 	if rows <= s.rows.Load() {
 		return nil
 	}
-	err := s.write(rows + ahead)
-	s.rows.Store(rows + ahead)
+	err := s.write(rows + watermarkStep)
+	s.rows.Store(rows + watermarkStep)
 	return err
 }
 
 // Watermark returns the current read watermark, in rows.
-func (j *Journal) Shown() uint32 { return j.shown.rows.Load() }
+func (j *Journal) Shown() uint32 { return j.watermark.rows.Load() }
 
 // ReadWatermark returns the read watermark stored in dir, or 0 if there is none.
 func ReadShown(fsys vfs.FS, dir string) uint32 {
-	return (&shownFile{fs: fsys, path: filepath.Join(dir, shownName)}).read()
+	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ranges writes the range index of a column. Constant and sorted-run columns need none.
-func (e *encoded) ranges(d *data, p *plan) {
+func (e *encodedColumn) ranges(d *data, p *plan) {
 	enc := e.entry.Meta.Encoding
 	if !p.ranges || enc == segment.EncodingConst || enc == segment.EncodingSortedRuns {
 		return

@@ -24,7 +24,7 @@ func planGeo(f *schema.Field, ix *schema.IndexingConfig) (level int, ok bool, er
 }
 
 // geo writes the geo index of a column. A column of one value needs none.
-func (e *encoded) geo(d *data, p *plan) error {
+func (e *encodedColumn) geo(d *data, p *plan) error {
 	if !p.geo || e.entry.Meta.Encoding == segment.EncodingConst {
 		return nil
 	}

@@ -22,19 +22,19 @@ func Merged(how schema.Strategy, old, fresh column.Value) column.Value {
 	case schema.Ignore:
 		return old
 	case schema.Increment:
-		return sum(old, fresh)
+		return saturatingAdd(old, fresh)
 	case schema.Max, schema.Min:
 		if c := Compare(old, fresh); c > 0 && how == schema.Max || c < 0 && how == schema.Min {
 			return old
 		}
 	case schema.Append, schema.Union:
-		return joined(old, fresh, how == schema.Union)
+		return concatLists(old, fresh, how == schema.Union)
 	}
 	return fresh
 }
 
 // saturatingAdd returns a+b, clamping integers to the range of their storage kind.
-func sum(a, b column.Value) column.Value {
+func saturatingAdd(a, b column.Value) column.Value {
 	out := a
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	if a.Type.Kind() == schema.KindInt32 {
@@ -53,12 +53,12 @@ func sum(a, b column.Value) column.Value {
 }
 
 // concatLists concatenates two lists and removes duplicates if distinct is set.
-func joined(a, b column.Value, different bool) column.Value {
+func concatLists(a, b column.Value, distinct bool) column.Value {
 	out := column.New(a.Type.Elem(), a.List.N+b.List.N)
 	for _, list := range []*column.Vector{a.List, b.List} {
 		for i := range list.N {
 			x := list.Value(i)
-			if !different || !holds(out, x) {
+			if !distinct || !containsValue(out, x) {
 				out.Append(x)
 			}
 		}
@@ -66,7 +66,7 @@ func joined(a, b column.Value, different bool) column.Value {
 	return column.Value{Type: a.Type, List: out}
 }
 
-func holds(v *column.Vector, x column.Value) bool {
+func containsValue(v *column.Vector, x column.Value) bool {
 	for i := range v.N {
 		if y := v.Value(i); x.Null == y.Null && (x.Null || Compare(x, y) == 0) {
 			return true

@@ -14,77 +14,78 @@ import (
 )
 
 const (
-	// maxGap is the most bytes that nobody wants which are read to save a request.
+	// maxGap is the largest gap in bytes across which two reads are coalesced.
 	maxGap = 128 << 10
-	// maxRequest bounds the bytes of one request: a connection carries them in about the time
-	// that the store takes to answer, and more come sooner side by side.
+	// maxRequest limits the bytes of one request. At this size the transfer takes about as long as
+	// the store's latency, so larger reads are faster as parallel requests.
 	maxRequest = 4 << 20
 )
 
 var errOpening = errors.New("could not open a cached block")
 
-// flight is one read that brings entries. It belongs to no session: it goes on as long as
-// somebody holds one of them.
-type flight struct {
-	session *Session // that began it, and counts it
+// fetch is an in-flight read of one or more entries. Sessions share it, and it continues as long as
+// any of its entries is pinned.
+type fetch struct {
+	session *Session // the initiator, whose counters are charged
 	object  *Object
-	entries []*entry // by offset
-	end     int64    // of the bytes that they have
-	file    *file    // that has the one entry, nil for none
+	entries []*entry // sorted by offset
+	end     int64    // end offset of the entries
+	file    *file    // cache file of the single entry, or nil
 	cancel  context.CancelFunc
-	wanted  int // entries that are held; guarded by Cache.mu
+	pinned  int // number of pinned entries; guarded by Cache.mu
 }
 
-// abandon tells that nobody holds one of the entries any more.
-func (f *flight) abandon() {
-	if f.wanted--; f.wanted == 0 {
+// abandon records that one entry is no longer pinned, and cancels the fetch after the last one.
+func (f *fetch) abandon() {
+	if f.pinned--; f.pinned == 0 {
 		f.cancel()
 	}
 }
 
-// launch begins flights for entries that are new. The caller holds Cache.mu.
+// launch starts fetches for the missing entries, coalescing nearby ranges. The caller holds
+// Cache.mu.
 func (s *Session) launch(o *Object, missing []*entry) {
 	slices.SortFunc(missing, func(a, b *entry) int { return cmp.Compare(a.piece.Offset, b.piece.Offset) })
-	var flights []*flight
-	var far *flight // the last one to the source
+	var fetches []*fetch
+	var remote *fetch // the latest fetch that missed the disk tier
 	for _, e := range missing {
 		p := e.piece
-		f := &flight{session: s, object: o, file: s.cache.disk.find(o, p)}
-		if f.file == nil && far != nil && far.takes(p) {
-			f = far
+		f := &fetch{session: s, object: o, file: s.cache.disk.find(o, p)}
+		if f.file == nil && remote != nil && remote.canCoalesce(p) {
+			f = remote
 		} else {
-			flights = append(flights, f)
+			fetches = append(fetches, f)
 		}
 		if f.file == nil {
-			far = f
+			remote = f
 		}
-		f.entries, f.end, e.flight = append(f.entries, e), max(f.end, p.Offset+p.Length), f
-		f.wanted++
+		f.entries, f.end, e.fetch = append(f.entries, e), max(f.end, p.Offset+p.Length), f
+		f.pinned++
 	}
-	for _, f := range flights {
+	for _, f := range fetches {
 		var ctx context.Context
 		ctx, f.cancel = context.WithCancel(context.Background())
-		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.land)
+		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.finish)
 	}
 }
 
-// takes tells whether a piece behind the others is read by the same request.
-func (f *flight) takes(p *Piece) bool {
+// canCoalesce reports whether p, which follows the current entries, fits in the same request.
+func (f *fetch) canCoalesce(p *Piece) bool {
 	return p.Offset <= f.end+maxGap && p.Offset+p.Length-f.entries[0].piece.Offset <= maxRequest
 }
 
-func (f *flight) run(ctx context.Context) error {
+func (f *fetch) run(ctx context.Context) error {
 	defer f.cancel()
 	c := f.session.cache
 	if f.file != nil && f.fromDisk(ctx) {
 		return nil
 	}
 	err := f.fromSource(ctx)
-	if errors.Is(err, segment.ErrCorrupt) { // on the way, perhaps
+	if errors.Is(err, segment.ErrCorrupt) { // possibly corrupted in transit
 		err = f.fromSource(ctx)
 	}
 	if err == nil {
-		// Before anybody has them, so that readers are never further ahead than the disk.
+		// Writing to disk before waking the readers provides backpressure.
 		for _, e := range f.entries {
 			c.store(f.object, e.piece, e.raw)
 		}
@@ -92,13 +93,13 @@ func (f *flight) run(ctx context.Context) error {
 	return err
 }
 
-// land wakes those who wait. An error is theirs alone: the next reader asks anew.
-func (f *flight) land(err error) {
+// finish wakes the waiters. Errors are not cached, so the next reader retries.
+func (f *fetch) finish(err error) {
 	c := f.session.cache
 	c.mu.Lock()
 	defer c.unlock()
 	for _, e := range f.entries {
-		if e.flight, e.err = nil, err; err != nil {
+		if e.fetch, e.err = nil, err; err != nil {
 			e.raw = nil
 			c.drop(e)
 		}
@@ -109,8 +110,8 @@ func (f *flight) land(err error) {
 // aligned returns n bytes that begin at a multiple of 8.
 func aligned(n int64) []byte { return make([]byte, n, (n+7)&^7) }
 
-// fromDisk reads the one entry from its file; false when that does not give it.
-func (f *flight) fromDisk(ctx context.Context) bool {
+// fromDisk reads the single entry from its cache file and reports whether it succeeded.
+func (f *fetch) fromDisk(ctx context.Context) bool {
 	c, e := f.session.cache, f.entries[0]
 	select {
 	case c.reads <- struct{}{}:
@@ -126,11 +127,11 @@ func (f *flight) fromDisk(ctx context.Context) bool {
 	return true
 }
 
-// runs has memory for requests that bring several entries, each of which then gets its own: they
-// leave the cache one by one.
-var runs = sync.Pool{New: func() any { return new([]byte) }}
+// coalesceBuffers pools the buffers of coalesced requests. Entries are copied out so that they can
+// be evicted independently.
+var coalesceBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-func (f *flight) fromSource(ctx context.Context) error {
+func (f *fetch) fromSource(ctx context.Context) error {
 	first := f.entries[0]
 	from := first.piece.Offset
 	if len(f.entries) == 1 {
@@ -140,8 +141,8 @@ func (f *flight) fromSource(ctx context.Context) error {
 		}
 		return first.piece.check(first.raw)
 	}
-	run := runs.Get().(*[]byte)
-	defer runs.Put(run)
+	run := coalesceBuffers.Get().(*[]byte)
+	defer coalesceBuffers.Put(run)
 	*run = slices.Grow((*run)[:0], int(f.end-from))[:f.end-from]
 	if err := f.read(ctx, from, *run); err != nil {
 		return err
@@ -156,7 +157,7 @@ func (f *flight) fromSource(ctx context.Context) error {
 	return nil
 }
 
-func (f *flight) read(ctx context.Context, off int64, p []byte) error {
+func (f *fetch) read(ctx context.Context, off int64, p []byte) error {
 	if len(p) <= maxRequest {
 		return f.session.request(ctx, f.object, off, p)
 	}
@@ -169,10 +170,10 @@ func (f *flight) read(ctx context.Context, off int64, p []byte) error {
 	return g.Wait()
 }
 
-// ReadAt fills p with bytes of an object that are neither checked nor kept.
+// ReadAt reads directly from the source, without verification or caching.
 func (s *Session) ReadAt(o *Object, off int64, p []byte) error { return s.request(s.ctx, o, off, p) }
 
-// request asks the source, a second time if that may help.
+// request reads from the source and retries once after a transient error.
 func (s *Session) request(ctx context.Context, o *Object, off int64, p []byte) error {
 	c := s.cache
 	if err := ctx.Err(); err != nil || len(p) == 0 {
@@ -210,7 +211,7 @@ func (s *Session) attempt(ctx context.Context, o *Object, off int64, p []byte) e
 	return &SourceError{err}
 }
 
-// SourceError tells that a request failed, or brought other bytes than it should have.
+// SourceError reports that a source request failed or returned corrupt data.
 type SourceError struct{ Err error }
 
 func (e *SourceError) Error() string { return e.Err.Error() }

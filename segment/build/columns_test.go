@@ -26,9 +26,8 @@ func (v vectors) Read(_ context.Context, i int, f func(*column.Encoded) error) e
 	return nil
 }
 
-// TestColumnsEqualBatches reads columns that have too many values for a
-// dictionary, exactly as many as allowed, and few; the batch builder does not
-// know the number of rows and must come to the same bytes.
+// TestColumnsEqualBatches uses cardinalities above, at and below the dictionary limit. The batch
+// builder does not know the row count in advance but must produce the same bytes.
 func TestColumnsEqualBatches(t *testing.T) {
 	const rows = 6000
 	times := make([]int64, rows)
@@ -74,12 +73,12 @@ func TestColumnsEqualBatches(t *testing.T) {
 	}
 }
 
-// failing fails at its second column.
-type failing struct{ vectors }
+// failingColumns fails on the second column.
+type failingColumns struct{ vectors }
 
 var errSource = errors.New("no second column")
 
-func (f failing) Read(ctx context.Context, i int, g func(*column.Encoded) error) error {
+func (f failingColumns) Read(ctx context.Context, i int, g func(*column.Encoded) error) error {
 	if i == 1 {
 		return errSource
 	}
@@ -95,7 +94,7 @@ func TestAheadStops(t *testing.T) {
 	}
 	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Ahead: true}
 	ctx, cancel := context.WithCancel(context.Background())
-	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failing{cols}, cfg); !errors.Is(err, errSource) {
+	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failingColumns{cols}, cfg); !errors.Is(err, errSource) {
 		t.Errorf("error %v, want that of the source", err)
 	}
 	cancel()

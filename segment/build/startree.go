@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/startree"
 )
 
-// treeDimension is a dimension of star-trees as the columns' encoding left it.
+// treeDimension holds the final dictionary ids of a star-tree dimension.
 type treeDimension struct {
 	field *schema.Field
 	ids   []uint32
@@ -23,15 +23,14 @@ type treeDimension struct {
 	card  int
 }
 
-// starTrees builds the star-trees of one segment. Columns are written one by
-// one; those that are dimensions of a tree leave their ids here. Metrics are
-// folded one after the other, for which their columns are loaded again.
+// starTrees collects the input for the star-trees of a segment. Dimension ids are retained as
+// columns are written. Metric columns are reloaded later, one metric at a time.
 type starTrees struct {
-	configs []schema.StarTreeConfig
-	auto    bool
-	wanted  map[uint32]bool // ids of the columns to keep
-	kept    map[uint32]*treeDimension
-	raw     map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
+	configs  []schema.StarTreeConfig
+	auto     bool
+	wanted   map[uint32]bool // ids of the columns to keep
+	retained map[uint32]*treeDimension
+	raw      map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
 }
 
 // starTreePlan returns the star-trees that the table asks for, nil for none.
@@ -46,7 +45,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 	if cfg.StarTrees == nil {
 		return nil, segment.Unsupportedf("building star-trees when no aggregation compiler is configured")
 	}
-	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
+	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, retained: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
 		for _, n := range t.configs[i].Dimensions {
 			if id, ok := dimensionID(cfg.Table.Schema, n); ok {
@@ -76,11 +75,11 @@ func forceDictionary(ix *schema.IndexingConfig, name string) bool {
 	return slices.ContainsFunc(ix.StarTrees, func(t schema.StarTreeConfig) bool { return slices.Contains(t.Dimensions, name) })
 }
 
-// autoCardinality is the most values of a dimension of the default tree.
+// autoCardinality is the maximum cardinality of a dimension of the default tree.
 const autoCardinality = 10_000
 
-// keep remembers an encoded column if a tree may be built of it.
-func (t *starTrees) keep(f *schema.Field, d *data) {
+// retain saves the ids of an encoded column if it may be a tree dimension.
+func (t *starTrees) retain(f *schema.Field, d *data) {
 	if t == nil {
 		return
 	}
@@ -99,15 +98,15 @@ func (t *starTrees) keep(f *schema.Field, d *data) {
 	} else {
 		k.ids, k.card = d.ids, d.dict.N
 	}
-	t.kept[f.ID] = k
+	t.retained[f.ID] = k
 }
 
-// defaultTree is enableDefaultStarTree: count(*) and the sums of all numeric
-// metrics by all dimensions of few values, those of many first.
+// defaultTree implements enableDefaultStarTree: count(*) and the sum of each numeric metric over
+// all low-cardinality dimensions, split in order of descending cardinality.
 func (t *starTrees) defaultTree(s *schema.Schema) (schema.StarTreeConfig, bool) {
 	var dims []*treeDimension
 	for i := range s.Fields {
-		if k := t.kept[s.Fields[i].ID]; k != nil && k.field.Role != schema.Metric && k.card <= autoCardinality {
+		if k := t.retained[s.Fields[i].ID]; k != nil && k.field.Role != schema.Metric && k.card <= autoCardinality {
 			dims = append(dims, k)
 		}
 	}
@@ -160,7 +159,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		if b.trees.raw[id] {
 			return nil, nil
 		}
-		k := b.trees.kept[id]
+		k := b.trees.retained[id]
 		if k == nil {
 			return nil, segment.Unsupportedf("using column %q as a star-tree dimension", n)
 		}
@@ -176,7 +175,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		MaxLeaf: uint32(maxLeaf), Base: uint32(shape.Base), Records: uint32(shape.Records()), Nodes: uint32(shape.Nodes()),
 	}}
 	var err error
-	if t.Nodes, err = b.file.buffer(pending{role: format.RoleNodes, bytes: shape.AppendNodes(nil)}); err != nil {
+	if t.Nodes, err = b.file.buffer(pendingBuffer{role: format.RoleNodes, bytes: shape.AppendNodes(nil)}); err != nil {
 		return nil, err
 	}
 	for i, k := range kept {
@@ -193,7 +192,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 // treeDimension writes the ids of one dimension of the records.
 func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) (format.Column, error) {
 	ids, nulls := shape.IDs(i)
-	e := &encoded{entry: format.Column{Meta: &segment.ColumnMeta{
+	e := &encodedColumn{entry: format.Column{Meta: &segment.ColumnMeta{
 		ID: k.field.ID, Name: k.field.Name, Type: k.field.Type, Encoding: segment.EncodingDict, Cardinality: uint32(k.card),
 	}}}
 	if nulls != nil {
@@ -211,8 +210,7 @@ func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) 
 	return b.place(e)
 }
 
-// treeMetrics folds and writes the metrics of a tree, count(*) and those of
-// the config, by their keys.
+// treeMetrics aggregates and writes count(*) and the configured metrics, in key order.
 func (b *builder) treeMetrics(t *format.StarTree, shape *startree.Shape, c *schema.StarTreeConfig) error {
 	metrics := map[string]segment.StarTreeMetric{}
 	for _, m := range append([]schema.StarTreeMetric{{Function: "COUNT"}}, c.Metrics...) {
@@ -253,9 +251,8 @@ func sortedKeys(m map[string]segment.StarTreeMetric) []string {
 	return out
 }
 
-// foldMetric computes the states of a metric. It returns nil when computing it
-// fails for some row, as an overflow does: then queries read the rows and meet
-// the error if they want that row.
+// foldMetric computes the states of a metric. It returns nil if evaluation fails, for example on
+// overflow. Queries then scan the rows and fail only if they select the offending row.
 func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([]*column.Vector, error) {
 	var cols []*column.Vector
 	for _, id := range m.Columns() {

@@ -1,0 +1,24 @@
+package segment
+
+import "github.com/alluviumdb/alluvium/internal/schema"
+
+// hiddenColumns is the first id of the hidden columns, which hold `_seq` and the truncated times of
+// timestamp indexes. Hidden columns are not in the schema and do not contribute to RowSum.
+const hiddenColumns = 1 << 31
+
+// maxDerivable bounds the ids of columns that can have a timestamp index.
+const maxDerivable = 1 << 26
+
+// Hidden reports whether columnID identifies a hidden column.
+func Hidden(columnID uint32) bool { return columnID >= hiddenColumns }
+
+// TruncatedColumnID returns the id of the hidden column that holds a column's
+// times truncated to a granularity; ok is false if the id is too large for one.
+func TruncatedColumnID(columnID uint32, g schema.Granularity) (id uint32, ok bool) {
+	return hiddenColumns | columnID<<4 | uint32(g), columnID < maxDerivable
+}
+
+// TruncatedColumnName returns Pinot's name for a timestamp index column, such as "$ts$DAY".
+func TruncatedColumnName(column string, g schema.Granularity) string {
+	return "$" + column + "$" + g.String()
+}

@@ -1,0 +1,22 @@
+package segment
+
+import (
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/fulltext"
+)
+
+// TextIndexed is a Column that may have a text index.
+type TextIndexed interface {
+	// Text returns the index, nil when there is none.
+	Text() TextIndex
+}
+
+// TextIndex is a full-text index. It is safe for concurrent use.
+type TextIndex interface {
+	// Match returns a superset of the documents that match q; if exact is true, there are no false
+	// positives. The caller owns the bitmap.
+	Match(q *fulltext.Query) (docs *roaring.Bitmap, exact bool, err error)
+	// Terms returns the number of terms that Match would examine, as a cost estimate.
+	Terms(q *fulltext.Query) int
+}

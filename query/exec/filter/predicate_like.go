@@ -3,6 +3,7 @@ package filter
 import (
 	"bytes"
 	"errors"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"

@@ -6,7 +6,9 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
 	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -14,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // Nearest-neighbor search uses pre-filtering, because the k nearest rows depend on the candidate

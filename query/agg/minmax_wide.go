@@ -12,7 +12,7 @@ type wideExtreme struct {
 	sign int
 	val  []column.Value
 	seen []bool
-	// digits is the length of the values' digits beyond 38.
+	// digits is the bytes held by values with more than 38 digits.
 	digits int64
 }
 
@@ -33,7 +33,7 @@ func (a *wideExtreme) Update(groups []uint32, n int, args []*column.Vector) erro
 		g := group(groups, i)
 		if !a.seen[g] || compareWide(x, a.val[g])*a.sign > 0 {
 			a.digits -= int64(cap(a.val[g].B))
-			a.val[g], a.seen[g] = keep(a.val[g], x), true
+			a.val[g], a.seen[g] = copyInto(a.val[g], x), true
 			a.digits += int64(cap(a.val[g].B))
 		}
 	}

@@ -13,19 +13,18 @@ import (
 // ParquetWriter writes a Parquet file, compressed with ZSTD and with dictionaries.
 type ParquetWriter struct {
 	w    *pqarrow.FileWriter
-	out  *latch
+	out  *stickyErrorWriter
 	rows *builder
 }
 
-// latch keeps the first error of its writer and pretends success: the Parquet
-// library panics where it cannot write. It has no Close, so that the library
-// does not close the output.
-type latch struct {
+// stickyErrorWriter records the first write error and reports success, because the Parquet library
+// panics on write errors. It has no Close method, so the library cannot close the output.
+type stickyErrorWriter struct {
 	w   io.Writer
 	err error
 }
 
-func (l *latch) Write(b []byte) (int, error) {
+func (l *stickyErrorWriter) Write(b []byte) (int, error) {
 	if l.err == nil {
 		_, l.err = l.w.Write(b)
 	}
@@ -34,7 +33,7 @@ func (l *latch) Write(b []byte) (int, error) {
 
 // NewParquet begins a file whose row groups have at most groupRows rows.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
-	rows, out := newBuilder(cols), &latch{w: w}
+	rows, out := newBuilder(cols), &stickyErrorWriter{w: w}
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd),
 		parquet.WithDictionaryDefault(true), parquet.WithMaxRowGroupLength(groupRows))
 	pw, err := pqarrow.NewFileWriter(rows.Schema(), out, props, pqarrow.DefaultWriterProps())
@@ -55,7 +54,7 @@ func (p *ParquetWriter) Group(cols []*column.Vector, rows int) error {
 	return p.out.err
 }
 
-// Add writes flat vectors to the row group under way, or to another one if that is full.
+// Add appends flat vectors to the current row group, starting a new one when it is full.
 func (p *ParquetWriter) Add(cols []*column.Vector, rows int) error {
 	rec := p.rows.record(cols, rows)
 	defer rec.Release()

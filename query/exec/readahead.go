@@ -9,28 +9,28 @@ import (
 )
 
 const (
-	// maxAhead bounds the bytes that one leaf fetches ahead: enough to keep some GB a second
-	// coming from a store that takes 30 ms to answer.
+	// maxAhead limits the bytes prefetched per leaf. It sustains several GB/s at 30 ms store
+	// latency.
 	maxAhead = 128 << 20
-	// maxStretch bounds a stretch, unless one morsel is larger.
-	maxStretch = 16 << 20
-	// denseRows is the number of rows per block from which on the columns of rows that pass
-	// are fetched with those of the filter: hardly a stripe of them would be spared.
+	// maxFetchGroupBytes is the size at which a fetch group stops accepting morsels.
+	maxFetchGroupBytes = 16 << 20
+	// denseRows is the number of matching rows per block at which output columns are prefetched
+	// with the filter columns, because lazy fetching would skip almost no stripes.
 	denseRows = 2
 )
 
-// stretch is rows of one remote segment that are fetched together, for some pieces of work.
-type stretch struct {
+// fetchGroup is a set of row ranges of one remote segment that are fetched together.
+type fetchGroup struct {
 	remote  segment.Remote
 	rows    []segment.Rows
 	morsels []morsel
 	// Guarded by readAhead.mu.
-	users   int // pieces of work that have not ended
+	users   int // unfinished morsels
 	fetched segment.Fetching
 }
 
-// add has the stretch fetch some documents of a column of the leaf.
-func (s *stretch) add(c *scan.Column, docs []segment.DocRange) {
+// add adds document ranges of a column to the group.
+func (s *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
 	id, ok := c.StoredID()
 	if !ok {
 		return
@@ -42,7 +42,7 @@ func (s *stretch) add(c *scan.Column, docs []segment.DocRange) {
 	s.rows[i].Docs = append(s.rows[i].Docs, docs...)
 }
 
-// rangesOf returns ranges that cover ascending documents. Those that lie close share one.
+// rangesOf covers ascending docs with ranges, coalescing nearby documents.
 func rangesOf(docs []uint32) (out []segment.DocRange) {
 	const near = 512
 	for _, d := range docs {
@@ -55,58 +55,58 @@ func rangesOf(docs []uint32) (out []segment.DocRange) {
 	return out
 }
 
-// readAhead fetches stretches before they are read, in their order, and holds each until its work
-// is done. It is safe for concurrent use.
+// readAhead prefetches fetch groups in order and pins each until its morsels are done. It is safe
+// for concurrent use.
 type readAhead struct {
-	stretches []*stretch
-	window    int64
-	// wary tells that the leaf may end early: no more is fetched ahead than was read.
-	wary bool
+	groups []*fetchGroup
+	window int64
+	// slowStart limits prefetching to the bytes already read, for leaves that may stop early.
+	slowStart bool
 
 	mu         sync.Mutex
-	next       int // the first stretch that was neither begun nor passed over
+	next       int // first group neither started nor skipped
 	held, read int64
 }
 
-// begin returns stretch i, on its way or there, and begins later ones as far as there is room;
-// not those for which useless says so.
-func (a *readAhead) begin(i int, useless func(*stretch) bool) segment.Fetching {
+// begin returns the fetch of group i, starting it if needed. It also prefetches later groups within
+// the budget, except those for which useless returns true.
+func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Fetching {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.stretches[i]
+	s := a.groups[i]
 	a.fetch(s)
-	for a.next = max(a.next, i+1); a.next < len(a.stretches); a.next++ {
-		// The next one in any case: what two stretches share must not go between them.
-		if a.next > i+1 && !a.hasRoom(s.remote) {
+	for a.next = max(a.next, i+1); a.next < len(a.groups); a.next++ {
+		// Always start the next group, so that data shared by both is not evicted in between.
+		if a.next > i+1 && !a.hasBudget(s.remote) {
 			break
 		}
-		if later := a.stretches[a.next]; later.users > 0 && (useless == nil || !useless(later)) {
+		if later := a.groups[a.next]; later.users > 0 && (useless == nil || !useless(later)) {
 			a.fetch(later)
 		}
 	}
 	return s.fetched
 }
 
-func (a *readAhead) hasRoom(r segment.Remote) bool {
-	if a.held >= a.window || a.wary && a.held >= a.read {
+func (a *readAhead) hasBudget(r segment.Remote) bool {
+	if a.held >= a.window || a.slowStart && a.held >= a.read {
 		return false
 	}
 	limit, held := r.Room()
 	return held < limit/4*3
 }
 
-func (a *readAhead) fetch(s *stretch) {
+func (a *readAhead) fetch(s *fetchGroup) {
 	if s.fetched == nil {
 		s.fetched = s.remote.Fetch(s.rows)
 		a.held += s.fetched.Bytes()
 	}
 }
 
-// end tells that a piece of work of stretch i is done.
+// end marks one morsel of group i as done.
 func (a *readAhead) end(i int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.stretches[i]
+	s := a.groups[i]
 	if s.users--; s.users == 0 && s.fetched != nil {
 		a.held, a.read = a.held-s.fetched.Bytes(), a.read+s.fetched.Bytes()
 		s.fetched.Release()
@@ -114,24 +114,23 @@ func (a *readAhead) end(i int) {
 	}
 }
 
-// close gives up what is still held or on its way. Nobody works any more.
+// close releases all remaining fetches. The workers must have stopped.
 func (a *readAhead) close() {
-	for _, s := range a.stretches {
+	for _, s := range a.groups {
 		if s.fetched != nil {
 			s.fetched.Release()
 		}
 	}
 }
 
-// newReadAhead returns one without stretches.
-func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.far.room, maxAhead)} }
+func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.remote.budget, maxAhead)} }
 
-// planReads divides the morsels of remote segments into stretches.
+// planReads assigns the morsels of remote segments to fetch groups.
 func (q *query) planReads(morsels []morsel) *readAhead {
 	a := q.newReadAhead()
-	a.wary = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
-	var s *stretch
-	a.read = q.far.read
+	a.slowStart = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
+	var s *fetchGroup
+	a.read = q.remote.read
 	bytes, all := int64(0), a.read
 	for i := range morsels {
 		m := &morsels[i]
@@ -139,15 +138,15 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 			s = nil
 			continue
 		}
-		most := min(a.window/4, maxStretch)
-		if a.wary {
+		most := min(a.window/4, maxFetchGroupBytes)
+		if a.slowStart {
 			most = min(most, all/2)
 		}
 		if s == nil || s.remote != m.sp.remote || bytes >= most {
-			s, bytes = &stretch{remote: m.sp.remote, morsels: morsels[i:i]}, 0
-			a.stretches = append(a.stretches, s)
+			s, bytes = &fetchGroup{remote: m.sp.remote, morsels: morsels[i:i]}, 0
+			a.groups = append(a.groups, s)
 		}
-		m.ahead, m.stretch = a, len(a.stretches)-1
+		m.ahead, m.fetchGroup = a, len(a.groups)-1
 		s.morsels, s.users = s.morsels[:len(s.morsels)+1], s.users+1
 		n := m.sp.addReads(s, m.blocks)
 		bytes, all = bytes+n, all+n
@@ -155,23 +154,23 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 	return a
 }
 
-// endReads gives up what a scan has fetched.
+// endReads releases the data fetched by a scan.
 func (q *query) endReads(a *readAhead) {
 	a.close()
-	q.far.read = a.read
+	q.remote.read = a.read
 	for _, w := range q.workers {
 		w.dropLate()
 	}
 }
 
-// remoteBlocks returns the blocks of a remote segment in which rows may pass, and decides which
-// columns are fetched for all of these, and which once a row has passed.
+// remoteBlocks returns the candidate blocks of a remote segment and decides whether non-filter
+// columns are prefetched or fetched lazily.
 func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	blocks := slices.DeleteFunc(sp.blocks(false), func(b scan.Block) bool {
 		_, some := sp.Scans(b, nil)
 		return !some
 	})
-	cols := slices.Clone(q.far.joined)
+	cols := slices.Clone(q.remote.joined)
 	for _, x := range q.scanned() {
 		cols = append(cols, sp.Computed(x).Cols...)
 	}
@@ -188,9 +187,8 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	return blocks
 }
 
-// addReads adds to a stretch what is sure to be read of some blocks, and returns about how many
-// bytes that is.
-func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
+// addReads adds the ranges that blocks will certainly read to s and returns their estimated size.
+func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 	var cols []int
 	for _, b := range blocks {
 		docs := []segment.DocRange{{From: b.From, To: b.From + uint32(b.N)}}
@@ -210,31 +208,31 @@ func (sp *segPlan) addReads(s *stretch, blocks []scan.Block) (bytes int64) {
 	return bytes
 }
 
-// doRemote runs a morsel of a remote segment once its rows are there.
+// doRemote waits for the data of a remote morsel and runs it.
 func (w *worker) doRemote(m *morsel) error {
-	defer m.ahead.end(m.stretch)
+	defer m.ahead.end(m.fetchGroup)
 	if w.sink.Done() {
 		return errStop
 	}
 	if w.skips(m) {
 		return nil
 	}
-	useless := func(s *stretch) bool {
+	useless := func(s *fetchGroup) bool {
 		return !slices.ContainsFunc(s.morsels, func(m morsel) bool { return !w.skips(&m) })
 	}
-	if err := w.await(m.ahead.begin(m.stretch, useless)); err != nil {
+	if err := w.await(m.ahead.begin(m.fetchGroup, useless)); err != nil {
 		return err
 	}
 	return w.read(m)
 }
 
-// skips tells that the sink has no use for any block of a morsel.
+// skips reports whether the sink can skip every block of m.
 func (w *worker) skips(m *morsel) bool {
 	s, ok := w.sink.(skipper)
 	return ok && !slices.ContainsFunc(m.blocks, func(b scan.Block) bool { return !s.SkipBlock(m.sp.Segment, b) })
 }
 
-// await waits for rows. Others have the worker's place meanwhile.
+// await waits for a fetch, yielding the CPU slot meanwhile.
 func (w *worker) await(f segment.Fetching) error {
 	if f.Ready() {
 		return f.Wait()
@@ -242,14 +240,13 @@ func (w *worker) await(f segment.Fetching) error {
 	return w.turn.Aside(f.Wait)
 }
 
-// fetchLate fetches the columns that were left until rows have passed, for those of the chunk, all
-// at the same time. They stay until the next ones are there.
+// fetchLate fetches all lazy columns for the current chunk. They stay pinned until the next call.
 func (w *worker) fetchLate() error {
 	docs := []segment.DocRange{{From: w.chunk.From, To: w.chunk.From + uint32(w.chunk.N)}}
 	if w.chunk.Docs != nil {
 		docs = rangesOf(w.chunk.Docs)
 	}
-	var s stretch
+	var s fetchGroup
 	for _, i := range w.sp.late {
 		s.add(w.sp.Cols[i], docs)
 	}
@@ -266,10 +263,10 @@ func (w *worker) dropLate() {
 	}
 }
 
-// planFetch returns stretches for the output of rows that stay: one for each remote segment of
-// them, in their order. It returns nil for a leaf without remote segments.
+// planFetch plans the fetch of the output columns of rows, with one fetch group per remote segment.
+// It returns nil if all segments are local.
 func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
-	if op.q.far == nil {
+	if op.q.remote == nil {
 		return nil
 	}
 	a := op.q.newReadAhead()
@@ -282,13 +279,13 @@ func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
 		for k, row := range g.at {
 			docs[k] = rows[row].doc
 		}
-		s, ranges := &stretch{remote: g.remote, users: 1}, rangesOf(docs)
+		s, ranges := &fetchGroup{remote: g.remote, users: 1}, rangesOf(docs)
 		for _, x := range op.out {
 			for _, c := range g.sp.Computed(x).Cols {
 				s.add(g.sp.Cols[c], ranges)
 			}
 		}
-		g.stretch, a.stretches = len(a.stretches), append(a.stretches, s)
+		g.fetchGroup, a.groups = len(a.groups), append(a.groups, s)
 	}
 	return a
 }

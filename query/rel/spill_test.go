@@ -29,8 +29,8 @@ func newSpill(t *testing.T, limit int64) *resource.Spill {
 	return s
 }
 
-// answer runs a statement and returns its rows as lines, in their order.
-func answer(ctx *fn.Context, text string, env Env) ([]string, error) {
+// queryLines runs a statement and returns one line per row, in result order.
+func queryLines(ctx *fn.Context, text string, env Env) ([]string, error) {
 	root, err := bind(ctx, text)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func answer(ctx *fn.Context, text string, env Env) ([]string, error) {
 	}
 }
 
-// spillQueries need far more memory than they get. Those that are sorted keep their order.
+// spillQueries exceed the test's memory limit. Row order is checked if they have an ORDER BY.
 var spillQueries = []string{
 	"select g, 'text ' || g % 1000 from generate_series(1, 60000) g order by g % 1000 desc, g",
 	"select g % 20011 as k, count(*), sum(g), min('t' || g) from generate_series(1, 60000) g group by k",
@@ -79,16 +79,15 @@ var spillQueries = []string{
 	"select g from generate_series(1, 30000) g where not exists (select 1 from generate_series(10000, 70000) h where h = g)",
 }
 
-// TestSpilledAnswersAreTheSame runs statements with little memory and with enough.
-func TestSpilledAnswersAreTheSame(t *testing.T) {
+func TestSpillingPreservesResults(t *testing.T) {
 	for i := 0; i < len(spillQueries); i += testutil.Scale(4, 1) {
 		text := spillQueries[i]
-		want, err := answer(testContext(), text, Env{})
+		want, err := queryLines(testContext(), text, Env{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 		spill := newSpill(t, 1<<30)
-		got, err := answer(limited(3<<20), text, Env{Spill: spill})
+		got, err := queryLines(limited(3<<20), text, Env{Spill: spill})
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -96,7 +95,7 @@ func TestSpilledAnswersAreTheSame(t *testing.T) {
 		if spill.Files() == 0 {
 			t.Errorf("%s: nothing was written to disk", text)
 		}
-		if strings.LastIndex(text, "order by") < strings.LastIndex(text, ")") { // that of a window
+		if strings.LastIndex(text, "order by") < strings.LastIndex(text, ")") { // no top-level ORDER BY
 			slices.Sort(want)
 			slices.Sort(got)
 		}
@@ -109,7 +108,7 @@ func TestSpilledAnswersAreTheSame(t *testing.T) {
 func TestSpillErrors(t *testing.T) {
 	f := func(text string, spill *resource.Spill, code, what string) {
 		t.Helper()
-		_, err := answer(limited(3<<20), text, Env{Spill: spill})
+		_, err := queryLines(limited(3<<20), text, Env{Spill: spill})
 		var e *sqlerr.Error
 		if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message+e.Detail, what) || e.Hint == "" {
 			t.Errorf("%s: %v, want %s with %q and a hint", text, err, code, what)
@@ -119,7 +118,7 @@ func TestSpillErrors(t *testing.T) {
 	f("select g from generate_series(1, 100000) g order by -g", small, sqlerr.DiskFull, "sort")
 	f("select count(*) from generate_series(1, 100000) g join generate_series(1, 100000) h on g = h", small, sqlerr.DiskFull, "join")
 	f("select g, count(*) from generate_series(1, 100000) g group by g", small, sqlerr.DiskFull, "aggregation")
-	// One key has all rows: no division helps.
+	// All rows share one key, so repartitioning cannot help.
 	f("select count(*) from generate_series(1, 400000) g join generate_series(1, 400000) h on g * 0 = h * 0 and g + h < 0",
 		newSpill(t, 1<<30), sqlerr.OutOfMemory, "join")
 }

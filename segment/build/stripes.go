@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// stripe notes in the entry of a column how its forward buffer can be read in parts, if it is
-// large enough for that.
-func stripe(c *format.Column, e *encoded, rows int) {
+// addStripes records the stripe directory of a large forward buffer, so that remote readers can
+// fetch it in parts.
+func addStripes(c *format.Column, e *encodedColumn, rows int) {
 	for i, p := range e.buffers {
 		if p.role != format.RoleForward || len(p.bytes) <= format.StripeBytes {
 			continue

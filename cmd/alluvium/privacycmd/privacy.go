@@ -13,15 +13,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
 	"github.com/spf13/cobra"
-
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // NewPrivacy returns the `privacy` command.
@@ -125,7 +124,7 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 			continue
 		}
 		used[strings.ToLower(f.Name)] = true
-		value, err := fn.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
+		value, err := textio.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
 		isDocument := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
 		if err != nil && !isDocument || f.Type.ID == schema.TypeBool { // no row can have the value
 			continue
@@ -140,7 +139,7 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 			continue
 		}
 		var forms, hashes []string
-		for _, form := range slices.Compact([]string{fn.FormatValue(&fn.Context{}, value), fn.FormatValue(&fn.Context{}, stored)}) {
+		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
 			forms, hashes = append(forms, cli.QuoteLiteral(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
 		conditions = append(conditions, cli.QuoteIdentifier(f.Name)+" IN ("+strings.Join(forms, ", ")+")")

@@ -1,7 +1,7 @@
-// Package sqltest tests the functions of package fn through SQL expressions.
+// Package sqltest tests the built-in functions through SQL expressions.
 //
-// It is not an external test of fn, because the go command would then compile the planner and the
-// operators a second time against the test build of fn.
+// It is not an external test of builtins, because the go command would then compile the planner and the
+// operators a second time against the test build of builtins.
 package sqltest
 
 import (
@@ -17,15 +17,15 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// The files of testdata hold expressions with what PostgreSQL answers. -rewrite
-// asks a PostgreSQL server that psql reaches by its environment variables
-// (database, zone UTC); what we answer otherwise on purpose is in files whose
-// names begin with "own".
+// The testdata files hold expressions and PostgreSQL's results. -rewrite regenerates them with
+// psql, which connects according to its environment variables. Intentional differences are in the
+// files whose names begin with "own".
 var rewrite = flag.Bool("rewrite", false, "ask PostgreSQL for the expected results of testdata")
 
 const statementTime = 1_718_454_645_123_456 // 2024-06-15 12:30:45.123456 UTC
@@ -93,7 +93,7 @@ func evaluate(expr, zone string, pinot bool) string {
 	return text
 }
 
-// oops shows the message of an error that has no SQLSTATE of its own.
+// oops returns the message of an internal error, and "" for other errors.
 func oops(err error) string {
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		return " " + err.Error()
@@ -134,7 +134,7 @@ func run(ctx *fn.Context, text string) (string, error) {
 				if v.IsNull(i) {
 					cells = append(cells, "NULL")
 				} else {
-					cells = append(cells, strings.ReplaceAll(string(fn.FormatText(nil, ctx, v, i)), "\n", `\n`))
+					cells = append(cells, strings.ReplaceAll(string(textio.FormatText(nil, ctx, v, i)), "\n", `\n`))
 				}
 			}
 			lines = append(lines, strings.Join(cells, "|"))

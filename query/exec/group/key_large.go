@@ -1,0 +1,65 @@
+package group
+
+import (
+	"math"
+
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+)
+
+// Maximum array slots, summed over workers, per input row for tableSlots and tableDirect.
+const (
+	largeSlotsPerRow  = 2
+	largeDirectPerRow = 8
+)
+
+// planLarge replaces hashing with an array for a single high-cardinality dictionary key, unless the
+// array would be too sparse.
+func (p *tablePlan) planLarge(rows, workers float64, force bool) {
+	if len(p.keys) != 1 || p.keys[0].kind != keyShared || p.kind != tablePacked && !force {
+		return
+	}
+	size := p.keys[0].dict.Size()
+	switch places := float64(size) * workers; {
+	case places <= largeSlotsPerRow*rows:
+		p.kind, p.size, p.strides = tableSlots, size, []uint64{1}
+	case places <= largeDirectPerRow*rows:
+		p.kind = tableDirect
+	}
+}
+
+// valueNanos is the estimated cost of evaluating an expression on one value.
+const valueNanos = 100
+
+// computeValues precomputes expensive per-dictionary expressions in parallel. Lazy evaluation would
+// run on one worker and block the others.
+func (q *input) computeValues() error {
+	type task struct {
+		sp   *scan.Segment
+		expr int
+	}
+	var tasks []task
+	values := 0
+	for i := range q.Exprs {
+		for _, sp := range q.segs {
+			if !sp.None && sp.Exprs[i].Mode == scan.ModeDict {
+				tasks = append(tasks, task{sp.Segment, i})
+				values += sp.Cols[sp.Exprs[i].Col].Values.N
+			}
+		}
+	}
+	workers := q.Helpers.Workers(float64(values) * valueNanos)
+	if workers == 1 || len(tasks) < 2 {
+		return nil
+	}
+	return q.Helpers.Parallel(len(tasks), workers, func(_, i int) error {
+		tasks[i].sp.DictValues(tasks[i].expr)
+		return pool.Canceled(q.Ctx)
+	})
+}
+
+// canceled reports whether the query was cancelled.
+func (q *input) canceled() bool { return pool.Canceled(q.Ctx) != nil }
+
+// maxWorkers is the number of goroutines that the leaf may have.
+func (q *input) maxWorkers() int { return q.Helpers.Workers(math.Inf(1)) }

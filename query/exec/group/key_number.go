@@ -1,0 +1,142 @@
+package group
+
+import (
+	"math"
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn/timefn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// numberRange is an inclusive integer range. Numerics are represented as scaled integers and
+// float32 values by their bits.
+type numberRange struct {
+	least, most int64
+	scale       uint8
+}
+
+// bits returns the width of a code, including the code for NULL.
+func (r numberRange) bits() int { return bits.Len64(uint64(r.most) - uint64(r.least) + 1) }
+
+// planNumber selects keyNumber if the range is known and leaves a code for NULL.
+func (k *Key) planNumber(q *input) bool {
+	r, ok := numberRange{}, true
+	switch k.Type.Kind() {
+	case schema.KindBool:
+		r.most = 1
+	case schema.KindFloat32:
+		r.most = math.MaxUint32
+	case schema.KindInt32:
+		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
+			r.least, r.most, ok = math.MinInt32, math.MaxInt32, true
+		}
+	case schema.KindInt64:
+		r.least, r.most, ok = q.bounds(k.Expr)
+	case schema.KindDecimal:
+		r, ok = fieldRange(q.Exprs[k.Expr].Expr)
+	default:
+		return false
+	}
+	if !ok || uint64(r.most)-uint64(r.least) == math.MaxUint64 {
+		return false
+	}
+	k.kind, k.numbers = keyNumber, r
+	return true
+}
+
+// bounds returns the min and max of expression i, if it is an integer column with bounds in every
+// segment.
+func (q *input) bounds(i int) (lo, hi int64, ok bool) {
+	lo, hi = math.MaxInt64, math.MinInt64
+	if k := q.Exprs[i].Expr.Type().Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
+		return lo, hi, false
+	}
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		s := sp.Exprs[i]
+		if s.Mode != scan.ModeColumn || sp.Cols[s.Col].Source == nil || sp.Cols[s.Col].Cast || !sp.Cols[s.Col].Meta.HasRange {
+			return lo, hi, false
+		}
+		m := sp.Cols[s.Col].Meta
+		lo, hi = min(lo, m.Min.I), max(hi, m.Max.I)
+	}
+	return lo, hi, lo <= hi
+}
+
+// fieldRange returns the range of extract(field FROM …), which is a numeric.
+func fieldRange(e plan.Expr) (numberRange, bool) {
+	c, ok := e.(*plan.Call)
+	if !ok || c.Fn.Name != "extract" || len(c.Args) != 2 {
+		return numberRange{}, false
+	}
+	field, ok := c.Args[0].(*plan.Const)
+	if !ok || field.Value.Null {
+		return numberRange{}, false
+	}
+	least, most, scale, ok := timefn.FieldRange(string(field.Value.B), c.Args[1].Type())
+	return numberRange{least, most, scale}, ok
+}
+
+// numberCodes encodes v for keyNumber.
+func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
+	r := kr.k.numbers
+	before := uint64(r.least) - 1
+	switch v.Kind() {
+	case schema.KindInt32:
+		for i, x := range v.Int32s[:len(codes)] {
+			codes[i] = uint64(int64(x)) - before
+		}
+	case schema.KindInt64:
+		for i, x := range v.Int64s[:len(codes)] {
+			codes[i] = uint64(x) - before
+		}
+	case schema.KindBool:
+		for i, x := range v.Bools[:len(codes)] {
+			codes[i] = 1
+			if x {
+				codes[i] = 2
+			}
+		}
+	case schema.KindFloat32:
+		for i, x := range v.Float32s[:len(codes)] {
+			switch {
+			case x != x:
+				x = float32(math.NaN())
+			case x == 0:
+				x = 0
+			}
+			codes[i] = uint64(math.Float32bits(x)) + 1
+		}
+	default:
+		for i, x := range v.Decimals[:len(codes)] {
+			x, _ = x.Rescale(r.scale) // exact, except in NULL rows
+			codes[i] = x.Coef.Lo - before
+		}
+	}
+	for i := kernel.FirstSet(v.Nulls, 0); i >= 0 && i < len(codes); i = kernel.FirstSet(v.Nulls, i+1) {
+		codes[i] = 0
+	}
+}
+
+// appendNumber appends the number of a code to dst.
+func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
+	if code == 0 {
+		dst.AppendNull()
+		return
+	}
+	n := r.least + int64(code-1)
+	x := column.Value{Type: dst.Type, I: n}
+	switch dst.Kind() {
+	case schema.KindFloat32:
+		x.F = float64(math.Float32frombits(uint32(n)))
+	case schema.KindDecimal:
+		x.D = column.DecimalFromInt64(n, r.scale)
+	}
+	dst.Append(x)
+}

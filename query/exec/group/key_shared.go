@@ -1,0 +1,193 @@
+package group
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/filter"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// share merges the dictionaries of all segments. It gives up, and returns false, when they
+// have more than most different values.
+func (k *Key) share(q *input, most int) bool {
+	k.kind, k.dict = keyShared, domain.NewDict(k.Type)
+	k.tables = map[*scan.Segment]*domain.Codes{}
+	var last *segment.Values
+	var lastTable *domain.Codes
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		v := sp.KeyValues(k.Expr)
+		switch {
+		case last == nil && distinctValues(sp.Segment, k.Expr):
+			last, lastTable = v, domain.NewCodes(k.dict.Borrow(v.Whole()))
+		case last != v && !sameDictionary(last, v):
+			codes := k.codes(v.Whole(), most)
+			if codes == nil {
+				k.dict, k.tables = nil, nil
+				return false
+			}
+			last, lastTable = v, domain.NewCodes(codes)
+		}
+		k.tables[sp.Segment] = lastTable
+	}
+	return true
+}
+
+// computed reports whether the key is computed for each value of a dictionary everywhere.
+func (k *Key) computed(q *input) bool {
+	return !slices.ContainsFunc(q.segs, func(sp *filter.Filter) bool { return !sp.None && sp.Exprs[k.Expr].Mode != scan.ModeDict })
+}
+
+// shareDomain uses the cached global dictionary, extending it if build is set. It reports whether
+// one is available.
+func (k *Key) shareDomain(q *input, build bool) bool {
+	dict, tables := q.domain(k.Expr, build)
+	if dict == nil {
+		return false
+	}
+	k.kind, k.dict = keyShared, dict
+	k.tables = tables
+	return true
+}
+
+// domain returns the global dictionary and per-segment codes of expression i, or nil. The
+// expression must be a dictionary column in every segment.
+func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*domain.Codes) {
+	var dicts []domain.Source
+	var key domain.Key
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		s := sp.Exprs[i]
+		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsSide() {
+			return nil, nil
+		}
+		c := sp.Cols[s.Col]
+		if kernel.IsStructured(c.Type) {
+			return nil, nil // Domains merge dictionaries by their bytes.
+		}
+		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
+		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
+	}
+	if len(dicts) == 0 {
+		return nil, nil
+	}
+	var dict *domain.Dict
+	var found []*domain.Codes
+	if !q.force || dicts[0].Values.Kind() != schema.KindBytes {
+		dict, found = q.domains.Share(key, dicts, build && !q.ordered(i), q.canceled)
+	}
+	if dict == nil && build {
+		dict, found = q.domains.Merge(&q.Mem, key, dicts, q.canceled)
+	}
+	if dict == nil {
+		return nil, nil
+	}
+	tables := make(map[*scan.Segment]*domain.Codes, len(dicts))
+	for _, sp := range q.segs {
+		if !sp.None {
+			tables[sp.Segment], found = found[0], found[1:]
+		}
+	}
+	return dict, tables
+}
+
+// ordered reports whether expression i reads a single sorted string dictionary, whose IDs can serve
+// as codes.
+func (q *input) ordered(i int) bool {
+	var only *scan.Column
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		s := sp.Exprs[i]
+		if only != nil || s.Mode != scan.ModeColumn {
+			return false
+		}
+		only = sp.Cols[s.Col]
+	}
+	return only != nil && only.Dict != nil && only.Ordered && !only.Cast && only.Type.Kind() == schema.KindBytes
+}
+
+// dictSize is the number of values in the dictionaries of expression i.
+func (q *input) dictSize(i int) float64 {
+	n := 0.0
+	for _, sp := range q.segs {
+		if v := sp.DictValues(i); v != nil {
+			n += float64(v.N)
+		}
+	}
+	return n
+}
+
+// distinctValues reports whether the values of expression i, which has a
+// dictionary, are known to differ from each other as group keys.
+func distinctValues(sp *scan.Segment, i int) bool {
+	s := sp.Exprs[i]
+	if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsSide() {
+		return false
+	}
+	if kernel.IsStructured(sp.Cols[s.Col].Type) {
+		return false
+	}
+	if sp.Cols[s.Col].Values.Packed() {
+		return true
+	}
+	switch v := sp.Cols[s.Col].Values.Whole(); v.Kind() {
+	case schema.KindBytes, schema.KindInt32, schema.KindInt64:
+		return !v.Const && !v.HasNulls()
+	}
+	return false
+}
+
+// codes encodes v and appends the code of NULL, which is unused for computed values because they
+// already end with a NULL row. It returns nil above most distinct values.
+func (k *Key) codes(v *column.Vector, most int) []uint32 {
+	n := v.N
+	if v.Const {
+		n = 1
+	}
+	out := make([]uint32, n+1)
+	text := v.Kind() == schema.KindBytes && !v.HasNulls()
+	for i := range n {
+		// Adjacent dictionary values often yield the same result.
+		if text && i > 0 && bytes.Equal(v.Bytes(i), v.Bytes(i-1)) {
+			out[i] = out[i-1]
+			continue
+		}
+		if out[i] = k.dict.Code(v, i); k.dict.Size() > most+1 {
+			return nil
+		}
+	}
+	return out
+}
+
+// sameDictionary reports whether two string or integer dictionaries are identical, so that they can
+// share codes.
+func sameDictionary(x, y *segment.Values) bool {
+	if x == nil || x.Packed() || y.Packed() {
+		return false
+	}
+	a, b := x.Whole(), y.Whole()
+	if a.Const || b.Const || a.N != b.N || a.HasNulls() || b.HasNulls() || a.Kind() != b.Kind() {
+		return false
+	}
+	switch a.Kind() {
+	case schema.KindInt32:
+		return slices.Equal(a.Int32s[:a.N], b.Int32s[:b.N])
+	case schema.KindInt64:
+		return slices.Equal(a.Int64s[:a.N], b.Int64s[:b.N])
+	case schema.KindBytes:
+		return slices.Equal(a.Offsets[:a.N+1], b.Offsets[:b.N+1]) && bytes.Equal(a.Data, b.Data)
+	}
+	return false
+}

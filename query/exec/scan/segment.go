@@ -1,0 +1,86 @@
+package scan
+
+import (
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Segment is the columns and expressions of a leaf in one segment. It is made by
+// one goroutine and then shared, read-only.
+type Segment struct {
+	Task   *Task
+	Source segment.Segment
+	Meta   *segment.Metadata
+	Docs   uint32
+	Cols   []*Column // the leaf's, then those of Task.Truncs
+	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
+	hasTruncs bool
+	// records is true if the documents are star-tree records, whose only columns are dimensions.
+	records  bool
+	Exprs    []*ExprPlan // by Task.Exprs
+	Partners []Partners  // by join; nil without any
+	// Stored has one entry per aggregate if the documents are pre-aggregated records, and is nil
+	// otherwise.
+	Stored []Stored
+	// FromMetadata is true if the result came from metadata and no rows are read.
+	Answered bool
+}
+
+// Open opens the leaf's columns in seg. sp must be a zero Segment; the caller provides it to save
+// an allocation.
+func (sp *Segment) Open(t *Task, seg segment.Segment) error {
+	sp.Task, sp.Source, sp.Meta, sp.Docs = t, seg, seg.Metadata(), seg.NumDocs()
+	sp.Cols = make([]*Column, 0, t.Width())
+	cols := make([]Column, len(t.Leaf.Cols))
+	for i := range cols {
+		if t.sides != nil && t.sides[i] != nil {
+			sp.Cols = append(sp.Cols, t.sides[i])
+			continue
+		}
+		if err := cols[i].open(t.Ctx, seg, &t.Leaf.Cols[i]); err != nil {
+			return err
+		}
+		sp.Cols = append(sp.Cols, &cols[i])
+	}
+	return sp.openTruncs()
+}
+
+// OpenRecords opens the records of a star-tree as a segment. Columns used only by metrics are NULL
+// and never read.
+func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
+	t := rows.Task
+	sp := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), records: true}
+	for i := range t.Leaf.Cols {
+		if rows.Cols[i].Const != nil {
+			sp.Cols = append(sp.Cols, rows.Cols[i])
+			continue
+		}
+		c := &Column{}
+		if err := c.open(t.Ctx, recs, &t.Leaf.Cols[i]); err != nil {
+			return nil, err
+		}
+		sp.Cols = append(sp.Cols, c)
+	}
+	return sp, sp.openTruncs()
+}
+
+// PlanExprs chooses how the leaf's expressions are computed for about rows rows.
+func (sp *Segment) PlanExprs(rows float64) {
+	sp.Exprs = make([]*ExprPlan, 0, len(sp.Task.Exprs))
+	plans := make([]ExprPlan, len(sp.Task.Exprs))
+	for i, x := range sp.Task.Exprs {
+		plans[i].choose(sp, x, rows)
+		sp.Exprs = append(sp.Exprs, x.sidePlan(sp, &plans[i]))
+	}
+}
+
+// Computed returns expression i as rewritten for this segment.
+func (sp *Segment) Computed(i int) *Expr {
+	if x := sp.Exprs[i].x; x != nil {
+		return x
+	}
+	return sp.Task.Exprs[i]
+}
+
+// FilterExpr returns the leaf's filter as rewritten for this segment.
+func (sp *Segment) FilterExpr() plan.Expr { return sp.truncated(sp.Task.Leaf.Filter) }

@@ -1,0 +1,187 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/frame"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+)
+
+const (
+	blockSuffix = ".block"
+	rowsSuffix  = ".rows"
+)
+
+func blockName(k int) string       { return fmt.Sprintf("%06d%s", k, blockSuffix) }
+func rowsName(block, n int) string { return fmt.Sprintf("%06d-%06d%s", block, n, rowsSuffix) }
+
+// Restored describes the result of recovery.
+type Restored struct {
+	// Note is the note of the recovered checkpoint, or "" if there is none.
+	Note string
+	// Shown is the read watermark: an upper bound on the rows that queries have seen.
+	Shown uint32
+	// Fault describes files or frames that were unreadable. The recovered segment is still
+	// consistent.
+	Fault error
+}
+
+// Open recovers a consuming segment from dir and returns it with its journal. If end is not empty,
+// checkpoints past that offset are ignored. Open fails only if mutable.New rejects cfg or the
+// encryption key is unavailable (vfs.ErrLocked); other errors are reported in Restored.Fault.
+func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
+	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}}
+	o := recovery{j: j, end: end}
+	seg, err := o.open()
+	if err != nil {
+		return nil, nil, Restored{}, err
+	}
+	j.watermark.rows.Store(j.watermark.read())
+	return j, seg, Restored{Note: o.note, Shown: j.Shown(), Fault: o.err}, nil
+}
+
+// Remove deletes the journal directory of a segment that was sealed, dropped or moved.
+func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
+
+// recovery searches for the latest complete checkpoint.
+type recovery struct {
+	j      *Journal
+	end    string
+	blocks []*mutable.Block // the intact prefix of the blocks
+	broken bool             // the next block is unreadable
+	note   string
+	err    error
+}
+
+// open restores the segment from the newest usable rows file.
+func (o *recovery) open() (*mutable.Segment, error) {
+	names, err := o.j.fs.List(o.j.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		o.err = err
+	}
+	slices.Sort(names)
+	for _, name := range slices.Backward(names) {
+		var block, number int
+		if _, err := fmt.Sscanf(name, "%06d-%06d"+rowsSuffix, &block, &number); err != nil {
+			continue
+		}
+		seg, err := mutable.New(o.j.cfg)
+		if err != nil {
+			return nil, err
+		}
+		if err := o.restore(seg, name, block); errors.Is(err, errPastEnd) {
+			continue
+		} else if errors.Is(err, vfs.ErrLocked) {
+			return nil, err // do not delete any files
+		} else if err != nil {
+			o.err = errors.Join(o.err, fmt.Errorf("%s: %w", name, err))
+			continue
+		}
+		o.j.blocks, o.j.rows.number, o.j.old = block, number, []string{name}
+		for k := range block {
+			o.j.unsynced = append(o.j.unsynced, blockName(k)) // the last sync may have failed
+		}
+		o.clear(names, name)
+		return seg, nil
+	}
+	o.note = ""
+	o.clear(names, "")
+	return mutable.New(o.j.cfg)
+}
+
+// clear removes all files except the given rows file, its blocks and the watermark.
+func (o *recovery) clear(names []string, rows string) {
+	for _, name := range names {
+		kept := name == rows || name == watermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
+		if !kept {
+			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
+		}
+	}
+}
+
+var (
+	errNoUsableRows = errors.New("the journal has no usable rows")
+	errPastEnd      = errors.New("all journal entries are past the segment's end offset")
+)
+
+// restore loads a rows file and its preceding blocks into seg.
+func (o *recovery) restore(seg *mutable.Segment, name string, block int) error {
+	raw, err := vfs.ReadFile(o.j.fs, o.j.path(name))
+	if errors.Is(err, segment.ErrCorrupt) && len(raw) > 0 {
+		o.err = err // frames before the corruption are still usable
+	} else if err != nil {
+		return err
+	}
+	rows, at, err := o.readRows(encoding.AlignedCopy(raw), block)
+	if err != nil {
+		return err
+	}
+	for len(o.blocks) < block && !o.broken {
+		b, err := o.j.openBlock(len(o.blocks), false)
+		if err != nil {
+			o.broken = true
+			return err
+		}
+		o.blocks = append(o.blocks, b)
+	}
+	if len(o.blocks) < block {
+		return segment.Corruptf("an earlier block is damaged")
+	}
+	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
+}
+
+// readRows decodes frames until one is torn or past o.end, and returns their rows and the last
+// position.
+func (o *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
+	o.note = ""
+	for len(raw) > 0 {
+		var r *frame.Reader
+		if r, raw, err = frame.Next(raw, true); err != nil {
+			break
+		}
+		if r.Text() != o.j.key || r.Uint() != uint64(block) {
+			return nil, at, segment.Corruptf("rows belong to another segment")
+		}
+		next := readPosition(r, at)
+		note := r.Text()
+		if o.end != "" && next.NextOffset > o.end {
+			if len(rows) == 0 {
+				return nil, at, errPastEnd
+			}
+			break
+		}
+		b, rerr := mutable.ReadRows(r, o.j.cfg.Table.Schema)
+		if rerr != nil {
+			err = rerr
+			break
+		}
+		rows, at, o.note = append(rows, b), next, note
+	}
+	if len(rows) == 0 {
+		return nil, at, errors.Join(errNoUsableRows, err)
+	}
+	if err != nil {
+		o.err = err
+	}
+	return rows, at, nil
+}
+
+// IsFile reports whether name is a valid journal file name. It is used when copying journals
+// between servers.
+func IsFile(name string) bool {
+	var block, number int
+	if _, err := fmt.Sscanf(name, "%06d-%06d"+rowsSuffix, &block, &number); err == nil && name == rowsName(block, number) {
+		return true
+	}
+	_, err := fmt.Sscanf(name, "%06d"+blockSuffix, &block)
+	return err == nil && name == blockName(block) || name == watermarkName
+}

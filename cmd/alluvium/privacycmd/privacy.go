@@ -13,7 +13,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
 	"github.com/spf13/cobra"
+
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/column"

@@ -15,14 +15,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// shop is an installation with a topic, whose tables know people by customer and by a hashed email.
+// shop is an installation with a Kafka topic, and tables that identify people by customer ID and by
+// a hashed email address.
 type shop struct {
 	*installation
 	conn  *pgx.Conn
-	api   *client
+	api   *rest.Client
 	topic *kgo.Client
 }
 
@@ -42,18 +44,18 @@ func (s *shop) exec(statements ...string) {
 	}
 }
 
-// until waits for what a function tells to be the wanted text.
-func (s *shop) until(what, want string, tell func() string) {
+// until waits until get returns want.
+func (s *shop) until(what, want string, get func() string) {
 	s.t.Helper()
 	testutil.EventuallyWithin(s.t, 3*testutil.Timeout, func() error {
-		if got := tell(); got != want {
+		if got := get(); got != want {
 			return fmt.Errorf("%s: %s, want %s", what, got, want)
 		}
 		return nil
 	})
 }
 
-func (s *shop) ask(query string) (answer string) {
+func (s *shop) query(query string) (answer string) {
 	if err := s.conn.QueryRow(s.t.Context(), "SELECT coalesce(("+query+")::text, '')").Scan(&answer); err != nil {
 		return err.Error()
 	}
@@ -62,7 +64,7 @@ func (s *shop) ask(query string) (answer string) {
 
 func (s *shop) expect(query, want string) {
 	s.t.Helper()
-	s.until(query, want, func() string { return s.ask(query) })
+	s.until(query, want, func() string { return s.query(query) })
 }
 
 func (s *shop) produce(records ...string) {
@@ -72,10 +74,10 @@ func (s *shop) produce(records ...string) {
 	}
 }
 
-// filesWith names the files of the installation that have a text.
+// filesWith lists the installation's files that contain text.
 func (s *shop) filesWith(text string) (names string) {
 	filepath.WalkDir(filepath.Join(s.dir, "data"), func(path string, _ fs.DirEntry, _ error) error {
-		if b, _ := os.ReadFile(path); bytes.Contains(b, []byte(text)) { // files come and go
+		if b, _ := os.ReadFile(path); bytes.Contains(b, []byte(text)) { // files may be deleted concurrently
 			names += path + " "
 		}
 		return nil
@@ -85,13 +87,13 @@ func (s *shop) filesWith(text string) (names string) {
 
 func (s *shop) privacy(code int, want string, args ...string) string {
 	s.t.Helper()
-	cmd := program(s.t.Context(), append([]string{"privacy", "--controller", s.api.base}, args...)...)
+	cmd := program(s.t.Context(), append([]string{"privacy", "--controller", s.api.Address}, args...)...)
 	return s.run(cmd, code, want)
 }
 
 func openShop(t *testing.T) *shop {
 	s := &shop{installation: install(t)}
-	s.api = &client{base: "http://" + s.addrs["controller-addr"], user: "admin", password: testPassword}
+	s.api = &rest.Client{Address: "http://" + s.addrs["controller-addr"], User: "admin", Password: testPassword}
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "clicks"))
 	s.must(err)
 	t.Cleanup(kafka.Close)
@@ -103,7 +105,7 @@ func openShop(t *testing.T) *shop {
 		return fmt.Sprint(err)
 	})
 	t.Cleanup(func() { s.conn.Close(t.Context()) })
-	s.must(s.api.do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"1s"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"1s"}`), nil))
 	const hashed = `config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"email","treatment":"HASH","key":"${env:PRIVACY_KEY}"},
 		{"columnName":"zip","treatment":"TRUNCATE","length":2}]}}'`
 	s.exec(`CREATE TABLE clicks (customer bigint, email text, zip text, page text) WITH (stream = kafka, stream.topic = 'clicks',
@@ -133,8 +135,8 @@ func TestPrivacy(t *testing.T) {
 
 	s.exec(`CREATE MATERIALIZED VIEW seen AS SELECT customer, page FROM clicks`,
 		`CREATE MATERIALIZED VIEW counted AS SELECT page, count(*) AS n FROM clicks GROUP BY page`)
-	s.must(s.api.do(t.Context(), "POST", "/v1/tables/clicks/backup", []byte(`{"name":"monday"}`), nil))
-	s.must(s.api.do(t.Context(), "POST", "/v1/tables/clicks/clone", []byte(`{"name":"twin"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/v1/tables/clicks/backup", []byte(`{"name":"monday"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/v1/tables/clicks/clone", []byte(`{"name":"twin"}`), nil))
 	s.expect("SELECT count(*) FROM twin", "2")
 	if clear, page := s.filesWith("@example.org"), s.filesWith(annsPage); clear != "" || page == "" {
 		t.Fatalf("addresses are in %q, her page in %q", clear, page)
@@ -153,7 +155,7 @@ func TestPrivacy(t *testing.T) {
 		return
 	}
 	out := s.privacy(0, `"deletedBackups": \[\s+"monday"`, append([]string{"erase", "--yes", "--delete-backups"}, ann...)...)
-	var r receipt
+	var r struct{ Tables []json.RawMessage }
 	s.must(json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &r))
 	if len(r.Tables) != 5 || strings.Contains(out, "ann@") {
 		t.Errorf("the receipt is %s", out)
@@ -165,21 +167,13 @@ func TestPrivacy(t *testing.T) {
 		t.Errorf("something of hers is in %s", files)
 	}
 
-	// The stream is read again from its beginning, and has one more record of hers.
-	before := s.ask("SELECT _segment FROM clicks")
+	// Replay the stream from the start, with one more record of the erased person.
+	before := s.query("SELECT _segment FROM clicks")
 	s.produce(`{"customer":6,"email":"ann@example.org","page":"/again"}`)
-	s.must(s.api.do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
+	s.must(s.api.Do(t.Context(), "POST", "/tables/clicks/pauseConsumption", nil, nil))
 	s.until("rewinding", "<nil>", func() string {
-		return fmt.Sprint(s.api.do(t.Context(), "POST", "/tables/clicks/resumeConsumption?consumeFrom=smallest", nil, nil))
+		return fmt.Sprint(s.api.Do(t.Context(), "POST", "/tables/clicks/resumeConsumption?consumeFrom=smallest", nil, nil))
 	})
 	s.produce(`{"customer":7,"page":"/last"}`)
 	s.expect("SELECT string_agg(page, ' ' ORDER BY page) FROM clicks WHERE NOT EXISTS (SELECT FROM clicks WHERE _segment = '"+before+"')", "/ /last")
-}
-
-// Views come behind those that they read, and those of other tables not at all.
-func TestViewsOver(t *testing.T) {
-	rows := [][3]string{{"a", "other", "true"}, {"a", "b", "true"}, {"b", "c", "false"}, {"c", "people", "true"}, {"d", "other", "true"}}
-	if got := fmt.Sprint(viewsOver(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {
-		t.Error(got)
-	}
 }

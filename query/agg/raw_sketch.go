@@ -15,10 +15,11 @@ import (
 	raw "github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 )
 
-// The aggregations with sketches in Pinot's raw forms. A value of BYTES is such a sketch and is
-// merged; any other is counted. State: the encoded sketch, no bytes for no rows.
+// Aggregates over sketches in Pinot's serialized formats. BYTES inputs are merged as sketches and
+// other inputs are added as values. State: the encoded sketch, empty for no rows.
 var (
 	rawHLLDef     = hllKind.def(idRawHLL, "distinctcountrawhll", inHex)
 	rawThetaDef   = thetaKind.def(idRawTheta, "distinctcountrawthetasketch", inBase64)
@@ -32,8 +33,9 @@ var (
 	frequentLongsDef   = longsKind.def(idFrequentLongs, "frequentlongssketch", inBase64)
 	frequentStringsDef = stringsKind.def(idFrequentStrings, "frequentstringssketch", inBase64)
 
-	// ofStoredSketches answer for columns of sketches. Over other columns the planner takes those that are faster.
-	ofStoredSketches = []*definition{
+	// storedSketchDefs aggregate columns of serialized sketches. The planner uses faster aggregates
+	// for other columns.
+	storedSketchDefs = []*definition{
 		hllKind.def(idStoredHLL, "distinctcountstoredhll", estimated),
 		thetaKind.def(idStoredTheta, "distinctcountstoredthetasketch", estimated),
 		plusKind.def(idStoredPlus, "distinctcounthllplus", estimated),
@@ -41,7 +43,7 @@ var (
 		cpcKind.def(idStoredCPC, "distinctcountstoredcpcsketch", estimated),
 		kllKind.def(idStoredKLL, "percentilestoredkll", floatQuantile),
 		digestKind.def(idStoredTDigest, "percentilestoredtdigest", floatQuantile),
-		qdigestKind.def(idStoredEst, "percentilestoredest", wholeQuantile),
+		qdigestKind.def(idStoredEst, "percentilestoredest", intQuantile),
 		tupleKind.def(idRawTuple, "distinctcountrawintegersumtuplesketch", inBase64),
 		tupleKind.def(idTupleCount, "distinctcounttuplesketch", ofSample(func(keys, _, part float64) float64 { return keys / part })),
 		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", ofSample(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
@@ -49,40 +51,40 @@ var (
 	}
 )
 
-// rawKind is a kind of sketch as aggregations use it.
+// rawKind describes a sketch family.
 type rawKind struct {
-	// counts returns the type in which values are given to it.
-	counts func(schema.Type) (schema.Type, bool)
-	// weighs tells that it matters how often a value comes.
-	weighs     bool
-	paramTypes []schema.Type
-	params     func(s *Spec, params []column.Value) ([]column.Value, error)
-	open       func(params []column.Value) raw.Sketch
+	// inputType returns the type to cast input to, and whether the input is accepted.
+	inputType func(schema.Type) (schema.Type, bool)
+	// duplicateSensitive is true if repeated values affect the result.
+	duplicateSensitive bool
+	paramTypes         []schema.Type
+	params             func(s *Spec, params []column.Value) ([]column.Value, error)
+	open               func(params []column.Value) raw.Sketch
 }
 
 var (
-	hllKind = rawKind{counts: hashed, paramTypes: hllDef.paramTypes, params: hllParams,
+	hllKind = rawKind{inputType: hashed, paramTypes: hllDef.paramTypes, params: hllParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewHLL(intParam(p, 0, raw.DefaultLog2m)) }}
-	thetaKind = rawKind{counts: hashed, params: thetaParams,
+	thetaKind = rawKind{inputType: hashed, params: thetaParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewTheta(intParam(p, 0, raw.DefaultEntries)) }}
-	plusKind = rawKind{counts: hashed, paramTypes: []schema.Type{schema.Int32, schema.Int32}, params: plusParams, open: func(p []column.Value) raw.Sketch {
+	plusKind = rawKind{inputType: hashed, paramTypes: []schema.Type{schema.Int32, schema.Int32}, params: plusParams, open: func(p []column.Value) raw.Sketch {
 		return raw.NewHLLPlus(intParam(p, 0, raw.DefaultPlusPrecision), intParam(p, 1, 0))
 	}}
-	ullKind = rawKind{counts: hashed, paramTypes: hllDef.paramTypes, params: sizeParams("precision", raw.MinULLPrecision, raw.MaxULLPrecision),
+	ullKind = rawKind{inputType: hashed, paramTypes: hllDef.paramTypes, params: sizeParams("precision", raw.MinULLPrecision, raw.MaxULLPrecision),
 		open: func(p []column.Value) raw.Sketch { return raw.NewULL(intParam(p, 0, raw.DefaultULLPrecision)) }}
-	cpcKind = rawKind{counts: hashed, params: cpcParams,
+	cpcKind = rawKind{inputType: hashed, params: cpcParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewCPC(intParam(p, 0, raw.DefaultLgK)) }}
-	tupleKind = rawKind{counts: func(t schema.Type) (schema.Type, bool) { return t, false }, weighs: true, params: tupleParams,
+	tupleKind = rawKind{inputType: func(t schema.Type) (schema.Type, bool) { return t, false }, duplicateSensitive: true, params: tupleParams,
 		open: func(p []column.Value) raw.Sketch {
 			return raw.NewTuple(intParam(p, 0, raw.DefaultTupleEntries), raw.Sum)
 		}}
-	longsKind = rawKind{counts: countedAs(schema.Int64, schema.Type.IsInteger), weighs: true, paramTypes: hllDef.paramTypes, params: frequentParams,
+	longsKind = rawKind{inputType: countedAs(schema.Int64, schema.Type.IsInteger), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentLongs(intParam(p, 0, raw.DefaultMapSize)) }}
-	stringsKind = rawKind{counts: countedAs(schema.Text, schema.Type.IsText), weighs: true, paramTypes: hllDef.paramTypes, params: frequentParams,
+	stringsKind = rawKind{inputType: countedAs(schema.Text, schema.Type.IsText), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
 		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) }}
 )
 
-func hashed(t schema.Type) (schema.Type, bool) { return t, fn.SketchCounts(t) }
+func hashed(t schema.Type) (schema.Type, bool) { return t, pinotfn.SketchSupportsType(t) }
 
 func countedAs(to schema.Type, accept func(schema.Type) bool) func(schema.Type) (schema.Type, bool) {
 	return func(t schema.Type) (schema.Type, bool) { return to, !t.List && accept(t) }
@@ -142,8 +144,9 @@ func tupleParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return params, err
 }
 
-// withSettings replaces Pinot's 'nominalEntries=4096;accumulatorThreshold=2' by the number that size
-// makes of the entries. The other settings that it takes only tune Pinot's use of memory.
+// withSettings converts a Pinot settings string such as
+// 'nominalEntries=4096;accumulatorThreshold=2' to the parameter size(entries). Settings that only
+// tune Pinot's memory use are ignored.
 func withSettings(s *Spec, params []column.Value, size func(entries int) int) (out []column.Value, err error) {
 	if len(params) != 1 || params[0].Null || params[0].Type.Kind() != schema.KindBytes {
 		return params, nil
@@ -166,7 +169,7 @@ func withSettings(s *Spec, params []column.Value, size func(entries int) int) (o
 	return out, nil
 }
 
-// rawResult is what an aggregation makes of a sketch in the end.
+// rawResult computes the final result from a sketch.
 type rawResult struct {
 	typ schema.Type
 	of  func(s raw.Sketch, params []column.Value) column.Value
@@ -180,13 +183,13 @@ func printed(encode func(dst, src []byte) []byte, skip int) rawResult {
 
 var (
 	inHex, inBase64   = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
-	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // as hash4j takes them, without the precision
+	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // hash4j format, without the precision byte
 	estimated         = rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.IntValue(schema.Int64, s.(raw.Counter).Estimate())
 	}}
 )
 
-// ofSample computes a whole number, or NULL for NaN, from what a tuple sketch has kept.
+// ofSample computes an integer result, or NULL for NaN, from a tuple sketch's retained entries.
 func ofSample(f func(keys, sum, part float64) float64) rawResult {
 	return rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		keys, sum, part := s.(*raw.Tuple).Sample()
@@ -199,11 +202,11 @@ func ofSample(f func(keys, sum, part float64) float64) rawResult {
 
 func (k *rawKind) def(id ID, name string, result rawResult) *definition {
 	return &definition{
-		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.weighs,
+		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.duplicateSensitive,
 		bind: func(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
 			castTo, ok := one(func(schema.Type) bool { return true })(args, d)
 			if ok && castTo[0] != schema.Bytea {
-				castTo[0], ok = k.counts(castTo[0])
+				castTo[0], ok = k.inputType(castTo[0])
 			}
 			return castTo, ok
 		},
@@ -220,14 +223,14 @@ type rawSketches struct {
 	open   func([]column.Value) raw.Sketch
 	result rawResult
 	st     []raw.Sketch
-	made   int // how many of them are not nil
+	made   int // non-nil entries in st
 	bytes  int64
 }
 
 func (a *rawSketches) Grow(n int)   { a.st = extend(a.st, n) }
 func (a *rawSketches) Bytes() int64 { return int64(cap(a.st))*16 + a.bytes }
 
-// Growth implements Grower: some sketches have their whole size from the first value on.
+// Growth implements Grower. Some sketches allocate their full size on creation.
 func (a *rawSketches) Growth(groups, rows int) int64 {
 	n := extendGrowth(cap(a.st), groups, 16)
 	if fresh := min(rows, max(groups, len(a.st))-a.made); fresh > 0 {
@@ -256,17 +259,17 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-// Growth cannot know that sketches take the sizes of those that they are merged with: a constant, or a few bytes,
-// can make each group of a batch take a megabyte. So a batch may take unannouncedBytes more than was announced,
-// and mostExpanded times its own bytes.
-const unannouncedBytes, mostExpanded = 256 << 20, 128
+// A sketch can adopt the size of one merged into it, which Growth cannot predict: a few input bytes
+// can cost a megabyte per group. A batch may therefore exceed its prediction by at most
+// growthSlackBytes plus maxExpansion times its input size.
+const growthSlackBytes, maxExpansion = 256 << 20, 128
 
 var errTooLarge = errors.New("the input sketches are too large for the parameters of the aggregate")
 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)
 	if encoded {
-		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + unannouncedBytes + mostExpanded*int64(len(v.Data))
+		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + growthSlackBytes + maxExpansion*int64(len(v.Data))
 	}
 	for i := range n {
 		if v.IsNull(i) || encoded && len(v.Bytes(i)) == 0 {

@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -23,7 +25,7 @@ func (n *exactNumber) at(scale int) *big.Int {
 	return up.Mul(up, n.coef)
 }
 
-// exactExpr is an expression beside the way to compute it for one row.
+// exactExpr pairs an expression with a row-at-a-time reference implementation.
 type exactExpr struct {
 	expr plan.Expr
 	row  func(i int) *exactNumber
@@ -162,15 +164,14 @@ func operator(t *testing.T, name string, args ...plan.Expr) plan.Expr {
 	for i := range types {
 		types[i] = schema.Numeric
 	}
-	f, _, err := fn.Resolve(name, types, fn.Postgres)
+	f, _, err := builtins.Resolve(name, types, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return apply(f, args...)
 }
 
-// TestScaledExpressions compares expressions over numerics, in both forms, with what
-// big integers give, digit by digit.
+// TestScaledExpressions checks Eval and EvalScaled against big-integer arithmetic.
 func TestScaledExpressions(t *testing.T) {
 	r := rand.New(rand.NewPCG(71, 72))
 	scaledResults := 0
@@ -213,7 +214,7 @@ func compareExact(t *testing.T, x exactExpr, v *column.Vector, n int) {
 			want = column.Numeric{Coef: w.coef, Scale: w.scale}.String()
 		}
 		if !v.IsNull(i) {
-			got = string(fn.FormatText(nil, &fn.Context{}, v, i))
+			got = string(textio.FormatText(nil, &fn.Context{}, v, i))
 		}
 		if got != want {
 			t.Fatalf("%s\nrow %d is %s, want %s", plan.ExprString(x.expr), i, got, want)
@@ -247,7 +248,7 @@ func revenue(t testing.TB) (*Program, *column.Batch) {
 		b.Cols = append(b.Cols, v)
 	}
 	call := func(op string, x, y plan.Expr) plan.Expr {
-		f, _, err := fn.Resolve(op, []schema.Type{schema.Numeric, schema.Numeric}, fn.Postgres)
+		f, _, err := builtins.Resolve(op, []schema.Type{schema.Numeric, schema.Numeric}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,8 +47,8 @@ func read(t *testing.T, p *Port) (out []int64) {
 	}
 }
 
-// What is sent before anyone reads never waits: it goes to files when memory is short.
-func TestPortKeepsWhatComesEarly(t *testing.T) {
+// Senders never block before the first read; the port spills instead.
+func TestPortSpillsBeforeFirstRead(t *testing.T) {
 	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
 	if err != nil {
 		t.Fatal(err)
@@ -101,8 +101,8 @@ func TestPortKeepsWhatComesEarly(t *testing.T) {
 	}
 }
 
-// A sender waits for a reader that is slower, and ends with either of them.
-func TestPortHoldsSendersBack(t *testing.T) {
+// A slow reader blocks the sender, and canceling the sender fails the reader.
+func TestPortBackpressure(t *testing.T) {
 	var h Hub
 	memory := resource.NewAccount(0)
 	s, err := h.Open(t.Context(), "s", Config{Senders: []int{1}, Memory: memory})
@@ -127,7 +127,7 @@ func TestPortHoldsSendersBack(t *testing.T) {
 		if b, err := s.Ports[0].Next(); err != nil || b.N != rows {
 			t.Fatal(b, err)
 		}
-		if n := memory.Peak(); n > aheadBytes+rows*16 {
+		if n := memory.Peak(); n > maxQueuedBytes+rows*16 {
 			t.Fatalf("%d bytes wait", n)
 		}
 	}
@@ -148,7 +148,7 @@ func TestPortHoldsSendersBack(t *testing.T) {
 	}
 }
 
-// What is too much without files fails at the reader, who has the statement's memory.
+// Without spilling, the out-of-memory error goes to the reader.
 func TestPortOutOfMemory(t *testing.T) {
 	var h Hub
 	s, err := h.Open(t.Context(), "s", Config{Senders: []int{1}, Memory: resource.NewAccount(1000)})
@@ -169,10 +169,10 @@ func TestPortOutOfMemory(t *testing.T) {
 	}
 }
 
-// outbox keeps what it gets.
+// outbox is an Outlet that counts rows by key.
 type outbox struct {
 	rows  map[string]int
-	most  int // rows that are wanted, 0 for all
+	most  int // row limit, or 0 for none
 	n     int
 	ended error
 }
@@ -192,8 +192,7 @@ func (o *outbox) End(err error) error {
 	return nil
 }
 
-// Rows that lie apart already are divided as they lie.
-func TestDividerSplits(t *testing.T) {
+func TestPartitionerByRange(t *testing.T) {
 	a, b := &counter{}, &counter{}
 	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{100, 250}, Owners: []int{0, 1, 0}}}
 	d, err := NewDivider(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
@@ -213,7 +212,7 @@ func TestDividerSplits(t *testing.T) {
 	}
 }
 
-// counter counts the numbers that it gets.
+// counter is an Outlet that records row counts and the value range.
 type counter struct{ rows, nulls, least, most int64 }
 
 func (c *counter) Put(b *column.Batch) error {
@@ -233,7 +232,7 @@ func (c *counter) Put(b *column.Batch) error {
 
 func (c *counter) End(error) error { return nil }
 
-func TestDivider(t *testing.T) {
+func TestPartitionerByHash(t *testing.T) {
 	key := &plan.ColRef{Index: 1, Typ: schema.Text}
 	f := func(most ...int) (outs []*outbox, err error) {
 		t.Helper()
@@ -289,7 +288,7 @@ func TestDivider(t *testing.T) {
 	}
 }
 
-// sizes is an outlet that notes the bytes of what it gets.
+// sizes is an Outlet that records its largest batch.
 type sizes struct {
 	rows int
 	most int64
@@ -302,8 +301,8 @@ func (s *sizes) Put(b *column.Batch) error {
 
 func (s *sizes) End(error) error { return nil }
 
-// Wide rows are sent before they are too many bytes for a message.
-func TestDividerSendsWideRowsEarly(t *testing.T) {
+// The byte threshold triggers a flush before the row threshold does.
+func TestPartitionerFlushesWideRows(t *testing.T) {
 	to := []*sizes{{}, {}}
 	d, err := NewDivider(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
 	if err != nil {
@@ -324,7 +323,7 @@ func TestDividerSendsWideRowsEarly(t *testing.T) {
 	if to[0].rows+to[1].rows != rows || to[0].rows == 0 || to[1].rows == 0 {
 		t.Errorf("%d and %d rows of %d", to[0].rows, to[1].rows, rows)
 	}
-	if most := max(to[0].most, to[1].most); most > 4*sentBytes {
+	if most := max(to[0].most, to[1].most); most > 4*maxBatchBytes {
 		t.Errorf("%d bytes were sent together", most)
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// scaledFloats returns floats as scaled integers; nil unless these save a
-// quarter, or where the config asks for plain values.
-func scaledFloats[T encoding.Float](v []T, d *data, p *plan) []byte {
+// encodeALP returns the ALP encoding of v, or nil if it saves less than 25% or compression is
+// disabled.
+func encodeALP[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil
 	}
@@ -25,17 +25,17 @@ func scaledFloats[T encoding.Float](v []T, d *data, p *plan) []byte {
 
 // floatSize returns the size of floats without a dictionary.
 func floatSize[T encoding.Float](v []T, d *data, p *plan) int {
-	if b := scaledFloats(v, d, p); b != nil {
+	if b := encodeALP(v, d, p); b != nil {
 		return len(b)
 	}
 	return encoding.SizeRaw(v)
 }
 
-// encodeFloats chooses between scaled integers and plain values.
-func encodeFloats[T encoding.Float](e *encoded, v []T, d *data, p *plan) {
+// encodeFloats chooses between ALP and raw encoding.
+func encodeFloats[T encoding.Float](e *encodedColumn, v []T, d *data, p *plan) {
 	m := e.entry.Meta
 	m.Sorted = d.nulls == nil && slices.IsSortedFunc(v, segment.CompareFloat[T])
-	if b := scaledFloats(v, d, p); b != nil {
+	if b := encodeALP(v, d, p); b != nil {
 		m.Encoding = segment.EncodingALP
 		e.buffer(format.RoleForward, b)
 	} else {

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// customers has rows of a table that was joined with its customers: the name
-// ascends with the key, address and phone do not, the city repeats.
+// customers builds a denormalized table in which name, address, phone and city depend on the
+// customer key. Only the name sorts in key order.
 func customers(t *testing.T, rows int) (*Segment, []*column.Vector) {
 	t.Helper()
 	s := &schema.Schema{Name: "sales", Fields: []schema.Field{
@@ -57,7 +57,7 @@ func customers(t *testing.T, rows int) (*Segment, []*column.Vector) {
 	return seg, cols
 }
 
-func TestColumnsThatFollowFromOthers(t *testing.T) {
+func TestDerivedColumns(t *testing.T) {
 	const rows = 20_000
 	s, cols := customers(t, rows)
 	want := map[uint32]segment.Encoding{
@@ -111,7 +111,7 @@ func checkMatchIDs(t *testing.T, c segment.Column, rows int) {
 	}
 }
 
-func TestDerivedRefusesStrangeBases(t *testing.T) {
+func TestDerivedRejectsInvalidBases(t *testing.T) {
 	s, _ := customers(t, 20_000)
 	c, err := s.column(s.byID[3])
 	if err != nil {

@@ -16,12 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// ErrIndexTooLarge is returned when an index would have more parts than its
-// format can number.
+// ErrIndexTooLarge is returned when an index would exceed the limits of its format.
 var ErrIndexTooLarge = errors.New("index too large")
 
-// maxJSONDepth bounds the nesting that is indexed. Paths of conditions are
-// shorter.
+// maxJSONDepth is the maximum nesting depth that is indexed.
 const maxJSONDepth = 128
 
 // coversPath reports whether an index with these options holds all values that
@@ -43,31 +41,31 @@ func underAny(key string, roots []string) bool {
 	return slices.ContainsFunc(roots, func(r string) bool { return isUnder(key, r) })
 }
 
-// isUnder reports whether a path is root or leads below it.
+// isUnder reports whether key is root or a descendant of root.
 func isUnder(key, root string) bool {
 	return strings.HasPrefix(key, root) && (len(key) == len(root) || key[len(root)] == 0x01 || key[len(root)] == 0x02)
 }
 
-// JSONBuilder makes a JSON index of documents that are added in order.
+// JSONBuilder builds a JSON index. Documents must be added in order.
 type JSONBuilder struct {
 	options segment.JSONOptions
 	root    *jsonNode
 	nodes   []*jsonNode // by id
 	terms   int
-	starts  []int64 // first form of each document
+	starts  []int64 // first record of each document
 	postTo  []uint32
-	forms   []uint32 // of postTo[i]; ascending
+	records []uint32 // record of each term in postTo; ascending
 }
 
 // jsonNode is a path with the scalars found there.
 type jsonNode struct {
 	key      []byte
 	skip     bool // neither the path nor anything below it is indexed
-	partial  bool // not indexed itself, but perhaps what is below
+	partial  bool // not indexed, but descendants may be
 	depth    int
 	members  map[string]*jsonNode
 	element  *jsonNode
-	position *jsonNode         // of the positions of its elements
+	position *jsonNode         // synthetic path for array indexes
 	values   map[string]uint32 // text -> term
 	id       uint32
 }
@@ -113,33 +111,33 @@ func (b *JSONBuilder) elementOf(n *jsonNode) *jsonNode {
 	return n.element
 }
 
-// Flatten returns the forms of a document, at least one: the ids of its terms.
+// Flatten returns the flattened records of a document as lists of term ids. There is at least one
+// record.
 func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
-	forms := b.flatten(b.root, doc)
-	if len(forms) == 0 {
-		forms = [][]uint32{nil}
+	records := b.flatten(b.root, doc)
+	if len(records) == 0 {
+		records = [][]uint32{nil}
 	}
-	return forms
+	return records
 }
 
-// AddForms adds the next document by the result of Flatten; one that is NULL has
-// no forms.
-func (b *JSONBuilder) AddForms(forms [][]uint32) error {
+// AddRecords adds the next document, given the result of Flatten, or nil for NULL.
+func (b *JSONBuilder) AddForms(records [][]uint32) error {
 	next := b.starts[len(b.starts)-1]
-	if next+int64(len(forms)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
+	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
 		return ErrIndexTooLarge
 	}
-	for i, terms := range forms {
+	for i, terms := range records {
 		for _, t := range terms {
 			b.postTo = append(b.postTo, t)
-			b.forms = append(b.forms, uint32(next)+uint32(i))
+			b.records = append(b.records, uint32(next)+uint32(i))
 		}
 	}
-	b.starts = append(b.starts, next+int64(len(forms)))
+	b.starts = append(b.starts, next+int64(len(records)))
 	return nil
 }
 
-// flatten returns the forms of a value; none when it has no scalar.
+// flatten returns the records of a value, or nil if it contains no indexed scalar.
 func (b *JSONBuilder) flatten(n *jsonNode, value []byte) [][]uint32 {
 	i := jsontext.SkipSpace(value, 0)
 	if n.skip || i >= len(value) {
@@ -168,18 +166,17 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 	return t
 }
 
-// flattenObject gives the scalars of members with one form to the forms of all
-// others.
+// flattenObject copies the terms of single-record members into every record of the other members.
 func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32
 	eachLastMember(value, func(key, v []byte) {
-		switch forms := b.flatten(b.member(n, key), v); len(forms) {
+		switch records := b.flatten(b.member(n, key), v); len(records) {
 		case 0:
 		case 1:
-			single = append(single, forms[0]...)
+			single = append(single, records[0]...)
 		default:
-			many = append(many, forms...)
+			many = append(many, records...)
 		}
 	})
 	if len(many) == 0 {
@@ -216,13 +213,13 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 	e := b.elementOf(n)
 	k := 0
 	jsontext.EachItem(value, func(v []byte) bool {
-		forms := b.flatten(e, v)
-		if len(forms) > 0 {
+		records := b.flatten(e, v)
+		if len(records) > 0 {
 			at := b.term(n.position, strconv.AppendInt(nil, int64(k), 10))
-			for i := range forms {
-				forms[i] = append(forms[i], at)
+			for i := range records {
+				records[i] = append(records[i], at)
 			}
-			out = append(out, forms...)
+			out = append(out, records...)
 		}
 		k++
 		return !e.skip
@@ -234,7 +231,7 @@ func (b *JSONBuilder) flattenArray(n *jsonNode, value []byte) [][]uint32 {
 func (b *JSONBuilder) Append(dst []byte) ([]byte, error) {
 	nodes := slices.DeleteFunc(slices.Clone(b.nodes), func(n *jsonNode) bool { return len(n.values) == 0 })
 	slices.SortFunc(nodes, func(a, c *jsonNode) int { return bytes.Compare(a.key, c.key) })
-	order := make([]uint32, b.terms) // term -> its place
+	order := make([]uint32, b.terms) // term id -> sorted position
 	pathOf := make([]uint32, b.terms)
 	first := make([]int64, 1, len(nodes)+1)
 	var keys, terms [][]byte
@@ -249,8 +246,8 @@ func (b *JSONBuilder) Append(dst []byte) ([]byte, error) {
 	lists, starts := b.group(order, pathOf, len(nodes))
 	posts := appendPostings(nil, lists, starts)
 	s := sections{b.appendOptions(len(nodes)), nil, nil, encoding.AppendFOR(nil, first), nil, nil, encoding.AppendFOR(nil, b.starts), posts}
-	s[1], s[2] = appendTextList(keys)
-	s[4], s[5] = appendTextList(terms)
+	s[1], s[2] = appendStringList(keys)
+	s[4], s[5] = appendStringList(terms)
 	return s.append(dst), nil
 }
 
@@ -274,7 +271,8 @@ func (b *JSONBuilder) appendOptions(paths int) []byte {
 	return binary.AppendUvarint(out, uint64(b.starts[len(b.starts)-1]))
 }
 
-// group orders the forms by the places of their terms, and after them by path.
+// group builds the posting lists with a counting sort: one per term in sorted order, then one per
+// path.
 func (b *JSONBuilder) group(order, pathOf []uint32, paths int) (lists, starts []uint32) {
 	n := len(order) + paths
 	starts = make([]uint32, n+2)
@@ -286,13 +284,13 @@ func (b *JSONBuilder) group(order, pathOf []uint32, paths int) (lists, starts []
 		starts[i] += starts[i-1]
 	}
 	lists = make([]uint32, starts[n+1])
-	put := func(at int, form uint32) {
-		lists[starts[at+1]] = form
+	put := func(at int, record uint32) {
+		lists[starts[at+1]] = record
 		starts[at+1]++
 	}
 	for i, t := range b.postTo {
-		put(int(order[t]), b.forms[i])
-		put(len(order)+int(pathOf[t]), b.forms[i])
+		put(int(order[t]), b.records[i])
+		put(len(order)+int(pathOf[t]), b.records[i])
 	}
 	return lists, starts[:n+1]
 }

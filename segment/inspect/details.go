@@ -8,13 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// indexDetails tells what the JSON, text, geo and vector indexes of a column hold.
+// indexDetails summarizes the JSON, text, geo and vector indexes of a column.
 func indexDetails(c segment.Column) []string {
 	var out []string
 	if x, ok := c.(segment.JSONIndexed); ok {
 		if j, ok := x.JSON().(*index.JSON); ok {
-			paths, terms, forms := j.Sizes()
-			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flattened documents", paths, terms, forms))
+			paths, terms, records := j.Sizes()
+			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flattened documents", paths, terms, records))
 		}
 	}
 	if x, ok := c.(segment.TextIndexed); ok {
@@ -28,7 +28,7 @@ func indexDetails(c segment.Column) []string {
 		}
 	}
 	if x, ok := c.(segment.VectorIndexed); ok {
-		v, _ := x.Vectors() // Verify tells what is wrong with it
+		v, _ := x.Vectors() // Verify reports the error
 		if g, ok := v.(*hnsw.Graph); ok {
 			s := g.Summary()
 			out = append(out, fmt.Sprintf("vector index: %d dimensions, %v, %d layers, %d links, %d documents not indexed",

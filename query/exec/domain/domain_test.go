@@ -20,7 +20,7 @@ func wordsOf(from, to int) *column.Vector {
 	return v
 }
 
-// checkCodes demands that every id's code stands for its value.
+// checkCodes checks that every ID's code decodes to its value.
 func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 	t.Helper()
 	if len(table.ByID) != vals.N+1 || table.ByID[vals.N] != 0 {
@@ -35,7 +35,8 @@ func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 	}
 }
 
-// TestDomainOfCanceledQuery keeps what was numbered, and refuses nothing later.
+// TestDomainOfCanceledQuery checks that cancellation neither clears a domain nor marks it as too
+// large.
 func TestDomainOfCanceledQuery(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		ds := New(cache.New(2 << 20))
@@ -45,7 +46,7 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
 			t.Fatal("a canceled query got numbers")
 		}
-		ds.room.SetRoom(512 << 20)
+		ds.shared.SetRoom(512 << 20)
 		dict, tables := ds.Share(key, []Source{a}, true, never)
 		checkCodes(t, dict, tables[0], a.Values)
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
@@ -57,7 +58,7 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 	}
 }
 
-func TestDomainNumbersAreShared(t *testing.T) {
+func TestDomainCodesAreShared(t *testing.T) {
 	ds := New(cache.New(2 << 20))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 500))}
@@ -72,7 +73,7 @@ func TestDomainNumbersAreShared(t *testing.T) {
 	if !tables[0].Ascends || tables[1].Ascends {
 		t.Errorf("ascends: %v, %v", tables[0].Ascends, tables[1].Ascends)
 	}
-	checkCodes(t, first, tables[0], a.Values) // an older copy of the dictionary stays true
+	checkCodes(t, first, tables[0], a.Values) // older snapshots stay valid
 	if dict, _ := ds.Share(key, []Source{b}, false, never); dict == nil || dict.Size() != 1001 {
 		t.Error("the domain was not kept")
 	}
@@ -103,7 +104,7 @@ func TestDomainsAreBounded(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{d}, true, never); dict == nil {
 			t.Fatalf("domain %d was refused", i)
 		}
-		if st := ds.room.Stats()[cache.Numbers]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
+		if st := ds.shared.Stats()[cache.Numbers]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
 			t.Fatalf("%d domains, counted as %+v", len(ds.byKey), st)
 		}
 	}
@@ -116,7 +117,7 @@ func TestDomainsAreBounded(t *testing.T) {
 	}
 }
 
-func TestDomainForgetsSegmentsThatAreGone(t *testing.T) {
+func TestDomainExpiresDroppedSegments(t *testing.T) {
 	ds := New(cache.New(2 << 30))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	for i := range 200 {
@@ -151,7 +152,8 @@ func TestDomainConcurrently(t *testing.T) {
 	wg.Wait()
 }
 
-// TestGrowingDictionary asks for newer and older views of one dictionary, with and without NULLs, and looks at what it got only in the end.
+// TestGrowingDictionary checks that codes for views of one dictionary, with and without NULLs, stay
+// valid after later calls.
 func TestGrowingDictionary(t *testing.T) {
 	ds, identity := New(cache.New(2<<20)), new(segment.Identity)
 	var checks []func()

@@ -31,16 +31,14 @@ type (
 		Nulls bool
 		src   plan.Expr
 		neg   bool
-		// share is the share of rows that pass in the segment of sharePlan,
-		// once it was estimated there.
+		// share caches the selectivity in the segment of sharePlan.
 		share     float64
 		sharePlan *Filter
-		// kept has the documents of the ids, if they are kept; key is under what they
-		// may be.
-		kept *keptDocs
-		key  *docsKey
-		// numbers has the values where these are the keys of a join.
-		numbers *scan.NumberSet
+		// cached is the cached document bitmap, if any; key is set if the predicate is cacheable.
+		cached *cachedDocs
+		key    *docsKey
+		// joinKeys holds the key values if the predicate is a runtime filter.
+		joinKeys *scan.NumberSet
 	}
 	// predRange is TRUE for the rows of a raw column with a value in r; never
 	// for NULL.
@@ -90,8 +88,8 @@ func (sp *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate,
 	return sp.leafPredicate(ctx, e, neg)
 }
 
-// truthCompared recognises condition = TRUE and the like, where the condition is
-// no column: the condition is looked at, negated unless is.
+// truthCompared matches a boolean call compared with TRUE or FALSE. e equals cond if is is true,
+// and NOT cond otherwise.
 func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 	if len(e.Args) != 2 || e.Fn.Name != "=" && e.Fn.Name != "<>" {
 		return nil, false, false
@@ -138,7 +136,7 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 
 // connect returns the conjunction or disjunction of predicates.
 func connect(args []predicate, and bool) predicate {
-	switch args = dropSettled(args, and); {
+	switch args = dropConstants(args, and); {
 	case len(args) == 1:
 		return args[0]
 	case len(args) == 0:
@@ -149,8 +147,7 @@ func connect(args []predicate, and bool) predicate {
 	return predOr(args)
 }
 
-// cheapFirst puts the conditions that look values up before those that may have
-// to be evaluated for a whole dictionary.
+// cheapFirst orders dictionary lookups before predicates that may scan a whole dictionary.
 func cheapFirst(args []plan.Expr) []plan.Expr {
 	out := slices.Clone(args)
 	slices.SortStableFunc(out, func(a, b plan.Expr) int { return cmp.Compare(evalCost(a), evalCost(b)) })
@@ -171,7 +168,7 @@ func evalCost(e plan.Expr) int {
 	return 1
 }
 
-// simplifyAnd is FALSE when an argument became so.
+// simplifyAnd returns the conjunction of args, or FALSE if one of them is FALSE.
 func simplifyAnd(args []predicate) predicate {
 	for _, p := range args {
 		if c, ok := p.(predConst); ok && !bool(c) {
@@ -181,12 +178,12 @@ func simplifyAnd(args []predicate) predicate {
 	return And(args)
 }
 
-// dropSettled removes arguments that merging made TRUE in an AND or FALSE in an
-// OR, and keeps the one that decides the whole.
-func dropSettled(args []predicate, and bool) []predicate {
+// dropConstants removes neutral constants from an AND or OR. If a constant decides the result, it
+// returns only that constant.
+func dropConstants(args []predicate, and bool) []predicate {
 	var out []predicate
 	for _, p := range args {
-		c, ok := settle(p).(predConst)
+		c, ok := foldConstant(p).(predConst)
 		switch {
 		case !ok:
 			out = append(out, p)
@@ -197,9 +194,9 @@ func dropSettled(args []predicate, and bool) []predicate {
 	return out
 }
 
-// settle turns a predicate that no row or every row passes into a constant. A
-// full set of ids is only a constant when NULL rows pass too.
-func settle(p predicate) predicate {
+// foldConstant replaces an always-true or always-false predicate with a constant. A full ID set is
+// always true only if NULL matches too.
+func foldConstant(p predicate) predicate {
 	if ids, ok := p.(*IDs); ok {
 		if ids.set.n == 0 && !ids.Nulls {
 			return predConst(false)
@@ -270,7 +267,7 @@ func mergeIDs(a, b *IDs, and bool) predicate {
 
 // both is the source of a merged predicate, for the trace.
 func both(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
-	switch { // joins have no expression
+	switch { // runtime filters have no source expression
 	case a == nil:
 		return negated(b, bn)
 	case b == nil:
@@ -301,7 +298,7 @@ func intersectRanges(a, b segment.ValueRange) segment.ValueRange {
 func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
 	if i := comparedColumn(e); i >= 0 && sp.Cols[i].IsDict() {
 		if set, ok := lookupDict(sp.Cols[i], i, e, neg); ok {
-			return settle(&IDs{Col: i, set: set, src: e, neg: neg}), nil
+			return foldConstant(&IDs{Col: i, set: set, src: e, neg: neg}), nil
 		}
 	}
 	x := scan.NewExpr(negated(e, neg))
@@ -340,7 +337,7 @@ func comparedColumn(e plan.Expr) int {
 	return ref.Index
 }
 
-// constPredicate decides a condition over columns with one value each.
+// constPredicate evaluates a condition on columns that are constant in the segment.
 func (sp *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, error) {
 	v, err := sp.EvalConst(ctx, x.Expr)
 	if err != nil {
@@ -360,12 +357,12 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 	}
 	if c.IsDict() {
 		if set, nulls, ok := sp.matchDict(ctx, c, i, e, neg, x); ok {
-			return settle(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
+			return foldConstant(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
 		}
 		return &predExpr{x: x, src: e, neg: neg}
 	}
 	if rs, ok := rawRanges(c, e, neg); ok {
-		if rs, ok = withoutOthers(c, rs); ok {
+		if rs, ok = pruneRanges(c, rs); ok {
 			return predConst(true)
 		}
 		return rangePredicate(i, rs, e, neg)
@@ -375,7 +372,7 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 
 func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
 	c := sp.Cols[i]
-	want := n.Negated == neg // rows that are NULL are wanted
+	want := n.Negated == neg // true for IS NULL
 	switch {
 	case !c.HasNulls():
 		return predConst(!want)
@@ -384,14 +381,14 @@ func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
 		if want {
 			set = rangeSet(uint32(c.Values.N), 0, 0)
 		}
-		return settle(&IDs{Col: i, set: set, Nulls: want, src: n, neg: neg})
+		return foldConstant(&IDs{Col: i, set: set, Nulls: want, src: n, neg: neg})
 	}
 	return &predNull{col: i, negated: !want, src: n, neg: neg}
 }
 
-// withoutOthers leaves out ranges in which a column of whole numbers has nothing. all tells that
-// every row is in the others.
-func withoutOthers(c *scan.Column, rs []segment.ValueRange) (out []segment.ValueRange, all bool) {
+// pruneRanges drops the ranges outside an integer column's min/max. all is true if one range covers
+// every row.
+func pruneRanges(c *scan.Column, rs []segment.ValueRange) (out []segment.ValueRange, all bool) {
 	m := c.Meta
 	if k := c.Type.Kind(); m == nil || !m.HasRange || k != schema.KindInt32 && k != schema.KindInt64 {
 		return rs, false

@@ -1,0 +1,105 @@
+package filter
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// listOf returns the root node if the whole filter reduces to a document list.
+func (sp *Filter) listOf() (*bitmapNode, bool) {
+	x, ok := sp.filter.(*bitmapNode)
+	return x, ok && x.dense == nil
+}
+
+// Listed returns the matching documents of b if the filter reduces to a document list.
+func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
+	x, ok := sp.listOf()
+	if !ok {
+		return nil, false
+	}
+	return x.part(b), true
+}
+
+// Selected returns the read-only match bitmap of a full block if the filter reduces to a dense
+// bitmap.
+func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
+	x, ok := sp.filter.(*bitmapNode)
+	from, to := int(b.From>>6), int(b.From>>6)+segment.BlockRows/64
+	if !ok || b.N != segment.BlockRows || to > len(x.dense) {
+		return nil, false
+	}
+	return x.dense[from:to], true
+}
+
+// ListedBlocks returns the blocks with matches if the filter reduces to a document list. If joined
+// is set, a short list yields one block that covers the whole segment.
+func (sp *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
+	x, ok := sp.listOf()
+	if !ok {
+		return nil, false
+	}
+	if n := len(x.list); joined && 0 < n && n <= scan.ChunkRows {
+		return []scan.Block{{N: int(sp.Docs)}}, true
+	}
+	return x.blocks(sp.Docs), true
+}
+
+// blocks returns the blocks that have listed documents.
+func (x *bitmapNode) blocks(docs uint32) []scan.Block {
+	var out []scan.Block
+	for i := 0; i < len(x.list); {
+		b := scan.BlockOf(int(x.list[i]/segment.BlockRows), docs)
+		out = append(out, b)
+		for i < len(x.list) && x.list[i] < b.From+uint32(b.N) {
+			i++
+		}
+	}
+	return out
+}
+
+// Estimated filter costs, in nanoseconds per document of the segment.
+const (
+	workOfBitmap = 0.02
+	workOfScan   = 0.3
+)
+
+// Work estimates the nanoseconds of applying the filter to the segment.
+func (sp *Filter) Work() float64 {
+	if sp.filter == nil && sp.pred != nil { // it is not built yet
+		return workOfScan * float64(sp.Docs)
+	}
+	return nodeWork(sp.filter) * float64(sp.Docs)
+}
+
+func nodeWork(f filterNode) float64 {
+	switch f := f.(type) {
+	case nil, *docRangesNode:
+		return 0
+	case *bitmapNode:
+		if f.dense == nil {
+			return 0
+		}
+		return workOfBitmap
+	case *andNode:
+		if nodeWork(f.parts[0]) == 0 { // later conjuncts see few rows
+			return workOfBitmap
+		}
+	}
+	return workOfScan
+}
+
+// readsColumns reports whether applying a filter reads columns.
+func readsColumns(f filterNode) bool {
+	switch f := f.(type) {
+	case nil, *bitmapNode, *docRangesNode:
+		return false
+	case *andNode:
+		return slices.ContainsFunc(f.parts, readsColumns)
+	case *orNode:
+		return slices.ContainsFunc(f.parts, readsColumns)
+	}
+	return true
+}

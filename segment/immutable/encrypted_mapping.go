@@ -1,0 +1,63 @@
+package immutable
+
+import (
+	"io"
+
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/format"
+)
+
+// An encrypted file has a sparse mapping. Each buffer is decrypted into it before its first
+// checksum verification, and stays resident until the segment is released.
+
+// fill makes bytes of the file readable. It is called within segment.Guard.
+func (s *Segment) fill(off, n uint64) error {
+	if s.mapping == nil { // a piece of a Remote
+		return nil
+	}
+	return s.mapping.Fill(int64(off), int64(n))
+}
+
+// Sparse reports whether the file is decrypted on demand into process memory.
+func (s *Segment) Sparse() bool { return s.mapping.Pager != nil }
+
+// Held returns the bytes of memory used for decrypted data; see Sparse.
+func (s *Segment) Held() int64 {
+	if !s.Sparse() {
+		return 0
+	}
+	return s.mapping.Pager.Held()
+}
+
+// Lacking returns the additional bytes of decrypted data needed to open a column, excluding its
+// indexes.
+func (s *Segment) Lacking(id uint32) (bytes int64) {
+	i, ok := s.byID[id]
+	if !ok || !s.Sparse() {
+		return 0
+	}
+	for c := &s.footer.Columns[i]; c != nil; c = c.Child {
+		for _, role := range [...]format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls} {
+			if b := c.Buffer(role); b != nil {
+				bytes += s.mapping.Pager.Lacking(int64(b.Offset), int64(b.Length))
+			}
+		}
+	}
+	return bytes
+}
+
+// ReadAt reads from a sparse file without making the bytes resident. It fails after the last
+// Release.
+func (s *Segment) ReadAt(p []byte, off int64) (n int, err error) {
+	if !s.Retain() {
+		return 0, segment.ErrClosed
+	}
+	defer s.Release()
+	err = segment.Guard(func() (err error) {
+		n, err = s.mapping.Pager.ReadAt(p, off)
+		return err
+	})
+	return n, err
+}
+
+var _ io.ReaderAt = (*Segment)(nil)

@@ -1,0 +1,27 @@
+package segment
+
+// RangeIndex groups documents into buckets of ascending values. A range predicate covers some
+// buckets fully and at most two partially.
+type RangeIndex interface {
+	// Span returns the buckets that hold values of a range. For a column with
+	// a dictionary the Int bounds are ids.
+	Span(r ValueRange) RangeSpan
+	// Docs returns the documents of buckets first..end-1 in one block of
+	// BlockRows documents, as offsets into the block: bucket by bucket,
+	// ascending within each. NULLs are in none. Read-only; it may share the
+	// segment's memory.
+	Docs(block, first, end int) []uint16
+	// Count returns the number of documents of buckets first..end-1.
+	Count(first, end int) int
+}
+
+// RangeSpan identifies the buckets [First, End) that overlap a range. Buckets [FullFirst, FullEnd)
+// are fully covered; documents in the others must be rechecked.
+type RangeSpan struct{ First, FullFirst, FullEnd, End int }
+
+// RangeIndexed is a column that may have a range index.
+type RangeIndexed interface {
+	// RangeIndex returns the index, nil if the column has none, and ErrCorrupt
+	// when its buffer is damaged.
+	RangeIndex() (RangeIndex, error)
+}

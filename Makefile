@@ -9,11 +9,11 @@ UI        := controller/ui/app
 UI_BUILT  := controller/ui/dist/index.html
 export GO
 
-GO_PROBLEM := $(shell GO=$(GO) scripts/prerequisites.sh go)
+GO_PROBLEM := $(shell GO=$(GO) scripts/build/prerequisites.sh go)
 ifneq ($(GO_PROBLEM),)
 $(error $(GO_PROBLEM))
 endif
-NODE_PROBLEM := $(shell scripts/prerequisites.sh node)
+NODE_PROBLEM := $(shell scripts/build/prerequisites.sh node)
 
 # Targets other than race and release compile with the same settings, so each package is compiled
 # once for `make run`, `make test` and the scripts. -trimpath also lets clones share the build cache.
@@ -53,7 +53,7 @@ GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getc
 # Part of the standard library compiles while the Go modules and the console's packages download.
 build:
 	@$(MAKE) --silent --no-print-directory -j3 ui modules stdlib
-	@$(FAST_GC) scripts/build.sh $(BIN) "$(STRIP)"
+	@$(FAST_GC) scripts/build/build.sh $(BIN) "$(STRIP)"
 
 run: build
 	@$(BIN) standalone --demo --data-dir data
@@ -89,8 +89,8 @@ $(UI_BUILT): $(shell find $(UI)/src -type f) $(UI)/index.html $(UI)/vite.config.
 # Writes a screenshot of every page to docs/ui while the browser tests run.
 ui-shots: build
 	mkdir -p docs/ui
-	UI_SHOTS=$(CURDIR)/docs/ui scripts/demo-check.sh $$(mktemp -d)
-	UI_SHOTS=$(CURDIR)/docs/ui scripts/console-check.sh $$(mktemp -d)
+	UI_SHOTS=$(CURDIR)/docs/ui scripts/ci/demo-check.sh $$(mktemp -d)
+	UI_SHOTS=$(CURDIR)/docs/ui scripts/ci/console-check.sh $$(mktemp -d)
 
 # The fast tests of every package.
 test: ui
@@ -110,28 +110,28 @@ race: ui
 
 # gofmt, vet, staticcheck and the other linters of .golangci.yml; then the GitHub workflows.
 lint:
-	tool=$$($(FAST_GC) scripts/go-tool.sh golangci-lint) && $$tool run $(or $(PKGS),./...)
-	tool=$$($(FAST_GC) scripts/go-tool.sh actionlint) && $$tool .github/workflows/*.yml
+	tool=$$($(FAST_GC) scripts/build/go-tool.sh golangci-lint) && $$tool run $(or $(PKGS),./...)
+	tool=$$($(FAST_GC) scripts/build/go-tool.sh actionlint) && $$tool .github/workflows/*.yml
 
 # Each fuzzer for FUZZTIME; `make fuzz` is the long form.
 fuzz-short:
-	scripts/fuzz.sh $(FUZZTIME)
+	scripts/ci/fuzz.sh $(FUZZTIME)
 
 fuzz:
-	scripts/fuzz.sh 60s
+	scripts/ci/fuzz.sh 60s
 
 # Rewrites the results in docs/benchmarks.md and the README's chart. Run it on an idle machine.
 bench: bench-tools
-	scripts/bench.sh
+	bench/scripts/bench.sh
 
 # Tests against real services and clients. SUITES="cluster deploy" selects suites.
 integration: bench-tools
-	scripts/integration.sh $(SUITES)
+	scripts/ci/integration.sh $(SUITES)
 
 # Runs the public sqllogictest corpus, or any directory of such files: make sqllogic CORPUS=dir.
 # EVERY=20 runs every twentieth file. Without CORPUS, it runs the project's own files.
 sqllogic: build
-	scripts/sqllogic.sh $(CORPUS) $(EVERY)
+	scripts/ci/sqllogic.sh $(CORPUS) $(EVERY)
 
 # Replays the upgrade procedures under load, then injects every kind of fault into a local cluster
 # for CHAOS_TIME (default: one hour).
@@ -141,15 +141,15 @@ chaos: build
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/clustertest
 
 vulncheck: build
-	scripts/vulncheck.sh
+	scripts/build/vulncheck.sh
 
 # Runs the long test suites, which take hours.
 nightly: bench-tools
-	scripts/nightly.sh
+	scripts/ci/nightly.sh
 
 # Builds the documentation site in dist/docs and fails on broken links. Requires Python 3.11.
 docs:
-	scripts/docs.sh
+	scripts/build/docs.sh
 
 # Regenerates docs/reference from the registries and from the descriptions in internal/reference/data.
 reference:
@@ -161,24 +161,24 @@ release-ui: ui
 # Writes archives, packages, bills of materials and checksums to dist/:
 # make release PLATFORMS=linux/arm64 VERSION=1.0.0
 release: release-ui
-	scripts/release.sh $(PLATFORMS)
+	scripts/build/release.sh $(PLATFORMS)
 
 # Builds the container image from a release binary: make image ARCH=arm64 IMAGE=registry/alluvium:1.0.0
 ARCH  ?= $(shell $(GO) env GOARCH)
 IMAGE ?= alluvium
 image: release-ui
-	PACKAGES= scripts/release.sh linux/$(ARCH)
+	PACKAGES= scripts/build/release.sh linux/$(ARCH)
 	docker build --platform linux/$(ARCH) --tag $(IMAGE) --file deploy/container/Dockerfile dist
 
 # Tests the files in deploy/ without AWS, Kubernetes or Docker. Part of `make integration`.
 deploy-check: build
-	scripts/deploy-check.sh
+	scripts/ci/deploy-check.sh
 
 cluster-up: build
-	scripts/cluster.sh up
+	scripts/services/cluster.sh up
 
 cluster-down:
-	scripts/cluster.sh down
+	scripts/services/cluster.sh down
 
 generate:
 	$(GO) generate ./...

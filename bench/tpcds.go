@@ -24,7 +24,7 @@ import (
 var dsParameters []byte
 
 // TPCDS asks the 99 queries of TPC-DS. Maker is a Python interpreter that makes data and
-// texts; scripts/tpcds.sh prints one.
+// texts; bench/scripts/tpcds.sh prints one.
 func TPCDS(ctx context.Context, w io.Writer, maker string, o Options) error {
 	s, err := tpcdsSuite(ctx, maker, &o)
 	if err != nil {

@@ -29,7 +29,7 @@ type realTopic struct {
 func newRealTopic(t *testing.T) *realTopic {
 	addr := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if addr == "" {
-		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/kafka.sh starts a broker")
+		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
 	name := fmt.Sprintf("renewed-%d", time.Now().UnixNano())
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(name))

@@ -1,7 +1,7 @@
 """Makes the tables of TPC-DS as Parquet files, and the texts of its queries, by DuckDB's
 extension: tpcds_data.py FOLDER SCALE. The folder gets its name only when it is complete.
 
-The extension belongs to one release of DuckDB, which scripts/tpcds.sh installs beside it."""
+The extension belongs to one release of DuckDB, which bench/scripts/tpcds.sh installs beside it."""
 
 import glob
 import json

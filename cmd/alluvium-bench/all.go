@@ -21,7 +21,7 @@ func benchAll() *cobra.Command {
 		Long: `Run the published benchmarks and update the benchmark page and its chart.
 
 The page is rewritten after each suite, so a failure or an interruption keeps the results of the
-suites that finished. scripts/bench.sh installs the peers, starts Kafka and runs this command.`,
+suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka and runs this command.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if quick {
 				if err := useQuickSizes(cmd); err != nil {
@@ -52,7 +52,7 @@ suites that finished. scripts/bench.sh installs the peers, starts Kafka and runs
 	f.DurationVar(&o.Budget, "budget", 500*time.Millisecond, "approximate time limit for the timed runs of one query; 0 means no limit")
 	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
 	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
-	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by scripts/tpcds.sh)")
+	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by bench/scripts/tpcds.sh)")
 	addPeerFlags(f, &o.Options)
 	f.BoolVar(&quick, "quick", false, "use few rows and runs, to test the command rather than measure performance")
 	return cmd

@@ -32,7 +32,7 @@ func benchTPCDS() *cobra.Command {
 	var maker string
 	cmd := benchSuite("tpcds", "Run the 99 TPC-DS queries and compare with other engines", scaleFlag(0.1, 0.1),
 		func(ctx context.Context, w io.Writer, o bench.Options) error { return bench.TPCDS(ctx, w, maker, o) })
-	cmd.Flags().StringVar(&maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the data (installed by scripts/tpcds.sh)")
+	cmd.Flags().StringVar(&maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the data (installed by bench/scripts/tpcds.sh)")
 	return cmd
 }
 
@@ -216,7 +216,7 @@ func benchTemporal() *cobra.Command {
 	f.IntVar(&o.Instruments, "instruments", 50_000, "number of distinct keys")
 	f.IntVar(&o.Periods, "periods", 70, "periods per key; corrections add another 10%")
 	f.IntVar(&o.Runs, "runs", 40, "runs of each query")
-	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb, chdb, deltalake and pyarrow installed (see scripts/peers.sh)")
+	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb, chdb, deltalake and pyarrow installed (see bench/scripts/peers.sh)")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")
 	f.StringSliceVar(&o.Only, "peer", nil, "engines to compare with: duckdb, clickhouse, delta, postgres or none (default: all)")
 	f.StringVar(&o.Scratch, "scratch", "", "directory for files and databases (default: the system temporary directory)")

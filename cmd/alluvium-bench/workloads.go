@@ -64,7 +64,7 @@ func benchBurst() *cobra.Command {
 		Long: `Measure throughput, report latency and freshness during a burst of nested Kafka records into a
 temporal table.
 
-To use a real broker, run scripts/kafka.sh start DIR PORT and pass its address with --kafka.
+To use a real broker, run scripts/services/kafka.sh start DIR PORT and pass its address with --kafka.
 Clusters with several servers require root for cgroups.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Burst(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
@@ -84,7 +84,7 @@ func benchRemote() *cobra.Command {
 		Long: `Measure cold and warm queries on a table in S3 that is much larger than the cache, and compare
 with DuckDB on Parquet.
 
-Run scripts/versitygw.sh start DIR PORT to start an S3 server, and pass its address with --s3.
+Run scripts/services/versitygw.sh start DIR PORT to start an S3 server, and pass its address with --s3.
 Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The server needs space for
 twice the size of the table. The data is deleted afterwards.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -1,4 +1,4 @@
-# Defines the deb and rpm packages; scripts/release.sh sets the variables. The packages do not start or
+# Defines the deb and rpm packages; scripts/build/release.sh sets the variables. The packages do not start or
 # restart services, because components must be upgraded in order (docs/operations/upgrade.md).
 name: alluvium
 arch: ${ARCH}

@@ -21,7 +21,7 @@ func realBed(t *testing.T, partitions int32, configs map[string]*string, props m
 	t.Helper()
 	addr := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if addr == "" {
-		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/kafka.sh starts a broker")
+		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
 	b := openBed(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
 	if _, err := b.admin.CreateTopic(b.ctx, partitions, 1, configs, b.topic); err != nil {

@@ -24,7 +24,7 @@ func realBed(t *testing.T, shards int32) *bed {
 	t.Helper()
 	endpoint := os.Getenv("ALLUVIUM_TEST_KINESIS")
 	if endpoint == "" {
-		t.Fatal("ALLUVIUM_TEST_KINESIS is not set; scripts/kinesis-local.sh starts a stand-in")
+		t.Fatal("ALLUVIUM_TEST_KINESIS is not set; scripts/services/kinesis-local.sh starts a stand-in")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)

@@ -1,4 +1,4 @@
-// Package clustertest runs a cluster of real processes (scripts/cluster.sh)
+// Package clustertest runs a cluster of real processes (scripts/services/cluster.sh)
 // for tests: it starts and kills them, produces records with a ledger of what
 // was acknowledged, and asks the cluster what it holds.
 //
@@ -95,7 +95,7 @@ const Standalone = "CLUSTER_LAYOUT=standalone"
 var upMutex sync.Mutex
 
 // Up starts a cluster with its own ports and directory, and stops it when the test ends. If the
-// test fails, the cluster's state and logs are printed. env are settings of scripts/cluster.sh.
+// test fails, the cluster's state and logs are printed. env are settings of scripts/services/cluster.sh.
 // The cluster has no Kafka broker of its own: see CreateTopic.
 func Up(t *testing.T, env ...string) *Cluster {
 	t.Helper()
@@ -147,7 +147,7 @@ func (c *Cluster) killAll() {
 
 func (c *Cluster) script(t *testing.T, args ...string) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(c.Root, "scripts/cluster.sh"), args...)
+	cmd := exec.Command(filepath.Join(c.Root, "scripts/services/cluster.sh"), args...)
 	cmd.Env = c.env
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cluster.sh %s: %v\n%s", strings.Join(args, " "), err, out)

@@ -69,7 +69,7 @@ func nft(t *testing.T, commands ...string) {
 
 func (c *Cluster) output(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(c.Root, "scripts/cluster.sh"), args...)
+	cmd := exec.Command(filepath.Join(c.Root, "scripts/services/cluster.sh"), args...)
 	cmd.Env = c.env
 	out, err := cmd.Output()
 	if err != nil {

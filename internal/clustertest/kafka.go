@@ -31,11 +31,11 @@ var (
 	topicCount atomic.Int64
 )
 
-// kafkaDir is relative to the root of the repository, where scripts/kafka.sh runs.
+// kafkaDir is relative to the root of the repository, where scripts/services/kafka.sh runs.
 const kafkaDir = ".cluster-test-kafka"
 
 func kafkaScript(verb string) error {
-	if out, err := exec.Command("../../scripts/kafka.sh", verb, kafkaDir, strconv.Itoa(kafkaPort)).CombinedOutput(); err != nil {
+	if out, err := exec.Command("../../scripts/services/kafka.sh", verb, kafkaDir, strconv.Itoa(kafkaPort)).CombinedOutput(); err != nil {
 		return fmt.Errorf("kafka.sh %s: %w\n%s", verb, err, out)
 	}
 	return nil

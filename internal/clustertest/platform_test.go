@@ -138,7 +138,7 @@ func ecsPlatform(t *testing.T) platform {
 			surge:     !slices.ContainsFunc(container.Command, func(arg string) bool { return strings.HasPrefix(arg, "--advertise-host=") }),
 		}
 		for _, flag := range container.Command[1:] {
-			if !strings.ContainsAny(flag, "$/") { // scripts/cluster.sh sets addresses and directories
+			if !strings.ContainsAny(flag, "$/") { // scripts/services/cluster.sh sets addresses and directories
 				s.flags = append(s.flags, flag)
 			}
 		}

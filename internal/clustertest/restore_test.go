@@ -202,7 +202,7 @@ func (c *Cluster) startGuest(t *testing.T, p Process) {
 	t.Helper()
 	started := make(chan error, 1)
 	go func() { // it is not ready before it was added
-		cmd := exec.Command(filepath.Join(c.Root, "scripts/cluster.sh"), "start", p.Name)
+		cmd := exec.Command(filepath.Join(c.Root, "scripts/services/cluster.sh"), "start", p.Name)
 		cmd.Env = c.env
 		started <- cmd.Run()
 	}()

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/pages"
 )
 
-// TestExamples reads all examples and makes some of their records. What their pages say is tried by scripts/examples.sh.
+// TestExamples reads all examples and makes some of their records. What their pages say is tried by scripts/ci/examples.sh.
 func TestExamples(t *testing.T) {
 	all, err := Examples()
 	if err != nil || len(all) < 14 {

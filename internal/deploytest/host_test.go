@@ -194,10 +194,10 @@ func output(t *testing.T, env []string, args ...string) string {
 	return string(out)
 }
 
-// given returns what scripts/deploy-check.sh has made or installed.
+// given returns what scripts/ci/deploy-check.sh has made or installed.
 func given(t *testing.T, variable string) string {
 	if os.Getenv(variable) == "" {
-		t.Skipf("%s is not set: scripts/deploy-check.sh runs this test", variable)
+		t.Skipf("%s is not set: scripts/ci/deploy-check.sh runs this test", variable)
 	}
 	return os.Getenv(variable)
 }

@@ -161,7 +161,7 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 }
 
 // TestChartOnKubernetes installs, upgrades and rolls back the chart with real Helm, RBAC and
-// StatefulSet controller. scripts/kubernetes-check.sh runs it.
+// StatefulSet controller. scripts/ci/kubernetes-check.sh runs it.
 func TestChartOnKubernetes(t *testing.T) {
 	given(t, "ALLUVIUM_TEST_KUBE_APISERVER")
 	k := startControlPlane(t)

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var answers = flag.String("answers", "testdata/answers.txt", "what H3's own library answers, as scripts/sketches/Peer.java writes it")
+var answers = flag.String("answers", "testdata/answers.txt", "what H3's own library answers, as scripts/compat/sketches/Peer.java writes it")
 
 // digest stands for cells, in their order.
 func digest(cells []Cell) (h uint64) {

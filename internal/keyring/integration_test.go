@@ -14,7 +14,7 @@ import (
 
 func endpoint(t *testing.T, name string) string {
 	if os.Getenv(name) == "" {
-		t.Skip(name + " names no endpoint: scripts/encryption.sh does")
+		t.Skip(name + " names no endpoint: scripts/ci/encryption.sh does")
 	}
 	return os.Getenv(name)
 }

@@ -23,7 +23,7 @@ func TestIceberg(t *testing.T) {
 	lake := fmt.Sprintf("s3://alluvium/lake/%d", time.Now().UnixNano())
 	const page = "../../docs/querying/iceberg.md"
 	runText(t, connect(t, n), strings.ReplaceAll(readPage(t, page), "s3://lake", lake))
-	if out, err := exec.Command(python, "../../scripts/iceberg_page.py", page, lake, cfg.S3Endpoint).CombinedOutput(); err != nil {
+	if out, err := exec.Command(python, "../../scripts/compat/iceberg_page.py", page, lake, cfg.S3Endpoint).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }

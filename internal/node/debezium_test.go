@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	debeziumJars    = flag.String("debezium-jars", "", "directory with the jars of Debezium's PostgreSQL connector; see scripts/debezium.sh")
+	debeziumJars    = flag.String("debezium-jars", "", "directory with the jars of Debezium's PostgreSQL connector; see scripts/services/debezium.sh")
 	debeziumPort    = flag.Int("debezium-port", 0, "port of an empty PostgreSQL with wal_level=logical")
 	debeziumChanges = flag.Int("debezium-changes", 1000, "number of random changes in each source table")
 	debeziumSeed    = flag.Uint64("debezium-seed", 1, "seed of the random changes")
@@ -227,7 +227,7 @@ skipped.operations=none
 `, *debeziumPort), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"), "../../scripts/debezium/Relay.java", properties)
+	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"), "../../scripts/services/debezium/Relay.java", properties)
 	cmd.Stderr = os.Stderr
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
@@ -261,7 +261,7 @@ skipped.operations=none
 // the default replica identity and one partition, the other REPLICA IDENTITY FULL and three.
 func TestDebeziumConnector(t *testing.T) {
 	if *debeziumJars == "" {
-		t.Skip("scripts/debezium.sh runs this test")
+		t.Skip("scripts/services/debezium.sh runs this test")
 	}
 	source, err := pgx.Connect(t.Context(), fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", *debeziumPort))
 	if err != nil {

@@ -29,7 +29,7 @@ type process struct {
 
 func newProcess(t *testing.T, flags ...string) *process {
 	if os.Getenv("ALLUVIUM_TEST_BINARY") == "" {
-		t.Skip("ALLUVIUM_TEST_BINARY names no program: scripts/encryption.sh does")
+		t.Skip("ALLUVIUM_TEST_BINARY names no program: scripts/ci/encryption.sh does")
 	}
 	n := &Node{addrs: map[string]string{}, cfg: Config{DataDir: t.TempDir()}}
 	for _, flag := range []string{"controller-addr", "controller-grpc-addr", "raft-addr", "broker-addr", "pg-addr", "server-addr", "server-http-addr"} {

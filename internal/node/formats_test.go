@@ -22,7 +22,7 @@ import (
 func TestFormatsOverKafka(t *testing.T) {
 	brokers := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if brokers == "" {
-		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/kafka.sh starts a broker")
+		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(brokers))
 	if err != nil {

@@ -44,7 +44,7 @@ func (m *moto) must(_ any, err error) {
 func newMoto(t *testing.T, buckets ...string) *moto {
 	m := &moto{t: t, endpoint: os.Getenv("ALLUVIUM_TEST_MOTO")}
 	if m.endpoint == "" {
-		t.Skip("ALLUVIUM_TEST_MOTO names no endpoint: scripts/s3-moto.sh does")
+		t.Skip("ALLUVIUM_TEST_MOTO names no endpoint: scripts/services/s3-moto.sh does")
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", "k")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")

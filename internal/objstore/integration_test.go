@@ -15,7 +15,7 @@ import (
 func TestRealS3(t *testing.T) {
 	endpoint := os.Getenv("ALLUVIUM_TEST_S3")
 	if endpoint == "" {
-		t.Fatal("ALLUVIUM_TEST_S3 is not set: scripts/integration.sh sets it")
+		t.Fatal("ALLUVIUM_TEST_S3 is not set: scripts/ci/integration.sh sets it")
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", os.Getenv("ALLUVIUM_TEST_S3_KEY"))
 	t.Setenv("AWS_SECRET_ACCESS_KEY", os.Getenv("ALLUVIUM_TEST_S3_SECRET"))

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-var sketchesTo = flag.String("sketches-to", "", "write sketches to this file, for scripts/sketches/run.sh")
+var sketchesTo = flag.String("sketches-to", "", "write sketches to this file, for scripts/compat/sketches/run.sh")
 
 func pinotSpec(t testing.TB, name string, arg schema.Type, params ...int64) *Spec {
 	t.Helper()
@@ -57,7 +57,7 @@ func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 }
 
 // These encodings depend on insertion order, so this test checks their estimates.
-// scripts/sketches/run.sh checks that the Java libraries can read them.
+// scripts/compat/sketches/run.sh checks that the Java libraries can read them.
 func TestRawSketchesSurviveTheirStates(t *testing.T) {
 	var file strings.Builder
 	write := func(s *Spec, n int, value func(int) any) string {

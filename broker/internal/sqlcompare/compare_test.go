@@ -197,7 +197,7 @@ func TestFile(t *testing.T) {
 // as short as it can be, with the seed to ask again: -seed N -count-of 1.
 func TestRandom(t *testing.T) {
 	if *dsn == "" {
-		t.Skip("needs -postgres: scripts/compare-postgres.sh gives it, in make nightly")
+		t.Skip("needs -postgres: scripts/compat/compare-postgres.sh gives it, in make nightly")
 	}
 	c := comparer{ours: openHere(t), theirs: openPostgres(t, *dsn)}
 	found, statement := 0, statements[cmp.Or(*only, "random")]

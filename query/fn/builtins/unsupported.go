@@ -13,7 +13,7 @@ import (
 )
 
 // signatureList has a line for each function, aggregate and operator of PostgreSQL 15: its name,
-// then the argument types of each overload. scripts/pg-regress/signatures.sql generates it.
+// then the argument types of each overload. scripts/compat/pg-regress/signatures.sql generates it.
 //
 //go:embed data/signatures.txt
 var signatureList string

@@ -1,4 +1,4 @@
--- What the twins in DuckDB's SQL use beside its own functions, and those of Python that scripts/pinot-corpus.py gives it.
+-- What the twins in DuckDB's SQL use beside its own functions, and those of Python that scripts/compat/pinot-corpus.py gives it.
 SET TimeZone = 'UTC';
 
 CREATE VIEW plain AS FROM shop;

@@ -1,4 +1,4 @@
-// The console of a cluster of processes, some of which freeze and die. scripts/console-check.sh starts
+// The console of a cluster of processes, some of which freeze and die. scripts/ci/console-check.sh starts
 // one; UI_CLUSTER is its endpoints.json.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

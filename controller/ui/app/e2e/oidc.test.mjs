@@ -1,4 +1,4 @@
-// Logins at a real provider: scripts/keycloak-check.sh starts it, and a cluster that trusts it.
+// Logins at a real provider: scripts/compat/keycloak-check.sh starts it, and a cluster that trusts it.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
--- Roles, privileges and policies. The answers are those of PostgreSQL 15: scripts/compare-postgres.sh runs this there too.
+-- Roles, privileges and policies. The answers are those of PostgreSQL 15: scripts/compat/compare-postgres.sh runs this there too.
 
 CREATE USER ann
 > CREATE ROLE

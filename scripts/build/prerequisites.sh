@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Prints one line that says what to install if a prerequisite is missing or outdated, and nothing
+# otherwise. The Makefile decides whether that is an error.
+#   scripts/build/prerequisites.sh go|node
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+# at_least VERSION MAJOR MINOR succeeds if VERSION, such as go1.26.3 or v20.19.0, is MAJOR.MINOR or newer.
+at_least() {
+  [[ $1 =~ ([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] > $2 || BASH_REMATCH[1] == $2 && BASH_REMATCH[2] >= $3))
+}
+
+check_go() {
+  local go=${GO:-go} minor found
+  minor=$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod)
+  # Go 1.21 and later switch to the toolchain that go.mod names, if they are allowed and able to
+  # download it. Older releases reject an experiment that they do not know.
+  found=$(GOEXPERIMENT='' "$go" env GOVERSION 2> /dev/null) || found=
+  at_least "$found" 1 "$minor" && return
+  found=$(cd / && GOEXPERIMENT='' GOTOOLCHAIN=local "$go" version 2> /dev/null | cut -d' ' -f3) || found=
+  # The installed release is sufficient. If the switch failed, Go reports why.
+  at_least "$found" 1 "$minor" && return
+  echo "Go 1.$minor or newer is required (found ${found:-none}): install it from https://go.dev/dl/"
+}
+
+check_node() {
+  local found
+  found=$(node --version 2> /dev/null) || found=
+  # These are the releases that Vite supports.
+  if ! { at_least "$found" 22 12 || { at_least "$found" 20 19 && ! at_least "$found" 21 0; }; }; then
+    echo "install Node.js 20.19 or 22.12 or newer from https://nodejs.org (found ${found:-none})"
+  elif ! command -v npm > /dev/null; then
+    echo "install npm (found Node.js $found without it)"
+  fi
+}
+
+case ${1:-} in
+  go) check_go ;;
+  node) check_node ;;
+  *) echo "usage: $0 go|node" >&2; exit 2 ;;
+esac

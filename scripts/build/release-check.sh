@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Makes a release, looks into its packages, and makes that of this machine's platform once more: from another
+# folder, with an empty build cache and web pages that are built anew. The bytes must be the same.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export SOURCE_DATE_EPOCH VERSION=0.0.0-check
+arch=$(go env GOARCH)
+
+make release DIST="$work/first"
+dpkg-deb --extract "$work/first/alluvium_${VERSION}_linux_$arch.deb" "$work/root"
+[ "$("$work/root/usr/bin/alluvium" version)" = "alluvium $VERSION" ]
+[ -f "$work/root/usr/lib/systemd/system/alluvium-server.service" ]
+
+mkdir "$work/copy"
+git ls-files -z | xargs -0 cp --parents -t "$work/copy"
+ln -s "$PWD/.tools" "$work/copy/.tools"
+GOCACHE=$work/cache make -C "$work/copy" release PLATFORMS="linux/$arch"
+(cd "$work/first" && sha256sum --check "$work/copy/dist/SHA256SUMS")

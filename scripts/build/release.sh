@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Makes a release in dist/: for each platform a folder with the binary, an archive and a bill of materials,
+# for Linux also deb and rpm, and the checksums of all. The same commit gives the same bytes.
+#   scripts/build/release.sh [PLATFORM…]     default: linux/amd64 linux/arm64 darwin/arm64
+# VERSION is that of the commit's tag unless it is set; DIST names another folder, PACKAGES other formats or
+# none. It needs GNU tar, and the web pages (make ui).
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+umask 022
+[ $# -gt 0 ] || set -- linux/amd64 linux/arm64 darwin/arm64
+[ -f controller/ui/dist/index.html ] || { echo "the web console is not built: run make ui" >&2; exit 1; }
+tar=$(command -v gtar || command -v tar)
+
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+if [ -z "${VERSION:-}" ]; then
+  VERSION=$(git describe --tags --exact-match --match 'v[0-9]*' 2> /dev/null || echo "0.0.0-dev.$SOURCE_DATE_EPOCH.g$(git rev-parse --short=12 HEAD)")
+  git diff --quiet HEAD || VERSION+=.dirty
+fi
+export VERSION=${VERSION#v}
+dist=${DIST:-dist}
+mkdir -p "$dist"
+rm -rf "$dist"/alluvium[_-]* "$dist"/linux_* "$dist"/darwin_* "$dist/SHA256SUMS"
+
+# build OS ARCH FOLDER lets nothing of this machine into the binary: no C library, no path, no setting, no other toolchain.
+build() {
+  GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) GOFLAGS='' GOEXPERIMENT=simd CGO_ENABLED=0 GOOS=$1 GOARCH=$2 GOAMD64=v1 GOARM64=v8.0 \
+    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=$VERSION" -o "$3/alluvium" ./cmd/alluvium
+}
+
+for platform; do
+  os=${platform%/*} arch=${platform#*/}
+  folder=$dist/${os}_$arch name=$dist/alluvium_${VERSION}_${os}_$arch
+  echo "$platform ($SECONDS s)"
+  build "$os" "$arch" "$folder"
+  install -m 644 LICENSE README.md CHANGELOG.md "$folder"
+  "$tar" -c -C "$folder" --format=ustar --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" CHANGELOG.md LICENSE README.md alluvium |
+    gzip -n > "$name.tar.gz"
+  go run ./deploy/sbom "$VERSION" "$folder/alluvium" controller/ui/app/package-lock.json > "$name.cdx.json"
+  [ "$os" = linux ] || continue
+  for format in ${PACKAGES-deb rpm}; do
+    nfpm=$(scripts/build/deploy-tool.sh nfpm)
+    ARCH=$arch FOLDER=$folder "$nfpm" package --config deploy/packages/nfpm.yaml --packager "$format" --target "$name.$format" > /dev/null
+  done
+done
+cd "$dist"
+LC_ALL=C
+if command -v sha256sum > /dev/null; then sha256sum alluvium_*; else shasum -a 256 alluvium_*; fi > SHA256SUMS
+cat SHA256SUMS

@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Looks in the binary for functions with known weaknesses, of dependencies and of Go itself. A binary without symbols is
+# judged by its modules, and so more strictly.
+#   scripts/build/vulncheck.sh [--change]
+# The database comes as a module, so that nothing but a Go proxy is needed. With --change, as in `make integration`, only
+# what a change can mend fails: the database is of a fixed day, and Go is judged by the release that go.mod names.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+day=latest
+[ "${1:-}" = --change ] && day=v0.0.0-20261105234957-e22db6528018
+tool=$(scripts/build/go-tool.sh govulncheck)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+# bin/alluvium is stripped, so link a binary with symbols unless ALLUVIUM names one.
+binary=${ALLUVIUM:-$work/alluvium}
+[ -n "${ALLUVIUM:-}" ] || go build -ldflags=-w -o "$binary" ./cmd/alluvium
+fail() { echo "NOT SCANNED: $*" >&2; exit 1; }
+module=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}") || fail "could not download the vulnerability database: $module"
+database=$(sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<< "$module")
+echo "database: ${database##*@}"
+scan() { "$tool" -mode binary -db "file://$database/data/osv" "$1"; }
+
+# An experiment makes the version of Go one that the tool cannot read, such as go1.26.0-X:simd, and it then finds
+# nothing in the standard library.
+symbols=$work/symbols
+"$tool" -mode extract "$binary" | sed -E 's/("go1[0-9.]*)-X:[a-z0-9,]*"/\1"/' > "$symbols"
+
+# The tool is as silent about what it cannot read as about what is sound. So it must first find the weaknesses that the
+# same functions had in old releases of Go and of gRPC.
+sed -E 's/("goVersion":")go1[0-9.]*"/\1go1.21.0"/; s|("google.golang.org/grpc","Version":")[^"]*|\1v1.50.0|' "$symbols" > "$symbols.old"
+control=$(scan "$symbols.old" || true)
+grep -q '^ *Found in: .*@go1\.21' <<< "$control" || fail "the scan missed the known vulnerabilities of Go 1.21"
+grep -q '^  Module: google.golang.org/grpc' <<< "$control" || fail "the scan missed the known vulnerabilities of gRPC 1.50"
+
+status=0
+found=$(scan "$symbols") || status=$?
+if [ "${1:-}" = --change ] && [ $status = 3 ] && ! grep -q '^  Module: ' <<< "$found"; then
+  named=$(sed -n 's/^toolchain //p' go.mod)
+  echo "WARNING: the Go toolchain that built this binary has $(grep -c '^Vulnerability #' <<< "$found") known vulnerabilities in reachable code." \
+    "Scanning again for $named, the toolchain in go.mod, which Go downloads unless GOTOOLCHAIN prevents it:"
+  sed -E 's/("goVersion":")go1[0-9.]*"/\1'"$named"'"/' "$symbols" > "$symbols.old"
+  scan "$symbols.old"
+  exit
+fi
+echo "$found"
+exit $status

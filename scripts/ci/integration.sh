@@ -1,0 +1,138 @@
+#!/usr/bin/env bash
+# Tests against real services and clients. Installs what it needs into .tools and, as root, from
+# Debian's packages. Run it through `make integration`, which builds the binaries first.
+#   scripts/ci/integration.sh [SUITE...]     default: all suites
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. scripts/ci/steps.sh
+
+all_suites=(sources models demo examples docs pgclients identity api deploy peers simulation cluster)
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGION=us-east-1
+
+go_test() { go test -tags integration -vet=off -count=1 "$@"; }
+
+# concurrently BACKGROUND FOREGROUND runs two commands at the same time and fails if either fails.
+# BACKGROUND should be the one that mostly waits. Its output is printed after FOREGROUND's.
+concurrently() {
+  local log status pid
+  log=$(mktemp -p "$work")
+  "$1" > "$log" 2>&1 &
+  pid=$!
+  # As in step, "||" would disable errexit inside the command.
+  set +e
+  (set -e; "$2")
+  status=$?
+  set -e
+  wait $pid || status=$?
+  cat "$log"
+  return $status
+}
+
+install_packages() {
+  local missing=()
+  command -v psql > /dev/null || missing+=(postgresql-client)
+  command -v chromium > /dev/null || missing+=(chromium)
+  command -v curl > /dev/null || missing+=(curl)
+  command -v nft > /dev/null || missing+=(nftables)
+  command -v javac > /dev/null || missing+=(default-jdk-headless)
+  command -v mvn > /dev/null || missing+=(maven)
+  [ -x /usr/sbin/slapd ] || missing+=(slapd)
+  python3 -c 'import ensurepip, venv' 2> /dev/null || missing+=(python3-venv)
+  [ ${#missing[@]} != 0 ] || return 0
+  [ "$(id -u)" = 0 ] || { echo "The integration tests need these Debian packages: ${missing[*]}" >&2; return 1; }
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
+}
+
+stop_services() {
+  scripts/services/kafka.sh stop "$work/kafka" || true
+  scripts/services/versitygw.sh stop "$work/s3" || true
+  scripts/services/kinesis-local.sh stop "$work/kinesis" || true
+}
+
+# Stream sources and the deep store, against Apache Kafka, a Kinesis emulator and an S3 server.
+suite_sources() {
+  trap stop_services EXIT
+  ALLUVIUM_TEST_KAFKA=$(scripts/services/kafka.sh start "$work/kafka" 18092)
+  ALLUVIUM_TEST_S3=$(scripts/services/versitygw.sh start "$work/s3" 18070 alluvium)
+  ALLUVIUM_TEST_KINESIS=$(scripts/services/kinesis-local.sh start "$work/kinesis" 18567)
+  ALLUVIUM_TEST_ICEBERG=$(scripts/compat/iceberg.sh)
+  export ALLUVIUM_TEST_KAFKA ALLUVIUM_TEST_S3 ALLUVIUM_TEST_KINESIS ALLUVIUM_TEST_ICEBERG
+  export ALLUVIUM_TEST_S3_KEY=$AWS_ACCESS_KEY_ID ALLUVIUM_TEST_S3_SECRET=$AWS_SECRET_ACCESS_KEY
+  go_test -timeout 8m -run '^TestReal' ./ingest/kafka ./ingest/kinesis ./internal/objstore ./server
+  go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
+}
+
+# Temporal tables compared with their reference model, on more random programs than in `make test-all`.
+suite_models() {
+  go_test -timeout 4m -run TestResolve ./segment/temporal -programmes 2000
+  go_test -timeout 4m -run TestTemporalModel ./internal/node -temporal-programmes 60
+}
+
+# The demo through psql, a browser and Pinot's clients.
+suite_demo() {
+  go_test -timeout 2m -run PSQL ./broker/pgwire
+  scripts/ci/demo-check.sh "$work/demo"
+  scripts/compat/pinot-clients.sh "$work/pinot"
+}
+
+# The examples, the commands in the documentation, and the console of a cluster.
+suite_examples() { concurrently check_console scripts/ci/examples.sh; }
+check_console() { scripts/ci/console-check.sh "$work/console"; }
+
+# The documentation site and its links.
+suite_docs() { scripts/build/docs.sh; }
+
+# PostgreSQL drivers and tools.
+suite_pgclients() { scripts/compat/pg-clients.sh; }
+
+# Logins through OpenLDAP, certificates and tokens.
+suite_identity() { scripts/compat/identity-check.sh "$work/identity"; }
+
+# Known vulnerabilities, the HTTP API against its OpenAPI document, and encryption at rest.
+suite_api() { concurrently scripts/ci/encryption.sh check_api; }
+check_api() {
+  scripts/build/vulncheck.sh --change
+  scripts/compat/openapi-check.sh "$work/openapi"
+}
+
+# The Helm chart, the CDK stack and the other ways to deploy.
+suite_deploy() { scripts/ci/deploy-check.sh; }
+
+# Query results compared with DuckDB, ClickHouse and Hyper.
+suite_peers() {
+  local common python
+  python=$(bench/scripts/peers.sh)
+  common=(--python "$python" --cache "$work/bench")
+  bin/alluvium-bench flat --quick "${common[@]}"
+  bin/alluvium-bench hits --quick "${common[@]}"
+  bin/alluvium-bench ssb --joined --quick "${common[@]}"
+  bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(bench/scripts/tpcds.sh)" "${common[@]}"
+  bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
+  # The command behind `make bench`, with the suites that are not covered above.
+  cp docs/benchmarks.md "$work/benchmarks.md"
+  bin/alluvium-bench all --quick --timeout 5m --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"
+}
+
+# Whole clusters in virtual time under overlapping faults, from a fixed seed so that an unrelated
+# change does not meet a new fault schedule. `make nightly` uses fresh seeds.
+suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/simulation -sim-seed 2232236 -sim-time 5m; }
+
+# Clusters of real processes that are killed, upgraded, restored and partitioned.
+suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/clustertest; }
+
+[ $# -gt 0 ] || set -- "${all_suites[@]}"
+for suite; do
+  declare -F "suite_$suite" > /dev/null || { echo "Unknown suite \"$suite\"; the suites are: ${all_suites[*]}" >&2; exit 2; }
+done
+node_problem=$(scripts/build/prerequisites.sh node)
+[ -z "$node_problem" ] || { echo "The integration tests need Node.js: $node_problem" >&2; exit 1; }
+
+step "integration: packages" install_packages
+for suite; do
+  step "integration: $suite" "suite_$suite"
+done
+print_durations

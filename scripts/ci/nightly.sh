@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# The long runs: the race detector on the slow tests, a minute for each fuzzer, more seeds for the
+# randomized tests, the long form of the cluster tests, more real clients, and the benchmarks.
+# A failure does not stop the remaining runs. The report is written to dist/nightly.md.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+out=dist/nightly.md
+mkdir -p dist
+run() {
+  local name=$1 log
+  shift
+  log=$(mktemp)
+  local start=$SECONDS
+  if "$@" > "$log" 2>&1; then
+    echo "- $name: ok ($((SECONDS - start)) s)" >> "$out"
+    sed -n 's/.*\(simulated [0-9]* seeds.*\)/      \1/p' "$log" >> "$out"
+  else
+    { echo "- $name: FAILED ($((SECONDS - start)) s)"; tail -40 "$log" | sed 's/^/      /'; } >> "$out"
+    failed=1
+  fi
+  rm -f "$log"
+}
+failed=0
+{ echo "# Nightly test results for $(date -u +%F)"; echo; } > "$out"
+run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...
+run "make fuzz (60 s each)" make fuzz
+run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test -count=1 -p 1 -timeout 60m ./query/fn/builtins ./query/agg ./query/window ./broker/session ./ingest/decode ./ingest/file -run '^TestHostile' -hostile-time 5m
+run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
+run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
+run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/simulation -sim-time 1h
+run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutable -seeds 60
+run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Partitions -runs 20000
+run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000
+run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./server -run TemporalWithCrashes -temporal-programmes 3000
+run "mutation tests of temporal tables" scripts/ci/pitfalls.py
+run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
+run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
+run "comparison with PostgreSQL (100,000 random statements)" scripts/compat/compare-postgres.sh 100000
+run "change data capture with the Debezium connector" scripts/services/debezium.sh
+run "PostgreSQL's regression suite" scripts/compat/pg-regress.sh
+run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres.sh oracle 15m
+run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/modeltest -model-time 30m
+run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/sketches/run.sh
+run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
+run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long
+run "S3, SQS, KMS and STS of moto" scripts/services/s3-moto.sh
+run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/build/external-tool.sh vault) && export VAULT && scripts/ci/encryption.sh'
+run "the Helm chart on a Kubernetes control plane" scripts/ci/kubernetes-check.sh
+run "console pages with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
+run "browser login through Keycloak" scripts/compat/keycloak-check.sh "$(mktemp -d)"
+run "Trino with its Pinot connector" scripts/compat/trino-check.sh "$(mktemp -d)"
+run "Superset over pinotdb" scripts/compat/superset-check.sh "$(mktemp -d)"
+run "TLS turned on in a running cluster" scripts/ci/tls-check.sh "$(mktemp -d)"
+run "current vulnerabilities in dependencies and Go" scripts/build/vulncheck.sh
+run "reproducible release build" scripts/build/release-check.sh
+run "make integration" make integration
+cp docs/benchmarks.md dist/nightly-bench.md
+run "published benchmarks (dist/nightly-bench.md)" bench/scripts/bench.sh --page dist/nightly-bench.md
+benchmarks=(levels latest wide kernels)
+if [ "$(id -u)" = 0 ]; then
+  benchmarks+=(scale)
+fi
+for name in "${benchmarks[@]}"; do
+  run "benchmark $name (dist/nightly-bench-$name.md)" sh -c "bin/alluvium-bench $name > dist/nightly-bench-$name.md"
+done
+exit $failed

@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# pg-clients.sh: tools of PostgreSQL against a standalone of its own: pg_dump, whose output makes
+# the definitions again, the project's files of sqllogictest, drivers of four languages, PostGraphile,
+# pandas, Ibis, pgcli, dbt and Superset, as far as they can be installed, and foreign tables of a real
+# PostgreSQL.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+work=$(mktemp -d)
+servers=()
+postgres_runs=
+cleanup() {
+  [ -z "$postgres_runs" ] || pg pg_ctl -m immediate stop
+  for pid in "${servers[@]}"; do kill "$pid" 2> /dev/null && wait "$pid" 2> /dev/null; done
+  rm -rf "$work"
+}
+trap cleanup EXIT
+
+# serve NAME starts a standalone and leaves its port in $port.
+serve() {
+  port=$((20000 + RANDOM % 10000))
+  bin/alluvium standalone --data-dir "$work/$1" --admin-password secret --pg-addr "127.0.0.1:$port" \
+    --broker-addr "127.0.0.1:$((port + 1))" --controller-addr "127.0.0.1:$((port + 2))" --controller-grpc-addr "127.0.0.1:$((port + 3))" \
+    --raft-addr "127.0.0.1:$((port + 4))" --server-addr "127.0.0.1:$((port + 5))" --server-http-addr "127.0.0.1:$((port + 6))" \
+    > "$work/$1.log" 2>&1 &
+  servers+=($!)
+  for _ in $(seq 300); do
+    grep -q "ready to serve" "$work/$1.log" && return
+    sleep 0.2
+  done
+  cat "$work/$1.log" >&2
+  return 1
+}
+
+export PGHOST=127.0.0.1 PGUSER=admin PGPASSWORD=secret PGDATABASE=alluvium
+run() { psql -X -q -v ON_ERROR_STOP=1 -p "$port" "$@"; }
+# dump leaves out the lines that differ each time.
+dump() { pg_dump -s -p "$port" | grep -v '^\\\(un\)\?restrict'; }
+
+serve first
+run <<'SQL'
+CREATE SCHEMA sales;
+CREATE TABLE orders (id bigint NOT NULL, customer text, price numeric(12,2), at timestamp, tags text[], j json)
+  WITH (time_column = at, retention = '30 days', sorted_by = id, bloom = id);
+CREATE TABLE sales.regions (id bigint PRIMARY KEY, name varchar(20));
+CREATE TABLE sales.shops (id serial PRIMARY KEY, code text UNIQUE, region bigint REFERENCES sales.regions ON DELETE CASCADE);
+CREATE INDEX orders_customer ON orders (customer);
+CREATE FUNCTION taxed(p numeric) RETURNS numeric LANGUAGE sql AS 'SELECT p * 1.19';
+CREATE VIEW dear AS SELECT id, taxed(price) AS price FROM orders WHERE price > 100;
+CREATE VIEW named (a, b) AS SELECT o.customer, r.name FROM orders o JOIN sales.regions r USING (id);
+CREATE MATERIALIZED VIEW sums AS SELECT customer, sum(price) AS total FROM orders GROUP BY customer;
+COMMENT ON TABLE orders IS 'what people bought';
+COMMENT ON COLUMN orders.price IS 'without tax';
+ALTER TABLE orders RENAME COLUMN customer TO buyer;
+SQL
+dump > "$work/first.sql"
+source=$port
+serve second
+ALLUVIUM_TEST_DSN="postgres://admin:secret@127.0.0.1:$port/alluvium?sslmode=disable&enforce_constraints=off" \
+  go test -tags integration -count=1 -run TestCorpus ./internal/sqllogic
+run -f "$work/first.sql" > /dev/null
+dump > "$work/second.sql"
+diff "$work/first.sql" "$work/second.sql"
+grep -q 'CREATE VIEW public.named' "$work/first.sql"
+echo "pg_dump: $(grep -c '^CREATE' "$work/first.sql") definitions are identical after a dump and restore"
+
+# Clients in other languages, each of which skips itself where it cannot be installed.
+export PORT=$source DBT_SEND_ANONYMOUS_USAGE_STATS=false
+dir=scripts/compat/pg-clients
+node=.tools/pg-node
+if [ -d $node/node_modules/postgres ] || npm install --silent --no-audit --no-fund --prefix $node pg pg-cursor postgres; then
+  cp $dir/clients.mjs $node/ && node $node/clients.mjs "$source"
+fi
+graphile=.tools/pg-graphile
+if [ -d $graphile/node_modules/postgraphile ] || npm install --silent --no-audit --no-fund --prefix $graphile postgraphile@4; then
+  cp $dir/graphile.mjs $graphile/ && node $graphile/graphile.mjs "$source"
+fi
+jar=.tools/pg-java/postgresql.jar
+[ -f $jar ] || mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory=.tools/pg-java -Dmdep.stripVersion=true || true
+[ ! -f $jar ] || java -cp $jar $dir/Jdbc.java "$source"
+
+python=.tools/pg-python/bin/python
+packages=('dbt-core<1.12' dbt-postgres 'ibis-framework[postgres]' packaging 'psycopg[binary]' psycopg2-binary asyncpg sqlalchemy pandas pgcli)
+[ -x $python ] || python3 -m venv .tools/pg-python
+$python -c 'import ibis, packaging, psycopg, sqlalchemy, psycopg2, asyncpg, pgcli, dbt.adapters.postgres' 2> /dev/null ||
+  $python -m pip install -q "${packages[@]}" || { echo "skipping the Python clients: installation failed"; exit 0; }
+$python $dir/frames.py "$source"
+$python $dir/drivers.py "$source"
+$python $dir/pgcli_check.py "$source"
+
+# dbt builds all, then again with a changed seed: increments and snapshots find rows of before.
+cp -r $dir/dbt "$work/dbt"
+build() { .tools/pg-python/bin/dbt --quiet build --project-dir "$work/dbt" --profiles-dir "$work/dbt"; }
+build
+sed -i 's/^2,bob,FR/2,bob,DE/' "$work/dbt/seeds/customers.csv"
+build
+[ "$(port=$source run -Atc 'SELECT count(*), count(dbt_valid_to) FROM shop.customers_history')" = '3|1' ]
+echo "dbt builds, tests and snapshots"
+
+# A real PostgreSQL: its foreign tables are the store's, and tools get the same kinds of answers of both.
+bin=/usr/lib/postgresql/15/bin
+[ -x $bin/initdb ] || { apt-get update -qq && apt-get install -y -qq postgresql-15 > /dev/null; }
+as=()
+if [ "$(id -u)" = 0 ]; then
+  mkdir "$work/pg" && chown postgres "$work" "$work/pg"
+  as=(setpriv --reuid=postgres --regid=postgres --clear-groups)
+fi
+pg() { (cd "$work" && "${as[@]}" "$bin/$1" -D "$work/pg/data" "${@:2}" > "$work/pg/out" 2>&1) || { cat "$work/pg/out"; return 1; }; }
+postgres=$((source + 10))
+pg initdb -U admin -A trust --locale=C.UTF-8 -E UTF8
+pg pg_ctl -w -l "$work/pg/log" -o "-p $postgres -k $work/pg -c fsync=off -c timezone=UTC" start
+postgres_runs=1
+psql -X -q -p "$postgres" postgres -c 'CREATE DATABASE alluvium'
+psql -X -q -p "$postgres" -v port="$source" -f $dir/fdw.sql > "$work/fdw.log" || { cat "$work/fdw.log"; exit 1; }
+grep postgres_fdw "$work/fdw.log"
+psql -X -q -p "$postgres" -c 'CREATE TABLE orders AS SELECT * FROM far.orders'
+$python $dir/compare.py "$source" "$postgres" $dir/statements.sql
+
+# What Superset finds out about a PostgreSQL, it finds out here.
+superset=.tools/pg-superset
+$superset/bin/python -c 'import sqlalchemy, psycopg2' 2> /dev/null ||
+  { python3 -m venv $superset && $superset/bin/pip install -q 'sqlalchemy<2' psycopg2-binary; } &&
+  scripts/services/superset.sh $superset/bin/python || { echo "skipping Superset: installation failed"; exit 0; }
+for p in "$source" "$postgres"; do $superset/bin/python $dir/superset.py "$p" > "$work/superset.$p"; done
+diff "$work/superset.$source" "$work/superset.$postgres"
+echo "Superset: $(wc -l < "$work/superset.$source") results match PostgreSQL"

@@ -12,13 +12,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -30,7 +33,7 @@ func (c *cluster) call(method, path string, body []byte) {
 	}
 }
 
-// status returns the controller's answer to a request.
+// status returns the HTTP status of a request to the controller.
 func (c *cluster) status(method, path string, body []byte) int {
 	r := httptest.NewRequest(method, path, bytes.NewReader(body))
 	r.SetBasicAuth("admin", "x")
@@ -44,15 +47,16 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 	c.t.Helper()
 	st := c.srv.View().State().TableByName("events")
 	def, cfg, stream := *st.Def, *st.Def.Config, *st.Def.Config.Stream
-	def.Version = c.srv.tables.runtime(def.ID).table().Version + 1
+	c.version = max(c.version, def.Version) + 1
+	def.Version = c.version
 	def.Config, cfg.Stream = &cfg, &stream
 	change(&cfg)
 	t := *st
 	t.Def = &def
-	c.srv.tables.ensure(&t)
+	c.srv.consumers.EnsureTable(&t)
 }
 
-// A changed config takes effect on the segment that consumes, whose rows stay.
+// A config change applies to the consuming segment without losing its rows.
 func TestConfigChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testConfigChangeWhileConsuming)
 }
@@ -60,16 +64,16 @@ func TestConfigChangeWhileConsuming(t *testing.T) {
 func testConfigChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushRows = 100 })
-	c.durable(1)
-	c.holds(150)
+	c.awaitDurable(1)
+	c.awaitEvents(150)
 	c.add(0, 150, 100)
-	c.holds(250)
-	c.durable(2)
+	c.awaitEvents(250)
+	c.awaitDurable(2)
 }
 
-// A table that gets another stream reads it from its start, and keeps what it had.
+// A table that switches streams reads the new one from its start and keeps its rows.
 func TestStreamChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testStreamChangeWhileConsuming)
 }
@@ -77,24 +81,24 @@ func TestStreamChangeWhileConsuming(t *testing.T) {
 func testStreamChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	old := c.stream
 	c.stream = servertest.NewStream(1)
 	c.add(0, 50, 70)
 	c.define(func(cfg *schema.TableConfig) { cfg.Stream.Topic = "other" })
-	c.holds(120)
+	c.awaitEvents(120)
 	old.Add(0, `{"user":"x","n":1}`)
 	time.Sleep(50 * time.Millisecond)
-	c.holds(120)
+	c.awaitEvents(120)
 }
 
-// A partition that stopped at a gap goes on when the table allows it.
+// A partition that stopped at a gap resumes when the gap policy changes.
 func TestGapPolicyChange(t *testing.T) { testutil.VirtualTime(t, testGapPolicyChange) }
 
 func testGapPolicyChange(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	key := "table events partition 0"
 	eventually(t, "the partition stops", func() bool { h, _ := c.srv.Health(); return strings.HasPrefix(h[key], "stopped: ") })
@@ -104,7 +108,7 @@ func testGapPolicyChange(t *testing.T) {
 		t.Errorf("health still says %q", h[key])
 	}
 	// The empty segment before the gap is built and uploaded like any other.
-	c.durable(1)
+	c.awaitDurable(1)
 }
 
 const widerSchema = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user","dataType":"STRING"},{"name":"city","dataType":"STRING"}],
@@ -119,15 +123,15 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":"a","city":"before","n":50}`)
-	c.holds(51)
+	c.awaitEvents(51)
 	c.call("PUT", "/schemas/events", []byte(widerSchema))
 	eventually(t, "the next segment", func() bool {
 		open := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)
 		return len(open) == 1 && open[0].Sequence == 1 && open[0].SchemaVersion == 2
 	})
 	c.stream.Add(0, `{"user":"a","city":"after","n":51}`)
-	c.holds(52)
-	c.durable(1)
+	c.awaitEvents(52)
+	c.awaitDurable(1)
 	check := func() {
 		t.Helper()
 		if got := c.cities(); got != "after:1" {
@@ -135,12 +139,12 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 		}
 	}
 	check()
-	// Read again from the stream, the first segment is what it was.
+	// A replay of the first segment still uses the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
-	mustRemove(t, c.srv.path(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
+	mustRemove(t, c.srv.env.SegmentPath(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))
 	c.start()
-	c.holds(52)
+	c.awaitEvents(52)
 	check()
 	eventually(t, "no fault", func() bool { h, ready := c.srv.Health(); return ready && h["segments"] == "ok" })
 }
@@ -149,14 +153,14 @@ func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 50)
-		c.holds(50)
+		c.awaitEvents(50)
 		c.link.down.Store(true)
 		c.call("PUT", "/schemas/events", []byte(widerSchema))
 		eventually(t, "a proposal to end the segment", func() bool { return c.link.proposed.Load() != nil })
 		c.stream.Add(0, `{"user":"a","city":"after","n":50}`)
-		time.Sleep(endTimeout) // In virtual time: the consumer has the chance to take the record.
+		time.Sleep(instance.ProposeTimeout) // In virtual time: the consumer has the chance to take the record.
 		c.link.down.Store(false)
-		c.holds(51)
+		c.awaitEvents(51)
 		if got := c.cities(); got != "after:1" {
 			t.Errorf("got cities %q, want after:1", got)
 		}
@@ -210,7 +214,7 @@ func TestConcurrentQueriesShareALeaf(t *testing.T) {
 func testConcurrentQueriesShareALeaf(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	tab := c.srv.View().State().TableByName("events")
 	leaf := &plan.Leaf{Table: &schema.Table{ID: tab.Def.ID, Name: "events"}, Limit: -1}
 	var names []string
@@ -232,8 +236,8 @@ func testConcurrentQueriesShareALeaf(t *testing.T) {
 	}
 }
 
-// The file of a committed segment that is nowhere any more is made again from
-// the stream, byte for byte: the controller accepts no other.
+// A lost file is rebuilt from the stream byte for byte, since the controller accepts no other
+// checksum.
 func TestRebuildGivesTheSameBytes(t *testing.T) {
 	testutil.VirtualTime(t, testRebuildGivesTheSameBytes)
 }
@@ -244,11 +248,11 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 	c.add(0, 0, 250)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 2 })
 	c.srv.Close()
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.SegmentDir())
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	c.deep.down.Store(false)
-	c.durable(2)
+	c.awaitDurable(2)
 	for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
 		if len(seg.Conflicts) > 0 {
 			t.Errorf("segment %s: %v", seg.Name, seg.Conflicts)
@@ -274,8 +278,8 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) {
 				c := newCluster(t, 1, 100, "")
 				c.add(0, 0, 250)
-				c.holds(250)
-				c.durable(2)
+				c.awaitEvents(250)
+				c.awaitDurable(2)
 				if whileDown {
 					c.srv.Close()
 				}
@@ -285,11 +289,11 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				}
 				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 				eventually(t, "an empty data folder", func() bool {
-					files, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"))
+					files, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*"))
 					return len(files) == 0
 				})
-				eventually(t, "no consumer", func() bool { return len(c.srv.tables.allConsumers()) == 0 && len(c.srv.set.all()) == 0 })
-				if held := c.srv.memory.held.Load(); held != 0 {
+				eventually(t, "no consumer", func() bool { return len(c.srv.consumers.All()) == 0 && len(c.srv.segments.All()) == 0 })
+				if held := c.srv.segments.Memory.Held.Load(); held != 0 {
 					t.Errorf("%d bytes are still counted", held)
 				}
 			})
@@ -299,10 +303,10 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 	f("while the server is down", true)
 }
 
-// aged makes all files below a folder look old.
-func aged(t *testing.T, dir string) {
+// ageFiles backdates all files under dir.
+func ageFiles(t *testing.T, dir string) {
 	t.Helper()
-	then := time.Now().Add(-2 * sweepAge)
+	then := time.Now().Add(-2 * time.Hour)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -319,10 +323,10 @@ func TestSweepAtStart(t *testing.T) { testutil.VirtualTime(t, testSweepAtStart) 
 func testSweepAtStart(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.holds(150)
-	c.durable(1)
+	c.awaitEvents(150)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	dir := filepath.Dir(path)
 	write := func(name string) string {
@@ -334,7 +338,7 @@ func testSweepAtStart(t *testing.T) {
 		return p
 	}
 	gone := []string{write("a.seg"), write("b.seg.corrupt")}
-	aged(t, dir)
+	ageFiles(t, dir)
 	gone = append(gone, write("c.seg.tmp"), write("d.seg.fetch"))
 	kept := []string{path, write("young.seg"), write("notes.txt")}
 	c.start()
@@ -346,18 +350,17 @@ func testSweepAtStart(t *testing.T) {
 			t.Errorf("%s: %v", filepath.Base(p), err)
 		}
 	}
-	c.holds(150)
+	c.awaitEvents(150)
 }
 
-// A data folder of one cluster is not emptied because another one does not know
-// its segments.
-func TestOtherClusterIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRefused) }
+// Connecting to the wrong cluster must not delete the local segments.
+func TestOtherClusterIsRejected(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRejected) }
 
-func testOtherClusterIsRefused(t *testing.T) {
+func testOtherClusterIsRejected(t *testing.T) {
 	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 250)
-	a.holds(250)
-	a.durable(2)
+	a.awaitEvents(250)
+	a.awaitDurable(2)
 	a.srv.Close()
 	b := newCluster(t, 1, 100, "")
 	b.srv.Close()
@@ -371,26 +374,26 @@ func testOtherClusterIsRefused(t *testing.T) {
 	b.srv.Close()
 	b.data = data
 	a.start()
-	a.holds(250)
+	a.awaitEvents(250)
 	if n := len(a.objects()); n != 2 {
 		t.Errorf("%d objects are left in the deep store", n)
 	}
 }
 
-// A damaged name of the cluster keeps nothing from being served.
+// A corrupt cluster ID file does not prevent serving.
 func TestDamagedClusterName(t *testing.T) { testutil.VirtualTime(t, testDamagedClusterName) }
 
 func testDamagedClusterName(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	for _, name := range []string{clusterFile, clusterSumFile} {
 		c.srv.Close()
 		if err := os.WriteFile(filepath.Join(c.data, name), make([]byte, 20), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c.start()
-		c.holds(150)
+		c.awaitEvents(150)
 	}
 }
 
@@ -399,13 +402,19 @@ func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 func testDrain(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	qctx, long := c.srv.queries.begin(context.Background(), "long")
+	c.srv.env.WaitForSegments = time.Hour
+	long := make(chan error, 1)
+	go func() { // waits for a segment that never arrives
+		_, err := c.srv.Execute(t.Context(), "long", &plan.Fragment{Segments: []string{"x"}}, nil)
+		long <- err
+	}()
+	synctest.Wait()
 	ended := make(chan struct{})
 	go func() { defer close(ended); c.srv.Drain(ctx) }()
-	eventually(t, "the consumer stops", func() bool { return len(c.srv.tables.allConsumers()) == 0 })
+	eventually(t, "the consumer stops", func() bool { return len(c.srv.consumers.All()) == 0 })
 	c.add(0, 50, 50)
 	time.Sleep(50 * time.Millisecond)
 	if n, _, err := c.total(); n != 50 || err != nil {
@@ -419,13 +428,12 @@ func testDrain(t *testing.T) {
 	if c.srv.heartbeat().Draining != true {
 		t.Error("the heartbeat does not say that the server drains")
 	}
-	if !c.srv.Cancel("long") || qctx.Err() == nil {
+	if !c.srv.Cancel("long") || sqlerr.Code(<-long) != sqlerr.QueryCanceled {
 		t.Error("the query was not cancelled")
 	}
-	c.srv.queries.done(long)
 	<-ended
 	c.restart()
-	c.holds(100)
+	c.awaitEvents(100)
 }
 
 func TestSegmentDownload(t *testing.T) { testutil.VirtualTime(t, testSegmentDownload) }
@@ -433,7 +441,7 @@ func TestSegmentDownload(t *testing.T) { testutil.VirtualTime(t, testSegmentDown
 func testSegmentDownload(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	open := c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
 	get := func(path, from, token string) *httptest.ResponseRecorder {
@@ -453,7 +461,7 @@ func testSegmentDownload(t *testing.T) {
 			t.Errorf("%s from %s: %d, want %d", path, from, w.Code, want)
 		}
 	}
-	want, err := os.ReadFile(c.srv.path(seg.TableId, seg.Name))
+	want, err := os.ReadFile(c.srv.env.SegmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// TestCrashAtEveryFileOperation lets the disk of a server fail for good at its
-// first operation, its second, and so on, kills the server, throws away what was
-// not synced, and starts it again on what is left. However far it got: in the
-// end each record is there exactly once.
+// TestCrashAtEveryFileOperation fails the disk at the first operation, the second, and so on. Each
+// time it discards unsynced data and restarts the server. Every record must end up stored exactly
+// once.
 func TestCrashAtEveryFileOperation(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testCrashAtEveryFileOperation)
@@ -25,7 +25,7 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 	for failAt := int64(1); failAt <= 45; failAt++ {
 		c.fs = &vfs.ErrorFS{FS: disk, FailAt: failAt, Sticky: true}
 		if err := c.tryStart(); err != nil {
-			continue // the folder could not even be prepared
+			continue // the data directory could not be created
 		}
 		c.add(0, rows, 70)
 		rows += 70
@@ -35,9 +35,9 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 	}
 	c.fs = disk
 	c.start()
-	c.holds(rows)
-	c.durableRows(rows - 99)
-	c.holds(rows)
+	c.awaitEvents(rows)
+	c.awaitDurableRows(rows - 99)
+	c.awaitEvents(rows)
 	eventually(t, "no fault", func() bool { h, ready := c.srv.Health(); return ready && h["segments"] == "ok" })
 }
 
@@ -51,27 +51,27 @@ func testDiskFaultPasses(t *testing.T) {
 	c.fs = broken
 	c.start()
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	broken.down.Store(true)
 	c.add(0, 50, 300)
-	c.holds(350)
+	c.awaitEvents(350)
 	eventually(t, "the fault is visible", func() bool {
 		for _, r := range c.srv.heartbeat().Segments {
-			if r.State == stateError && r.Error != "" {
+			if r.State == segstore.StateError && r.Error != "" {
 				return true
 			}
 		}
 		return false
 	})
 	broken.down.Store(false)
-	c.durable(3)
-	c.holds(350)
-	if p := c.srv.memory.pending.Load(); p != 0 {
+	c.awaitDurable(3)
+	c.awaitEvents(350)
+	if p := c.srv.segments.Memory.Pending.Load(); p != 0 {
 		t.Errorf("%d bytes wait for builds that are done", p)
 	}
 }
 
-// brokenDisk refuses new files while it is down.
+// brokenDisk fails to create files while it is down.
 type brokenDisk struct {
 	vfs.FS
 	down atomic.Bool

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// BenchmarkFeed feeds nested records with ten rows each to a temporal table, and tells how many rows a
-// second of processor time brings, from the stream to queries.
+// BenchmarkFeed measures rows per CPU second for nested records of ten rows each, from the stream
+// into a temporal table.
 func BenchmarkFeed(b *testing.B) {
 	const records, quotes = 50_000, 10
 	c := newController(b, 2)
@@ -41,9 +41,9 @@ func BenchmarkFeed(b *testing.B) {
 				return false
 			}
 			taken := uint64(0)
-			for _, x := range c.srv.tables.allConsumers() {
-				if x.table.Name == name {
-					taken = x.seg.FirstSeq + uint64(x.live.Rows())
+			for _, x := range c.srv.consumers.All() {
+				if seg := t.Segment(x.Name()); seg != nil {
+					taken = seg.FirstSeq + x.Describe().Rows
 				}
 			}
 			return taken == records*quotes

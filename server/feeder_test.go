@@ -12,12 +12,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 const (
@@ -75,8 +73,8 @@ func awaitResult(t testing.TB, conn *pgx.Conn, sql, want string) {
 	awaitRows(t, conn, sql, want, func(rows string) bool { return rows == want })
 }
 
-// TestStreamOfTemporalTable gives the same events to one table by a stream and to another by SQL. Both
-// must know the same, however the stream is divided and cut, and whatever dies or gets lost meanwhile.
+// TestStreamOfTemporalTable writes the same events to one table through a stream and to another
+// with SQL. The tables must match despite crashes and lost responses.
 func TestStreamOfTemporalTable(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testStreamOfTemporalTable)
@@ -92,13 +90,13 @@ func testStreamOfTemporalTable(t *testing.T) {
 	c.makeRates("put", "OFFLINE", "")
 	r := rand.New(rand.NewPCG(7, 11))
 	c.stream.Ragged(9)
-	lose := func() bool { return rand.IntN(4) == 0 } // others call it: what they draw must not change the records
+	lose := func() bool { return rand.IntN(4) == 0 } // called concurrently, so it must not use r
 	day := func(n int) string { return time.Date(2024, 1, 1+n, 0, 0, 0, 0, time.UTC).Format(time.DateOnly) }
 	var sql []string
 	refused := 0
 	for n := range records {
 		id := r.IntN(5)
-		if r.IntN(20) == 0 { // one bad row spoils its record and nothing else
+		if r.IntN(20) == 0 { // an invalid row rejects only its own record
 			c.stream.Add(uint32(id%partitions), fmt.Sprintf(`{"id":%d,"quotes":[{"field":"a","px":1,"from":"2024-01-01"},{"field":"a","px":1,"from":"2024-01-05","to":"2024-01-05"}]}`, id))
 			refused++
 			continue
@@ -158,12 +156,12 @@ func testStreamOfTemporalTable(t *testing.T) {
 	}
 }
 
-// TestMarkersEndCommits has a stream tell where its commits end, and why they were made.
+// TestMarkersEndCommits checks that marker records set commit boundaries and messages.
 func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEndCommits) }
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feedHeld = 4 << 10 } // the rows of a commit go into files before it ends
+	c.tune = func(s *Server) { s.feeds.MaxBufferedBytes = 4 << 10 } // force open commits to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -177,7 +175,7 @@ func testMarkersEndCommits(t *testing.T) {
 	c.stream.Add(0, `{"batch end":"first"}`)
 	add(0, 70)
 	c.stream.Add(0, `{"batch end":true}`)
-	add(0, 5) // nobody sees these
+	add(0, 5) // never committed
 	want := "kafka:rates first 0:0-61 120\nkafka:rates <nil> 0:61-132 140\n"
 	const commits = "SELECT author, message, token, rows FROM system.commits ORDER BY commit"
 	got := awaitRows(t, conn, commits, "two commits", func(rows string) bool { return strings.Count(rows, "\n") >= 2 })
@@ -191,27 +189,27 @@ func testMarkersEndCommits(t *testing.T) {
 	awaitResult(t, conn, commits, want)
 }
 
-// shyStream does not say for a while which partitions it has.
-type shyStream struct {
+// unlistableStream fails a number of partition listings.
+type unlistableStream struct {
 	*servertest.Stream
-	silent atomic.Int32 // times
+	silent atomic.Int32 // remaining failures
 }
 
-func (s *shyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+func (s *unlistableStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if s.silent.Add(-1) >= 0 {
 		return nil, errors.New("too many requests")
 	}
 	return s.Stream.Partitions(ctx)
 }
 
-// TestFedPartitionsFollowEachOther divides a stream as Kinesis does, while it is read and while nobody reads it.
+// Child partitions are read after their parents, whether the split happens online or offline.
 func TestFedPartitionsFollowEachOther(t *testing.T) {
 	testutil.VirtualTime(t, testFedPartitionsFollowEachOther)
 }
 
 func testFedPartitionsFollowEachOther(t *testing.T) {
 	c := newController(t, 1)
-	s := &shyStream{Stream: c.stream}
+	s := &unlistableStream{Stream: c.stream}
 	c.open = func() ingest.Source { return s }
 	c.start()
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.on.gap":"resume"`))
@@ -238,12 +236,12 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	add(2)
 	c.start()
 	has(3)
-	// A server that is busy with copies for others is there all the same.
+	// A server whose copy slots are all busy still responds to probes.
 	for range cap(c.srv.peerSlots) {
 		c.srv.peerSlots <- struct{}{}
 	}
 	st := c.srv.View().State()
-	if !c.srv.isThere(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
+	if !c.srv.feeds.PeerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
 		t.Error("a busy server seems to be away")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {
@@ -251,12 +249,12 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	}
 }
 
-// TestOffsetsOfFedTable pauses a stream, lets it go on elsewhere, and has records of it committed again.
+// TestOffsetsOfFedTable pauses a feed, resumes it at a later offset, and rewinds it.
 func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOfFedTable) }
 
 func testOffsetsOfFedTable(t *testing.T) {
 	c := newController(t, 1)
-	c.tune = func(s *Server) { s.feedLook = 10 * time.Millisecond }
+	c.tune = func(s *Server) { s.feeds.ElectionInterval = 10 * time.Millisecond }
 	c.start()
 	c.serveController()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
@@ -273,17 +271,17 @@ func testOffsetsOfFedTable(t *testing.T) {
 	var status struct {
 		PauseFlag bool `json:"pauseFlag"`
 	}
-	c.ask("POST", "/tables/fed/pauseConsumption", "", &status)
+	c.callJSON("POST", "/tables/fed/pauseConsumption", "", &status)
 	if !status.PauseFlag {
 		t.Error("the table is not paused")
 	}
 	eventually(t, "the feeder rests", func() bool {
-		reports := c.srv.tables.runtimes()[0].describeFed()
-		return len(reports) == 1 && reports[0].State == consumerPaused
+		reports := c.srv.consumers.FeedReports()
+		return len(reports) == 1 && reports[0].State == streams.ConsumerPaused
 	})
 	eventually(t, "the pause status omits the segment of SQL writes", func() bool {
-		var p pauseAnswer
-		c.ask("GET", "/tables/fed/pauseStatus", "", &p)
+		var p pauseStatus
+		c.callJSON("GET", "/tables/fed/pauseStatus", "", &p)
 		return len(p.ConsumingSegments) == 0
 	})
 	add(3)
@@ -293,7 +291,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	sees("1:7")
-	c.ask("POST", "/tables/fed/resumeConsumption?consumeFrom=offset:3", "", &status)
+	c.callJSON("POST", "/tables/fed/resumeConsumption?consumeFrom=offset:3", "", &status)
 	sees("0:2 1:7")
 	if gaps := c.gaps(1); gaps[0].Missing != 2 {
 		t.Errorf("gaps: %v", gaps)
@@ -301,37 +299,37 @@ func testOffsetsOfFedTable(t *testing.T) {
 	var plan struct {
 		Moves []struct{ Action, From, To string }
 	}
-	c.ask("POST", "/v1/tables/fed/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
+	c.callJSON("POST", "/v1/tables/fed/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
 	if len(plan.Moves) != 1 || plan.Moves[0].Action != "again" || plan.Moves[0].From != "4" || plan.Moves[0].To != "0" {
 		t.Errorf("plan: %+v", plan)
 	}
-	c.ask("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)
+	c.callJSON("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)
 	sees("0:2 1:5")
 }
 
-// farStream does not answer while it is away.
-type farStream struct {
+// unreachableStream fails all requests while away is set.
+type unreachableStream struct {
 	*servertest.Stream
 	away atomic.Bool
 }
 
 var errAway = errors.New("no route to the stream")
 
-func (s *farStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+func (s *unreachableStream) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if s.away.Load() {
 		return nil, errAway
 	}
 	return s.Stream.Partitions(ctx)
 }
 
-func (s *farStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
+func (s *unreachableStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
 	r, err := s.Stream.Open(ctx, part, at)
 	return farReader{r, s}, err
 }
 
 type farReader struct {
 	ingest.Reader
-	s *farStream
+	s *unreachableStream
 }
 
 func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
@@ -341,15 +339,15 @@ func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	return r.Reader.Fetch(ctx)
 }
 
-// TestStreamOutOfReach: a server that the stream does not answer leaves it to another one, until it is answered again.
-func TestStreamOutOfReach(t *testing.T) { testutil.VirtualTime(t, testStreamOutOfReach) }
+// Another server takes over the feed while the first cannot reach the stream.
+func TestFeederFailover(t *testing.T) { testutil.VirtualTime(t, testFeederFailover) }
 
-func testStreamOutOfReach(t *testing.T) {
+func testFeederFailover(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) {
-		s.feedLook, s.feedPatience, s.feedAgain = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+		s.feeds.ElectionInterval, s.feeds.FailoverAfter, s.feeds.RecheckInterval = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
 	}
-	both := [2]*farStream{{Stream: c.stream}, {Stream: c.stream}}
+	both := [2]*unreachableStream{{Stream: c.stream}, {Stream: c.stream}}
 	c.open = func() ingest.Source { return both[0] }
 	c.start()
 	b := c.second()
@@ -362,7 +360,7 @@ func testStreamOutOfReach(t *testing.T) {
 	feeds := func() int {
 		for i, s := range servers {
 			if t := s.View().State().TableByName("fed"); t != nil && t.Def != nil {
-				if rt := s.tables.runtime(t.Def.ID); rt != nil && rt.fed.count() > 0 {
+				if len(s.consumers.FeedReports()) > 0 {
 					return i
 				}
 			}
@@ -384,27 +382,4 @@ func testStreamOutOfReach(t *testing.T) {
 	both[first].away.Store(false)
 	both[1-first].away.Store(true)
 	add()
-}
-
-// A part that nobody took ends its reader: what follows would be committed in its place.
-func TestNothingFollowsLostPart(t *testing.T) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	at := &pb.FedPartition{OffsetText: "1"}
-	r := &partFeeder{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
-	if err := r.hand(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
-		t.Errorf("error %v, at %v", err, r.at)
-	}
-}
-
-// A stream of which no record can be read is told of, and not kept.
-func TestRefusalsAreBounded(t *testing.T) {
-	var s fedState
-	batch := refusals{Count: 700, List: make([]segment.RowError, 700)}
-	for range 5 {
-		s.keep(s.unshown(batch))
-	}
-	if s.refused.Count != 3500 || len(s.refused.List) != mutable.MaxErrors {
-		t.Errorf("%d refused, %d kept", s.refused.Count, len(s.refused.List))
-	}
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// While a process of an older release is in the cluster, segments are built in the form
-// that it reads; those built after its upgrade have packed texts.
+// Segments use the old format until every process is upgraded, and packed strings afterwards.
 func TestSegmentsForAnOlderRelease(t *testing.T) {
 	testutil.VirtualTime(t, testSegmentsForAnOlderRelease)
 }
@@ -26,18 +25,18 @@ func testSegmentsForAnOlderRelease(t *testing.T) {
 		if _, err := c.ctl.Register(t.Context(), &pb.RegisterRequest{Instance: in}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the server knows of it", func() bool { return c.srv.segmentFormat() == form })
+		eventually(t, "the server knows of it", func() bool { return c.srv.env.SegmentFormat() == form })
 		recs := make([]string, rows)
 		for k := range recs {
 			n := i*rows + k
 			recs[k] = fmt.Sprintf(`{"user":"http://example.org/users/of/vienna/%d","n":%d}`, n, n)
 		}
 		c.stream.Add(0, recs...)
-		c.durable(i + 1)
+		c.awaitDurable(i + 1)
 	}
-	c.holds(2 * rows)
+	c.awaitEvents(2 * rows)
 	for i, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		file, err := immutable.Open(vfs.OS, c.srv.path(seg.TableId, seg.Name), immutable.Options{})
+		file, err := immutable.Open(vfs.OS, c.srv.env.SegmentPath(seg.TableId, seg.Name), immutable.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

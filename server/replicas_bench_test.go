@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// BenchmarkReplicas measures the processor time of a row and copy, from the stream to
-// the committed file, with one and with two servers. What a second copy costs beside
-// itself (ends that must be cut, comparing, telling) shows as the difference.
+// BenchmarkReplicas measures CPU time per row and replica, from the stream to the committed file.
+// The difference between one and two servers is the coordination overhead.
 func BenchmarkReplicas(b *testing.B) {
 	const rows, segments = 200_000, 4
 	for _, servers := range []int{1, 2} {
@@ -25,31 +24,30 @@ func BenchmarkReplicas(b *testing.B) {
 	}
 }
 
-// consumeAll lets servers consume a backlog of some segments and returns the processor
-// time that it took.
+// consumeAll returns the CPU time that the servers need to consume a backlog.
 func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()
 	r := newReplicas(b, servers, 1, rows, "")
 	r[0].stream.Ragged(5000)
 	for _, c := range r {
-		c.feed.held.Store(true)
+		c.replica.held.Store(true)
 	}
 	for i := range segments + 1 {
 		r[0].add(0, i*rows, rows)
 	}
 	before := processorTime()
 	for _, c := range r {
-		c.feed.held.Store(false)
+		c.replica.held.Store(false)
 	}
 	eventually(b, "all is read and committed everywhere", func() bool {
 		for _, c := range r {
 			files, read := 0, 0
-			for _, h := range c.srv.set.all() {
-				if seg := c.srv.view.State().Segment(h.tableID, h.name); h.hasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+			for _, h := range c.srv.segments.All() {
+				if seg := c.srv.env.View.State().Segment(h.TableID, h.Name); h.HasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 					files++
 				}
-				if m := h.snapshot().Meta; m != nil {
+				if m := h.Info().Meta; m != nil {
 					read += int(m.NumDocs)
 				}
 			}

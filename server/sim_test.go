@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -31,10 +32,9 @@ var (
 	simSeed = flag.Uint64("sim-seed", 0, "run only the simulation of this seed")
 )
 
-// TestCompletionSimulated runs whole servers in virtual time, over a log without Raft
-// and disks in memory: answers of the log come late or are lost, streams stand still,
-// servers stop, are killed and lose what was not synced. Then everything is well again,
-// and every record must be there once, in the same files everywhere.
+// TestCompletionSimulated runs whole servers in virtual time, with in-memory disks and a log
+// without Raft. It injects delayed and lost responses, stalled streams, kills and power losses.
+// Afterwards every record must be stored once, in identical files on all replicas.
 func TestCompletionSimulated(t *testing.T) {
 	t.Parallel()
 	first, runs := uint64(1), testutil.Scale(min(*simRuns, 2), *simRuns)
@@ -62,7 +62,7 @@ func simulate(t *testing.T, rng *rand.Rand) {
 	stream.Ragged(1 + rng.IntN(60))
 	all := make([]*simServer, servers)
 	for i := range all {
-		all[i] = &simServer{cluster: cluster{t: t, id: simID(i), feed: &feed{Stream: stream}}, deep: deep, mem: vfs.NewMem(),
+		all[i] = &simServer{cluster: cluster{t: t, id: simID(i), replica: &replicaStream{Stream: stream}}, deep: deep, mem: vfs.NewMem(),
 			line: &simLine{simLog: log, rng: rand.New(rand.NewPCG(rng.Uint64(), 2))}}
 		all[i].start()
 	}
@@ -78,19 +78,19 @@ func simulate(t *testing.T, rng *rand.Rand) {
 	}
 	deep.down.Store(false)
 	for _, s := range all {
-		s.feed.held.Store(false)
+		s.replica.held.Store(false)
 		s.line.calm.Store(true)
 	}
-	time.Sleep(time.Minute) // costs nothing, asking all the time would
+	time.Sleep(time.Minute) // cheaper than polling in virtual time
 	clusters := make([]*cluster, servers)
 	for i, s := range all {
-		s.holds(rows)
+		s.awaitEvents(rows)
 		clusters[i] = &s.cluster
 	}
-	alike(t, clusters)
-	clusters[0].contiguous()
+	awaitSameFiles(t, clusters)
+	clusters[0].checkContiguous()
 	for _, s := range all {
-		s.holds(rows)
+		s.awaitEvents(rows)
 	}
 	for _, s := range all {
 		s.srv.Close()
@@ -109,12 +109,12 @@ func simID(i int) string { return fmt.Sprintf("Server_sim_%d", i) }
 
 func (s *simServer) start() {
 	s.t.Helper()
-	s.disk = &mortalDisk{FS: s.mem}
+	s.disk = &killableDisk{FS: s.mem}
 	srv, err := New(Config{
 		Instance: &pb.Instance{Id: s.id, Role: pb.Role_ROLE_SERVER, Tags: []string{schema.DefaultTenant}},
 		DataDir:  "data", FS: s.disk, Controller: s.line, DeepStore: s.deep, ScrubInterval: -1, Logger: quiet(),
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
-			return s.feed, nil, nil
+			return s.replica, nil, nil
 		},
 	})
 	if err == nil {
@@ -126,7 +126,7 @@ func (s *simServer) start() {
 	s.srv = srv
 }
 
-// disturb lets something go wrong, or right again.
+// disturb injects or heals a random fault.
 func (s *simServer) disturb(rng *rand.Rand) {
 	switch rng.IntN(10) {
 	case 0:
@@ -136,23 +136,23 @@ func (s *simServer) disturb(rng *rand.Rand) {
 		s.disk.dead.Store(true)
 		s.srv.Close()
 		s.start()
-	case 2: // power
+	case 2: // power loss
 		s.disk.dead.Store(true)
 		s.srv.Close()
 		s.mem = s.mem.CrashClone()
 		s.start()
 	case 3:
-		s.feed.held.Store(true)
+		s.replica.held.Store(true)
 	case 4, 5:
-		s.feed.held.Store(false)
+		s.replica.held.Store(false)
 	case 6:
 		s.deep.down.Store(!s.deep.down.Load())
 	}
 }
 
-// simLog is the cluster's log without Raft: each call is an entry at once.
+// simLog is a cluster log without Raft that applies each command immediately.
 type simLog struct {
-	api.Controller // what servers do not call
+	api.Controller // nil: servers do not call the other methods
 
 	mu      sync.Mutex
 	st      *state.State
@@ -202,8 +202,8 @@ func (l *simLog) makeTable(t *testing.T, config []byte) {
 	}
 }
 
-// simLine is the way from one server to the log: calls take time, and are lost before
-// or after they have their effect.
+// simLine connects one server to the log. Calls are delayed, and may fail before or after they are
+// applied.
 type simLine struct {
 	*simLog
 	calm atomic.Bool
@@ -297,7 +297,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 		news, changed := l.events[at:], l.changed
 		l.mu.Unlock()
 		for _, ev := range news {
-			if !l.calm.Load() && l.roll(4) == 0 && !sleep(ctx, time.Duration(l.roll(300))*time.Millisecond) {
+			if !l.calm.Load() && l.roll(4) == 0 && !instance.Sleep(ctx, time.Duration(l.roll(300))*time.Millisecond) {
 				return ctx.Err()
 			}
 			if err := f(ev); err != nil {
@@ -315,7 +315,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 
 // memStore is a deep store in memory.
 type memStore struct {
-	objstore.Store // what servers do not call here
+	objstore.Store // nil: the other methods are not called
 	down           atomic.Bool
 	mu             sync.Mutex
 	m              map[string][]byte

@@ -65,7 +65,7 @@ func newTiered(t *testing.T) *tiered {
 	c.start()
 	c.makeTable(1, 200, "")
 	c.add(0, 0, 1000)
-	c.durableRows(1000)
+	c.awaitDurableRows(1000)
 	c.putTiers(coldTiers)
 	return c
 }
@@ -75,14 +75,14 @@ func (c *tiered) putTiers(tiers string) {
 	c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 200, "")), `"tenants"`, `"tierConfigs":[`+tiers+`],"tenants"`, 1)))
 }
 
-// forms waits until all durable segments are remote and have no files, or the reverse.
-func (c *tiered) forms(remote bool) {
+// awaitTier waits until all durable segments are remote and have no files, or the reverse.
+func (c *tiered) awaitTier(remote bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
 		segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
-			h := c.srv.set.get(seg.Name)
-			if _, err := os.Stat(c.srv.path(seg.TableId, seg.Name)); h == nil || (h.remoteForm() != nil) != remote || (err != nil) != remote {
+			h := c.srv.segments.Get(seg.Name)
+			if _, err := os.Stat(c.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteForm() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -92,7 +92,7 @@ func (c *tiered) forms(remote bool) {
 
 func (c *tiered) age(days int64) {
 	c.ahead.Store(days)
-	c.srv.poke()
+	c.srv.env.RequestReconcile()
 }
 
 func (c *tiered) object() string {
@@ -116,12 +116,12 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 			}
 		}
 	})
-	c.forms(false)
-	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // which is mended before the file goes
+	c.awaitTier(false)
+	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
 		t.Fatal(err)
 	}
 	c.age(8)
-	c.forms(true)
+	c.awaitTier(true)
 	c.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
 	c.age(31)
 	eventually(t, "storage classes", func() bool {
@@ -130,7 +130,7 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 		return n == len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE))
 	})
 	c.putTiers("")
-	c.forms(false)
+	c.awaitTier(false)
 	eventually(t, "an empty cache", func() bool { st := c.srv.cache.Stats(); return st.DiskBytes+st.MemoryBytes == 0 })
 }
 
@@ -141,21 +141,21 @@ func TestTierTakenBackMovesNothing(t *testing.T) {
 func testTierTakenBackMovesNothing(t *testing.T) {
 	c := newTiered(t)
 	segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
-	tiers := func() int { return len(c.srv.view.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
+	tiers := func() int { return len(c.srv.env.View.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
 	busy := func(want bool) func() bool {
 		return func() bool {
-			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.tasks.busy(seg.Name) != want })
+			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.env.Tasks.Busy(seg.Name) != want })
 		}
 	}
-	for range cap(c.srv.tierSlots) {
-		c.srv.tierSlots <- struct{}{}
+	for range cap(c.srv.sealed.TierSlots) {
+		c.srv.sealed.TierSlots <- struct{}{}
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
 	c.age(8)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
-	<-c.srv.tierSlots
+	<-c.srv.sealed.TierSlots
 	eventually(t, "the end of the moves", busy(false))
 	if n := c.store.ranges.Load(); n != 0 {
 		t.Errorf("%d footers were read", n)
@@ -168,7 +168,7 @@ func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 
 func testRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 	c := newTiered(t)
-	r, err := c.srv.openRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
+	r, err := c.srv.sealed.OpenRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,16 +190,16 @@ func TestRemoteSegmentsOverARestart(t *testing.T) {
 func testRemoteSegmentsOverARestart(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
-	c.forms(true)
-	c.holds(1000)
-	c.srv.Close() // what it fetches ahead is not counted
+	c.awaitTier(true)
+	c.awaitEvents(1000)
+	c.srv.Close() // exclude its prefetches from the count
 	away := func(context.Context) error { return errors.New("connection refused") }
 	c.store.before.Store(&away)
 	before := c.store.ranges.Load()
 	c.start()
-	c.forms(true)
-	c.holds(1000)
-	rows := c.srv.remoteRows()
+	c.awaitTier(true)
+	c.awaitEvents(1000)
+	rows := c.srv.sealed.RemoteRows()
 	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
 		t.Errorf("%d requests for what the disk has; %d tables", n, rows.N)
 	}
@@ -210,13 +210,14 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	})
 }
 
-// Files do not come back to a disk that has no room for them, not by a restart either, and nothing is missing meanwhile.
-func TestFilesWaitForRoom(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForRoom) }
+// Segments stay remote and queryable while the disk is too full for their files, also across a
+// restart.
+func TestFilesWaitForDiskSpace(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForDiskSpace) }
 
-func testFilesWaitForRoom(t *testing.T) {
+func testFilesWaitForDiskSpace(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
-	c.forms(true)
+	c.awaitTier(true)
 	c.diskUsed.Store(97)
 	c.putTiers("")
 	for range 2 {
@@ -224,13 +225,13 @@ func testFilesWaitForRoom(t *testing.T) {
 			health, ready := c.srv.Health()
 			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
 		})
-		c.forms(true)
-		c.holds(1000)
+		c.awaitTier(true)
+		c.awaitEvents(1000)
 		c.restart()
 	}
 	c.diskUsed.Store(50)
-	c.forms(false)
-	c.holds(1000)
+	c.awaitTier(false)
+	c.awaitEvents(1000)
 }
 
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
@@ -243,11 +244,11 @@ func testRemoteFailures(t *testing.T) {
 		health, ready := c.srv.Health()
 		return ready && strings.Contains(health["segments"], "keeping the local file")
 	})
-	c.holds(1000)
+	c.awaitEvents(1000)
 	c.deep.gone.Store(false)
-	c.forms(true)
-	for _, h := range c.srv.set.all() { // so that each query reads all
-		if r := h.remoteForm(); r != nil {
+	c.awaitTier(true)
+	for _, h := range c.srv.segments.All() { // so that each query reads all
+		if r := h.RemoteForm(); r != nil {
 			c.srv.cache.Forget(r.Object())
 		}
 	}
@@ -279,7 +280,7 @@ func testRemoteFailures(t *testing.T) {
 	os.Remove(c.object())
 	fails(sqlerr.IOError, "object not found")
 	write(good)
-	c.holds(1000)
+	c.awaitEvents(1000)
 	if st := c.srv.cache.Stats(); st.HeldBytes != 0 {
 		t.Errorf("%+v", st)
 	}

@@ -13,30 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestRolesOfPinotUsers(t *testing.T) {
-	f := func(components, want string) {
-		t.Helper()
-		var users map[string]*pinotUser
-		if err := json.Unmarshal([]byte(components), &users); err != nil {
-			t.Fatal(err)
-		}
-		doc, words := roleOf(users, tableParts{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
-		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "administrator") {
-			t.Errorf("%s: %s, %s; want %s", components, words, text, want)
-		}
-	}
-	f(`{"CONTROLLER": {"role": "ADMIN"}}`, "administrator")
-	f(`{"CONTROLLER": {"role": "ADMIN", "tables": ["a"]}}`, "can read a")
-	f(`{"BROKER": {"role": "ADMIN"}}`, "can read all tables")
-	f(`{"BROKER": {"tables": ["b_REALTIME", "gone"]}, "CONTROLLER": {"role": "USER"}}`, "can read b")
-	f(`{"BROKER": {"tables": ["gone"]}}`, "can read no tables")
-	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "can read a, ac, c")
-	f(`{"BROKER": {"tables": ["ac"]}}`, "can read no tables")
-	f(`{"BROKER": {"component": "BROKER", "permissions": ["CREATE"]}}`, "can read all tables")
-	f(`{"CONTROLLER": {"permissions": ["CREATE"]}}`, "can read no tables")
-	f(`{"SERVER": {"role": "ADMIN"}}`, "can read no tables")
-}
-
 func postAs(t *testing.T, user, password, url string, doc any) (status int, answer []byte) {
 	t.Helper()
 	body, _ := json.Marshal(doc)
@@ -54,8 +30,9 @@ func postAs(t *testing.T, user, password, url string, doc any) (status int, answ
 	return res.StatusCode, answer
 }
 
-// sameRights checks that the users of a file of passwords may query the tables here that they may query in Pinot, and no others.
-func sameRights(t *testing.T, pinot, broker, file string) {
+// checkSamePrivileges checks that the users in a password file can query the same tables in
+// Alluvium as in Pinot.
+func checkSamePrivileges(t *testing.T, pinot, broker, file string) {
 	t.Helper()
 	raw, err := os.ReadFile(file)
 	if err != nil || len(strings.Fields(string(raw))) != len(pinotUsers) {

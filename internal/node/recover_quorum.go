@@ -9,7 +9,7 @@ import (
 )
 
 // RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.
-// See controller.RecoverQuorum.
+// See recovery.RecoverQuorum.
 func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*recovery.QuorumRecovery, error) {
 	unlock, err := lockFolder(cfg.DataDir)
 	if err != nil {

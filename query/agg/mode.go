@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// modeDef is mode() WITHIN GROUP (ORDER BY x): the most frequent value, of
-// several the first in the order asked for.
+// modeDef is mode() WITHIN GROUP (ORDER BY x), the most frequent value. The first in sort order
+// wins a tie.
 var modeDef = definition{
 	id:         idMode,
 	names:      []string{"mode"},
@@ -21,7 +21,7 @@ var modeDef = definition{
 	},
 	result: argType,
 	states: fixedStates(schema.Bytea),
-	open:   func(s *Spec) Accumulator { return newCounted(s, appendMode) },
+	open:   func(s *Spec) Accumulator { return newValueCounts(s, appendMode) },
 }
 
 func appendMode(dst *column.Vector, r ranking) error {

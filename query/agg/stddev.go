@@ -11,21 +11,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// The four forms of spread. For floats the states are count (int64), sum and
-// sum of squared deviations (float64); for exact numbers count, sum and sum of
-// squares (numeric).
+// Variance and standard deviation. For floats, the states are the count (int64), sum and sum of
+// squared deviations (float64). For exact types, they are the count, sum and sum of squares
+// (numeric).
 var (
-	stddevSampDef = spreadDef(idStddevSamp, spread{root: true, sample: true}, "stddev_samp", "stddev")
-	stddevPopDef  = spreadDef(idStddevPop, spread{root: true}, "stddev_pop")
-	varSampDef    = spreadDef(idVarSamp, spread{sample: true}, "var_samp", "variance")
-	varPopDef     = spreadDef(idVarPop, spread{}, "var_pop")
+	stddevSampDef = varianceDef(idStddevSamp, varianceKind{root: true, sample: true}, "stddev_samp", "stddev")
+	stddevPopDef  = varianceDef(idStddevPop, varianceKind{root: true}, "stddev_pop")
+	varSampDef    = varianceDef(idVarSamp, varianceKind{sample: true}, "var_samp", "variance")
+	varPopDef     = varianceDef(idVarPop, varianceKind{}, "var_pop")
 )
 
-// spread says which measure is asked for: the root (standard deviation) or
-// not, of a sample (n-1) or a population.
-type spread struct{ root, sample bool }
+// varianceKind selects variance or standard deviation (root), of a sample or a population.
+type varianceKind struct{ root, sample bool }
 
-func spreadDef(id ID, sp spread, names ...string) definition {
+func varianceDef(id ID, sp varianceKind, names ...string) definition {
 	return definition{
 		id:    id,
 		names: names,
@@ -44,15 +43,15 @@ func spreadDef(id ID, sp spread, names ...string) definition {
 		},
 		open: func(s *Spec) Accumulator {
 			if isFloat(s.Args[0]) {
-				return &floatSpread{spec: s, spread: sp}
+				return &floatVariance{spec: s, varianceKind: sp}
 			}
-			return &exactSpread{spec: s, spread: sp}
+			return &exactVariance{spec: s, varianceKind: sp}
 		},
 	}
 }
 
-// enough reports whether n values have that measure.
-func (sp spread) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
+// enough reports whether the statistic is defined for n values.
+func (sp varianceKind) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
 // moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
@@ -97,17 +96,16 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 	}
 }
 
-// floatSpread measures floats.
-type floatSpread struct {
-	spread
+type floatVariance struct {
+	varianceKind
 	spec *Spec
 	st   []moments
 }
 
-func (a *floatSpread) Grow(n int)   { a.st = extend(a.st, n) }
-func (a *floatSpread) Bytes() int64 { return int64(cap(a.st)) * 24 }
+func (a *floatVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *floatVariance) Bytes() int64 { return int64(cap(a.st)) * 24 }
 
-func (a *floatSpread) Update(groups []uint32, n int, args []*column.Vector) error {
+func (a *floatVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := flat(args[0])
 	if v.Kind() == schema.KindFloat32 {
 		addMoments(a.st, groups, v, v.Float32s[:n])
@@ -117,7 +115,7 @@ func (a *floatSpread) Update(groups []uint32, n int, args []*column.Vector) erro
 	return nil
 }
 
-func (a *floatSpread) Merge(groups []uint32, n int, states []*column.Vector) error {
+func (a *floatVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
 	if err := a.spec.checkStates(groups, n, states); err != nil {
 		return err
 	}
@@ -131,7 +129,7 @@ func (a *floatSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-func (a *floatSpread) State(from, to int, dst []*column.Vector) error {
+func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 	for _, m := range a.st[from:to] {
 		dst[0].Int64s = append(dst[0].Int64s, m.n)
 		dst[1].Float64s = append(dst[1].Float64s, m.sx)
@@ -143,7 +141,7 @@ func (a *floatSpread) State(from, to int, dst []*column.Vector) error {
 	return nil
 }
 
-func (a *floatSpread) Final(from, to int, dst *column.Vector) error {
+func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	for _, m := range a.st[from:to] {
 		if !a.enough(m.n) {
 			dst.AppendNull()
@@ -154,7 +152,7 @@ func (a *floatSpread) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-func (sp spread) measure(sxx, n float64) float64 {
+func (sp varianceKind) measure(sxx, n float64) float64 {
 	if sp.sample {
 		n--
 	}
@@ -172,19 +170,18 @@ type exactSums struct {
 	wide *wideSums
 }
 
-// exactSpread measures whole and decimal numbers without rounding until the
-// end.
-type exactSpread struct {
-	spread
+// exactVariance aggregates integers and decimals, rounding only the final result.
+type exactVariance struct {
+	varianceKind
 	spec *Spec
 	st   []exactSums
 	wide int64 // bytes of the wide sums
 }
 
-func (a *exactSpread) Grow(n int)   { a.st = extend(a.st, n) }
-func (a *exactSpread) Bytes() int64 { return int64(cap(a.st))*72 + a.wide }
+func (a *exactVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *exactVariance) Bytes() int64 { return int64(cap(a.st))*72 + a.wide }
 
-func (a *exactSpread) Update(groups []uint32, n int, args []*column.Vector) error {
+func (a *exactVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
 	for i := range n {
 		if v.IsNull(i) {
@@ -208,7 +205,7 @@ func sumsOf(x column.Value) exactSums {
 	return o
 }
 
-// exactValue returns a whole or decimal number as a Decimal.
+// exactValue converts an integer or numeric to a Decimal.
 func exactValue(x column.Value) column.Decimal {
 	switch {
 	case x.Type.Kind() == schema.KindDecimal:
@@ -219,7 +216,7 @@ func exactValue(x column.Value) column.Decimal {
 	return column.DecimalFromInt64(x.I, 0)
 }
 
-func (a *exactSpread) add(g uint32, o exactSums) {
+func (a *exactVariance) add(g uint32, o exactSums) {
 	s := &a.st[g]
 	if s.sum.IsSpecial() || o.sum.IsSpecial() {
 		a.wide -= s.wide.bytes()
@@ -239,7 +236,7 @@ func (a *exactSpread) add(g uint32, o exactSums) {
 	*s = exactSums{n: s.n + o.n, wide: sums}
 }
 
-func (a *exactSpread) Merge(groups []uint32, n int, states []*column.Vector) error {
+func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
 	if err := a.spec.checkStates(groups, n, states); err != nil {
 		return err
 	}
@@ -257,7 +254,7 @@ func (a *exactSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-func (a *exactSpread) State(from, to int, dst []*column.Vector) error {
+func (a *exactVariance) State(from, to int, dst []*column.Vector) error {
 	for _, s := range a.st[from:to] {
 		dst[0].Append(column.IntValue(dst[0].Type, s.n))
 		if s.wide == nil {
@@ -275,7 +272,7 @@ func (a *exactSpread) State(from, to int, dst []*column.Vector) error {
 	return nil
 }
 
-func (a *exactSpread) Final(from, to int, dst *column.Vector) error {
+func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 	for _, s := range a.st[from:to] {
 		if !a.enough(s.n) {
 			dst.AppendNull()
@@ -296,7 +293,7 @@ func (a *exactSpread) Final(from, to int, dst *column.Vector) error {
 
 // exactMeasure is (n·Σx² − (Σx)²) / (n·n or n·(n−1)), or its root, with
 // PostgreSQL's number of digits.
-func (sp spread) exactMeasure(s exactSums) column.Numeric {
+func (sp varianceKind) exactMeasure(s exactSums) column.Numeric {
 	if s.sum.IsSpecial() || s.sq.IsSpecial() {
 		return column.Numeric{}
 	}

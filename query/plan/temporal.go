@@ -9,7 +9,7 @@ import (
 )
 
 // Temporal says which states of a temporal table a leaf reads. Its segments hold all that was ever
-// written; servers make of them what is true then (server/temporal.go), before anything else of
+// written; servers make of them what is true then (server/visibility), before anything else of
 // the leaf happens.
 type Temporal struct {
 	// System are numbers of commits, Valid days or µs, as the type of valid time has them. They are

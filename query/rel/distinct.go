@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// distinct passes the first row of each group of equal rows, as it comes. Short of
-// memory, it divides rows that it has not seen among files, one of which follows after
-// the other.
+// distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
+// hash partitions and deduplicates them after the input ends.
 type distinct struct {
 	q     *query
 	input operator
-	types []schema.Type   // of the input
+	types []schema.Type   // input types
 	on    []*eval.Program // nil: all columns
 
 	seen *kernel.RowTable
@@ -24,7 +23,7 @@ type distinct struct {
 	g    gatherer
 
 	level int
-	parts *parts
+	parts *spillPartitions
 	rest  *distinct
 }
 
@@ -39,17 +38,17 @@ func (b *builder) distinct(n *plan.Distinct) (operator, error) {
 	}
 	on, err := b.compileAll(n.On)
 	if err == nil && sortedBy(n.Input, n.On) {
-		return &adjacent{q: b.q, input: input, on: on}, nil
+		return &sortedDistinct{q: b.q, input: input, on: on}, nil
 	}
 	return &distinct{q: b.q, input: input, types: types, on: on}, err
 }
 
 func (d *distinct) open() error {
-	d.forget()
+	d.release()
 	return d.input.open()
 }
 
-func (d *distinct) forget() {
+func (d *distinct) release() {
 	d.drop()
 	d.parts.close()
 	if d.rest != nil {
@@ -58,7 +57,7 @@ func (d *distinct) forget() {
 	d.parts, d.rest = nil, nil
 }
 
-// drop gives back the memory of the rows that were seen.
+// drop releases the hash table.
 func (d *distinct) drop() {
 	d.q.mem.used -= d.held
 	d.held, d.seen = 0, nil
@@ -66,7 +65,7 @@ func (d *distinct) drop() {
 
 func (d *distinct) close() {
 	d.input.close()
-	d.forget()
+	d.release()
 }
 
 func (d *distinct) next() (*column.Batch, error) {
@@ -105,8 +104,8 @@ func (d *distinct) add(b *column.Batch) error {
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.q.spills() && d.level < maxLevel && d.q.mem.pressed(growth/2) {
-		d.parts = d.q.newParts("DISTINCT", d.types, d.level)
+	if d.parts == nil && d.seen.Len() > 0 && d.q.canSpill() && d.level < maxLevel && d.q.mem.underPressure(growth/2) {
+		d.parts = d.q.newSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
 		d.seen.Find(cols, d.ids)
@@ -124,13 +123,13 @@ func (d *distinct) add(b *column.Batch) error {
 	d.pos = kernel.Fresh(d.ids, before, d.pos)
 	grown := d.seen.Bytes() - d.held
 	d.held += grown
-	if err := d.q.mem.take(grown); err != nil {
+	if err := d.q.mem.reserve(grown); err != nil {
 		return err
 	}
 	return d.q.check()
 }
 
-// nextRest gives the rows of the files.
+// nextRest returns the next batch from the spilled partitions.
 func (d *distinct) nextRest() (*column.Batch, error) {
 	if err := d.parts.flush(); err != nil {
 		return nil, err
@@ -155,18 +154,17 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 	}
 }
 
-// adjacent is DISTINCT ON over rows that are sorted by its expressions: it only compares
-// neighbours.
-type adjacent struct {
+// sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
+type sortedDistinct struct {
 	q     *query
 	input operator
 	on    []*eval.Program
-	last  []*column.Vector // the expressions of the last row; nil: there was none
+	last  []*column.Vector // key of the previous row, or nil
 	pos   []uint32
 	g     gatherer
 }
 
-// sortedBy reports whether a plan sorts its rows by expressions first, in any order.
+// sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
 func sortedBy(n plan.Node, on []plan.Expr) bool {
 	s, ok := n.(*plan.Sort)
 	if !ok || len(s.Keys) < len(on) {
@@ -184,14 +182,14 @@ func sortedBy(n plan.Node, on []plan.Expr) bool {
 	return true
 }
 
-func (a *adjacent) open() error {
+func (a *sortedDistinct) open() error {
 	a.last = nil
 	return a.input.open()
 }
 
-func (a *adjacent) close() { a.input.close() }
+func (a *sortedDistinct) close() { a.input.close() }
 
-func (a *adjacent) next() (*column.Batch, error) {
+func (a *sortedDistinct) next() (*column.Batch, error) {
 	for {
 		b, err := a.input.next()
 		if err != nil || b == nil {

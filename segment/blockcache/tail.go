@@ -1,18 +1,18 @@
 package blockcache
 
-// The tail of an object is what its reader needs to know the pieces at all. With it on the disk, a process that
-// starts can read what the cache has while the source is away. So a tail puts pieces out, and goes only with
-// its object. Tails take at most half of the disk.
+// The tail of an object is the footer that locates its pieces. Caching it on disk lets a restarted
+// process read cached pieces while the source is unavailable. A tail can therefore evict pieces,
+// but is removed only with its object. Tails use at most half of the disk tier.
 
-// tailOffset stands for the offset in the name of a tail's file.
+// tailOffset is the sentinel offset in the name of a tail file.
 const tailOffset = -1
 
-// Tail returns what KeepTail was given of an object, also by an earlier process; nil for nothing. The caller
-// checks it: a crash may have left anything.
+// Tail returns the bytes saved by StoreTail, possibly in an earlier process, or nil. The caller
+// must verify them, because a crash can corrupt the file.
 func (c *Cache) Tail(o *Object) []byte {
 	c.mu.Lock()
 	var f *file
-	if dir := c.disk.folders[o.Name]; dir != nil {
+	if dir := c.disk.dirs[o.Name]; dir != nil {
 		f = dir.tail
 	}
 	c.mu.Unlock()
@@ -26,7 +26,8 @@ func (c *Cache) Tail(o *Object) []byte {
 	return raw
 }
 
-// KeepTail writes the tail of an object to the disk, in the place of an earlier one. A disk that fails is only counted.
+// StoreTail writes the tail of an object to disk, replacing any previous one. Disk errors are only
+// counted.
 func (c *Cache) KeepTail(o *Object, raw []byte) {
 	f := c.reserveTail(o, span{tailOffset, int64(len(raw))})
 	if f == nil {
@@ -35,17 +36,17 @@ func (c *Cache) KeepTail(o *Object, raw []byte) {
 	err := c.write(f, raw)
 	c.mu.Lock()
 	defer c.unlock()
-	c.written(f, err)
+	c.finishWrite(f, err)
 }
 
 func (c *Cache) reserveTail(o *Object, s span) *file {
 	c.mu.Lock()
 	defer c.unlock()
 	d := &c.disk
-	if dir := d.folders[o.Name]; dir != nil && dir.tail != nil {
+	if dir := d.dirs[o.Name]; dir != nil && dir.tail != nil {
 		c.dropFile(dir.tail)
 	}
-	if o.forgotten || o.Local || d.tailBytes+s.size() > c.cfg.DiskBytes/2 {
+	if o.evicted || o.Local || d.tailBytes+s.size() > c.cfg.DiskBytes/2 {
 		return nil
 	}
 	for d.bytes+s.size() > c.cfg.DiskBytes {
@@ -56,5 +57,5 @@ func (c *Cache) reserveTail(o *Object, s span) *file {
 		d.evictions++
 		c.dropFile(last)
 	}
-	return d.add(c.folder(o.Name), s)
+	return d.add(c.objectDir(o.Name), s)
 }

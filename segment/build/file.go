@@ -43,7 +43,7 @@ func (w *fileWriter) pad(align int64) error {
 }
 
 // buffer writes one buffer, aligned, and returns its directory entry.
-func (w *fileWriter) buffer(p pending) (format.Buffer, error) {
+func (w *fileWriter) buffer(p pendingBuffer) (format.Buffer, error) {
 	if w.size == 0 {
 		if err := w.write(format.Header()); err != nil {
 			return format.Buffer{}, err
@@ -82,7 +82,7 @@ func (w *fileWriter) footer(f *format.Footer) error {
 	return w.write(t.Append(nil))
 }
 
-// finish makes all that was written durable.
+// finish flushes, fsyncs and closes the file.
 func (w *fileWriter) finish() error {
 	if err := w.w.Flush(); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (w *fileWriter) finish() error {
 	return w.f.Close()
 }
 
-// close releases the file if finish did not come so far.
+// close closes the file unless finish already has.
 func (w *fileWriter) close() {
 	if !w.closed {
 		w.closed = true

@@ -52,7 +52,7 @@ func floatsOf[T float32 | float64](rng *rand.Rand, n int) []T {
 	return v
 }
 
-// valueSet is one choice of the kernels for plain values and runs.
+// valueSet holds the raw value and RLE kernels of one instruction set.
 type valueSet struct {
 	name          string
 	addBase32     func(dst []int32, src []uint32, base int32)
@@ -146,7 +146,7 @@ func BenchmarkValueKernel(b *testing.B) {
 	}
 }
 
-func checkRunTwins(t *testing.T, starts *[blockWords]uint64, runs []uint64, at int, vals []uint32) {
+func checkRunKernels(t *testing.T, starts *[blockWords]uint64, runs []uint64, at int, vals []uint32) {
 	t.Helper()
 	starts[0] &^= 1
 	var got32, want32 [BlockLen]uint32
@@ -192,6 +192,6 @@ func TestRunKernelsEqualPlain(t *testing.T) {
 		for i := range runs {
 			runs[i] = rng.Uint64()
 		}
-		checkRunTwins(t, &starts, runs, rng.IntN(500), vals)
+		checkRunKernels(t, &starts, runs, rng.IntN(500), vals)
 	}
 }

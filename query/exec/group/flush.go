@@ -7,27 +7,27 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// Who asks for states merges the groups of all workers and servers, and does not mind a group
-// that comes several times. So a worker that is short of memory hands out the groups that it
-// has and begins anew: a leaf needs memory for some of its groups only.
+// The consumer of partial states merges them anyway, so a group may be emitted more than once.
+// Under memory pressure, a worker therefore flushes its groups and starts with an empty table.
 
-// flushes reports whether groups may be handed out before all rows are read.
+// flushes reports whether groups may be emitted before the scan ends.
 func (op *Operator) flushes() bool {
 	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
-// Lend tells the sink who works with it while rows are read.
+// SetWorker records the CPU scheduler handle of the sink's worker and whether it is a helper, so
+// that the sink can yield while emitting. turn is nil after the scan.
 func (s *Sink) Lend(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
-// relieve flushes the groups before a chunk of rows is added if the worker would outgrow its quota,
-// or if the leaf is short of memory and the worker holds a large part of it.
-func (s *Sink) relieve(rows int) error {
+// maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
+// is under memory pressure and the worker holds a large share.
+func (s *Sink) maybeFlush(rows int) error {
 	if !s.op.flushes() {
 		return nil
 	}
 	m := &s.op.q.Mem
-	if err := s.settle(); err != nil {
-		return s.makeRoom(err)
+	if err := s.updateMemory(); err != nil {
+		return s.flushOnOOM(err)
 	}
 	if s.outgrowsQuota(rows) || m.Pressed() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
 		return s.flush()
@@ -49,8 +49,8 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	switch {
 	case quota == 0 || held < quota/16:
 		return false
-	case s.division != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
-		return held > quota/2 && held-s.division.waitingBytes() > quota/8
+	case s.partitioner != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
+		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
 	if groups := s.table.n + rows; groups > s.grown {
@@ -59,15 +59,16 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	return s.table.n > 0 && need > quota-quota/8
 }
 
-// makeRoom hands out the groups where memory for more was refused.
-func (s *Sink) makeRoom(refused error) error {
-	if refused == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(refused) != sqlerr.OutOfMemory {
-		return refused
+// flushOnOOM recovers from an out-of-memory error by flushing, if possible. Otherwise it returns
+// the error.
+func (s *Sink) flushOnOOM(err error) error {
+	if err == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		return err
 	}
 	return s.flush()
 }
 
-// flushAll hands out what the workers have in the end, one after the other.
+// flushAll flushes the sinks one by one without merging them.
 func flushAll(sinks []scan.Sink) error {
 	for _, s := range sinks {
 		if err := s.(*Sink).flush(); err != nil {
@@ -79,25 +80,25 @@ func flushAll(sinks []scan.Sink) error {
 
 func (s *Sink) flush() error {
 	sp := s.sp
-	s.table.n = min(s.table.n, s.grown) // the others were refused, and come again
-	if err := s.leave(); err != nil {
+	s.table.n = min(s.table.n, s.grown) // drop groups without accumulators; their chunk is retried
+	if err := s.closeSegment(); err != nil {
 		return err
 	}
-	if d := s.division; d != nil {
+	if d := s.partitioner; d != nil {
 		for i := range d.parts {
 			if err := d.fold(&d.parts[i]); err != nil {
 				return err
 			}
 			if part := d.parts[i].sink; part != nil {
-				if err := part.emit(s.give); err != nil {
+				if err := part.emit(s.send); err != nil {
 					return err
 				}
 			}
 			d.parts[i].sink = nil
 		}
-		d.waiting, d.look = 0, lookRows
+		d.buffered, d.nextCheck = 0, memoryCheckRows
 	}
-	if err := s.emit(s.give); err != nil {
+	if err := s.emit(s.send); err != nil {
 		return err
 	}
 	s.table.reset()
@@ -105,18 +106,18 @@ func (s *Sink) flush() error {
 	for i := range s.op.Calls {
 		s.aggs = append(s.aggs, s.newState(&s.op.Calls[i]))
 	}
-	if err := s.settle(); err != nil || sp == nil {
+	if err := s.updateMemory(); err != nil || sp == nil {
 		return err
 	}
 	return s.Open(sp)
 }
 
-// give hands out a batch. Others have the worker's place while it waits for the receiver.
-func (s *Sink) give(b *column.Batch) error {
+// send emits b, yielding the CPU slot and pool token while it waits.
+func (s *Sink) send(b *column.Batch) error {
 	op := s.op
 	send := func() error {
-		op.giving.Lock()
-		defer op.giving.Unlock()
+		op.emitMu.Lock()
+		defer op.emitMu.Unlock()
 		return op.emit(b)
 	}
 	if s.turn == nil {

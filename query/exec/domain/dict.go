@@ -1,0 +1,228 @@
+package domain
+
+import (
+	"bytes"
+	"hash/maphash"
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// Dict assigns dense codes to distinct values using an open-addressing hash table. Code 0 is NULL,
+// and code i is row i-1 of Values. Code and Borrow are not safe for concurrent use.
+type Dict struct {
+	Values *column.Vector
+	// borrowed is true if Values has no hash index yet. The first call to Code copies and indexes
+	// it.
+	borrowed bool
+	// held is true if the borrowed values count as this Dict's memory.
+	held bool
+	// Ascends is true if code order equals bytewise value order.
+	Ascends bool
+	// merged, if set, resolves codes through the segment dictionaries. The Dict is then read-only.
+	merged *dictUnion
+	slots  []uint32 // codes, 0 for a free slot
+	mask   uint32
+	// Word is true if values are compared by kernel.WordKey, stored in words. Otherwise they are
+	// compared by their bytes in enc.
+	Word   bool
+	words  []uint64
+	enc    *column.Vector
+	hashes []uint32 // of bytes, per code-1
+	seed   maphash.Seed
+	buf    []byte
+}
+
+// NewDict returns an empty dictionary of values of a type.
+func NewDict(t schema.Type) *Dict {
+	d := &Dict{Values: column.New(t, 0), slots: make([]uint32, 16), mask: 15}
+	switch k := t.Kind(); {
+	case kernel.IsBytewise(t):
+		d.seed, d.enc = maphash.MakeSeed(), d.Values
+	case k == schema.KindDecimal, k == schema.KindInterval, k == schema.KindList, kernel.IsStructured(t):
+		d.seed, d.enc = maphash.MakeSeed(), column.New(schema.Bytea, 0)
+	default:
+		d.Word = true
+	}
+	return d
+}
+
+// Numbered returns a dictionary with n non-NULL codes and no values.
+func Numbered(n int) *Dict {
+	return &Dict{Values: &column.Vector{Type: schema.Int32, N: n}, borrowed: true}
+}
+
+// Size returns the number of codes, that of NULL included.
+func (d *Dict) Size() int {
+	if d.merged != nil {
+		return len(d.merged.at) + 1
+	}
+	return d.Values.N + 1
+}
+
+// Bytes returns the memory owned by the dictionary.
+func (d *Dict) Bytes() int64 {
+	if d.borrowed && !d.held {
+		return 0
+	}
+	n := d.Values.MemoryBytes() + int64(len(d.slots))*4 + int64(cap(d.words))*8 + int64(cap(d.hashes))*4
+	if d.enc != nil && d.enc != d.Values {
+		n += d.enc.MemoryBytes()
+	}
+	return n
+}
+
+// Borrow initializes an empty d from the distinct values v without copying them. It returns one
+// code per ID, followed by the code of NULL.
+func (d *Dict) Borrow(v *column.Vector) []uint32 {
+	d.Values, d.borrowed = v, true
+	out := make([]uint32, v.N+1)
+	for i := range v.N {
+		out[i] = uint32(i + 1)
+	}
+	return out
+}
+
+// own copies and indexes borrowed values; their codes stay.
+func (d *Dict) own() {
+	v := d.Values
+	d.Values, d.borrowed, d.held = column.New(v.Type, v.N), false, false
+	if !d.Word {
+		d.enc = d.Values
+	}
+	for i := range v.N {
+		d.Code(v, i)
+	}
+}
+
+// Code returns the code of row i of v, assigning one if the value is new.
+func (d *Dict) Code(v *column.Vector, i int) uint32 {
+	if d.borrowed {
+		d.own()
+	}
+	if v.Const {
+		i = 0
+	}
+	if v.Nulls.Get(i) {
+		return 0
+	}
+	if d.Values.N*4 >= len(d.slots)*3 {
+		d.grow()
+	}
+	if d.Word {
+		w, _ := kernel.WordKey(v, i)
+		return d.wordCode(uint64(w), v, i)
+	}
+	key := d.key(v, i)
+	h := uint32(maphash.Bytes(d.seed, key))
+	at := h & d.mask
+	for ; d.slots[at] != 0; at = (at + 1) & d.mask {
+		c := d.slots[at]
+		if d.hashes[c-1] == h && bytes.Equal(d.enc.Bytes(int(c-1)), key) {
+			return c
+		}
+	}
+	d.hashes = append(d.hashes, h)
+	if d.enc != d.Values {
+		d.enc.AppendBytes(key)
+	}
+	return d.add(at, v, i)
+}
+
+// key returns the bytes by which a value is compared.
+func (d *Dict) key(v *column.Vector, i int) []byte {
+	if d.enc == d.Values {
+		return v.Bytes(i)
+	}
+	d.buf = kernel.AppendKey(d.buf[:0], v, i)
+	return d.buf
+}
+
+func (d *Dict) wordCode(w uint64, v *column.Vector, i int) uint32 {
+	at := uint32(kernel.HashWord(w)) & d.mask
+	for ; d.slots[at] != 0; at = (at + 1) & d.mask {
+		if d.words[d.slots[at]-1] == w {
+			return d.slots[at]
+		}
+	}
+	d.words = append(d.words, w)
+	return d.add(at, v, i)
+}
+
+func (d *Dict) add(at uint32, v *column.Vector, i int) uint32 {
+	if d.Values.Kind() == schema.KindBytes {
+		d.Values.AppendBytes(v.Bytes(i))
+	} else {
+		d.Values.AppendFrom(v, i)
+	}
+	d.slots[at] = uint32(d.Values.N)
+	return d.slots[at]
+}
+
+func (d *Dict) grow() {
+	d.slots = make([]uint32, 2*len(d.slots))
+	d.mask = uint32(len(d.slots) - 1)
+	for c := 1; c <= d.Values.N; c++ {
+		h := uint32(0)
+		if d.Word {
+			h = uint32(kernel.HashWord(d.words[c-1]))
+		} else {
+			h = d.hashes[c-1]
+		}
+		at := h & d.mask
+		for d.slots[at] != 0 {
+			at = (at + 1) & d.mask
+		}
+		d.slots[at] = uint32(c)
+	}
+}
+
+// AppendValue appends the value of a code to dst.
+func (d *Dict) AppendValue(dst *column.Vector, code uint32) {
+	switch {
+	case code == 0:
+		dst.AppendNull()
+	case d.merged != nil:
+		dst.AppendBytes(d.merged.value(code))
+	case dst.Kind() == schema.KindBytes:
+		dst.AppendBytes(d.Values.Bytes(int(code - 1)))
+	default:
+		dst.AppendFrom(d.Values, int(code-1))
+	}
+}
+
+// Gather sets dst to the values of the codes ids[i]+1.
+func (d *Dict) Gather(ids []uint32, dst *column.Vector) {
+	if d.merged == nil {
+		kernel.Gather(d.Values, ids, dst)
+		return
+	}
+	dst.Reset(d.Values.Type)
+	for _, id := range ids {
+		dst.AppendBytes(d.merged.value(id + 1))
+	}
+}
+
+// Copied estimates the bytes needed to copy the given number of values.
+func (d *Dict) Copied(values int) int64 {
+	if d.merged != nil {
+		return d.merged.bytes
+	}
+	return d.Values.MemoryBytes() / int64(max(d.Values.N, 1)) * int64(values)
+}
+
+// Growth returns an upper bound on the bytes allocated by adding the given number of values.
+func (d *Dict) Growth(values int) int64 {
+	n := kernel.VectorGrowth(d.Values, values) +
+		kernel.AppendGrowth(len(d.words), cap(d.words), values, 8) +
+		kernel.AppendGrowth(len(d.hashes), cap(d.hashes), values, 4)
+	if used := (d.Values.N + values) * 4; used >= len(d.slots)*3 {
+		n += 4 << bits.Len(uint(used/3))
+	}
+	if d.enc != nil && d.enc != d.Values {
+		n += kernel.VectorGrowth(d.enc, values)
+	}
+	return n
+}

@@ -1,0 +1,241 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker"
+	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+)
+
+// writeFault is a fault injected while a statement stages a block or commits.
+type writeFault struct {
+	name string
+	// after loses the response of an applied step, kill restarts the server, and disk fails its
+	// writes.
+	after, kill, disk bool
+}
+
+var writeFaults = []writeFault{
+	{name: "before"}, {name: "after", after: true}, {name: "no disk", disk: true},
+	{name: "death before", kill: true}, {name: "death after", kill: true, after: true},
+}
+
+// writeSteps connects a broker to the cluster and injects one fault at a time.
+type writeSteps struct {
+	api.Controller
+	c *cluster
+
+	mu    gate // guards the fields below
+	left  int  // steps up to the fault, 0 for none
+	fault writeFault
+}
+
+// arm sets the fault of a step, counted from 1; 0 is none.
+func (w *writeSteps) arm(step int, f writeFault) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.left, w.fault = step, f
+}
+
+// reached reports whether the fault was injected.
+func (w *writeSteps) reached() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.left <= 0
+}
+
+// step runs a step, injecting the fault if it is due.
+func (w *writeSteps) step(do func() error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.left--; w.left != 0 {
+		return do()
+	}
+	var err error
+	if w.fault.disk {
+		w.c.disk.dead.Store(true)
+	}
+	if w.fault.after || w.fault.disk {
+		err = do()
+	}
+	w.c.disk.dead.Store(false)
+	if w.fault.disk {
+		return err
+	}
+	if w.fault.kill {
+		w.c.kill()
+		if err := w.c.tryStart(); err != nil {
+			w.c.t.Error(err)
+		}
+	}
+	return errors.Join(err, errLink)
+}
+
+// Propose implements api.Controller.
+func (w *writeSteps) Propose(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
+	err = w.step(func() (err error) {
+		res, err = w.Controller.Propose(ctx, cmd)
+		return err
+	})
+	return res, err
+}
+
+// Server implements scatter.Servers.
+func (w *writeSteps) Server(*clusterview.State, string) (scatter.Server, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return stepServer{w.c.srv, w}, nil
+}
+
+type stepServer struct {
+	*Server
+	steps *writeSteps
+}
+
+func (s stepServer) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
+	return s.steps.step(func() error { return s.Server.StageBlock(ctx, b, data) })
+}
+
+// TestWritesWithFaultsAtEveryStep injects each fault at each step of a write. Acknowledged rows
+// must exist once, rejected rows never, and a write with an unknown outcome must be atomic.
+func TestWritesWithFaultsAtEveryStep(t *testing.T) {
+	testutil.VirtualTime(t, testWritesWithFaultsAtEveryStep)
+}
+
+func testWritesWithFaultsAtEveryStep(t *testing.T) {
+	c := newController(t, 1)
+	c.start()
+	for _, name := range []string{"one", "two"} {
+		c.createSQLTable(name)
+	}
+	w := &writeSteps{Controller: c.ctl, c: c}
+	conn := connectBroker(t, w)
+	count := func(sql string, args ...any) (n int) {
+		t.Helper()
+		testutil.Eventually(t, func() error { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) })
+		return n
+	}
+	// Enough rows to be staged as a block instead of inlined.
+	const copied = 10_001
+	kinds := []struct {
+		sql   string // COPY data is generated separately
+		steps int
+		// expected result before and after the statement
+		before, after int
+		count         string
+	}{
+		{"INSERT INTO one VALUES (%d, 1)", 1, 0, 1, "SELECT count(*) FROM one WHERE id = $1"},
+		{"BEGIN; INSERT INTO one VALUES (%[1]d, 1); INSERT INTO two VALUES (%[1]d, 1), (%[1]d, 2); COMMIT", 1, 0, 3,
+			"SELECT (SELECT count(*) FROM one WHERE id = $1) + (SELECT count(*) FROM two WHERE id = $1)"},
+		{"COPY two FROM STDIN", 2, 0, copied, "SELECT count(*) FROM two WHERE id = $1"},
+		{"UPDATE one SET v = v + 1 WHERE id = %d", 1, 1, 2, "SELECT sum(v) FROM one WHERE id = $1"},
+	}
+	id := 0
+	for _, k := range kinds {
+		for step := 1; step <= k.steps; step++ {
+			for _, fault := range writeFaults {
+				id++
+				if k.before > 0 {
+					if _, err := conn.Exec(context.Background(), fmt.Sprintf("INSERT INTO one VALUES (%d, %d)", id, k.before)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				w.arm(step, fault)
+				var err error
+				eventually(t, k.sql+" reaches its steps", func() bool {
+					if strings.HasPrefix(k.sql, "COPY") {
+						_, err = conn.PgConn().CopyFrom(context.Background(), strings.NewReader(copyLines(id, copied)), k.sql)
+					} else {
+						_, err = conn.Exec(context.Background(), fmt.Sprintf(k.sql, id))
+					}
+					if err == nil || w.reached() {
+						return true
+					}
+					conn.Exec(context.Background(), "ROLLBACK") // the server was still restarting
+					return false
+				})
+				if !w.reached() {
+					t.Errorf("%s has no step %d", k.sql, step)
+				}
+				w.arm(0, writeFault{})
+				conn.Exec(context.Background(), "ROLLBACK")
+				got := count(k.count, id)
+				var e *pgconn.PgError
+				switch {
+				case err == nil && got == k.after:
+				case errors.As(err, &e) && e.Code == sqlerr.TransactionUnknown && (got == k.before || got == k.after):
+				case errors.As(err, &e) && e.Code != sqlerr.TransactionUnknown && got == k.before:
+				default:
+					t.Errorf("%s, %s at step %d: %v, and then %d; want %d or %d", k.sql, fault.name, step, err, got, k.before, k.after)
+				}
+			}
+		}
+	}
+	// Inline rows are eventually flushed to files and leave the state.
+	rows := count("SELECT (SELECT count(*) FROM one) + (SELECT count(*) FROM two)")
+	eventually(t, "rows in files", func() bool {
+		held := uint64(0)
+		for p := range c.ctl.State().TablePartitions(c.ctl.State().TableByName("one").Id) {
+			held += p.HeldBytes
+		}
+		return held == 0
+	})
+	w.mu.Lock()
+	c.kill()
+	err := c.tryStart()
+	w.mu.Unlock()
+	if got := count("SELECT (SELECT count(*) FROM one) + (SELECT count(*) FROM two)"); err != nil || got != rows {
+		t.Errorf("%d rows after another death, want %d; %v", got, rows, err)
+	}
+}
+
+// copyLines returns rows that are varied enough not to fit in an inline block.
+func copyLines(id, rows int) string {
+	var b strings.Builder
+	for i := range rows {
+		fmt.Fprintf(&b, "%d\t%d\n", id, i*214_013%2_000_000_011)
+	}
+	return b.String()
+}
+
+// connectBroker starts a broker that reaches the cluster through w, and connects to it.
+func connectBroker(t *testing.T, w *writeSteps) *pgx.Conn {
+	t.Helper()
+	return connectTo(t, w, w)
+}
+
+// connectTo starts a broker and connects to it.
+func connectTo(t *testing.T, ctl api.Controller, servers scatter.Servers) *pgx.Conn {
+	t.Helper()
+	l := memnet.Listen()
+	inst := &pb.Instance{Id: "Broker_test_1", Role: pb.Role_ROLE_BROKER, Host: "test", Port: 2, PgAddr: l.Addr().String()}
+	b := broker.New(broker.Config{Instance: inst, Controller: ctl, Servers: servers, Secret: testSecret, Logger: quiet()})
+	b.Start(l)
+	t.Cleanup(func() { b.Close() })
+	cfg, err := pgx.ParseConfig("postgres://admin:x@" + l.Addr().String() + "/alluvium?sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.DialFunc = memnet.DialContext
+	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+	var conn *pgx.Conn
+	testutil.Eventually(t, func() (err error) {
+		conn, err = pgx.ConnectConfig(context.Background(), cfg)
+		return err
+	})
+	t.Cleanup(func() { conn.Close(context.Background()) })
+	return conn
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -290,4 +291,51 @@ func TestReadyAfterALostDiskAndALostPartition(t *testing.T) {
 		eventually(t, "the server is ready", c.isReady)
 		c.awaitEvents(10)
 	})
+}
+
+// A partition stays hidden if the server restarts again before it has reread the rows that queries
+// have seen. Once it has them, a restart no longer depends on the stream.
+func TestMonotonicReadsAcrossSecondRestart(t *testing.T) {
+	stop := func(c *cluster) { c.srv.Close() }
+	loseDisk := func(c *cluster) {
+		c.srv.Close()
+		if err := os.RemoveAll(c.data); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	for _, tc := range []struct {
+		name          string
+		first, second func(*cluster)
+	}{
+		{"disk loss, then stop", loseDisk, stop},
+		{"disk loss, then crash", loseDisk, (*cluster).kill},
+		{"crash, then stop", (*cluster).kill, stop},
+		{"crash, then crash", (*cluster).kill, (*cluster).kill},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, 1, 1000, "")
+				c.add(0, 0, 100)
+				c.awaitEvents(100)
+				eventually(t, "the server serves", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Serving) == 1 })
+				c.add(0, 100, 50) // visible, but not journaled yet
+				c.awaitEvents(150)
+				unreachable := errors.New("stream is unreachable")
+				for i, end := range []func(*cluster){tc.first, tc.second} {
+					end(c)
+					c.stream.Fail(unreachable)
+					c.start()
+					time.Sleep(2 * unavailableGrace)
+					if count, _, err := c.total(); err == nil || c.isReady() {
+						t.Fatalf("after restart %d: count %d of 150, error %v, ready %t", i+1, count, err, c.isReady())
+					}
+				}
+				c.stream.Fail(nil)
+				c.awaitEvents(150)
+				c.stream.Fail(unreachable)
+				c.restart()
+				c.awaitEvents(150)
+			})
+		})
+	}
 }

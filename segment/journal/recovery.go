@@ -101,7 +101,7 @@ func (o *recovery) open() (*mutable.Segment, error) {
 // clear removes all files except the given rows file, its blocks and the watermark.
 func (o *recovery) clear(names []string, rows string) {
 	for _, name := range names {
-		kept := name == rows || name == watermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
+		kept := name == rows || name == watermarkName || name == unknownWatermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
 		if !kept {
 			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
 		}

@@ -116,3 +116,23 @@ func (j *Journal) Shown() uint32 { return j.watermark.rows.Load() }
 func ReadShown(fsys vfs.FS, dir string) uint32 {
 	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
 }
+
+// unknownWatermarkName is an empty file that overrides the watermark file. It describes one
+// replica, so IsFile excludes it from copies of the journal.
+const unknownWatermarkName = "shown.unknown"
+
+// SetWatermarkUnknown records whether queries may have seen any number of rows, as after a disk
+// loss. Only setting the flag is fsynced, because a stale flag merely delays queries.
+func (j *Journal) SetWatermarkUnknown(unknown bool) error {
+	path := j.path(unknownWatermarkName)
+	if !unknown {
+		return j.fs.RemoveAll(path)
+	}
+	return errors.Join(vfs.WriteFile(j.fs, path, nil), j.fs.SyncDir(filepath.Dir(j.dir)))
+}
+
+// WatermarkUnknown reports whether the journal in dir has the flag of SetWatermarkUnknown.
+func WatermarkUnknown(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(filepath.Join(dir, unknownWatermarkName))
+	return err == nil
+}

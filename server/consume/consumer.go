@@ -182,6 +182,9 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 		j.Close()
 		return nil
 	}
+	if c.watermark.unknown() {
+		c.persistWatermarkUnknown(true)
+	}
 	s.segments.Add(c.h)
 	safego.Go(&s.env.WG, func() error { c.run(ctx); return nil }, func(err error) {
 		defer s.env.RequestReconcile()

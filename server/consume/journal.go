@@ -136,7 +136,7 @@ func (c *Consumer) closeJournal() {
 	}
 	end := func() error { return j.End(view, c.note()) }
 	if c.env.Ctx.Err() != nil {
-		end = func() error { return j.Settle(view, c.note(), c.live.Rows()) }
+		end = func() error { return j.Settle(view, c.note(), c.seenRows()) }
 	}
 	err := end()
 	c.h.Saved.Store(err == nil)

@@ -26,7 +26,8 @@ import (
 //
 // Rows of a stream can be read again, but a query must not see fewer of them than an earlier query
 // did. A server that has lost its disk does not know how many rows it had shown, so it hides the
-// partition until it has reached the end of the stream.
+// partition until it has reached the end of the stream. The journal records that, in case the
+// server restarts again first.
 
 // unknownWatermark is the watermark.seq of a partition that stays hidden until the end of its
 // stream.
@@ -45,11 +46,24 @@ func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) 
 	}
 }
 
+// restoreUnknownWatermark resumes a refill that a restart interrupted, if the journal of seg has one.
+func (c *Consumer) restoreUnknownWatermark(seg *pb.Segment) {
+	if journal.WatermarkUnknown(c.env.FS, c.env.JournalDir(seg.TableId, seg.Name)) {
+		c.raiseWatermark(unknownWatermark)
+	}
+}
+
+func (c *Consumer) persistWatermarkUnknown(unknown bool) {
+	if err := c.journal.file.SetWatermarkUnknown(unknown); err != nil {
+		c.svc.journalFailed(c.Name(), err)
+	}
+}
+
 // clearUnknownWatermark makes the partition visible although the consumer has not reached the end of
 // the stream. It is for a consumer that cannot get there: the table is paused, or the stream no
 // longer has the partition.
 func (c *Consumer) clearUnknownWatermark() {
-	if c.watermark != nil && c.watermark.seq == unknownWatermark {
+	if c.watermark.unknown() {
 		c.clearWatermark()
 	}
 }
@@ -61,7 +75,7 @@ func (c *Consumer) clearUnknownWatermark() {
 func (c *Consumer) confirmGap(ctx context.Context) error {
 	s, st := c.svc, c.env.View.State()
 	seg := st.Segment(c.table.ID, c.Name())
-	lostDisk := c.watermark != nil && c.watermark.seq == unknownWatermark
+	lostDisk := c.watermark.unknown()
 	if seg == nil || s.env.Serves(seg) && !lostDisk {
 		return nil
 	}

@@ -25,6 +25,9 @@ type watermark struct {
 	end ingest.Offset
 }
 
+// unknown reports whether only the end of the stream bounds w, which may be nil.
+func (w *watermark) unknown() bool { return w != nil && w.seq == unknownWatermark }
+
 // watermarks holds each partition's watermark between one consumer and the next.
 type watermarks struct {
 	mu sync.Mutex
@@ -57,10 +60,12 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 		shown = c.seg.ShownRows // reported by a server that has since been lost
 	}
 	c.raiseWatermark(c.seg.FirstSeq + shown)
+	c.restoreUnknownWatermark(c.seg)
 	if before := c.svc.predecessor(c.seg); before != nil && rows.Shown == 0 && c.svc.segments.Get(before.Name) == nil {
 		// Before a crash, the previous segment may have served rows past its end that never reached
 		// this journal.
 		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.JournalDir(before.TableId, before.Name))))
+		c.restoreUnknownWatermark(before)
 	}
 	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
 		c.persistWatermark(uint32(c.watermark.seq - c.seg.FirstSeq)) // persist it for the next restart
@@ -117,6 +122,9 @@ func (c *Consumer) clearWatermark() {
 	if c.watermark == nil {
 		return
 	}
+	if c.watermark.unknown() {
+		c.persistWatermarkUnknown(false)
+	}
 	c.watermark = nil
 	c.h.Behind.Store(false)
 	c.svc.segments.Notify()
@@ -133,6 +141,15 @@ func (c *Consumer) passWatermark(ended *pb.Segment) {
 		c.rt.watermarks.put(c.seg.Partition, f)
 	}
 	c.watermark = nil
+}
+
+// seenRows returns an upper bound on the rows of this segment that queries have seen, including
+// those that the consumer has yet to reread. An unknown watermark is persisted separately.
+func (c *Consumer) seenRows() uint32 {
+	if w := c.watermark; w != nil && !w.unknown() {
+		return max(c.live.Rows(), uint32(w.seq-c.seg.FirstSeq))
+	}
+	return c.live.Rows()
 }
 
 // persistWatermark records in the journal that queries are about to see the given number of rows.

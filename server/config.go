@@ -88,7 +88,6 @@ type Config struct {
 	// 8 MiB.
 	ScrubInterval time.Duration
 	ScrubBytes    int64
-	Now           func() time.Time // nil means time.Now
 	// Refused is called when the cluster rejects this process because another one uses a copy of
 	// its data directory. It may be nil.
 	Refused    func(error)
@@ -126,9 +125,6 @@ func (c *Config) setDefaults() {
 	}
 	if c.ScrubBytes <= 0 {
 		c.ScrubBytes = 8 << 20
-	}
-	if c.Now == nil {
-		c.Now = time.Now
 	}
 }
 

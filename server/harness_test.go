@@ -58,7 +58,6 @@ type cluster struct {
 	fs     vfs.FS               // of the server; nil means the operating system's
 	disk   *killableDisk        // over fs
 	open   func() ingest.Source // nil means stream
-	now    func() time.Time     // nil means time.Now
 	scrub  time.Duration        // 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
@@ -328,7 +327,7 @@ func (c *cluster) tryStart() error {
 	}
 	s, err := New(Config{
 		Instance: inst,
-		DataDir:  c.data, FS: c.disk, Now: c.now, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
+		DataDir:  c.data, FS: c.disk, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
 			if c.open != nil {
 				return c.open(), nil, nil

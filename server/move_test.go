@@ -213,27 +213,11 @@ func testLastConsumingCopyIsKept(t *testing.T) {
 	b.awaitEmpty()
 }
 
-// clock is a clock that a test sets.
-type clock struct{ t chan time.Time }
-
-func (c *clock) now() time.Time {
-	t := <-c.t
-	c.t <- t
-	return t
-}
-
-func (c *clock) advance(d time.Duration) { c.t <- (<-c.t).Add(d) }
-
 // A sealed segment records which threshold it reached.
 func TestSealReasons(t *testing.T) { testutil.VirtualTime(t, testSealReasons) }
 
 func testSealReasons(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
-	c.srv.Close()
-	clk := &clock{make(chan time.Time, 1)}
-	clk.t <- time.Now()
-	c.now = clk.now
-	c.start()
 	rows := 0
 	f := func(want string, n int, reach func()) {
 		t.Helper()
@@ -252,7 +236,14 @@ func testSealReasons(t *testing.T) {
 		}
 		c.awaitEvents(rows)
 	}
-	f("time", 30, func() { clk.advance(7 * time.Hour) })
+	f("time", 30, func() {
+		c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushTime = time.Minute })
+		time.Sleep(50 * time.Second)
+		if len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)) > 0 {
+			t.Error("the segment was sealed before its time threshold")
+		}
+		time.Sleep(10 * time.Second)
+	})
 	f("bytes", 40, func() { c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushBytes = 10 }) })
 	c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushBytes = 1 << 30 })
 	f("rows", 50, func() { c.define(func(cfg *schema.TableConfig) { cfg.Stream.FlushRows = 50 }) })

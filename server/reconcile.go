@@ -171,5 +171,5 @@ func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *segstore.Hand
 // aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
 // appeared in the view yet.
 func (s *Server) aheadOfView(st *clusterview.State, h *segstore.Handle) bool {
-	return st.Tables[h.TableID] != nil && !h.SeenInState && s.env.Now().Sub(h.Opened) < 30*time.Second
+	return st.Tables[h.TableID] != nil && !h.SeenInState && time.Since(h.Opened) < 30*time.Second
 }

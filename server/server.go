@@ -89,7 +89,7 @@ func New(cfg Config) (*Server, error) {
 	turns := resource.NewTurns(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
-		Meter: cfg.Meter, Now: cfg.Now, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
+		Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
 		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),

@@ -47,26 +47,30 @@ func (s *tieredStore) GetRange(ctx context.Context, key string, off int64, p []b
 	return s.Store.GetRange(ctx, key, off, p)
 }
 
-// tiered is a server with five durable segments and a clock that can be put forward.
+// tiered is a server with five durable segments, which become cold at coldAge.
 type tiered struct {
 	*cluster
 	store *tieredStore
-	ahead atomic.Int64 // days
 }
 
-const coldTiers = `{"name":"cold","segmentSelectorType":"time","segmentAge":"7d","tierBackend":"s3"},
- {"name":"colder","segmentSelectorType":"time","segmentAge":"30d","tierBackend":"s3","tierBackendProperties":{"storageClass":"glacier_ir"}}`
+const coldAge = 20 * time.Second
+
+// coldTiers returns two remote tiers with the given minimum ages. The second has a storage class.
+func coldTiers(cold, colder time.Duration) string {
+	return fmt.Sprintf(`{"name":"cold","segmentSelectorType":"time","segmentAge":"%dms","tierBackend":"s3"},
+ {"name":"colder","segmentSelectorType":"time","segmentAge":"%dms","tierBackend":"s3","tierBackendProperties":{"storageClass":"glacier_ir"}}`,
+		cold.Milliseconds(), colder.Milliseconds())
+}
 
 func newTiered(t *testing.T) *tiered {
 	c := &tiered{cluster: newController(t, 1)}
 	c.store = &tieredStore{Store: c.deep.Store}
 	c.deep.Store = c.store
-	c.now = func() time.Time { return time.Now().AddDate(0, 0, int(c.ahead.Load())) }
 	c.start()
 	c.makeTable(1, 200, "")
 	c.add(0, 0, 1000)
 	c.awaitDurableRows(1000)
-	c.putTiers(coldTiers)
+	c.putTiers(coldTiers(coldAge, time.Hour))
 	return c
 }
 
@@ -90,20 +94,16 @@ func (c *tiered) awaitTier(remote bool) {
 	})
 }
 
-func (c *tiered) age(days int64) {
-	c.ahead.Store(days)
-	c.srv.env.RequestReconcile()
-}
-
 func (c *tiered) object() string {
 	return strings.TrimPrefix(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Uri, "file://")
 }
 
-// TestTiersMoveUnderQueries ages segments into the deep store and takes them back while queries
+// TestTiersMoveUnderQueries moves segments to the deep store and takes them back while queries
 // run, none of which fails.
 func TestTiersMoveUnderQueries(t *testing.T) {
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newTiered(t)
+	c.putTiers(coldTiers(time.Hour, 2*time.Hour))
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -120,10 +120,10 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
 		t.Fatal(err)
 	}
-	c.age(8)
+	c.putTiers(coldTiers(time.Millisecond, time.Hour))
 	c.awaitTier(true)
 	c.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
-	c.age(31)
+	c.putTiers(coldTiers(time.Millisecond, 2*time.Millisecond))
 	eventually(t, "storage classes", func() bool {
 		n := 0
 		c.store.classes.Range(func(_, class any) bool { n += strings.Count(class.(string), "GLACIER_IR"); return true })
@@ -151,7 +151,7 @@ func testTierTakenBackMovesNothing(t *testing.T) {
 		c.srv.sealed.TierSlots <- struct{}{}
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
-	c.age(8)
+	time.Sleep(coldAge)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
@@ -189,7 +189,7 @@ func TestRemoteSegmentsOverARestart(t *testing.T) {
 
 func testRemoteSegmentsOverARestart(t *testing.T) {
 	c := newTiered(t)
-	c.age(8)
+	time.Sleep(coldAge)
 	c.awaitTier(true)
 	c.awaitEvents(1000)
 	c.srv.Close() // exclude its prefetches from the count
@@ -216,7 +216,7 @@ func TestFilesWaitForDiskSpace(t *testing.T) { testutil.VirtualTime(t, testFiles
 
 func testFilesWaitForDiskSpace(t *testing.T) {
 	c := newTiered(t)
-	c.age(8)
+	time.Sleep(coldAge)
 	c.awaitTier(true)
 	c.diskUsed.Store(97)
 	c.putTiers("")
@@ -239,7 +239,7 @@ func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailur
 func testRemoteFailures(t *testing.T) {
 	c := newTiered(t)
 	c.deep.gone.Store(true)
-	c.age(8)
+	time.Sleep(coldAge)
 	eventually(t, "the reason why files stay", func() bool {
 		health, ready := c.srv.Health()
 		return ready && strings.Contains(health["segments"], "keeping the local file")

@@ -26,7 +26,7 @@ func (c *Consumer) rateLimit() float64 {
 // waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
 // pause is short, so that the consumer stays responsive.
 func (c *Consumer) waitForRateLimit(ctx context.Context) bool {
-	wait := c.limiter.Next.Sub(c.env.Now())
+	wait := time.Until(c.limiter.Next)
 	if wait <= 0 || c.streamConfig().RowsPerSecond <= 0 {
 		return false
 	}

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"context"
+	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -113,7 +114,7 @@ func (rt *tableRuntime) setHealth(state string) {
 	case state == "ok":
 		rt.lastError, rt.errorSince = "", 0
 	case rt.lastError == "":
-		rt.errorSince = rt.env.Now().UnixMicro()
+		rt.errorSince = time.Now().UnixMicro()
 		fallthrough
 	default:
 		rt.lastError = state

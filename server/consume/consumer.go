@@ -159,8 +159,8 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	ctx, cancel := context.WithCancel(rt.Ctx)
 	c := &Consumer{
 		env: s.env, svc: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
-		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, startedAt: s.env.Now(),
-		h: s.segments.NewHandle(t, seg, segstore.StateConsuming, s.env.Now()), merger: newMerger(table),
+		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, startedAt: time.Now(),
+		h: s.segments.NewHandle(t, seg, segstore.StateConsuming), merger: newMerger(table),
 	}
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
@@ -423,7 +423,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		wait *= instance.PollMultiplier(c.env.View.State())
 	}
 	if c.records > 0 && c.goal == nil {
-		wait = min(wait, max(c.flushDeadline().Sub(c.env.Now()), 10*time.Millisecond))
+		wait = min(wait, max(time.Until(c.flushDeadline()), 10*time.Millisecond))
 	}
 	fctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -499,10 +499,10 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 		return err
 	}
 	if c.first == 0 && len(b.Records) > 0 {
-		c.first = min(b.Records[0].Timestamp, c.env.Now().UnixMicro())
+		c.first = min(b.Records[0].Timestamp, time.Now().UnixMicro())
 		c.journal.first.Store(c.first)
 	}
-	c.limiter.Add(c.env.Now(), len(b.Records), c.rateLimit())
+	c.limiter.Add(time.Now(), len(b.Records), c.rateLimit())
 	c.keys.TryAdvance(c.live)
 	c.h.Account(c.live.Bytes())
 	c.checkWatermark(b)
@@ -511,7 +511,7 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 	}
 	c.svc.segments.NotifyRows()
 	c.observeBatch(b, newestArrival(b))
-	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, c.env.Now())
+	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
 	return nil
 }
 

@@ -3,6 +3,7 @@ package consume
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -64,7 +65,7 @@ func (rt *tableRuntime) lastDiscovery(table *clusterview.Table, stream string) i
 // the configured position. Later ones start at their first record, so nothing written between two
 // polls is lost.
 func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
-	now := rt.env.Now()
+	now := time.Now()
 	parts, err := src.Partitions(ctx)
 	if err != nil {
 		return err
@@ -104,7 +105,7 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	}
 	_, err = rt.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: rt.env.Instance.Id, TableId: def.ID,
-		Partitions: fresh, TimeMicros: rt.env.Now().UnixMicro(),
+		Partitions: fresh, TimeMicros: time.Now().UnixMicro(),
 	})
 	return err
 }

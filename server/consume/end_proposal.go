@@ -123,7 +123,7 @@ func (c *Consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentR
 		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name,
 		EndOffset: []byte(c.next), EndOffsetText: c.src.FormatOffset(c.next), Rows: uint64(c.live.Rows()),
 		Records: c.records, Rejected: c.rejected, PartitionDone: partitionDone,
-		TimeMicros: c.env.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
+		TimeMicros: time.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
 	}
 	if l := c.pendingSkip; l != nil {
 		r.Gap, r.NewGeneration, r.Stream, r.EndMark = l.gap(c, r.TimeMicros), l.newGeneration, l.stream, ""

@@ -55,7 +55,7 @@ func (c *Consumer) flushReason() string {
 		return "bytes"
 	case c.seg.Partition == api.WritePartition && c.records >= maxWriteBlocks:
 		return "blocks"
-	case !c.env.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
+	case !time.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
 		return "time"
 	}
 	return ""

@@ -58,7 +58,7 @@ func (c *Consumer) mergeRows() error {
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := c.keys.Apply(x, view, c.env.Now()); err != nil {
+		if err := c.keys.Apply(x, view, time.Now()); err != nil {
 			return err
 		}
 	}

@@ -64,7 +64,7 @@ func (c *Consumer) meterBatch(b *ingest.RawBatch, took time.Duration) {
 
 // observeBatch updates the report and the metrics of the partition.
 func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
-	now := c.env.Now()
+	now := time.Now()
 	c.count(b)
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()
@@ -99,7 +99,7 @@ func (c *Consumer) lastResponse() time.Time {
 	if l, ok := c.reader.(ingest.Listener); ok {
 		return l.Heard()
 	}
-	return c.env.Now()
+	return time.Now()
 }
 
 // idle records a fetch that returned no records. heard must be read before the fetch, because a
@@ -118,7 +118,7 @@ func (c *Consumer) idle(heard time.Time) {
 	if !faulty && !c.asOf.IsZero() {
 		c.markCaughtUp()
 	}
-	lives := c.env.Now().Sub(c.asOf) < errorWindow
+	lives := time.Since(c.asOf) < errorWindow
 	if c.report.State == streams.ConsumerCatchingUp || c.report.State == streams.ConsumerRetrying && !faulty || c.report.State == streams.ConsumerNoPartition && lives {
 		c.report.State, c.report.Error = streams.ConsumerConsuming, ""
 	}
@@ -156,7 +156,7 @@ func (c *Consumer) setState(state string, err error) {
 // Describe returns the consumer's current report and updates its gauges. It never contacts the
 // stream, so an outage cannot block heartbeats.
 func (c *Consumer) Describe() *pb.ConsumerReport {
-	now := c.env.Now()
+	now := time.Now()
 	c.mu.Lock()
 	r := &pb.ConsumerReport{
 		TableId: c.report.TableId, Partition: c.report.Partition, Segment: c.report.Segment, State: c.report.State,

@@ -93,7 +93,7 @@ func (c *Consumer) lastSegmentOf(stream string) (last *pb.Segment) {
 
 // switchConfirmed reports whether the source has reported a stream for at least SwitchDelay.
 func (c *Consumer) switchConfirmed(stream string) bool {
-	now := c.env.Now()
+	now := time.Now()
 	if c.other != stream {
 		c.other, c.otherSince = stream, now
 	}

@@ -21,7 +21,7 @@ type progress struct {
 
 // detectStuck checks the table's consumers for stalls. Only run calls it.
 func (rt *tableRuntime) detectStuck(ctx context.Context, src ingest.Source) {
-	now, after := rt.env.Now(), rt.svc.cfg.StuckAfter
+	now, after := time.Now(), rt.svc.cfg.StuckAfter
 	seen := map[string]progress{}
 	restart := false
 	for _, c := range rt.svc.All() {

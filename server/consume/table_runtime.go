@@ -216,7 +216,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 		defer stream.Close()
 		src = stream
 	}
-	rt.Lag.Measure(ctx, src, offsets, rt.env.Now().Add(3*rt.svc.cfg.DiscoveryInterval+lagProbeTimeout))
+	rt.Lag.Measure(ctx, src, offsets, time.Now().Add(3*rt.svc.cfg.DiscoveryInterval+lagProbeTimeout))
 }
 
 // stalledOffsets returns the positions of the table's stream partitions that are not being read.

@@ -26,7 +26,7 @@ const (
 // (Fragment.Seen), and returns how far each partition extends.
 func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
 	var end <-chan time.Time // timeout; nil before the first wait
-	began := s.env.Now()
+	began := time.Now()
 	for {
 		grown := s.segments.NextChange()
 		var ended []bool

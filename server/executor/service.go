@@ -153,7 +153,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	s.sealed.Hot.Record(leaf, s.env.Now())
+	s.sealed.Hot.Record(leaf, time.Now())
 	fctx := f.Context()
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)

@@ -201,7 +201,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 					Time: rec.Timestamp, Reason: b.Reason(x), Sample: streams.SampleOf(r.f.table, rec)})
 			}
 		}
-		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.env.Now())
+		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, time.Now())
 		err := p.setRows(rows, n)
 		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended

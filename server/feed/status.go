@@ -209,7 +209,7 @@ func (p *partitionStatus) recordFetch(f *feeder, part *feedPart, b *ingest.RawBa
 
 // committed updates the reports and metrics after a commit.
 func (s *feedStatus) committed(f *feeder, c *microBatch) {
-	now, m := f.env.Now(), f.env.Metrics
+	now, m := time.Now(), f.env.Metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, part := range c.all {
@@ -281,7 +281,7 @@ func (s *feedStatus) setRetention(ms int64, err error) {
 
 // Reports returns the current report of each partition and updates the lag gauges.
 func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
-	s, now := &fd.status, fd.env.Now()
+	s, now := &fd.status, time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.parts {

@@ -28,7 +28,6 @@ type Config struct {
 	Controller api.Controller
 	DeepStore  objstore.Store
 	Meter      *metering.Meter // may be nil
-	Now        func() time.Time
 	View       *clusterview.View
 	Log        *slog.Logger
 }
@@ -77,9 +76,6 @@ func (e *Env) RequestHeartbeat() {
 	default:
 	}
 }
-
-// Since returns the time elapsed since a timestamp in Unix µs.
-func (e *Env) Since(micros int64) time.Duration { return e.Now().Sub(time.UnixMicro(micros)) }
 
 // RequestReconcile triggers a reconcile pass without blocking.
 func (e *Env) RequestReconcile() {

@@ -18,8 +18,6 @@ const (
 type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
 	shouldYield func() bool
-	now         func() time.Time
-	sleep       func(time.Duration)
 
 	since  time.Time // start of the current unit of work
 	credit time.Duration
@@ -32,18 +30,18 @@ func (s *Service) newBuildThrottle() *buildThrottle {
 	wanted := func() bool {
 		return s.env.RunningLeaves.Load() > 0 && s.segments.Memory.Held.Load() <= s.segments.Memory.Budget() && !s.env.Draining.Load()
 	}
-	return &buildThrottle{shouldYield: wanted, now: time.Now, sleep: time.Sleep, since: time.Now()}
+	return &buildThrottle{shouldYield: wanted, since: time.Now()}
 }
 
 // yield is called between units of work.
 func (d *buildThrottle) yield() {
-	from := d.now()
+	from := time.Now()
 	d.credit = min(d.credit+throttleFactor*from.Sub(d.since), maxThrottleWait)
 	runtime.Gosched() // let consumers and new queries run
-	for d.shouldYield() && d.now().Sub(from) < d.credit {
-		d.sleep(throttlePoll)
+	for d.shouldYield() && time.Since(from) < d.credit {
+		time.Sleep(throttlePoll)
 	}
-	d.since = d.now()
+	d.since = time.Now()
 	d.waited += d.since.Sub(from)
 	d.credit -= min(d.since.Sub(from), d.credit)
 }

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -17,18 +18,16 @@ func TestBuildThrottle(t *testing.T) {
 		{"some at first", 2 * ms, 80 * ms, 260 * ms},
 		{"long pieces", time.Second, time.Hour, 110 * time.Second},
 	} {
-		var clock time.Duration
-		d := buildThrottle{
-			shouldYield: func() bool { return clock < c.queries },
-			now:         func() time.Time { return time.Time{}.Add(clock) },
-			sleep:       func(d time.Duration) { clock += d },
-		}
-		for range 100 {
-			clock += c.piece
-			d.yield()
-		}
-		if clock != c.want {
-			t.Errorf("%s: the build took %v, want %v", c.name, clock, c.want)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			d := buildThrottle{shouldYield: func() bool { return time.Since(start) < c.queries }, since: start}
+			for range 100 {
+				time.Sleep(c.piece)
+				d.yield()
+			}
+			if took := time.Since(start); took != c.want {
+				t.Errorf("%s: the build took %v, want %v", c.name, took, c.want)
+			}
+		})
 	}
 }

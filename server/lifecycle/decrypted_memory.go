@@ -53,7 +53,7 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 	var promised int64
 	var viewed []segment.Segment
 	var session *blockcache.Session
-	d, now, t := &s.decrypted, s.env.Now().Unix(), s.env.View.State().Tables[f.Leaf.Table.ID]
+	d, now, t := &s.decrypted, time.Now().Unix(), s.env.View.State().Tables[f.Leaf.Table.ID]
 	for i, seg := range segs {
 		file, ok := seg.(*immutable.Segment)
 		h := s.segments.Get(seg.Metadata().Name)
@@ -104,7 +104,7 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 			held, size = held+n, size+total
 		}
 	}
-	limit, idle := s.cfg.DecryptedBytes, s.env.Now().Add(-decryptedIdle).Unix()
+	limit, idle := s.cfg.DecryptedBytes, time.Now().Add(-decryptedIdle).Unix()
 	s.decrypted.held.Store(held)
 	s.decrypted.tight.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -149,7 +150,7 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 // sweepCache evicts segments that are no longer remote from the block cache, and drops the counters
 // of deleted tables.
 func (s *Service) sweepCache(st *clusterview.State) {
-	placed, now := map[string]bool{}, s.env.Now().UnixMicro()
+	placed, now := map[string]bool{}, time.Now().UnixMicro()
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
 			if !s.env.Assigned(seg) {

@@ -147,7 +147,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 // objects lists the deep-store objects for this server to check. Replicas take turns, so that one
 // with an intact file eventually checks each object.
 func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubTarget) {
-	turn := int(b.env.Now().UnixNano() / int64(b.interval))
+	turn := int(time.Now().UnixNano() / int64(b.interval))
 	wanted := map[string]*scrubTarget{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
@@ -192,7 +192,7 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 		}
 		switch {
 		case err == nil:
-			c.copyState.version, c.copyState.read = c.version, b.env.Now()
+			c.copyState.version, c.copyState.read = c.version, time.Now()
 			if c.copyState.damaged { // stays set while the repair is running
 				b.env.Tasks.ClearStep(c.seg.Name, metrics.StepScrub)
 				c.copyState.damaged = b.env.Tasks.Busy(c.seg.Name) || b.env.Tasks.Failed(c.seg.Name)

@@ -103,7 +103,7 @@ func (s *Service) RegisterMetrics(r prometheus.Registerer) {
 }
 
 func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string) *segstore.Handle {
-	h := s.segments.NewHandle(t, seg, state, s.env.Now())
+	h := s.segments.NewHandle(t, seg, state)
 	s.keys.Attach(h, t.Def)
 	return h
 }
@@ -119,7 +119,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		}
 	}
 	switch {
-	case h == nil && ended && s.env.OthersServe(seg) && s.env.Since(seg.EndedMicros) < peerBuildWait:
+	case h == nil && ended && s.env.OthersServe(seg) && time.Since(time.UnixMicro(seg.EndedMicros)) < peerBuildWait:
 		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }

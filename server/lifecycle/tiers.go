@@ -24,7 +24,7 @@ import (
 
 // tierStep returns the task that moves a segment to its tier, or nil. h is nil, local or remote.
 func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
-	now := s.env.Now().UnixMicro()
+	now := time.Now().UnixMicro()
 	remote := api.IsRemote(t.Def, seg, now)
 	switch {
 	case h == nil && remote:
@@ -181,7 +181,7 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 	if t.Def == nil {
 		return false
 	}
-	tier := api.TierOf(t.Def, seg, s.env.Now().UnixMicro())
+	tier := api.TierOf(t.Def, seg, time.Now().UnixMicro())
 	return tier != nil && (tier.Remote || tier.StorageClass != "" && tier.StorageClass != objstore.Standard)
 }
 

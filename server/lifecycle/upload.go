@@ -73,7 +73,7 @@ func (s *Service) shouldUpload(seg *pb.Segment) bool {
 	} else {
 		at = (at + int(crc32.ChecksumIEEE([]byte(seg.Name))%uint32(n))) % n
 	}
-	return at == 0 || s.env.Draining.Load() || s.env.Since(seg.CommittedMicros) > time.Duration(at)*s.UploadTurn
+	return at == 0 || s.env.Draining.Load() || time.Since(time.UnixMicro(seg.CommittedMicros)) > time.Duration(at)*s.UploadTurn
 }
 
 // Upload copies a committed file to the deep store and records where.

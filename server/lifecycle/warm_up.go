@@ -171,7 +171,7 @@ func (s *Service) SaveHotColumns(force bool) {
 func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle) {
 	defer s.env.RequestReconcile()
 	defer h.Cold.Store(false)
-	s.fetchHotColumns(ctx, seg, s.env.Now())
+	s.fetchHotColumns(ctx, seg, time.Now())
 	release, err := instance.AcquireSlot(ctx, s.warmSlots)
 	if err != nil {
 		return

@@ -48,7 +48,7 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 // reconcileLateRows starts recording the rows that lost to a deleted segment, if there are any.
 func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 	first := firstVisibleRow(t, k.id.partition)
-	if first == 0 || k.env.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {
+	if first == 0 || time.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {
 		return
 	}
 	k.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
@@ -58,7 +58,7 @@ func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 			return fmt.Errorf("could not record late rows: %w", err)
 		}
 		if x.ForgetLate(rows); len(rows) < lateRowsPerCommit {
-			k.lateRowsDue.Store(k.env.Now().Add(lateRowsInterval).UnixMicro())
+			k.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())
 		}
 		return nil
 	})

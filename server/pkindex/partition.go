@@ -230,7 +230,7 @@ func (k *Partition) skipGap(row uint64) uint64 {
 // arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
 // window. Within the window it also expires older history.
 func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
-	now, keep := k.env.Now(), upsert.Moments(k.def)
+	now, keep := time.Now(), upsert.Moments(k.def)
 	at := now
 	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
 		at = time.UnixMicro(sealed)

@@ -19,10 +19,10 @@ import (
 )
 
 // NewHandle returns an empty handle for seg. Queries find it only after Add.
-func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string, now time.Time) *Handle {
+func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string) *Handle {
 	return &Handle{
 		Name: seg.Name, Table: t.Name, TableID: seg.TableId, Partition: seg.Partition, memory: &s.Memory, state: state,
-		Opened: now, SeenInState: state != StateConsuming,
+		Opened: time.Now(), SeenInState: state != StateConsuming,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -73,7 +74,7 @@ func (s *temporalFilter) updateCache(t *temporalTable, name string) {
 	room.Put(t.item, bytes)
 	room.Hit(t.item)
 	if limit := room.Room(); limit > 0 && bytes > limit {
-		if now, last := s.env.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
+		if now, last := time.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
 			s.env.Log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
 				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
 		}

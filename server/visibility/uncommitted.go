@@ -100,7 +100,7 @@ func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 }
 
 func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
-	r := s.find(blocks[0].ID, s.env.Now())
+	r := s.find(blocks[0].ID, time.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.PrivateBlock) bool { return id == b.ID })
@@ -115,7 +115,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: s.env.Now().UnixMicro(),
+			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}

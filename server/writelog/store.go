@@ -78,7 +78,7 @@ func (s *Store) RunSweepLoop() {
 func (s *Store) sweepBlocks() {
 	if s.Blocks.Len() > 0 {
 		// The extra hour allows for clock skew.
-		s.Blocks.Sweep(s.wantedBlocks, s.env.Now().Add(-api.StagedFor-time.Hour))
+		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-api.StagedFor-time.Hour))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -45,7 +44,7 @@ func NewEnv(t testing.TB, id string, state ...*pb.Change) *instance.Env {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	env := instance.NewEnv(t.Context(), instance.Config{
-		Instance: &pb.Instance{Id: id}, DataDir: "data", FS: vfs.NewMem(), Now: time.Now, View: clusterview.New(id, log), Log: log,
+		Instance: &pb.Instance{Id: id}, DataDir: "data", FS: vfs.NewMem(), View: clusterview.New(id, log), Log: log,
 	}, metrics.New(nil))
 	controller := fixedState{snapshot: &pb.WatchEvent{Index: 2, Snapshot: true, SnapshotEnd: true, Changes: state}}
 	safego.Daemon(&env.WG, func() { env.View.Run(env.Ctx, controller) })
@@ -78,7 +77,7 @@ func Consuming(t testing.TB, env *instance.Env, set *segstore.Set, name string, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := set.NewHandle(table, &pb.Segment{Name: name, TableId: TableID}, segstore.StateConsuming, env.Now())
+	h := set.NewHandle(table, &pb.Segment{Name: name, TableId: TableID}, segstore.StateConsuming)
 	h.SetConsuming(live, nil)
 	set.Add(h)
 	return live

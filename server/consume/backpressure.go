@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -45,11 +44,7 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 		c.backlogged = true
 		c.rt.Effort.Renew()
 	}
-	w := resource.Worker{Effort: &c.rt.Effort}
-	w.Begin()
-	defer w.Leave()
-	defer w.End()
-	return f()
+	return c.rt.WithCPUSlot(f)
 }
 
 var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")

@@ -55,8 +55,7 @@ type Consumer struct {
 
 	// The fields below are owned by the consumer's goroutine.
 	src       *tableStream // nil until the first connection
-	reader    ingest.Reader
-	parts     []*ingest.RawBatch // stack of unprocessed parts of a split batch
+	reader    streams.Reader
 	out       ingest.Decoded
 	rowErrs   []segment.RowError
 	lateRows  boundaryCheck
@@ -90,9 +89,7 @@ type Consumer struct {
 
 	unmatched int // fields of the decoder that rt.Fields has seen
 
-	// other is a previously consumed stream that the source has reported again since otherSince.
-	other      string
-	otherSince time.Time
+	switchTimer streams.SwitchTimer // delays a return to a previously consumed stream
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
@@ -201,7 +198,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 // decoder or the segment half updated, so the consumer does not retry: it waits until the server
 // closes or another replica ends the segment. The rows that were published stay queryable.
 func (c *Consumer) halt(ctx context.Context, err error) {
-	c.closeReader()
+	c.reader.Close()
 	c.setState(streams.ConsumerStuck, err)
 	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 	c.env.Log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
@@ -216,7 +213,7 @@ func (c *Consumer) halt(ctx context.Context, err error) {
 
 // finish releases the consumer's resources and unregisters it.
 func (c *Consumer) finish() {
-	c.closeReader()
+	c.reader.Close()
 	c.releaseStream()
 	c.closeJournal()
 	c.clearStopped()
@@ -275,7 +272,7 @@ func (c *Consumer) run(ctx context.Context) {
 		if c.next != before {
 			wait.Reset()
 		}
-		c.closeReader()
+		c.reader.Close()
 		if errors.Is(err, instance.ErrNoTable) { // the table was dropped, and reconcile is about to stop this consumer
 			c.pause(ctx, wait.Next())
 			continue
@@ -301,14 +298,6 @@ func (c *Consumer) pause(ctx context.Context, d time.Duration) {
 	if c.endedSeg.Load() == nil || c.goal != nil {
 		<-pctx.Done()
 	}
-}
-
-func (c *Consumer) closeReader() {
-	if c.reader != nil {
-		c.reader.Close()
-		c.reader = nil
-	}
-	c.parts = nil
 }
 
 func (c *Consumer) releaseStream() {
@@ -337,7 +326,7 @@ func (c *Consumer) consume(ctx context.Context) (done bool, err error) {
 		}
 		c.adoptBlocks()
 		if c.reconnect.Swap(false) || !c.rt.isCurrent(c.src) {
-			c.closeReader()
+			c.reader.Close()
 			return false, nil
 		}
 		if c.goal == nil {
@@ -380,17 +369,14 @@ func (c *Consumer) connect(ctx context.Context) error {
 		return err
 	}
 	if c.src != src {
-		c.closeReader()
+		c.reader.Close()
 	}
 	c.releaseStream()
 	c.src = src
 	if err := c.boundWatermark(ctx); err != nil {
 		return err
 	}
-	if c.reader == nil {
-		c.reader, err = c.src.Open(ctx, c.seg.Partition, c.position())
-	}
-	return err
+	return c.reader.Open(ctx, c.src, c.seg.Partition, c.position())
 }
 
 func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ error) {
@@ -431,10 +417,11 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if c.goal == nil && (c.endedSeg.Load() != nil || c.hasEndResponse() || c.outdated()) {
 		return nil, nil
 	}
-	start, heard := time.Now(), c.lastResponse()
-	b, err := c.nextBatch(fctx)
-	if err != nil && fctx.Err() != nil && ctx.Err() == nil && errors.Is(err, fctx.Err()) {
-		c.idle(heard)
+	start := time.Now()
+	heard, tracked := c.reader.LastResponse()
+	b, idle, err := c.reader.Fetch(fctx)
+	if idle && ctx.Err() == nil {
+		c.idle(heard, tracked)
 		return nil, nil
 	}
 	if err != nil {
@@ -452,7 +439,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		return nil, nil
 	}
 	if c.outdated() {
-		c.parts = append(c.parts, b) // Needed if another replica ends the segment after these records.
+		c.reader.Unread(b) // Needed if another replica ends the segment after these records.
 		return nil, nil
 	}
 	return b, nil
@@ -515,15 +502,6 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 	return nil
 }
 
-// nextBatch returns the next part of a split batch, or fetches a new batch.
-func (c *Consumer) nextBatch(ctx context.Context) (b *ingest.RawBatch, err error) {
-	if len(c.parts) == 0 {
-		return c.reader.Fetch(ctx)
-	}
-	b, c.parts = c.parts[len(c.parts)-1], c.parts[:len(c.parts)-1]
-	return b, nil
-}
-
 // appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
 // rest is queued as separate batches, so the segment can end between them.
 func (c *Consumer) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
@@ -531,7 +509,7 @@ func (c *Consumer) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	for c.dec.Decode(b.Records, &c.out); c.out.TooLarge; c.dec.Decode(b.Records, &c.out) {
 		var rest *ingest.RawBatch
 		b, rest = b.Halves()
-		c.parts = append(c.parts, rest)
+		c.reader.Unread(rest)
 	}
 	return b, c.append(b, start)
 }
@@ -540,7 +518,7 @@ func (c *Consumer) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 func (c *Consumer) append(b *ingest.RawBatch, start time.Time) error {
 	m := c.env.Metrics
 	if err := c.mergeRows(); err != nil {
-		c.closeReader()
+		c.reader.Close()
 		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
 	}
 	decoded := time.Now()
@@ -550,7 +528,7 @@ func (c *Consumer) append(b *ingest.RawBatch, start time.Time) error {
 	if err := c.appendRows(); err != nil {
 		// No row was appended. If the segment is full, the next segment rereads the batch.
 		c.full = errors.Is(err, mutable.ErrFull)
-		c.closeReader()
+		c.reader.Close()
 		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
 	}
 	c.markProposals(b)

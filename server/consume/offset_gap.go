@@ -22,7 +22,7 @@ var errStopped = errors.New("ingestion stopped at an offset gap")
 // truncated stream always stops it, because rewinding would duplicate rows. An operator can resume
 // a stopped partition.
 func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
-	c.closeReader()
+	c.reader.Close()
 	if c.seg.Partition == api.WritePartition {
 		return c.handleLostWrites(ctx, out)
 	}

@@ -71,7 +71,7 @@ func (c *Consumer) pausedAndEmpty() bool {
 
 // waitPaused closes the reader, reports the PAUSED state, and sleeps for one poll interval.
 func (c *Consumer) waitPaused(ctx context.Context) {
-	c.closeReader()
+	c.reader.Close()
 	c.clearStopped()
 	c.clearUnknownWatermark()
 	c.markCaughtUp()
@@ -89,7 +89,7 @@ func (c *Consumer) pauseError() error {
 
 // skip ends the segment so that the next one starts at offset to.
 func (c *Consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
-	c.closeReader()
+	c.reader.Close()
 	l := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.env.Log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)

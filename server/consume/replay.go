@@ -96,10 +96,10 @@ func (c *Consumer) readToEnd(ctx context.Context) error {
 	}
 	defer c.rt.release(src)
 	c.src = src
-	if c.reader, err = src.Open(ctx, c.seg.Partition, c.position()); err != nil {
+	if err := c.reader.Open(ctx, src, c.seg.Partition, c.position()); err != nil {
 		return c.replayError(err)
 	}
-	defer c.closeReader()
+	defer c.reader.Close()
 	for c.next < end {
 		b, err := c.fetchForReplay(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
@@ -122,7 +122,7 @@ const replayFetchTimeout = 30 * time.Second
 func (c *Consumer) fetchForReplay(ctx context.Context) (*ingest.RawBatch, error) {
 	fctx, cancel := context.WithTimeout(ctx, replayFetchTimeout)
 	defer cancel()
-	b, err := c.nextBatch(fctx)
+	b, _, err := c.reader.Fetch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("timed out after %v waiting for the stream record at offset %s; the segment ends at offset %s",
 			replayFetchTimeout, c.src.FormatOffset(c.next), c.seg.EndOffsetText)

@@ -19,13 +19,20 @@ func (blockedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	return nil, ctx.Err()
 }
 
-type plainOffsets struct{ ingest.Source }
+type blockedSource struct{ ingest.Source }
 
-func (plainOffsets) FormatOffset(o ingest.Offset) string { return string(o) }
+func (blockedSource) FormatOffset(o ingest.Offset) string { return string(o) }
+
+func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Reader, error) {
+	return blockedReader{}, nil
+}
 
 func TestReplayFetchTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Consumer{reader: blockedReader{}, src: &tableStream{Source: plainOffsets{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
+		c := &Consumer{src: &tableStream{Source: blockedSource{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
+		if err := c.reader.Open(t.Context(), c.src, 0, c.position()); err != nil {
+			t.Fatal(err)
+		}
 		_, err := c.fetchForReplay(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "17") || !strings.Contains(err.Error(), "20") {
 			t.Errorf("error %v", err)

@@ -29,11 +29,7 @@ func (c *Consumer) rowErrors(b *ingest.RawBatch) []segment.RowError {
 		return c.rowErrs
 	}
 	for _, r := range c.out.Rejected[:min(len(c.out.Rejected), mutable.MaxErrors)] {
-		rec := &b.Records[r.Record]
-		c.rowErrs = append(c.rowErrs, segment.RowError{
-			Partition: c.seg.Partition, Offset: c.src.FormatOffset(b.Offset(r.Record)), Time: rec.Timestamp,
-			Reason: b.Reason(r), Sample: streams.SampleOf(c.table, rec),
-		})
+		c.rowErrs = append(c.rowErrs, c.reader.RowError(c.table, b, r))
 	}
 	return c.rowErrs
 }
@@ -94,28 +90,20 @@ func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 // maximum backoff.
 const errorWindow = 6 * time.Second
 
-// lastResponse returns when the stream last responded, or now if the reader does not track that.
-func (c *Consumer) lastResponse() time.Time {
-	if l, ok := c.reader.(ingest.Listener); ok {
-		return l.Heard()
-	}
-	return time.Now()
-}
-
 // idle records a fetch that returned no records. heard must be read before the fetch, because a
 // later response may carry unprocessed records. The consumer returns to CONSUMING if it was
 // catching up, or was retrying and has had no recent error.
-func (c *Consumer) idle(heard time.Time) {
+func (c *Consumer) idle(heard time.Time, tracked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	faulty := time.Since(time.UnixMilli(c.rt.lastFetchError.Load())) < errorWindow
-	if _, knows := c.reader.(ingest.Listener); knows || !faulty {
+	if tracked || !faulty {
 		c.asOf = streams.Latest(c.asOf, heard)
 	}
 	if c.asOf.IsZero() {
 		return // the stream has never responded
 	}
-	if !faulty && !c.asOf.IsZero() {
+	if !faulty {
 		c.markCaughtUp()
 	}
 	lives := time.Since(c.asOf) < errorWindow

@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // offsetSkip is a range of offsets skipped between two segments. The Raft log records it as a gap.
@@ -53,10 +52,10 @@ func (c *Consumer) position() ingest.Position {
 // switchStream ends the segment because its stream was replaced. The next segment reads a new
 // stream from its start, and a previously consumed stream from where it left off.
 func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
-	c.closeReader()
+	c.reader.Close()
 	start := e.Start
 	if last := c.lastSegmentOf(e.Is); last != nil {
-		if !c.switchConfirmed(e.Is) {
+		if !c.switchTimer.Confirm(e.Is) {
 			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
 		}
 		start = ingest.Offset(last.EndOffset)
@@ -89,15 +88,6 @@ func (c *Consumer) lastSegmentOf(stream string) (last *pb.Segment) {
 		}
 	}
 	return last
-}
-
-// switchConfirmed reports whether the source has reported a stream for at least SwitchDelay.
-func (c *Consumer) switchConfirmed(stream string) bool {
-	now := time.Now()
-	if c.other != stream {
-		c.other, c.otherSince = stream, now
-	}
-	return now.Sub(c.otherSince) >= streams.SwitchDelay
 }
 
 // reconnectReplaced makes a table's consumers reconnect if parts shows a different stream identity

@@ -13,9 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -25,18 +23,17 @@ import (
 
 // partitionReader reads one stream partition for a feeder.
 type partitionReader struct {
-	f       *feeder
-	part    ingest.Partition
-	at      *pb.FedPartition // position after the last part sent
-	dec     *eventDecoder
-	marker  *markerDetector
-	limiter streams.RateLimiter
-	report  *partitionStatus
-	// other is a different stream that the source has reported since otherSince.
-	other      string
-	otherSince time.Time
-	ended      atomic.Bool // the partition has no more records
-	unmatched  int         // fields of the decoder that the table's FieldUsage has seen
+	f           *feeder
+	part        ingest.Partition
+	at          *pb.FedPartition // position after the last part sent
+	dec         *eventDecoder
+	marker      *markerDetector
+	limiter     streams.RateLimiter
+	report      *partitionStatus
+	reader      streams.Reader
+	switchTimer streams.SwitchTimer
+	ended       atomic.Bool // the partition has no more records
+	unmatched   int         // fields of the decoder that the table's FieldUsage has seen
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition.
@@ -113,25 +110,25 @@ func (r *partitionReader) position(at ingest.Offset, mark string) *pb.FedPartiti
 
 func (r *partitionReader) read() error {
 	f := r.f
-	reader, err := f.src.Open(f.ctx, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
+	err := r.reader.Open(f.ctx, f.src, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
 	if err != nil {
 		return r.handleReadError(err)
 	}
-	defer reader.Close()
+	defer r.reader.Close()
 	for {
 		ctx, cancel := context.WithTimeout(f.ctx, f.svc.ElectionInterval)
-		b, err := reader.Fetch(ctx)
-		ended := ctx.Err()
+		b, idle, err := r.reader.Fetch(ctx)
 		cancel()
 		switch {
 		case err == nil:
-		case ended != nil && f.ctx.Err() == nil && errors.Is(err, ended):
-			r.report.idle(reader)
+		case idle && f.ctx.Err() == nil:
+			heard, _ := r.reader.LastResponse()
+			r.report.idle(heard)
 			continue
 		default:
 			return r.handleReadError(err)
 		}
-		r.other = ""
+		r.switchTimer.Reset()
 		if err := r.processBatch(b); err != nil {
 			return err
 		}
@@ -194,11 +191,10 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 			return nil
 		}
 		for i, x := range refused {
-			rec := &b.Records[from+x.Record]
 			p.rejected.Count++
 			if i < mutable.MaxErrors {
-				p.rejected.List = append(p.rejected.List, segment.RowError{Partition: r.part.ID, Offset: r.f.src.FormatOffset(b.Offset(from + x.Record)),
-					Time: rec.Timestamp, Reason: b.Reason(x), Sample: streams.SampleOf(r.f.table, rec)})
+				x.Record += from
+				p.rejected.List = append(p.rejected.List, r.reader.RowError(r.f.table, b, x))
 			}
 		}
 		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, time.Now())
@@ -212,11 +208,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 	}
 	var err error
 	if p.behind {
-		w := resource.Worker{Effort: &r.f.feed.Effort}
-		w.Begin()
-		err = work()
-		w.End()
-		w.Leave()
+		err = r.f.feed.WithCPUSlot(work)
 	} else {
 		err = work()
 	}
@@ -257,10 +249,7 @@ func (r *partitionReader) handleReadError(err error) error {
 	resumes := f.table.Config.OnGap == schema.GapResume
 	switch {
 	case errors.As(err, &other):
-		if r.other != other.Is || r.otherSince.IsZero() {
-			r.other, r.otherSince = other.Is, time.Now()
-		}
-		if time.Since(r.otherSince) < streams.SwitchDelay { // stale Kafka brokers may still report a deleted topic
+		if !r.switchTimer.Confirm(other.Is) { // stale Kafka brokers may still report a deleted topic
 			break
 		}
 		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})

@@ -182,11 +182,7 @@ func (s *feedStatus) recordError(err error) {
 }
 
 // idle records a fetch that returned no records.
-func (p *partitionStatus) idle(r ingest.Reader) {
-	heard := time.Now()
-	if l, ok := r.(ingest.Listener); ok {
-		heard = l.Heard()
-	}
+func (p *partitionStatus) idle(heard time.Time) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	p.asOf = streams.Latest(p.asOf, heard)

@@ -27,9 +27,9 @@ const (
 // sampleBytes limits the stored sample of a rejected record.
 const sampleBytes = 2048
 
-// SampleOf returns the sample to store for a rejected record, or a placeholder if privacy settings
+// sampleOf returns the sample to store for a rejected record, or a placeholder if privacy settings
 // forbid one.
-func SampleOf(t *schema.Table, rec *ingest.Record) string {
+func sampleOf(t *schema.Table, rec *ingest.Record) string {
 	if privacy.Withholds(t.Config) {
 		return privacy.Withheld
 	}

@@ -1,6 +1,6 @@
 // Package streams holds what packages consume and feed both need to read a table's stream:
-// connecting, start positions, rate limits, lag measurement, and the consumer states that are
-// reported.
+// connecting, the partition reader, start positions, rate limits, lag measurement, and the consumer
+// states that are reported.
 package streams
 
 import (
@@ -44,6 +44,15 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 
 // SetDef replaces the definition of the table.
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
+
+// WithCPUSlot calls f, which processes a batch of a backlog, with a slot from the CPU scheduler.
+func (t *Table) WithCPUSlot(f func() error) error {
+	w := resource.Worker{Effort: &t.Effort}
+	w.Begin()
+	defer w.Leave()
+	defer w.End()
+	return f()
+}
 
 // OpenSource opens the stream of a table.
 type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)

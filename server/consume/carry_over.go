@@ -49,8 +49,8 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 
 // marksFrom returns the sequence marks after end, which are known only if this replica proposed
 // that end. Another replica's end is usually too close to need any.
-func (c *Consumer) marksFrom(end mutable.Position) (marks []segment.SeqMark, known bool) {
-	for _, p := range c.proposals {
+func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, known bool) {
+	for _, p := range a.proposals {
 		if string(p.end) == end.NextOffset {
 			return p.marks, true
 		}
@@ -78,13 +78,29 @@ func (l *carryOver) moveTo(live *mutable.Segment) error {
 
 // markProposals records a decoded, unpublished batch's sequence marks for each segment that may
 // start at a proposed end.
-func (c *Consumer) markProposals(b *ingest.RawBatch) {
-	for i := range c.proposals {
-		p := &c.proposals[i]
+func (a *appender) markProposals(b *ingest.RawBatch) {
+	for i := range a.proposals {
+		p := &a.proposals[i]
 		last := p.first
 		if n := len(p.marks); n > 0 {
 			last = p.marks[n-1].Seq
 		}
-		p.marks = append(p.marks, c.marksOf(b, p.first, last)...)
+		p.marks = append(p.marks, a.marksOf(b, p.first, last)...)
+	}
+}
+
+// proposal is an end offset that this replica has proposed.
+type proposal struct {
+	end   ingest.Offset
+	first uint64 // sequence number of the next segment if it begins here
+	// marks are the sequence marks that the next segment would have.
+	marks []segment.SeqMark
+}
+
+// recordProposal remembers the current offset as a possible end, since a proposal can win even if
+// its response is lost.
+func (a *appender) recordProposal() {
+	if n := len(a.proposals); n == 0 || a.proposals[n-1].end != a.next {
+		a.proposals = append(a.proposals, proposal{end: a.next, first: a.nextSeq()})
 	}
 }

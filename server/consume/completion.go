@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -15,10 +13,6 @@ import (
 // replicas have the same rows up to that offset. A replica that is ahead truncates its segment and
 // carries the surplus over to the next one. A replica that is behind catches up. If it cannot,
 // because the records have expired or it is too slow, it discards its rows and downloads the file.
-
-// catchUpTime is how long a replica tries to reach the end offset before it downloads a committed
-// file instead.
-const catchUpTime = 5 * time.Second
 
 // NotifyEnded passes the consumer the latest state of its segment, which has an end offset. It is
 // safe to call from any goroutine.
@@ -31,12 +25,8 @@ func (c *Consumer) NotifyEnded(seg *pb.Segment) {
 // completeIfEnded completes the segment if its end offset is known. It returns false if there is no
 // end yet or the consumer still has to reach it.
 func (c *Consumer) completeIfEnded() bool {
-	if f := c.endedSeg.Load(); f != nil {
-		return c.applyEnd(&pb.EndSegmentResponse{Ended: f}, "observed")
-	}
-	// The cluster view lags behind the controller's response, so only the response names the next
-	// segment. Without that name, queries would take this segment for the end of the partition.
-	return c.goal != nil && c.applyEnd(&pb.EndSegmentResponse{Ended: c.goal, Next: c.goalNext}, "observed")
+	end := c.completion.knownEnd(c.endedSeg.Load())
+	return end != nil && c.applyEnd(end, "observed")
 }
 
 // observedDurable is completeIfEnded for a segment that the view already shows in the deep store, which
@@ -51,23 +41,17 @@ func (c *Consumer) observedDurable() bool {
 	return c.completeIfEnded()
 }
 
-// applyEnd completes the segment at its agreed end and starts the next one. If the consumer is
-// behind, applyEnd sets the end as its goal and returns false, until it is time to download the
-// file instead.
+// applyEnd completes the segment at its agreed end and starts the next one. It returns false if the
+// consumer has to catch up first.
 func (c *Consumer) applyEnd(res *pb.EndSegmentResponse, reason string) bool {
-	end := res.Ended
-	if c.next < ingest.Offset(end.EndOffset) {
-		if c.goal == nil {
-			c.goalSet = time.Now()
-		}
-		c.goal, c.goalNext = end, res.Next
-		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.svc.CatchUpTime {
-			return false
-		}
+	switch end := res.Ended; c.completion.decide(res, c.next, time.Now()) {
+	case endCatchUp:
+		return false
+	case endDownload:
 		c.abandon(end, fmt.Errorf("other replicas are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
-		return true
+	case endSeal:
+		c.sealAt(end, res.Next, reason)
 	}
-	c.sealAt(end, res.Next, reason)
 	return true
 }
 
@@ -115,33 +99,6 @@ func (c *Consumer) rollOver(next *pb.Segment, left *carryOver) {
 	c.h.Behind.Store(false) // the next segment has inherited any watermark
 	c.svc.segments.Notify()
 	c.env.RequestReconcile()
-}
-
-// truncate returns the rows up to the agreed end.
-func (c *Consumer) truncate(end *pb.Segment) (*mutable.View, error) {
-	all := c.live.Snapshot()
-	at := all.Position()
-	if at.NextOffset == string(end.EndOffset) {
-		if uint64(at.Rows) != end.Rows {
-			return nil, fmt.Errorf("this replica consumed %d rows up to the segment's end offset, expected %d", at.Rows, end.Rows)
-		}
-		return all, nil
-	}
-	earlier, err := all.Cut(mutable.Position{
-		Rows: uint32(end.Rows), NextOffset: string(end.EndOffset), Records: end.Records, Rejected: end.Rejected,
-		MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
-	})
-	if err != nil {
-		return nil, err
-	}
-	earlier.Seal()
-	return earlier.Snapshot(), nil
-}
-
-// advanceToGoal moves the offset to the goal when a closed partition has no more records.
-func (c *Consumer) advanceToGoal() error {
-	c.next = ingest.Offset(c.goal.EndOffset)
-	return c.live.Commit(mutable.Commit{NextOffset: string(c.next)})
 }
 
 // markCaughtUp records that the consumer is near the end of the stream, so a new replica may start

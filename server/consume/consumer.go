@@ -3,7 +3,6 @@ package consume
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
-	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
-	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -33,47 +29,25 @@ import (
 // atomically, and the next segment starts at the end offset in the Raft log. If the response to
 // EndSegment is lost, the consumer continues and later truncates at whichever proposal won.
 type Consumer struct {
-	limiter     streams.RateLimiter
-	env         *instance.Env
-	svc         *Service
-	rt          *tableRuntime
-	table       *schema.Table
-	seg         *pb.Segment
-	h           *segstore.Handle
-	live        *mutable.Segment
-	dec         ingest.Decoder
-	keys        *pkindex.Partition // nil unless the table is an upsert or dedup table
-	merger      *upsert.Merger     // nil if rows are appended unchanged
-	replayIndex *upsert.Index      // index as of the segment's start; set only for a replay
-	cancel      context.CancelFunc
-	done        chan struct{}
-	journal     journalState
+	appender
+	svc     *Service
+	rt      *tableRuntime
+	h       *segstore.Handle
+	cancel  context.CancelFunc
+	done    chan struct{}
+	journal journalState
 	// endedSeg is the segment in the cluster state, once it has an end offset there. interrupt
 	// cancels the current fetch or pause.
 	endedSeg  atomic.Pointer[pb.Segment]
 	interrupt atomic.Pointer[context.CancelFunc]
 
 	// The fields below are owned by the consumer's goroutine.
-	src       *tableStream // nil until the first connection
-	reader    streams.Reader
-	out       ingest.Decoded
-	rowErrs   []segment.RowError
-	lateRows  boundaryCheck
-	next      ingest.Offset
-	records   uint64
-	rejected  uint64
-	full      bool
-	refillTo  uint64      // see beginRefill
-	watermark *watermark  // nil if the segment is queryable
-	goal      *pb.Segment // the ended segment, while the consumer catches up to its end
-	goalNext  *pb.Segment // the successor of goal, if the controller's response named one
-	goalSet   time.Time
-	dueSince  time.Time // when the consumer began deferring to other replicas
-	// proposals are the proposed end offsets, any of which may have won.
-	proposals   []proposal
-	pendingEnd  *endCall // the latest proposal, until its response is handled
-	lastTry     time.Time
-	mark        string      // fingerprint of the last record, for streams without an identity
+	completion  completion
+	src         *tableStream // nil until the first connection
+	limiter     streams.RateLimiter
+	lateRows    boundaryCheck
+	refillTo    uint64      // see beginRefill
+	watermark   *watermark  // nil if the segment is queryable
 	pendingSkip *offsetSkip // offsets to skip before the next segment, or nil
 	stopped     bool        // stopped at an offset gap
 	backlogged  bool        // the latest batch was far from the end of the stream
@@ -155,10 +129,11 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	}
 	ctx, cancel := context.WithCancel(rt.Ctx)
 	c := &Consumer{
-		env: s.env, svc: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
-		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, startedAt: time.Now(),
-		h: s.segments.NewHandle(t, seg, segstore.StateConsuming), merger: newMerger(table),
+		appender: newAppender(s.env, table, seg, live, dec), completion: completion{catchUpTime: s.CatchUpTime},
+		svc: s, rt: rt, h: s.segments.NewHandle(t, seg, segstore.StateConsuming),
+		cancel: cancel, done: make(chan struct{}), startedAt: time.Now(),
 	}
+	c.beforePublish = c.persistWatermark
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.SetConsuming(live, j)
@@ -167,7 +142,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	c.h.Saved.Store(from.saved)
 	c.report = pb.ConsumerReport{TableId: table.ID, Partition: seg.Partition, Segment: seg.Name, State: streams.ConsumerCatchingUp,
 		OffsetText: seg.StartOffsetText, LagRecords: -1, LagMillis: -1, FreshnessMillis: -1, LossHorizonMillis: -1}
-	c.resume(rows)
+	c.restoreNote(rows)
 	c.h.Account(live.Bytes())
 	c.initWatermark(rows)
 	if from.cold || from.refilling {
@@ -217,9 +192,8 @@ func (c *Consumer) finish() {
 	c.releaseStream()
 	c.closeJournal()
 	c.clearStopped()
-	ts := c.svc
-	ts.removeConsumer(c)
-	if !ts.consumes(c.table.ID, c.seg.Partition) {
+	c.svc.removeConsumer(c)
+	if !c.svc.consumes(c.table.ID, c.seg.Partition) {
 		c.env.Metrics.DeletePartition(c.table.Name, c.seg.Partition)
 	}
 }
@@ -295,7 +269,7 @@ func (c *Consumer) pause(ctx context.Context, d time.Duration) {
 	pctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	c.interrupt.Store(&cancel)
-	if c.endedSeg.Load() == nil || c.goal != nil {
+	if c.endedSeg.Load() == nil || c.completion.catchingUp() {
 		<-pctx.Done()
 	}
 }
@@ -313,7 +287,7 @@ func (c *Consumer) consume(ctx context.Context) (done bool, err error) {
 	if c.completeIfEnded() {
 		return true, nil
 	}
-	if c.goal == nil && c.pausedAndEmpty() {
+	if !c.completion.catchingUp() && c.pausedAndEmpty() {
 		c.waitPaused(ctx)
 		return false, nil
 	}
@@ -329,8 +303,8 @@ func (c *Consumer) consume(ctx context.Context) (done bool, err error) {
 			c.reader.Close()
 			return false, nil
 		}
-		if c.goal == nil {
-			if c.hasEndResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
+		if !c.completion.catchingUp() {
+			if c.completion.hasResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
 				return true, nil
 			}
 			if reason := c.flushReason(); reason != "" && c.endAtThreshold(ctx, reason) {
@@ -382,14 +356,14 @@ func (c *Consumer) connect(ctx context.Context) error {
 func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ error) {
 	var out *ingest.OutOfRangeError
 	var other *ingest.ReplacedError
-	if c.goal == nil && errors.As(err, &out) && c.observedDurable() {
+	if !c.completion.catchingUp() && errors.As(err, &out) && c.observedDurable() {
 		return true, nil
 	}
 	switch {
 	case errors.Is(err, ingest.ErrEndOfPartition):
 		return c.endPartition(ctx)
-	case c.goal != nil && (errors.As(err, &out) || errors.As(err, &other)):
-		c.abandon(c.goal, err)
+	case c.completion.catchingUp() && (errors.As(err, &out) || errors.As(err, &other)):
+		c.abandon(c.completion.goal, err)
 		return true, nil
 	case errors.As(err, &out):
 		return c.handleOutOfRange(ctx, out)
@@ -408,13 +382,13 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if c.seg.Partition == api.WritePartition { // a commit ends the wait
 		wait *= instance.PollMultiplier(c.env.View.State())
 	}
-	if c.records > 0 && c.goal == nil {
+	if c.records > 0 && !c.completion.catchingUp() {
 		wait = min(wait, max(time.Until(c.flushDeadline()), 10*time.Millisecond))
 	}
 	fctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	c.interrupt.Store(&cancel)
-	if c.goal == nil && (c.endedSeg.Load() != nil || c.hasEndResponse() || c.outdated()) {
+	if !c.completion.catchingUp() && (c.endedSeg.Load() != nil || c.completion.hasResponse() || c.outdated()) {
 		return nil, nil
 	}
 	start := time.Now()
@@ -431,8 +405,8 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		c.fetchedAt = start
 	}
 	c.env.Metrics.Steps.WithLabelValues(metrics.StepFetch).Observe(time.Since(start).Seconds())
-	if c.goal != nil {
-		return truncateBatch(b, ingest.Offset(c.goal.EndOffset)), nil
+	if c.completion.catchingUp() {
+		return truncateBatch(b, ingest.Offset(c.completion.goal.EndOffset)), nil
 	}
 	if seg := c.endReachedInState(); seg != nil {
 		c.NotifyEnded(seg)
@@ -500,66 +474,4 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 	c.observeBatch(b, newestArrival(b))
 	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
 	return nil
-}
-
-// appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
-// rest is queued as separate batches, so the segment can end between them.
-func (c *Consumer) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
-	start := time.Now()
-	for c.dec.Decode(b.Records, &c.out); c.out.TooLarge; c.dec.Decode(b.Records, &c.out) {
-		var rest *ingest.RawBatch
-		b, rest = b.Halves()
-		c.reader.Unread(rest)
-	}
-	return b, c.append(b, start)
-}
-
-// append appends the rows of a batch whose decoding began at start.
-func (c *Consumer) append(b *ingest.RawBatch, start time.Time) error {
-	m := c.env.Metrics
-	if err := c.mergeRows(); err != nil {
-		c.reader.Close()
-		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
-	}
-	decoded := time.Now()
-	m.Steps.WithLabelValues(metrics.StepDecode).Observe(decoded.Sub(start).Seconds())
-	marks := c.marks(b)
-	c.persistWatermark(c.live.Rows() + uint32(c.out.Rows.N))
-	if err := c.appendRows(); err != nil {
-		// No row was appended. If the segment is full, the next segment rereads the batch.
-		c.full = errors.Is(err, mutable.ErrFull)
-		c.reader.Close()
-		return fmt.Errorf("segment %s: %w", c.seg.Name, err)
-	}
-	c.markProposals(b)
-	commit := mutable.Commit{
-		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(len(c.out.Rejected) + c.blockRejections().Count),
-		Mark: b.Mark, Errors: c.rowErrors(b), Marks: marks, MaxArrivalMicros: newestArrival(b),
-	}
-	if err := c.live.Commit(commit); err != nil {
-		return err
-	}
-	m.Steps.WithLabelValues(metrics.StepAppend).Observe(time.Since(decoded).Seconds())
-	c.meterBatch(b, time.Since(start))
-	c.next = b.Next
-	if b.Mark != "" {
-		c.mark = b.Mark
-	}
-	c.records += commit.Records
-	c.rejected += commit.Rejected
-	return nil
-}
-
-func (c *Consumer) appendRows() error {
-	if c.out.Runs != nil {
-		return c.live.AppendRuns(c.out.Rows.N, c.out.Runs)
-	}
-	return c.live.Append(&c.out.Rows)
-}
-
-func newestArrival(b *ingest.RawBatch) int64 {
-	if len(b.Records) == 0 {
-		return 0
-	}
-	return b.Records[len(b.Records)-1].Timestamp
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/safego"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -20,20 +19,11 @@ import (
 // that a stalled controller does not delay new rows.
 const endResponseWait = 100 * time.Millisecond
 
-// endCall is an EndSegment request whose response has not been handled.
-type endCall struct {
-	reason string
-	start  time.Time
-	done   chan struct{} // closed when the fields below are set
-	res    *pb.EndSegmentResponse
-	err    error
-}
-
 // end proposes to end the segment at the current offset and waits for the response. It returns true
 // if the segment is complete. It returns false if the request failed or a later end offset won, and
 // the consumer then continues.
 func (c *Consumer) end(ctx context.Context, reason string, partitionDone bool) bool {
-	if c.pendingEnd != nil && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
+	if c.completion.pending != nil && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
 		return true
 	}
 	c.sendEnd(ctx, reason, partitionDone)
@@ -58,8 +48,7 @@ func canCarryOver(reason string) bool {
 
 // sendEnd sends an end proposal asynchronously.
 func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone bool) {
-	a := &endCall{reason: reason, start: time.Now(), done: make(chan struct{})}
-	c.pendingEnd, c.lastTry = a, a.start
+	a := c.completion.propose(reason, time.Now())
 	c.recordProposal()
 	request := c.endRequest(reason, partitionDone)
 	safego.Go(&c.env.WG, func() (err error) {
@@ -77,7 +66,7 @@ func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone boo
 // awaitEndResponse handles the response to the pending proposal if it arrives in time. Its result
 // has the same meaning as that of end.
 func (c *Consumer) awaitEndResponse(ctx context.Context, patience time.Duration) bool {
-	a, limit := c.pendingEnd, time.NewTimer(patience)
+	a, limit := c.completion.pending, time.NewTimer(patience)
 	defer limit.Stop()
 	select {
 	case <-a.done:
@@ -86,7 +75,7 @@ func (c *Consumer) awaitEndResponse(ctx context.Context, patience time.Duration)
 	case <-ctx.Done():
 		return false
 	}
-	c.pendingEnd = nil
+	c.completion.responseHandled()
 	if a.err != nil {
 		c.endFailed(ctx, a.err)
 		return false
@@ -95,27 +84,6 @@ func (c *Consumer) awaitEndResponse(ctx context.Context, patience time.Duration)
 	c.env.Metrics.Steps.WithLabelValues(metrics.StepSeal).Observe(time.Since(a.start).Seconds())
 	c.env.Metrics.Sealed.WithLabelValues(a.reason).Inc()
 	return c.applyEnd(a.res, a.reason)
-}
-
-// hasEndResponse reports whether the pending proposal has finished.
-func (c *Consumer) hasEndResponse() bool {
-	if c.pendingEnd == nil {
-		return false
-	}
-	select {
-	case <-c.pendingEnd.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// recordProposal remembers the current offset as a possible end, since a proposal can win even if
-// its response is lost.
-func (c *Consumer) recordProposal() {
-	if n := len(c.proposals); n == 0 || c.proposals[n-1].end != c.next {
-		c.proposals = append(c.proposals, proposal{end: c.next, first: c.seg.FirstSeq + uint64(c.live.Rows())})
-	}
 }
 
 func (c *Consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentRequest {
@@ -149,21 +117,10 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 	}
 }
 
-// yieldTime is how long a lagging replica lets the others end a segment. Its own end offset would
-// force them to truncate.
-const yieldTime = 10 * time.Second
-
 // defersToReplicas reports whether this replica lags and should leave a time or schema threshold to
 // the others for now.
 func (c *Consumer) defersToReplicas() bool {
-	if len(c.seg.Replicas) < 2 || !c.backlogged && !c.h.Cold.Load() {
-		c.dueSince = time.Time{}
-		return false
-	}
-	if c.dueSince.IsZero() {
-		c.dueSince = time.Now()
-	}
-	return time.Since(c.dueSince) < yieldTime
+	return c.completion.yields(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
 }
 
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the
@@ -187,22 +144,14 @@ func (c *Consumer) startNext(next *pb.Segment, left *carryOver) {
 func (c *Consumer) endPartition(ctx context.Context) (done bool, err error) {
 	c.rt.requestDiscovery() // discover the child partitions
 	for ctx.Err() == nil {
-		if c.completeIfEnded() || c.goal == nil && c.end(ctx, "shard_end", true) {
+		if c.completeIfEnded() || !c.completion.catchingUp() && c.end(ctx, "shard_end", true) {
 			return true, nil
 		}
-		if c.goal == nil {
+		if !c.completion.catchingUp() {
 			c.pause(ctx, time.Second)
-		} else if err := c.advanceToGoal(); err != nil {
+		} else if err := c.advanceTo(ingest.Offset(c.completion.goal.EndOffset)); err != nil {
 			return false, err
 		}
 	}
 	return false, nil
-}
-
-// proposal is an end offset that this replica has proposed.
-type proposal struct {
-	end   ingest.Offset
-	first uint64 // sequence number of the next segment if it begins here
-	// marks are the sequence marks that the next segment would have.
-	marks []segment.SeqMark
 }

@@ -29,10 +29,7 @@ func (c *Consumer) flushDeadline() time.Time {
 // flushReason returns why the segment should end now, or "". Below hardBound, it returns "" while a
 // proposal is pending or was sent very recently.
 func (c *Consumer) flushReason() string {
-	if c.pendingEnd != nil && !c.exceeds(hardBound) {
-		return ""
-	}
-	if !c.lastTry.IsZero() && time.Since(c.lastTry) < 500*time.Millisecond && !c.exceeds(hardBound) {
+	if !c.completion.mayPropose(time.Now()) && !c.exceeds(hardBound) {
 		return ""
 	}
 	cfg := c.streamConfig()

@@ -1,7 +1,6 @@
 package consume
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -21,7 +19,7 @@ import (
 // may modify the segment.
 type journalState struct {
 	file  *journal.Journal
-	first atomic.Int64 // copy of consumer.first
+	first atomic.Int64 // copy of Consumer.first
 
 	mu        sync.Mutex // guards blocks
 	blocks    map[int]*mutable.Block
@@ -57,11 +55,8 @@ func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Jou
 	return j, live, res, nil
 }
 
-// resume positions the consumer after the restored rows.
-func (c *Consumer) resume(res journal.Restored) {
-	at := c.live.Snapshot().Position()
-	c.next, c.records, c.rejected = ingest.Offset(at.NextOffset), at.Records, at.Rejected
-	c.mark = cmp.Or(at.Mark, c.mark)
+// restoreNote restores the state that note encoded.
+func (c *Consumer) restoreNote(res journal.Restored) {
 	var n journalNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // no note, so nothing was restored

@@ -223,6 +223,6 @@ func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeE
 		c.NotifyEnded(seg)
 		return false, nil
 	}
-	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.abandonHint()))
+	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), abandonHint(c.table, c.seg)))
 	return false, errStopped
 }

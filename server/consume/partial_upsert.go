@@ -45,49 +45,49 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 }
 
 // mergeRows merges the decoded rows with the previous versions of their keys.
-func (c *Consumer) mergeRows() error {
-	if c.merger == nil || c.out.Rows.N == 0 {
+func (a *appender) mergeRows() error {
+	if a.merger == nil || a.out.Rows.N == 0 {
 		return nil
 	}
-	x := c.replayIndex
+	x := a.privateIndex
 	if x == nil {
-		x = c.keys.LockIndex()
-		defer c.keys.UnlockIndex()
+		x = a.keys.LockIndex()
+		defer a.keys.UnlockIndex()
 	}
-	view := c.live.Snapshot()
+	view := a.live.Snapshot()
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := c.keys.Apply(x, view, time.Now()); err != nil {
+		if err := a.keys.Apply(x, view, time.Now()); err != nil {
 			return err
 		}
 	}
 	if x.Next() != next {
 		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
 	}
-	if c.out.Runs != nil { // rows of a block
-		c.out.Rows.Cols = make([]*column.Vector, len(c.out.Runs))
-		for i := range c.out.Runs {
-			c.out.Rows.Cols[i] = c.out.Runs[i].Flatten(0, c.out.Rows.N)
+	if a.out.Runs != nil { // rows of a block
+		a.out.Rows.Cols = make([]*column.Vector, len(a.out.Runs))
+		for i := range a.out.Runs {
+			a.out.Rows.Cols[i] = a.out.Runs[i].Flatten(0, a.out.Rows.N)
 		}
-		c.out.Runs = nil
+		a.out.Runs = nil
 	}
-	if c.out.Changes != nil {
-		return c.mergeChanges(x)
+	if a.out.Changes != nil {
+		return a.mergeChanges(x)
 	}
-	rows, err := c.merger.Merge(x, c.out.Rows)
-	c.out.Rows = rows
+	rows, err := a.merger.Merge(x, a.out.Rows)
+	a.out.Rows = rows
 	return err
 }
 
 // mergeChanges is mergeRows for change events. It adds the events that cannot be merged to the
 // rejected records of the batch.
-func (c *Consumer) mergeChanges(x *upsert.Index) error {
-	out := &c.out
+func (a *appender) mergeChanges(x *upsert.Index) error {
+	out := &a.out
 	if out.RecordRows == nil {
 		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
 	}
-	t := c.env.View.State().Tables[c.table.ID]
+	t := a.env.View.State().Tables[a.table.ID]
 	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
 	records := make([]int, 0, out.Rows.N) // record index of each row
 	for record, change := range out.Changes {
@@ -98,7 +98,7 @@ func (c *Consumer) mergeChanges(x *upsert.Index) error {
 			records = append(records, record)
 		}
 	}
-	rows, rejected, err := c.merger.MergeChanges(x, out.Rows, changes)
+	rows, rejected, err := a.merger.MergeChanges(x, out.Rows, changes)
 	out.Rows = rows
 	for i, r := range rejected {
 		record := records[r.Row]

@@ -93,7 +93,7 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 	return nil
 }
 
-func (c *Consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }
+func (c *Consumer) refilled() bool { return c.nextSeq() >= c.refillTo }
 
 // endRefill lets the replica count as ready.
 func (c *Consumer) endRefill() {

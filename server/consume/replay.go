@@ -9,32 +9,36 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
+// replayer rereads the records of an ended segment. Queries do not see its rows until it is done.
+type replayer struct{ appender }
+
 // checkReplayable returns an error if the segment's stream is known to have been recreated.
-func (c *Consumer) checkReplayable() error {
-	seg, t := c.seg, c.env.View.State().Tables[c.table.ID]
+func (r *replayer) checkReplayable() error {
+	seg, t := r.seg, r.env.View.State().Tables[r.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
-		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, c.abandonHint())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, abandonHint(r.table, r.seg))
 	}
 	return nil
 }
 
 // replayError adds the segment and a remedy to errors that mean that its records are gone.
-func (c *Consumer) replayError(err error) error {
+func (r *replayer) replayError(err error) error {
 	var other *ingest.ReplacedError
 	var out *ingest.OutOfRangeError
 	if errors.As(err, &other) || errors.As(err, &out) {
-		return fmt.Errorf("cannot re-ingest the %d records of segment %s: %w; %s", c.seg.Records, c.seg.Name, err, c.abandonHint())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: %w; %s", r.seg.Records, r.seg.Name, err, abandonHint(r.table, r.seg))
 	}
 	return err
 }
 
 // abandonHint tells operators how to continue without the segment.
-func (c *Consumer) abandonHint() string {
-	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
+func abandonHint(t *schema.Table, seg *pb.Segment) string {
+	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", t.Name, seg.Name)
 }
 
 // Replayer returns a function that restores the rows of an ended segment of t, along with its
@@ -56,21 +60,20 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 	if err != nil {
 		return nil, nil, err
 	}
-	j, live, rows, err := s.openJournal(seg, cfg)
+	j, live, _, err := s.openJournal(seg, cfg)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer j.Close()
-	c := &Consumer{env: s.env, svc: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
-	c.resume(rows)
-	if c.merger != nil {
-		c.keys = s.keys.ForPartition(t.Def, seg.Partition)
-		if c.replayIndex, err = c.keys.IndexBefore(ctx, seg.FirstSeq); err != nil {
+	r := &replayer{newAppender(s.env, table, seg, live, dec)}
+	if r.merger != nil {
+		r.keys = s.keys.ForPartition(t.Def, seg.Partition)
+		if r.privateIndex, err = r.keys.IndexBefore(ctx, seg.FirstSeq); err != nil {
 			return nil, nil, err
 		}
-		defer c.replayIndex.Close()
+		defer r.privateIndex.Close()
 	}
-	if err := c.readToEnd(ctx); err != nil {
+	if err := r.readToEnd(ctx, rt); err != nil {
 		return nil, nil, err
 	}
 	if seg.Rereads == "" && uint64(live.Rows()) != seg.Rows {
@@ -82,33 +85,32 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 }
 
 // readToEnd reads from the current offset to the segment's end offset.
-func (c *Consumer) readToEnd(ctx context.Context) error {
-	end := ingest.Offset(c.seg.EndOffset)
-	if c.next >= end {
+func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
+	end := ingest.Offset(r.seg.EndOffset)
+	if r.next >= end {
 		return nil
 	}
-	if err := c.checkReplayable(); err != nil {
+	if err := r.checkReplayable(); err != nil {
 		return err
 	}
-	src, err := c.rt.open(ctx)
+	src, err := rt.open(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.rt.release(src)
-	c.src = src
-	if err := c.reader.Open(ctx, src, c.seg.Partition, c.position()); err != nil {
-		return c.replayError(err)
+	defer rt.release(src)
+	if err := r.reader.Open(ctx, src, r.seg.Partition, r.position()); err != nil {
+		return r.replayError(err)
 	}
-	defer c.reader.Close()
-	for c.next < end {
-		b, err := c.fetchForReplay(ctx)
+	defer r.reader.Close()
+	for r.next < end {
+		b, err := r.fetch(ctx, src)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition
 		}
 		if err != nil {
-			return c.replayError(err)
+			return r.replayError(err)
 		}
-		if _, err := c.appendPrefix(truncateBatch(b, end)); err != nil {
+		if _, err := r.appendPrefix(truncateBatch(b, end)); err != nil {
 			return err
 		}
 	}
@@ -118,14 +120,14 @@ func (c *Consumer) readToEnd(ctx context.Context) error {
 // replayFetchTimeout limits one fetch of a replay, whose records are known to have existed.
 const replayFetchTimeout = 30 * time.Second
 
-// fetchForReplay fetches the next batch within replayFetchTimeout.
-func (c *Consumer) fetchForReplay(ctx context.Context) (*ingest.RawBatch, error) {
+// fetch waits for the next batch, at most for replayFetchTimeout.
+func (r *replayer) fetch(ctx context.Context, src ingest.Source) (*ingest.RawBatch, error) {
 	fctx, cancel := context.WithTimeout(ctx, replayFetchTimeout)
 	defer cancel()
-	b, _, err := c.reader.Fetch(fctx)
+	b, _, err := r.reader.Fetch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("timed out after %v waiting for the stream record at offset %s; the segment ends at offset %s",
-			replayFetchTimeout, c.src.FormatOffset(c.next), c.seg.EndOffsetText)
+			replayFetchTimeout, src.FormatOffset(r.next), r.seg.EndOffsetText)
 	}
 	return b, err
 }

@@ -29,17 +29,17 @@ func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Read
 
 func TestReplayFetchTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Consumer{src: &tableStream{Source: blockedSource{}}, next: "17", seg: &pb.Segment{EndOffsetText: "20"}}
-		if err := c.reader.Open(t.Context(), c.src, 0, c.position()); err != nil {
+		c := &replayer{appender{next: "17", seg: &pb.Segment{EndOffsetText: "20"}}}
+		if err := c.reader.Open(t.Context(), blockedSource{}, 0, c.position()); err != nil {
 			t.Fatal(err)
 		}
-		_, err := c.fetchForReplay(t.Context())
+		_, err := c.fetch(t.Context(), blockedSource{})
 		if err == nil || !strings.Contains(err.Error(), "17") || !strings.Contains(err.Error(), "20") {
 			t.Errorf("error %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := c.fetchForReplay(ctx); !errors.Is(err, context.Canceled) {
+		if _, err := c.fetch(ctx, blockedSource{}); !errors.Is(err, context.Canceled) {
 			t.Errorf("error %v", err)
 		}
 	})

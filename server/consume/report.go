@@ -8,31 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/streams"
-	"github.com/alluviumdb/alluvium/server/writelog"
 )
-
-// blockRejections returns the rejected records that a feeder attached to the last decoded block.
-func (c *Consumer) blockRejections() writelog.RejectedRecords {
-	if d, ok := c.dec.(*writelog.Decoder); ok {
-		return d.Rejected
-	}
-	return writelog.RejectedRecords{}
-}
-
-// rowErrors describes the rejected records of a batch. The result is valid until the next call.
-func (c *Consumer) rowErrors(b *ingest.RawBatch) []segment.RowError {
-	c.rowErrs = append(c.rowErrs[:0], c.blockRejections().List...)
-	if len(c.out.Rejected) == 0 {
-		return c.rowErrs
-	}
-	for _, r := range c.out.Rejected[:min(len(c.out.Rejected), mutable.MaxErrors)] {
-		c.rowErrs = append(c.rowErrs, c.reader.RowError(c.table, b, r))
-	}
-	return c.rowErrs
-}
 
 // count adds a batch to the metrics.
 func (c *Consumer) count(b *ingest.RawBatch) {
@@ -47,15 +24,6 @@ func (c *Consumer) count(b *ingest.RawBatch) {
 	m.Rejected.WithLabelValues(name, strconv.Itoa(int(c.seg.Partition))).Add(float64(n))
 	c.env.Log.Warn("records rejected", "table", name, "partition", c.seg.Partition, "count", n,
 		"offset", c.rowErrs[0].Offset, "reason", c.rowErrs[0].Reason)
-}
-
-// meterBatch records an appended batch as usage of the table.
-func (c *Consumer) meterBatch(b *ingest.RawBatch, took time.Duration) {
-	bytes := 0
-	for i := range b.Records {
-		bytes += len(b.Records[i].Value)
-	}
-	c.env.Meter.Add(c.table, &pb.UsageCounts{IngestedRows: uint64(c.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
 }
 
 // observeBatch updates the report and the metrics of the partition.

@@ -8,15 +8,15 @@ import (
 
 // marks returns the sequence marks of a decoded batch that is not yet appended: the first record at
 // or after each row-block boundary.
-func (c *Consumer) marks(b *ingest.RawBatch) []segment.SeqMark {
-	return c.marksOf(b, c.seg.FirstSeq, c.live.LastMark().Seq)
+func (a *appender) marks(b *ingest.RawBatch) []segment.SeqMark {
+	return a.marksOf(b, a.seg.FirstSeq, a.live.LastMark().Seq)
 }
 
 // marksOf is like marks, for a segment that starts at sequence number first and has its latest mark
 // at last.
-func (c *Consumer) marksOf(b *ingest.RawBatch, first, last uint64) (out []segment.SeqMark) {
-	seq, due := c.seg.FirstSeq+uint64(c.live.Rows()), mutable.MarkDue(first, last)
-	if seq+uint64(c.out.Rows.N) < due {
+func (a *appender) marksOf(b *ingest.RawBatch, first, last uint64) (out []segment.SeqMark) {
+	seq, due := a.nextSeq(), mutable.MarkDue(first, last)
+	if seq+uint64(a.out.Rows.N) < due {
 		return nil
 	}
 	for i := range b.Records {
@@ -24,10 +24,10 @@ func (c *Consumer) marksOf(b *ingest.RawBatch, first, last uint64) (out []segmen
 			out = append(out, segment.SeqMark{Offset: string(b.Offset(i)), Seq: seq})
 			due = mutable.MarkDue(first, seq)
 		}
-		if c.out.RecordRows == nil {
+		if a.out.RecordRows == nil {
 			seq++
 		} else {
-			seq += uint64(c.out.RecordRows[i])
+			seq += uint64(a.out.RecordRows[i])
 		}
 	}
 	return out

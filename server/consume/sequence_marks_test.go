@@ -22,7 +22,7 @@ func TestMarksDependOnRecords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &Consumer{live: live, seg: &pb.Segment{FirstSeq: 100}}
+		c := &appender{live: live, seg: &pb.Segment{FirstSeq: 100}}
 		for from := 0; from < 150_000; from += batch {
 			b := &ingest.RawBatch{Records: make([]ingest.Record, batch), Offset: func(i int) ingest.Offset { return ingest.Offset(fmt.Sprint(from + i)) }}
 			c.out.RecordRows, c.out.Rows.N = nil, 0

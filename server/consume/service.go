@@ -212,7 +212,7 @@ func (s *Service) StopConsumer(name string) {
 func (s *Service) appendedWrites(table uint32) (end uint64) {
 	for _, c := range s.All() {
 		if c.table.ID == table && c.seg.Partition == api.WritePartition {
-			end = max(end, c.seg.FirstSeq+uint64(c.live.Rows()))
+			end = max(end, c.nextSeq())
 		}
 	}
 	return end

@@ -36,17 +36,13 @@ func (c *Consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string
 		if c.completeIfEnded() || c.end(ctx, reason, false) {
 			return true, nil
 		}
-		if c.goal != nil {
+		if c.completion.catchingUp() {
 			c.pendingSkip = nil
 			return false, nil // another replica's end won, so try to reach it
 		}
 		c.pause(ctx, time.Second)
 	}
 	return false, ctx.Err()
-}
-
-func (c *Consumer) position() ingest.Position {
-	return ingest.Position{Stream: c.seg.Stream, Offset: c.next, Mark: c.mark}
 }
 
 // switchStream ends the segment because its stream was replaced. The next segment reads a new

@@ -70,7 +70,7 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
 		c.persistWatermark(uint32(c.watermark.seq - c.seg.FirstSeq)) // persist it for the next restart
 	}
-	if c.watermark != nil && c.watermark.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {
+	if c.watermark != nil && c.watermark.seq <= c.nextSeq() {
 		c.watermark = nil // already reached
 	}
 	c.h.Behind.Store(c.watermark != nil)
@@ -78,7 +78,7 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 
 // raiseWatermark raises the watermark to seq, unless the segment already has those rows.
 func (c *Consumer) raiseWatermark(seq uint64) {
-	if seq > c.seg.FirstSeq+uint64(c.live.Rows()) && (c.watermark == nil || seq > c.watermark.seq) {
+	if seq > c.nextSeq() && (c.watermark == nil || seq > c.watermark.seq) {
 		c.watermark = &watermark{seq: seq}
 	}
 }
@@ -112,7 +112,7 @@ func (c *Consumer) checkWatermark(b *ingest.RawBatch) {
 		return
 	}
 	atEnd := b != nil && (b.Lag == 0 || b.Lag < 0 && b.LagMillis == 0)
-	if atEnd || f.end != "" && c.next >= f.end || c.seg.FirstSeq+uint64(c.live.Rows()) >= f.seq {
+	if atEnd || f.end != "" && c.next >= f.end || c.nextSeq() >= f.seq {
 		c.clearWatermark()
 	}
 }
@@ -133,7 +133,7 @@ func (c *Consumer) clearWatermark() {
 // passWatermark hands the watermark to the partition's next segment, raised to cover any rows that
 // were visible past the agreed end.
 func (c *Consumer) passWatermark(ended *pb.Segment) {
-	seen, f := c.seg.FirstSeq+uint64(c.live.Rows()), c.watermark
+	seen, f := c.nextSeq(), c.watermark
 	if seen > ended.FirstSeq+ended.Rows && (f == nil || seen > f.seq) {
 		f = &watermark{seq: seen}
 	}
@@ -154,9 +154,6 @@ func (c *Consumer) seenRows() uint32 {
 
 // persistWatermark records in the journal that queries are about to see the given number of rows.
 func (c *Consumer) persistWatermark(rows uint32) {
-	if c.journal.file == nil {
-		return // a replay is not visible to queries
-	}
 	if err := c.journal.file.Show(rows); err != nil {
 		c.svc.journalFailed(c.Name(), err)
 	}

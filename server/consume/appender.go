@@ -1,0 +1,186 @@
+package consume
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/pkindex"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// appender decodes the batches of one partition and publishes their rows in a mutable segment,
+// atomically with their offset. Consumers and replays share it, so that both produce the same
+// segment from the same records. One goroutine owns it; others may use env, table, seg and live.
+type appender struct {
+	env    *instance.Env
+	table  *schema.Table // at the segment's schema version
+	seg    *pb.Segment
+	live   *mutable.Segment
+	reader streams.Reader // the owner opens and closes it
+	dec    ingest.Decoder
+	merger *upsert.Merger     // nil if rows are appended unchanged
+	keys   *pkindex.Partition // required if there is a merger
+	// privateIndex, if set, is merged against instead of the partition's current index.
+	privateIndex *upsert.Index
+	// beforePublish, if set, receives the segment's new row count before the rows become visible.
+	beforePublish func(rows uint32)
+
+	next     ingest.Offset
+	mark     string // fingerprint of the last record, for streams without an identity
+	records  uint64
+	rejected uint64
+	full     bool // the segment could not hold the last batch
+	// proposals are the proposed end offsets, any of which may have won.
+	proposals []proposal
+
+	// The rows and the errors of the latest batch.
+	out     ingest.Decoded
+	rowErrs []segment.RowError
+}
+
+// newAppender returns an appender that continues after the rows that live already has.
+func newAppender(env *instance.Env, table *schema.Table, seg *pb.Segment, live *mutable.Segment, dec ingest.Decoder) appender {
+	at := live.Snapshot().Position()
+	return appender{
+		env: env, table: table, seg: seg, live: live, dec: dec, merger: newMerger(table),
+		next: ingest.Offset(at.NextOffset), mark: cmp.Or(at.Mark, seg.StartMark), records: at.Records, rejected: at.Rejected,
+	}
+}
+
+// nextSeq returns the sequence number of the next row.
+func (a *appender) nextSeq() uint64 { return a.seg.FirstSeq + uint64(a.live.Rows()) }
+
+func (a *appender) position() ingest.Position {
+	return ingest.Position{Stream: a.seg.Stream, Offset: a.next, Mark: a.mark}
+}
+
+// appendPrefix appends as much of a batch as can be decoded at once, and returns that part. The
+// rest is queued as separate batches, so the segment can end between them.
+func (a *appender) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
+	start := time.Now()
+	for a.dec.Decode(b.Records, &a.out); a.out.TooLarge; a.dec.Decode(b.Records, &a.out) {
+		var rest *ingest.RawBatch
+		b, rest = b.Halves()
+		a.reader.Unread(rest)
+	}
+	return b, a.append(b, start)
+}
+
+// append appends the rows of a batch whose decoding began at start.
+func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
+	m := a.env.Metrics
+	if err := a.mergeRows(); err != nil {
+		a.reader.Close()
+		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
+	}
+	decoded := time.Now()
+	m.Steps.WithLabelValues(metrics.StepDecode).Observe(decoded.Sub(start).Seconds())
+	marks := a.marks(b)
+	if a.beforePublish != nil {
+		a.beforePublish(a.live.Rows() + uint32(a.out.Rows.N))
+	}
+	if err := a.appendRows(); err != nil {
+		// No row was appended. If the segment is full, the next segment rereads the batch.
+		a.full = errors.Is(err, mutable.ErrFull)
+		a.reader.Close()
+		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
+	}
+	a.markProposals(b)
+	commit := mutable.Commit{
+		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(len(a.out.Rejected) + a.blockRejections().Count),
+		Mark: b.Mark, Errors: a.rowErrors(b), Marks: marks, MaxArrivalMicros: newestArrival(b),
+	}
+	if err := a.live.Commit(commit); err != nil {
+		return err
+	}
+	m.Steps.WithLabelValues(metrics.StepAppend).Observe(time.Since(decoded).Seconds())
+	a.meterBatch(b, time.Since(start))
+	a.next = b.Next
+	if b.Mark != "" {
+		a.mark = b.Mark
+	}
+	a.records += commit.Records
+	a.rejected += commit.Rejected
+	return nil
+}
+
+func (a *appender) appendRows() error {
+	if a.out.Runs != nil {
+		return a.live.AppendRuns(a.out.Rows.N, a.out.Runs)
+	}
+	return a.live.Append(&a.out.Rows)
+}
+
+func newestArrival(b *ingest.RawBatch) int64 {
+	if len(b.Records) == 0 {
+		return 0
+	}
+	return b.Records[len(b.Records)-1].Timestamp
+}
+
+// blockRejections returns the rejected records that a feeder attached to the last decoded block.
+func (a *appender) blockRejections() writelog.RejectedRecords {
+	if d, ok := a.dec.(*writelog.Decoder); ok {
+		return d.Rejected
+	}
+	return writelog.RejectedRecords{}
+}
+
+// rowErrors describes the rejected records of a batch. The result is valid until the next call.
+func (a *appender) rowErrors(b *ingest.RawBatch) []segment.RowError {
+	a.rowErrs = append(a.rowErrs[:0], a.blockRejections().List...)
+	if len(a.out.Rejected) == 0 {
+		return a.rowErrs
+	}
+	for _, r := range a.out.Rejected[:min(len(a.out.Rejected), mutable.MaxErrors)] {
+		a.rowErrs = append(a.rowErrs, a.reader.RowError(a.table, b, r))
+	}
+	return a.rowErrs
+}
+
+// meterBatch records an appended batch as usage of the table.
+func (a *appender) meterBatch(b *ingest.RawBatch, took time.Duration) {
+	bytes := 0
+	for i := range b.Records {
+		bytes += len(b.Records[i].Value)
+	}
+	a.env.Meter.Add(a.table, &pb.UsageCounts{IngestedRows: uint64(a.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
+}
+
+// truncate returns the rows up to the agreed end.
+func (a *appender) truncate(end *pb.Segment) (*mutable.View, error) {
+	all := a.live.Snapshot()
+	at := all.Position()
+	if at.NextOffset == string(end.EndOffset) {
+		if uint64(at.Rows) != end.Rows {
+			return nil, fmt.Errorf("this replica consumed %d rows up to the segment's end offset, expected %d", at.Rows, end.Rows)
+		}
+		return all, nil
+	}
+	earlier, err := all.Cut(mutable.Position{
+		Rows: uint32(end.Rows), NextOffset: string(end.EndOffset), Records: end.Records, Rejected: end.Rejected,
+		MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
+	})
+	if err != nil {
+		return nil, err
+	}
+	earlier.Seal()
+	return earlier.Snapshot(), nil
+}
+
+// advanceTo moves the offset forward over a range that has no records.
+func (a *appender) advanceTo(offset ingest.Offset) error {
+	a.next = offset
+	return a.live.Commit(mutable.Commit{NextOffset: string(offset)})
+}

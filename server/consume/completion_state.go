@@ -1,0 +1,123 @@
+package consume
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// catchUpTime is how long a replica tries to reach the end offset before it downloads a committed
+// file instead.
+const catchUpTime = 5 * time.Second
+
+// yieldTime is how long a lagging replica lets the others end a segment. Its own end offset would
+// force them to truncate.
+const yieldTime = 10 * time.Second
+
+// proposalInterval is the minimum time between end proposals while a segment may still grow.
+const proposalInterval = 500 * time.Millisecond
+
+// completion is one replica's state in the segment completion protocol. It does no I/O and reads no
+// clock: the consumer reports events to it and carries out its decisions.
+type completion struct {
+	catchUpTime time.Duration
+
+	dueSince     time.Time // when the replica began yielding to the others
+	pending      *endCall  // the latest proposal, until its response is handled
+	lastProposal time.Time
+
+	goal      *pb.Segment // the ended segment, while the replica catches up to its end
+	goalNext  *pb.Segment // the successor of goal, if the controller's response named one
+	goalSince time.Time
+}
+
+// endCall is an EndSegment request whose response has not been handled.
+type endCall struct {
+	reason string
+	start  time.Time
+	done   chan struct{} // closed when the fields below are set
+	res    *pb.EndSegmentResponse
+	err    error
+}
+
+// endAction is a replica's reaction to the agreed end of its segment.
+type endAction int
+
+const (
+	endCatchUp  endAction = iota // keep reading up to the end
+	endSeal                      // seal at the end, truncating any later rows
+	endDownload                  // discard the rows and download the committed file
+)
+
+// yields reports whether a replica that has reached a threshold should let the others propose.
+func (c *completion) yields(lagging bool, now time.Time) bool {
+	if !lagging {
+		c.dueSince = time.Time{}
+		return false
+	}
+	if c.dueSince.IsZero() {
+		c.dueSince = now
+	}
+	return now.Sub(c.dueSince) < yieldTime
+}
+
+// mayPropose reports whether the last proposal, if any, is handled and old enough for another one.
+func (c *completion) mayPropose(now time.Time) bool {
+	return c.pending == nil && (c.lastProposal.IsZero() || now.Sub(c.lastProposal) >= proposalInterval)
+}
+
+// propose starts a proposal. The caller sends the request and completes the returned call.
+func (c *completion) propose(reason string, now time.Time) *endCall {
+	c.pending, c.lastProposal = &endCall{reason: reason, start: now, done: make(chan struct{})}, now
+	return c.pending
+}
+
+// hasResponse reports whether the pending proposal has finished.
+func (c *completion) hasResponse() bool {
+	if c.pending == nil {
+		return false
+	}
+	select {
+	case <-c.pending.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// responseHandled ends the pending proposal.
+func (c *completion) responseHandled() { c.pending = nil }
+
+// catchingUp reports whether the segment has ended at an offset that this replica had not reached.
+func (c *completion) catchingUp() bool { return c.goal != nil }
+
+// knownEnd returns the agreed end, or nil if it is unknown. observed is the segment in the cluster
+// view if it has ended there, and nil otherwise.
+func (c *completion) knownEnd(observed *pb.Segment) *pb.EndSegmentResponse {
+	switch {
+	case observed != nil:
+		return &pb.EndSegmentResponse{Ended: observed}
+	case c.goal != nil:
+		// The view lags behind the controller's response, so only the response names the next
+		// segment. Without that name, queries would take this segment for the end of the partition.
+		return &pb.EndSegmentResponse{Ended: c.goal, Next: c.goalNext}
+	}
+	return nil
+}
+
+// decide returns what a replica at offset at does about the agreed end. A replica that is behind
+// makes the end its goal, and gives up after catchUpTime if there is a file to download.
+func (c *completion) decide(end *pb.EndSegmentResponse, at ingest.Offset, now time.Time) endAction {
+	if at >= ingest.Offset(end.Ended.EndOffset) {
+		return endSeal
+	}
+	if c.goal == nil {
+		c.goalSince = now
+	}
+	c.goal, c.goalNext = end.Ended, end.Next
+	if c.goal.Status < pb.SegmentStatus_SEGMENT_COMMITTED || now.Sub(c.goalSince) < c.catchUpTime {
+		return endCatchUp
+	}
+	return endDownload
+}

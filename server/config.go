@@ -30,7 +30,7 @@ import (
 type Config struct {
 	// Instance describes this server to the cluster.
 	Instance *pb.Instance
-	// DataDir holds segment files.
+	// DataDir holds all local files: segments, journals, write blocks and caches.
 	DataDir    string
 	FS         vfs.FS // nil means the operating system's
 	Controller api.Controller

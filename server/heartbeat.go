@@ -18,11 +18,11 @@ import (
 
 // runHeartbeatLoop registers this server and reports its state until it closes.
 func (s *Server) runHeartbeatLoop() {
-	var told registration
+	var registered registration
 	var wait instance.Backoff
 	for s.env.Ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
-		err := s.sendHeartbeat(&told)
+		err := s.sendHeartbeat(&registered)
 		if err != nil && s.env.Ctx.Err() == nil {
 			s.env.Health.Set("controller", err.Error())
 			pause = wait.Next()
@@ -51,23 +51,23 @@ type registration struct {
 	starting bool // also set while leaving; brokers prefer other replicas
 }
 
-func (s *Server) sendHeartbeat(told *registration) error {
+func (s *Server) sendHeartbeat(registered *registration) error {
 	ctx, cancel := context.WithTimeout(s.env.Ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *told != now {
+	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}
-		*told = now
+		*registered = now
 	}
 	res, err := s.env.Controller.Heartbeat(ctx, s.deltas.encode(s.withDirIdentity(s.heartbeat())))
 	if err != nil {
 		return s.notifyIfFenced(err)
 	}
-	told.known = !res.UnknownInstance
+	registered.known = !res.UnknownInstance
 	s.deltas.acknowledge(res.Heard)
 	return nil
 }

@@ -144,7 +144,7 @@ func (s *Server) discard(path, name string) error {
 }
 
 // reportDiscarded lists the discarded files in the server's health until an operator deletes them.
-// They stand for lost commits, and an erasure does not reach them.
+// The files represent lost commits, and purges do not erase their rows.
 func (s *Server) reportDiscarded() {
 	if s.nothingDiscarded {
 		return

@@ -12,11 +12,11 @@ import (
 
 // serveReset resets the segments named in a JSON array.
 func (s *Server) serveReset(w http.ResponseWriter, r *http.Request) {
-	const most = 64 << 20
+	const maxBodyBytes = 64 << 20
 	var names []string
 	table, err := strconv.ParseUint(r.PathValue("table"), 10, 32)
 	if err == nil {
-		err = json.NewDecoder(http.MaxBytesReader(w, r.Body, most)).Decode(&names)
+		err = json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodyBytes)).Decode(&names)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)

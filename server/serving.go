@@ -97,29 +97,29 @@ func (s *Server) reconcileServing(st *clusterview.State) {
 // servingChanges returns the segments to report as serving (on) and as no longer serving (off).
 func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
 	c, now := &s.serving, time.Now()
-	silent := map[string]time.Time{}
+	unavailable := map[string]time.Time{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
 			if !s.env.Assigned(seg) {
 				continue
 			}
-			told := s.env.Serves(seg)
+			listed := s.env.Serves(seg)
 			switch can, good := s.canServe(seg); {
-			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
+			case good && !listed && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
-			case !can && told && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
+			case !can && listed && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.unavailable[seg.Name]
 				if !known {
 					since = now
 				}
-				silent[seg.Name] = since
+				unavailable[seg.Name] = since
 				if now.Sub(since) > unavailableGrace {
 					off = append(off, seg.Name)
 				}
 			}
 		}
 	}
-	c.unavailable = silent
+	c.unavailable = unavailable
 	return on, off
 }
 

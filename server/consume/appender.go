@@ -27,7 +27,7 @@ type appender struct {
 	table  *schema.Table // at the segment's schema version
 	seg    *pb.Segment
 	live   *mutable.Segment
-	reader streams.Reader // the owner opens and closes it
+	reader streams.Reader // opened by the owner; a failed append may close it
 	dec    ingest.Decoder
 	merger *upsert.Merger     // nil if rows are appended unchanged
 	keys   *pkindex.Partition // required if there is a merger

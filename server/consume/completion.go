@@ -67,15 +67,15 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 	if next == nil {
 		next = c.svc.successor(end)
 	}
-	var left *carryOver
+	var carried *carryOver
 	if err == nil {
-		left = c.carryOver(view.Position(), next)
+		carried = c.carryOver(view.Position(), next)
 		c.h.Seal(view, next.GetName())
 	} else {
 		c.env.Log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
 		c.svc.segments.Remove(end.Name)
 	}
-	c.rollOver(next, left)
+	c.rollOver(next, carried)
 }
 
 // abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
@@ -94,8 +94,8 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 }
 
 // rollOver starts the next segment and wakes the queries that wait for it.
-func (c *Consumer) rollOver(next *pb.Segment, left *carryOver) {
-	c.startNext(next, left)
+func (c *Consumer) rollOver(next *pb.Segment, carried *carryOver) {
+	c.startNext(next, carried)
 	c.h.Behind.Store(false) // the next segment has inherited any watermark
 	c.svc.segments.Notify()
 	c.env.RequestReconcile()

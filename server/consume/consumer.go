@@ -63,6 +63,10 @@ type Consumer struct {
 
 	unmatched int // fields of the decoder that rt.Fields has seen
 
+	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
+	// buffered since.
+	fetchedAt time.Time
+
 	switchTimer streams.SwitchTimer // delays a return to a previously consumed stream
 
 	forced    atomic.Bool // seal early to free memory
@@ -76,9 +80,6 @@ type Consumer struct {
 	newest    int64     // stream timestamp of the newest visible record, µs
 	startedAt time.Time // when the consumer was started
 	asOf      time.Time // when the stream last reported the lag; zero if never
-	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
-	// buffered since.
-	fetchedAt time.Time
 }
 
 // StartConsumer starts consuming a segment that is assigned to this server. It does nothing while

@@ -65,8 +65,8 @@ func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone boo
 
 // awaitEndResponse handles the response to the pending proposal if it arrives in time. Its result
 // has the same meaning as that of end.
-func (c *Consumer) awaitEndResponse(ctx context.Context, patience time.Duration) bool {
-	a, limit := c.completion.pending, time.NewTimer(patience)
+func (c *Consumer) awaitEndResponse(ctx context.Context, timeout time.Duration) bool {
+	a, limit := c.completion.pending, time.NewTimer(timeout)
 	defer limit.Stop()
 	select {
 	case <-a.done:
@@ -126,7 +126,7 @@ func (c *Consumer) defersToReplicas() bool {
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the
 // view to show the segment. If it cannot, the reconcile loop starts the segment later and the rows
 // are reread.
-func (c *Consumer) startNext(next *pb.Segment, left *carryOver) {
+func (c *Consumer) startNext(next *pb.Segment, carried *carryOver) {
 	s := c.svc
 	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.Assigned(next) || s.segments.Get(next.Name) != nil {
 		return
@@ -135,7 +135,7 @@ func (c *Consumer) startNext(next *pb.Segment, left *carryOver) {
 	if t == nil || t.Def == nil || t.Def.Schema.Version < next.SchemaVersion {
 		return
 	}
-	if err := s.launch(c.rt, t, next, &handoff{carried: left, cold: c.h.Cold.Load(), refilling: c.h.Refilling.Load(), saved: c.h.Saved.Load()}); err != nil {
+	if err := s.launch(c.rt, t, next, &handoff{carried: carried, cold: c.h.Cold.Load(), refilling: c.h.Refilling.Load(), saved: c.h.Saved.Load()}); err != nil {
 		s.env.Log.Warn("cannot consume next segment yet", "table", t.Name, "segment", next.Name, "err", err)
 	}
 }

@@ -27,11 +27,11 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		return c.handleLostWrites(ctx, out)
 	}
 	def := c.rt.Def() // any later config change triggers a retry
-	if order := c.resumeRequest(); order != nil {
-		l, err := c.resolveResume(ctx, order, out)
+	if request := c.resumeRequest(); request != nil {
+		l, err := c.resolveResume(ctx, request, out)
 		if err != nil {
-			c.failedResume = order.TimeMicros
-			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", order.From, err, c.gapError(out)))
+			c.failedResume = request.TimeMicros
+			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", request.From, err, c.gapError(out)))
 			return false, errStopped
 		}
 		return c.resumeAfterGap(ctx, l)
@@ -83,28 +83,28 @@ func (c *Consumer) resumeRequest() *pb.PartitionResume {
 	if t == nil {
 		return nil
 	}
-	order := t.Partitions[c.seg.Partition].GetResume()
-	if order.GetSegment() != c.seg.Name || order.GetTimeMicros() == c.failedResume {
+	request := t.Partitions[c.seg.Partition].GetResume()
+	if request.GetSegment() != c.seg.Name || request.GetTimeMicros() == c.failedResume {
 		return nil
 	}
-	return order
+	return request
 }
 
 // resolveResume converts a resume request to the offsets to skip.
-func (c *Consumer) resolveResume(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*offsetSkip, error) {
-	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
-	cut := out.Earliest <= out.Wanted
-	switch order.From {
+func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResume, out *ingest.OutOfRangeError) (*offsetSkip, error) {
+	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + request.From}
+	truncated := out.Earliest <= out.Wanted
+	switch request.From {
 	case schema.ResumeLast:
-		if cut {
+		if truncated {
 			return nil, errors.New("the stream ends before the last consumed record")
 		}
 		return l, nil
 	case "smallest":
-		l.newGeneration, l.stream = cut, c.seg.Stream // rereading offsets needs a new generation
+		l.newGeneration, l.stream = truncated, c.seg.Stream // rereading offsets needs a new generation
 		return l, nil
 	}
-	start, err := streams.ParseStart(&schema.StreamConfig{Start: order.From})
+	start, err := streams.ParseStart(&schema.StreamConfig{Start: request.From})
 	if err != nil {
 		return nil, err
 	}
@@ -114,9 +114,9 @@ func (c *Consumer) resolveResume(ctx context.Context, order *pb.PartitionResume,
 	if l.to < out.Earliest {
 		return nil, fmt.Errorf("the requested position is no longer available: the stream begins at %s", c.src.FormatOffset(out.Earliest))
 	}
-	l.newGeneration, l.stream = cut, c.seg.Stream
+	l.newGeneration, l.stream = truncated, c.seg.Stream
 	l.missing = -1
-	if !cut {
+	if !truncated {
 		l.missing = c.src.Distance(l.from, l.to)
 	}
 	return l, nil

@@ -64,9 +64,9 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		c.mu.Lock()
 		r := &c.report
 		end := (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && c.asOf.After(after)
-		rests := r.State == streams.ConsumerStoppedGap || r.State == streams.ConsumerPaused
+		halted := r.State == streams.ConsumerStoppedGap || r.State == streams.ConsumerPaused
 		c.mu.Unlock()
-		if rests {
+		if halted {
 			seg := s.env.View.State().Segment(table, c.Name())
 			end = end || seg != nil && !s.env.OthersServe(seg)
 		}

@@ -74,8 +74,8 @@ func (c *Consumer) idle(heard time.Time, tracked bool) {
 	if !faulty {
 		c.markCaughtUp()
 	}
-	lives := time.Since(c.asOf) < errorWindow
-	if c.report.State == streams.ConsumerCatchingUp || c.report.State == streams.ConsumerRetrying && !faulty || c.report.State == streams.ConsumerNoPartition && lives {
+	responsive := time.Since(c.asOf) < errorWindow
+	if c.report.State == streams.ConsumerCatchingUp || c.report.State == streams.ConsumerRetrying && !faulty || c.report.State == streams.ConsumerNoPartition && responsive {
 		c.report.State, c.report.Error = streams.ConsumerConsuming, ""
 	}
 }

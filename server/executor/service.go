@@ -117,7 +117,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 		}
 		segs = append(segs, own...)
 	}
-	far := s.sealed.ViewRemote(ctx, segs)
+	remote := s.sealed.ViewRemote(ctx, segs)
 	if s.sealed.DecryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
 		defer s.sealed.ReserveDecrypted(ctx, f, segs)()
 	}
@@ -129,8 +129,8 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 		st, err = s.runLeaf(ctx, end, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.Freshness(segs), shown, far.Stats()
-	if far.Used() {
+	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.Freshness(segs), shown, remote.Stats()
+	if remote.Used() {
 		if failure := s.sealed.RemoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure
 		}
@@ -172,10 +172,10 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		return stats.Leaf{}, err
 	}
 	var st stats.Leaf
-	table, begun, handed := leaf.Table, time.Now(), int64(0)
+	table, begun, resultBytes := leaf.Table, time.Now(), int64(0)
 	put := func(b *column.Batch) error {
 		for _, v := range b.Cols {
-			handed += valueBytes(v)
+			resultBytes += valueBytes(v)
 		}
 		return to.Put(b)
 	}
@@ -187,7 +187,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Wanted}, put)
 		return err
 	}))
-	st.AnswerBytes = handed
+	st.AnswerBytes = resultBytes
 	s.env.Meter.AddFor(table, resource.Payer{User: f.User}, usageOf(&st, time.Since(begun)))
 	if f.Trace && f.Send != nil {
 		st.Operators = []stats.Operator{{Rows: to.Rows()}}

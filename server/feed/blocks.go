@@ -85,16 +85,16 @@ func flatten(rows []column.Encoded, n int) *column.Batch {
 	return out
 }
 
-// stage encodes parts as blocks, in row order, and stores them durably. If carry is true, small
+// stage encodes parts as blocks, in row order, and stores them durably. If mayInline is true, small
 // blocks may be inlined in the commit instead.
-func (f *feeder) stage(parts []*feedPart, refused writelog.RejectedRecords, carry bool) ([]*pb.WriteBlock, error) {
+func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, mayInline bool) ([]*pb.WriteBlock, error) {
 	list, err := coalesce(parts)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
 	var tail []byte
-	if refused.Count > 0 {
-		if tail, err = json.Marshal(refused); err != nil {
+	if rejected.Count > 0 {
+		if tail, err = json.Marshal(rejected); err != nil {
 			return nil, err
 		}
 		last := list[len(list)-1]
@@ -110,7 +110,7 @@ func (f *feeder) stage(parts []*feedPart, refused writelog.RejectedRecords, carr
 		size += len(x.data)
 	}
 	out[len(out)-1].RefusedBytes = uint32(len(tail))
-	if carry && size <= api.SmallBlock && f.svc.canInline(f.table.ID) {
+	if mayInline && size <= api.SmallBlock && f.svc.canInline(f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
 		}

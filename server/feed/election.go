@@ -26,8 +26,8 @@ func (fd *Feed) isFeeder() (feeds, paused bool) {
 	}
 	order := feedOrder(seg)
 	before := slices.Index(order, s.env.Instance.Id)
-	takes := func(id string) bool { return fd.Ctx.Err() != nil || s.PeerCanFeed(st.Instances[id], seg) }
-	if slices.ContainsFunc(order[:before], takes) || fd.Unreachable() && slices.ContainsFunc(order[before+1:], takes) {
+	canFeed := func(id string) bool { return fd.Ctx.Err() != nil || s.PeerCanFeed(st.Instances[id], seg) }
+	if slices.ContainsFunc(order[:before], canFeed) || fd.Unreachable() && slices.ContainsFunc(order[before+1:], canFeed) {
 		return false, false
 	}
 	return true, t.Pause() != nil

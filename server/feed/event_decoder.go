@@ -129,7 +129,7 @@ type eventDecoder struct {
 // decode returns the rows, which are valid until the next call, and the rejected records. A record
 // is accepted or rejected as a whole. If the input is too large, decode returns nothing and sets
 // d.out.TooLarge.
-func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, refused []ingest.Rejected) {
+func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, rejected []ingest.Rejected) {
 	if d.read(records); d.out.TooLarge {
 		return nil, 0, nil
 	}
@@ -137,7 +137,7 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 	if n == 0 || d.rules.allValid(rows, n) {
 		return rows, n, d.out.Rejected
 	}
-	refused = slices.Clone(d.out.Rejected)
+	rejected = slices.Clone(d.out.Rejected)
 	row := 0
 	for i := range records {
 		n := 1
@@ -146,22 +146,22 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 		}
 		for end := row + n; row < end; row++ {
 			if reason := d.rules.validate(rows, row); reason != "" {
-				refused = append(refused, ingest.Rejected{Record: i, Reason: reason})
+				rejected = append(rejected, ingest.Rejected{Record: i, Reason: reason})
 				row = end
 				break
 			}
 		}
 	}
-	if len(refused) == len(d.out.Rejected) { // the NULLs were all in retractions
-		return rows, n, refused
+	if len(rejected) == len(d.out.Rejected) { // the NULLs were all in retractions
+		return rows, n, rejected
 	}
 	good := slices.Clone(records)
-	for _, x := range refused {
+	for _, x := range rejected {
 		good[x.Record] = ingest.Record{} // an empty record produces no row
 	}
 	d.read(good)
-	slices.SortFunc(refused, func(a, b ingest.Rejected) int { return a.Record - b.Record })
-	return d.out.Runs, d.out.Rows.N, refused
+	slices.SortFunc(rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
+	return d.out.Runs, d.out.Rows.N, rejected
 }
 
 // read decodes records and replaces a NULL valid-time end with infinity.

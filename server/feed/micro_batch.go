@@ -117,24 +117,24 @@ func (f *feeder) gather() error {
 
 // timeLeft returns the time until a micro-batch closes.
 func (f *feeder) timeLeft(c *microBatch) time.Duration {
-	how := f.table.Config.Stream.Commits
-	if how.Marker == "" {
-		if how.Rows == 0 {
-			how.Rows = schema.DefaultCommitRows
+	limits := f.table.Config.Stream.Commits
+	if limits.Marker == "" {
+		if limits.Rows == 0 {
+			limits.Rows = schema.DefaultCommitRows
 		}
-		if how.Time == 0 {
-			how.Time = schema.DefaultCommitTime
+		if limits.Time == 0 {
+			limits.Time = schema.DefaultCommitTime
 		}
 	}
 	switch {
-	case how.Rows > 0 && c.rows >= how.Rows, c.urgent:
+	case limits.Rows > 0 && c.rows >= limits.Rows, c.urgent:
 		return 0
-	case how.Time == 0:
+	case limits.Time == 0:
 		return time.Hour
 	case c.rows == 0:
-		how.Time = max(how.Time, emptyBatchDelay)
+		limits.Time = max(limits.Time, emptyBatchDelay)
 	}
-	return time.Until(c.begun.Add(how.Time))
+	return time.Until(c.begun.Add(limits.Time))
 }
 
 // spill stages the buffered rows of an open micro-batch to free their memory.
@@ -165,9 +165,9 @@ func (f *feeder) runCommits() error {
 
 func (f *feeder) commit(c *microBatch) error {
 	begun := time.Now()
-	refused := f.feed.status.pendingRejected(c.rejected)
+	rejected := f.feed.status.pendingRejected(c.rejected)
 	f.staging.Lock()
-	list, err := f.stage(c.parts, refused, len(c.staged) == 0)
+	list, err := f.stage(c.parts, rejected, len(c.staged) == 0)
 	f.staging.Unlock()
 	if err != nil {
 		return err
@@ -182,9 +182,9 @@ func (f *feeder) commit(c *microBatch) error {
 		return err
 	}
 	if len(list) > 0 {
-		refused = writelog.RejectedRecords{}
+		rejected = writelog.RejectedRecords{}
 	}
-	f.feed.status.setRejected(refused)
+	f.feed.status.setRejected(rejected)
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
 	f.feed.status.committed(f, c)
 	return f.awaitConsumer()

@@ -186,11 +186,11 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 	p.to = r.position(next, mark)
 	work := func() error {
 		begun := time.Now()
-		rows, n, refused := r.dec.decode(b.Records[from:to])
+		rows, n, rejected := r.dec.decode(b.Records[from:to])
 		if r.dec.out.TooLarge {
 			return nil
 		}
-		for i, x := range refused {
+		for i, x := range rejected {
 			p.rejected.Count++
 			if i < mutable.MaxErrors {
 				x.Record += from

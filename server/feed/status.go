@@ -99,20 +99,20 @@ func (s *feedStatus) recordContact(err error) {
 
 // unreachable reports whether the stream, or all of its active partitions, has been unresponsive
 // for the given time.
-func (s *feedStatus) unreachable(patience time.Duration) bool {
+func (s *feedStatus) unreachable(timeout time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.lost.IsZero() && time.Since(s.lost) >= patience || s.allSilent(patience)
+	return !s.lost.IsZero() && time.Since(s.lost) >= timeout || s.allSilent(timeout)
 }
 
 // allSilent reports whether there are active partitions and none has responded within the given
 // time. The caller holds s.mu.
-func (s *feedStatus) allSilent(patience time.Duration) bool {
+func (s *feedStatus) allSilent(timeout time.Duration) bool {
 	read := false
 	for _, p := range s.parts {
 		switch {
 		case p.report.State != streams.ConsumerConsuming && p.report.State != streams.ConsumerCatchingUp && p.report.State != streams.ConsumerRetrying:
-		case time.Since(p.asOf) < patience:
+		case time.Since(p.asOf) < timeout:
 			return false
 		default:
 			read = true
@@ -138,9 +138,9 @@ func (s *feedStatus) setInactive(fd *Feed, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !paused {
-		patience := fd.svc.FailoverAfter
-		if s.allSilent(patience) && s.lost.IsZero() {
-			s.lost = time.Now().Add(-patience)
+		timeout := fd.svc.FailoverAfter
+		if s.allSilent(timeout) && s.lost.IsZero() {
+			s.lost = time.Now().Add(-timeout)
 		}
 		s.lastError = ""
 		for id := range s.parts { // stale gauges would keep a lag alert firing

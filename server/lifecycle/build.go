@@ -58,8 +58,8 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	meta := *src.Metadata()
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
-	polite := s.newBuildThrottle()
-	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.SegmentFormat(), Yield: polite.yield}
+	throttle := s.newBuildThrottle()
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.SegmentFormat(), Yield: throttle.yield}
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	}
 	took := time.Since(start)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepBuild).Observe(took.Seconds())
-	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - polite.waited).Seconds()})
+	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - throttle.waited).Seconds()})
 	s.env.Log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
 	return nil
 }

@@ -21,7 +21,7 @@ type buildThrottle struct {
 
 	since  time.Time // start of the current unit of work
 	credit time.Duration
-	waited time.Duration // total
+	waited time.Duration // total time spent yielding
 }
 
 // newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is

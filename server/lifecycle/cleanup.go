@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// RemoveFile deletes the local file of a dropped segment.
+// RemoveFile deletes a segment's local file, derived file and journal.
 func (s *Service) RemoveFile(tableID uint32, name string) error {
 	s.removeDerived(tableID, name)
 	if err := s.env.RemoveJournal(tableID, name); err != nil {

@@ -33,10 +33,10 @@ const decryptedIdle = time.Minute
 type decryptedMemory struct {
 	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
 	tight atomic.Bool
-	// held is the last measured usage plus what fragments have decrypted since. promised is
-	// reserved by running fragments. Both are in bytes.
-	held, promised atomic.Int64
-	passed         atomic.Int64 // segments that were read through the block cache
+	// held is the last measured usage plus what fragments have decrypted since. reserved is set
+	// aside for running fragments. Both are in bytes.
+	held, reserved atomic.Int64
+	misses         atomic.Int64 // segments that were read through the block cache
 }
 
 func (d *decryptedMemory) register(r prometheus.Registerer) {
@@ -44,13 +44,13 @@ func (d *decryptedMemory) register(r prometheus.Registerer) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory holding decrypted parts of encrypted segment files, in bytes."},
 			func() float64 { return float64(d.held.Load()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "alluvium_server_decrypted_misses_total", Help: "Total number of times a query read an encrypted segment in parts because decryption memory was full."},
-			func() float64 { return float64(d.passed.Load()) }))
+			func() float64 { return float64(d.misses.Load()) }))
 }
 
 // ReserveDecrypted reserves memory for the columns that a fragment will decrypt. It replaces the
 // elements of segs that do not fit with block-cache views. Call done after releasing the segments.
 func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs []segment.Segment) (done func()) {
-	var promised int64
+	var reserved int64
 	var viewed []segment.Segment
 	var session *blockcache.Session
 	d, now, t := &s.decrypted, time.Now().Unix(), s.env.View.State().Tables[f.Leaf.Table.ID]
@@ -66,23 +66,23 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 			need += file.Lacking(f.Leaf.Cols[c].ID)
 		}
 		// Primary-key and temporal indexes can only read local files.
-		if d.promised.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Together() {
-			promised += need
+		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Together() {
+			reserved += need
 			continue
 		}
-		d.promised.Add(-need)
+		d.reserved.Add(-need)
 		if session == nil {
 			session = s.cache.Session(ctx)
 		}
 		if pieces := h.Encrypted.ViaBlockCache(session, file); pieces != nil { // otherwise reading the file reports the error
 			segs[i], viewed = pieces.View(session), append(viewed, file)
-			d.passed.Add(1)
+			d.misses.Add(1)
 		}
 	}
 	return func() {
 		segstore.ReleaseAll(viewed)
-		d.held.Add(promised)
-		d.promised.Add(-promised)
+		d.held.Add(reserved)
+		d.reserved.Add(-reserved)
 	}
 }
 

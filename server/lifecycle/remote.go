@@ -53,8 +53,8 @@ func cacheName(seg *pb.Segment) string {
 	return fmt.Sprintf("%d.%s.%08x", seg.TableId, seg.Name, seg.Crc)
 }
 
-// OpenRemote reads the footer of a segment from the block cache or the deep store, and checks that it
-// is that of the committed file.
+// OpenRemote reads a segment's footer from the block cache or the deep store, and checks that it
+// matches the committed segment.
 func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.Remote, error) {
 	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {

@@ -84,7 +84,8 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 		}
 		known[key] = c.copyState
 	}
-	// An object whose repair is under way, or has failed, is remembered while it is another replica's turn.
+	// Keep the state of an object whose repair is running or has failed, even if another replica
+	// checks it in this pass.
 	for key, c := range b.seen {
 		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.damaged && (b.env.Tasks.Busy(name) || b.env.Tasks.Failed(name)) {
 			known[key] = c
@@ -182,7 +183,7 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 	return out
 }
 
-// check reads a copy, unless it is known to be damaged, and begins its repair.
+// check verifies a copy, and starts a repair if the copy is damaged.
 func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 	damage := c.metadataError()
 	if damage == nil {
@@ -302,11 +303,11 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 	if err != nil {
 		return err
 	}
-	kept, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
+	storage, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
 	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
 	// so it is left to orphan collection.
 	if err == nil && seg.FileOf == "" && s.env.View.State().Segment(seg.TableId, seg.Name) == nil {
-		_, err = s.markDurable(ctx, key, seg, kept)
+		_, err = s.markDurable(ctx, key, seg, storage)
 	}
 	return err
 }

@@ -73,7 +73,8 @@ type Service struct {
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time
-	// wipedBefore is when the last wipe began. The view knows the segments of all older files.
+	// wipedBefore is when the last wipe job was created. The view is at least that recent, so older
+	// orphans can be removed without waiting for sweepAge.
 	wipedBefore time.Time
 }
 

@@ -76,7 +76,7 @@ func (s *Service) shouldUpload(seg *pb.Segment) bool {
 	return at == 0 || s.env.Draining.Load() || time.Since(time.UnixMicro(seg.CommittedMicros)) > time.Duration(at)*s.UploadTurn
 }
 
-// Upload copies a committed file to the deep store and records where.
+// Upload copies a committed file to the deep store and records its URI in the cluster state.
 func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	release, err := instance.AcquireSlot(ctx, s.uploadSlots)
 	if err != nil {
@@ -94,13 +94,13 @@ func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return instance.StepFailed(metrics.StepUpload, err)
 	}
 	key := objectKey(t.Name, seg.Name, seg.Crc)
-	kept, err := s.put(ctx, key, seg, t.Def.Config.Encryption)
+	storage, err := s.put(ctx, key, seg, t.Def.Config.Encryption)
 	s.env.RecordDeepStoreResult(ctx, err)
 	if err != nil {
 		return instance.StepFailed(metrics.StepUpload, err)
 	}
 	s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: seg.Bytes})
-	if gone, err := s.markDurable(ctx, key, seg, kept); gone || err != nil {
+	if gone, err := s.markDurable(ctx, key, seg, storage); gone || err != nil {
 		return err
 	}
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepUpload).Observe(time.Since(start).Seconds())
@@ -110,10 +110,10 @@ func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 
 // markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
 // or backup references its file, markDurable deletes the orphaned object instead.
-func (s *Service) markDurable(ctx context.Context, key string, seg *pb.Segment, kept objstore.Storage) (gone bool, err error) {
+func (s *Service) markDurable(ctx context.Context, key string, seg *pb.Segment, storage objstore.Storage) (gone bool, err error) {
 	res, err := s.env.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key),
-		Encryption: kept.SSE, KmsKey: kept.KMSKey, EncryptedBy: kept.EncryptedBy,
+		Encryption: storage.SSE, KmsKey: storage.KMSKey, EncryptedBy: storage.EncryptedBy,
 	})
 	if errors.Is(err, api.ErrNotFound) {
 		return true, instance.StepFailed(metrics.StepDelete, s.env.DeepStore.Delete(ctx, key))

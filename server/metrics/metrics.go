@@ -12,7 +12,7 @@ import (
 
 // Metrics holds the Prometheus collectors that a server's components share.
 type Metrics struct {
-	Records, Rows, Rejected, Retries *prometheus.CounterVec   // by table
+	Records, Rows, Rejected, Retries *prometheus.CounterVec   // by table; Rejected also by partition
 	LateRows                         *prometheus.CounterVec   // by table
 	Steps                            *prometheus.HistogramVec // by step
 	StepErrors                       *prometheus.CounterVec   // by step

@@ -41,7 +41,7 @@ type Partition struct {
 	work sync.Mutex // serializes advancing and replacing the index
 	// begin is the first row of the partition, as the state shows it; guarded by work.
 	begin  uint64
-	closed bool               // the partition is no longer assigned here; guarded by work
+	closed bool               // Set.retain has closed the index; guarded by work
 	seen   *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
 
 	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock

@@ -30,7 +30,7 @@ type EncryptedFile struct {
 
 	mu     sync.Mutex // guards the fields below
 	of     *immutable.Segment
-	pieces *immutable.Remote // reads that file through the block cache
+	cached *immutable.Remote // reads that file through the block cache
 }
 
 // ViaBlockCache returns a reader of file that goes through the block cache, or nil if the file is
@@ -39,7 +39,7 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.of == file {
-		return e.pieces
+		return e.cached
 	}
 	read := func(_ context.Context, off int64, p []byte) error {
 		_, err := file.ReadAt(p, off)
@@ -51,7 +51,7 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 		return nil
 	}
 	*pieces.Metadata() = *meta // a shared file was renamed when it was opened
-	e.of, e.pieces = file, pieces
+	e.of, e.cached = file, pieces
 	return pieces
 }
 
@@ -59,5 +59,5 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 func (e *EncryptedFile) is(seg segment.Segment) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return seg == segment.Segment(e.pieces)
+	return seg == segment.Segment(e.cached)
 }

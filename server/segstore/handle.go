@@ -57,7 +57,7 @@ type Handle struct {
 	// Journal is set if the segment was consumed or replayed on this server.
 	Journal *journal.Journal
 	// Opened is when the handle was created. SeenInState is true once the cluster state has listed
-	// the segment, so that its later absence means deletion. The reconcile loop owns it.
+	// the segment, so that its later absence means deletion. The reconcile loop owns SeenInState.
 	Opened      time.Time
 	SeenInState bool
 	// Verified is true once the file has matched the committed checksum.

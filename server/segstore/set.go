@@ -144,16 +144,16 @@ func (e *MissingError) Error() string {
 // open may still be consuming. The channel is closed at the next change, when a retry may succeed.
 func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-chan struct{}, err error) {
 	s.mu.RLock()
-	holders := make([]*Handle, len(names))
+	handles := make([]*Handle, len(names))
 	for i, n := range names {
-		holders[i] = s.m[n]
+		handles[i] = s.m[n]
 	}
 	grown = s.changed
 	s.mu.RUnlock()
 	segs = make([]segment.Segment, 0, len(names))
 	var missing []string
 	behind := ""
-	for i, h := range holders {
+	for i, h := range handles {
 		if h == nil {
 			missing = append(missing, names[i])
 			continue

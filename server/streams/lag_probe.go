@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// LagProbe measures the lag of partitions that are not being read, for example because the table
-// is paused. A consumer learns its lag from the batches that it fetches, so without the probe the
-// lag would be unknown exactly when it grows.
+// LagProbe measures the lag of partitions that are not being read, for example because the table is
+// paused. A consumer learns its lag from the batches that it fetches, so without the probe the lag
+// would be unknown exactly when it grows.
 //
 // Measurements appear only in reports. They never decide whether a replica has reached the end of
-// its partition (see AtEnd).
+// its partition (see consume.Service.AtEnd).
 type LagProbe struct {
 	mu       sync.Mutex
 	measured map[uint32]measuredLag // by partition; replaced, never modified

@@ -38,18 +38,18 @@ func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([
 	st, out := s.env.View.State(), slices.Clone(segs)
 	t := st.Tables[f.Leaf.Table.ID]
 	if t != nil && t.Def != nil && t.Def.Config.Replaces() {
-		return segs, nil // its only dead rows are late rows, which the primary-key index hides
+		return segs, nil // the only deleted rows of such a table are late rows, which the primary-key index hides
 	}
 	for i, seg := range segs {
 		name := seg.Metadata().Name
 		recorded := st.Segment(f.Leaf.Table.ID, name)
-		sets, err := deadSetsAt(recorded, f.Fence.Index)
+		sets, err := deleteSetsAt(recorded, f.Fence.Index)
 		if err != nil {
 			return nil, err
 		}
 		extra := slices.DeleteFunc(slices.Clone(f.Dead), func(d plan.DeadRows) bool { return d.Segment != name })
 		if f.Fence.Dead > 0 && crossesBoundary(seg, recorded) {
-			rows, err := deadInNeighbors(t, seg, f.Fence.Index)
+			rows, err := deletedInNeighbors(t, seg, f.Fence.Index)
 			if err != nil {
 				return nil, err
 			}
@@ -68,8 +68,8 @@ func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([
 	return out, nil
 }
 
-// deadSetsAt returns the dead rows of a segment as of a log index.
-func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
+// deleteSetsAt returns the delete bitmaps of a segment as of a log index.
+func deleteSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 	sets := seg.GetDead()
 	for len(sets) > 0 && sets[len(sets)-1].Index > index {
 		if sets[len(sets)-1].United {
@@ -80,13 +80,13 @@ func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 	return sets, nil
 }
 
-// crossesBoundary reports whether seg has rows that the cluster state does not assign to it. recorded
-// is the segment in that state, or nil.
+// crossesBoundary reports whether seg has rows that the cluster state does not assign to it.
+// recorded is the segment in that state, or nil.
 //
-// A segment can end before the last row that its consumer has appended. The state then moves the dead
-// rows after the end to the next segment, and the consumer moves the rows themselves. Either can
-// happen first: the state may have ended a segment that still holds the rows, or the next segment may
-// hold them before the state has arrived.
+// A segment can end before the last row that its consumer has appended. The state then moves the
+// deletes past the end to the next segment, and the consumer moves the rows themselves. Either can
+// happen first: the state may have ended a segment that still holds the rows, or the next segment
+// may hold them before the state has arrived.
 func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
 		return !isUncommitted(seg)
@@ -95,9 +95,10 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 		uint64(seg.NumDocs()) > api.Numbers(recorded)
 }
 
-// deadInNeighbors returns the dead rows of seg that the state records with other segments, encoded
-// like plan.DeadRows. It returns a *MissingError unless the state accounts for every row of seg.
-func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
+// deletedInNeighbors returns the deleted rows of seg that the state records with other segments,
+// encoded like plan.DeadRows. It returns a *segstore.MissingError unless the state accounts for
+// every row of seg.
+func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
 	m, dead := seg.Metadata(), roaring.New()
 	missing := &segstore.MissingError{Segments: []string{m.Name}}
 	if t == nil || m.Partition != api.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
@@ -109,11 +110,11 @@ func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([
 		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			otherEnd = end
 		}
-		// A merged segment has dropped its dead rows and no longer lists them.
+		// A merged segment has dropped its deleted rows and no longer lists them.
 		if other.Staged || other.Purged > 0 || other.FirstSeq > next || otherEnd <= next {
 			continue
 		}
-		sets, err := deadSetsAt(other, index)
+		sets, err := deleteSetsAt(other, index)
 		if err != nil {
 			return nil, err
 		}

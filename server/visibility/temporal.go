@@ -317,7 +317,7 @@ func newCommitTimes(st *clusterview.State, t *clusterview.Table, now int64) *com
 	return c
 }
 
-// CommitOf implements temporal.Commits. Rows of an open transaction are those of the next commit.
+// CommitOf implements temporal.Commits. Rows of an open transaction belong to the next commit.
 func (c *commitTimes) CommitOf(seq uint64) uint64 {
 	i, found := slices.BinarySearch(c.ends, seq)
 	if found { // ends are exclusive

@@ -37,7 +37,7 @@ func (s *Store) RunInlineFlushLoop() {
 
 func (s *Store) flushInline() error {
 	var put []blocks.Block
-	told := &pb.KeepWrites{}
+	report := &pb.KeepWrites{}
 	for id, t := range s.env.View.State().Tables {
 		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.env.Instance.Id) {
 			continue
@@ -47,9 +47,9 @@ func (s *Store) flushInline() error {
 			continue // only other replicas still have to flush
 		}
 		put = append(put, list...)
-		told.Kept = append(told.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
+		report.Kept = append(report.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
 	}
-	if len(told.Kept) == 0 {
+	if len(report.Kept) == 0 {
 		return nil
 	}
 	if err := s.Blocks.Put(put...); err != nil {
@@ -57,7 +57,7 @@ func (s *Store) flushInline() error {
 	}
 	ctx, cancel := context.WithTimeout(s.env.Ctx, inlineReportTimeout)
 	defer cancel()
-	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: told}})
+	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: report}})
 	return err
 }
 

@@ -19,7 +19,8 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Text }
 
-// NewError returns the error for a response with the given status and body.
+// NewError returns the error for a response with the given status and body. The message is the
+// "error" member of a JSON body, or else the status and the raw body.
 func NewError(status int, raw []byte) *Error {
 	var e struct {
 		Error string `json:"error"`

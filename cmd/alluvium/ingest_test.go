@@ -337,7 +337,8 @@ func TestIngest(t *testing.T) {
 	in.run(table("delete", "orders", "--yes"), 0, "deleted")
 }
 
-// TestIngestIntoTemporalTable: files are one commit, and the same files are committed once.
+// TestIngestIntoTemporalTable checks that the files form one commit, and that a rerun does not
+// commit them again.
 func TestIngestIntoTemporalTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -15,7 +15,7 @@ import (
 // servers with each plan fragment.
 type Context struct {
 	context.Context
-	// NowMicros is the statement's time, µs UTC, the same on every server.
+	// NowMicros is the statement time in Unix microseconds. It is the same on every server.
 	NowMicros int64
 	// Zone is the session's TimeZone, an IANA name; "" means UTC.
 	Zone string
@@ -56,7 +56,7 @@ func SessionZone(ctx *Context) (*time.Location, error) {
 	return pgtime.LoadZone(ctx.Zone)
 }
 
-// ZoneNow returns the seconds east of UTC that a zone has at the statement's time.
+// ZoneNow returns the offset of a zone at the statement time, in seconds east of UTC.
 func ZoneNow(ctx *Context, zone *time.Location) int64 {
 	now := int64(0)
 	if ctx != nil {

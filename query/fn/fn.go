@@ -2,7 +2,7 @@
 // evaluation context (Context, Session), the row-at-a-time adapter with its memory accounting
 // (Call), and the Registry to which function families add their overloads.
 //
-// The functions themselves are in the subpackages. Package builtin assembles them and resolves
+// The functions themselves are in the subpackages. Package builtins assembles them and resolves
 // calls. DESIGN.md has the package map.
 package fn
 
@@ -22,8 +22,9 @@ const (
 
 func (d Dialect) String() string { return [...]string{"postgres", "pinot"}[d%2] }
 
-// Volatility is PostgreSQL's: Immutable functions of constants are folded at
-// plan time; Stable ones once per statement; Volatile ones never.
+// Volatility is a function's volatility category, as in PostgreSQL. A call with constant arguments
+// is evaluated at plan time if it is Immutable, once per statement if it is Stable, and for every
+// row if it is Volatile.
 type Volatility uint8
 
 // The volatilities.
@@ -53,7 +54,7 @@ type Func struct {
 	// sel selects the rows whose value is needed (nil means all), and only those rows may raise an
 	// error. For a strict function, the caller sets the NULLs afterwards.
 	Eval func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error
-	// Scaled, is an optional fast path of Eval for numerics stored as scaled int64
+	// Scaled is an optional fast path of Eval for numerics stored as scaled int64
 	// (schema.ScaledNumeric). A numeric result has the same representation. No argument is a
 	// constant NULL. If Scaled returns false, for example on overflow, out is undefined and the
 	// caller falls back to Eval with Decimals.

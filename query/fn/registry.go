@@ -24,7 +24,7 @@ type Overload struct {
 }
 
 // Registry collects overloads while function families register them. It is not safe for concurrent
-// modification. A Registry cannot resolve calls: only package builtin does, with all families
+// modification. A Registry cannot resolve calls: only package builtins does, with all families
 // registered.
 //
 // Base holds the PostgreSQL overloads by name. Pinot holds, by PinotName, the overloads that take
@@ -87,7 +87,8 @@ func (f *Func) applyFlags(words []string) {
 	}
 }
 
-// Vec registers a vectorized overload. See parseSig for the syntax of sig.
+// Vec registers a vectorized overload. sig has the form "name(type,type) result flags"; see
+// parseSig. The returned Func may be adjusted during registration.
 func (r *Registry) Vec(sig string, eval EvalFunc) *Func {
 	f := parseSig(sig)
 	f.Eval = eval

@@ -24,7 +24,7 @@ type PreparedStatement struct {
 	Name, Text string
 	Params     []uint32 // OIDs of the parameters' types
 	Stored     time.Time
-	FromSQL    bool // made by PREPARE, not by the protocol
+	FromSQL    bool // created by PREPARE rather than by a Parse message
 }
 
 // Session gives functions access to the state of a SQL session. Only brokers have sessions, so
@@ -35,8 +35,8 @@ type Session interface {
 	Setting(name string) (string, bool)
 	SetSetting(name, value string, local bool) error
 	BackendPID() int32
-	// Catalog look-ups for regclass, format_type, pg_table_is_visible, …:
-	// implemented by broker/catalog.
+	// The catalog lookups for regclass, format_type and pg_table_is_visible are implemented by
+	// broker/catalog.
 	LookupRegclass(name string) (oid uint32, ok bool)
 	RegclassName(oid uint32) (name string, ok bool)
 	LookupRegtype(name string) (oid uint32, ok bool)
@@ -152,8 +152,7 @@ type AdvisoryLocker interface {
 
 // Describer is the part of Session that returns the definitions and sizes of catalog objects.
 type Describer interface {
-	// IndexDef returns the definition of an index; for column n > 0 the text
-	// of that column.
+	// IndexDef returns the definition of an index or, if n > 0, of its nth column.
 	IndexDef(oid uint32, n int) (string, bool)
 	// ConstraintDef returns the definition of a constraint.
 	ConstraintDef(oid uint32) (string, bool)

@@ -24,9 +24,9 @@ const (
 	DateNegInfinity      = int32(math.MinInt32)
 )
 
-// The bounds of dates (PostgreSQL's: 4713-11-24 BC to 5874897-12-31) and of
-// timestamps, which end with the last whole day that 64 bits of microseconds
-// since 1970 can hold (294247-01-09).
+// The inclusive bounds of dates and timestamps. Dates have PostgreSQL's range, 4714-11-24 BC to
+// 5874897-12-31. Timestamps end with 294247-01-09, the last whole day that fits in an int64 of Unix
+// microseconds.
 const (
 	MinDay       = -2440588
 	MaxDay       = 2145042905
@@ -40,7 +40,8 @@ func Finite(ts int64) bool { return ts != TimestampInfinity && ts != TimestampNe
 // LastPostgresDay is 294276-12-31, the last day of PostgreSQL's timestamps, which count from 2000.
 const LastPostgresDay = 106762939
 
-// LateTimestampError returns a new error each time, because the binder sets its position.
+// LateTimestampError returns the error for a timestamp after MaxTimestamp that PostgreSQL would
+// accept. Each call allocates a new error, because the binder sets its position.
 func LateTimestampError() error { return sqlerr.Unsupported("a timestamp after January 9, 294247") }
 
 // ErrTimestampRange is returned for a timestamp outside [MinTimestamp, MaxTimestamp].

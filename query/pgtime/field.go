@@ -49,7 +49,8 @@ var FieldsByName = map[string]Field{
 	"timezone_hour": FieldZoneHour, "timezone_m": FieldZoneMinute, "timezone_minute": FieldZoneMinute,
 }
 
-// ClockField computes the fields of a time of day.
+// ClockField returns a field of a time of day as a value and its decimal scale. us is in
+// microseconds since midnight.
 func ClockField(f Field, us int64) (int64, uint8) {
 	switch f {
 	case FieldMicro:

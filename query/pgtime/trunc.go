@@ -52,8 +52,8 @@ func truncMonths(f Field, ts int64) int64 {
 	return DayNumber(y, m, 1) * MicrosPerDay
 }
 
-// truncYear is the first year of a decade, century or millennium; the last two
-// begin with year 1.
+// truncYear returns the first year of the decade, century or millennium of y. Centuries and
+// millennia start with a year that ends in 1.
 func truncYear(f Field, y int64) int64 {
 	switch f {
 	case FieldDecade:

@@ -234,7 +234,7 @@ func FromLocal(loc *time.Location, local int64) int64 {
 // the last offset is valid.
 type ZoneCursor struct {
 	Loc    *time.Location
-	lo, hi int64 // the period, microseconds; empty at first
+	lo, hi int64 // bounds of the cached period in Unix microseconds; initially empty
 	off    int64 // seconds east of UTC
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// CompareValues orders two values of one kind that are not NULL: text by
-// bytes, NaN above all numbers, false before true.
+// CompareValues returns the three-way comparison of two non-NULL values of the same kind. Strings
+// compare bytewise, NaN is greater than every number, and false is less than true.
 func CompareValues(a, b column.Value) int {
 	switch a.Type.Kind() {
 	case schema.KindFloat32, schema.KindFloat64:
@@ -39,7 +39,7 @@ func compareListValues(a, b *column.Vector) int {
 	return cmp.Compare(a.N, b.N)
 }
 
-// SameElement compares elements with NULL equal to NULL.
+// SameElement reports whether row i of a equals row j of b, treating NULLs as equal.
 func SameElement(a *column.Vector, i int, b *column.Vector, j int) bool {
 	return kernel.CompareRows(a, i, b, j) == 0
 }

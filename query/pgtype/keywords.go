@@ -1,7 +1,7 @@
 package pgtype
 
 import (
-	_ "embed"
+	_ "embed" // for go:embed
 	"strings"
 )
 

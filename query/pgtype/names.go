@@ -252,5 +252,5 @@ func CalledType(name string) (schema.Type, bool) {
 	return t, ok && !IsPseudo(t) && t.OID() != 0 && CategoryOf(t) != catPseudo && t.ID != schema.TypeUnknown
 }
 
-// RecordType is the type of a row.
+// RecordType is the type of anonymous records, such as ROW(1, 2).
 var RecordType = schema.Type{ID: schema.TypeRecord}

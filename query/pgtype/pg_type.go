@@ -1,7 +1,7 @@
 package pgtype
 
 import (
-	_ "embed"
+	_ "embed" // for go:embed
 	"strconv"
 	"strings"
 	"sync"
@@ -21,7 +21,7 @@ type PGType struct {
 	Name      string
 	Len       int16
 	ByVal     bool
-	Kind      string // b, p, r or m
+	Kind      string // typtype: b (base), p (pseudo), r (range) or m (multirange)
 	Category  string
 	Preferred bool
 	Delim     string

@@ -25,7 +25,8 @@ func registerRecord(r *fn.Registry) {
 	})
 }
 
-// putRecord appends the row of arguments 1…, named by argument 0.
+// putRecord appends a record. Argument 0 holds the field names, and the other arguments are the
+// fields.
 func putRecord(c *fn.Call, i int) error {
 	names := c.List(0, i)
 	var b []byte

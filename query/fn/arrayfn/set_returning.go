@@ -14,12 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// maxSetRows bounds the rows that one call of a set-returning function gives.
+// maxSetRows limits the rows that one call of a set-returning function returns.
 const maxSetRows = 10_000_000
 
 var errSetRows = sqlerr.New(sqlerr.OutOfMemory, "set-returning function would return more than %d rows", maxSetRows)
 
-// registerSets registers the functions that return rows.
+// registerSets registers the set-returning functions.
 func registerSets(r *fn.Registry) {
 	for _, t := range []string{"int4", "int8"} {
 		r.Set("generate_series("+t+","+t+") setof (generate_series "+t+")", seriesInt)

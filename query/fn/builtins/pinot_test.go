@@ -55,7 +55,7 @@ var pinotTexts = []string{
 	"http://www.a.org/b/c?d=e#f", "00ff", "[", "//", "?",
 }
 
-// pinotSample returns the k-th of some values of a type.
+// pinotSample returns the kth sample value of a type.
 func pinotSample(t schema.Type, k int) column.Value {
 	v := column.Value{Type: t}
 	switch t.Kind() {
@@ -107,7 +107,7 @@ func TestPinotFunctionsByVector(t *testing.T) {
 				}
 			}
 			if err := def.Eval(ctx, args, rows, sel, &out); def.Name == "idsetof" && errors.Is(err, fn.ErrWide) {
-				return // its Bloom filters have megabytes
+				return // its Bloom filters take megabytes
 			} else if err != nil || out.N != rows {
 				t.Fatalf("%s, round %d: %d rows, %v", signature(def.Name, types), round, out.N, err)
 			}

@@ -161,7 +161,7 @@ func (c *candidate) accepts(args []schema.Type) bool {
 	return ok
 }
 
-// elementType finds the type that AnyElement stands for.
+// elementType resolves the polymorphic type AnyElement from the arguments.
 func (c *candidate) elementType(args []schema.Type) (schema.Type, bool) {
 	var types []schema.Type
 	for i, p := range c.params {
@@ -218,7 +218,8 @@ func bindOne(p, arg, elem schema.Type) schema.Type {
 	return p
 }
 
-// choose applies PostgreSQL's tie-breaking rules; nil means no candidate.
+// choose selects a candidate by PostgreSQL's tie-breaking rules. It returns nil if there is none,
+// and an error if the call is ambiguous.
 func choose(name string, cands []candidate, args []schema.Type) (*candidate, error) {
 	types := make([]schema.Type, len(args))
 	for i, a := range args {
@@ -247,8 +248,8 @@ func choose(name string, cands []candidate, args []schema.Type) (*candidate, err
 		WithHint("Could not choose a best candidate %s. You might need to add explicit type casts.", noun(name))
 }
 
-// exactMatch finds a candidate whose parameters equal the argument types; for
-// a binary operator an unknown side is taken to be of the other's type.
+// exactMatch finds a candidate whose parameters equal the argument types. An untyped operand of a
+// binary operator is assumed to have the type of the other operand.
 func exactMatch(name string, cands []candidate, types []schema.Type) *candidate {
 	want := types
 	if isOperator(name) && len(types) == 2 {
@@ -300,8 +301,8 @@ func mostExact(cands []candidate, types []schema.Type) []candidate {
 	})
 }
 
-// varcharAsText treats varchar as text where a function takes text: PostgreSQL
-// has no functions over varchar, it coerces without conversion.
+// varcharAsText reports whether a varchar argument is passed to a text parameter. PostgreSQL uses
+// the text functions for varchar, because the types are binary coercible.
 func varcharAsText(arg, param schema.Type) bool {
 	return arg == schema.Varchar && param == schema.Text
 }
@@ -439,7 +440,7 @@ func undefined(name string, args []schema.Type, d fn.Dialect) error {
 	return e.WithHint("No %s matches the given name and argument types. You might need to add explicit type casts.", noun(name))
 }
 
-// functionNames returns the names of functions that a dialect knows.
+// functionNames returns the function names of a dialect, without operators.
 func functionNames(d fn.Dialect) []string {
 	return slices.DeleteFunc(Names(), func(n string) bool { return isOperator(n) || lookup(builtinRegistry(), n, d) == nil })
 }

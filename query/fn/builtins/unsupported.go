@@ -1,7 +1,7 @@
 package builtins
 
 import (
-	_ "embed"
+	_ "embed" // for go:embed
 	"slices"
 	"strings"
 	"sync"

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// Cast converts v to type to, as CAST does, into out, which does not share v's
-// memory. Rows outside sel (nil: all) get undefined values and raise no
-// errors; NULLs stay NULL.
+// Cast converts v to type to with the semantics of an explicit CAST. It writes the result to out,
+// which does not share memory with v. sel selects the rows to convert (nil means all); other rows
+// get undefined values and raise no errors. NULLs stay NULL.
 func Cast(ctx *fn.Context, v *column.Vector, to schema.Type, sel column.Bitmap, out *column.Vector) error {
 	if v.Const && v.N > 0 {
 		return castConst(ctx, v, to, sel, out)
@@ -37,7 +37,7 @@ func castRows(ctx *fn.Context, v *column.Vector, to schema.Type, sel column.Bitm
 	return nil
 }
 
-// castConst converts the one value of a Const vector.
+// castConst casts a constant vector by converting its value once.
 func castConst(ctx *fn.Context, v *column.Vector, to schema.Type, sel column.Bitmap, out *column.Vector) error {
 	n := v.N
 	if v.IsNull(0) || sel != nil && !sel.Any() {
@@ -155,7 +155,7 @@ func (c *castArgs) reserveForRow(row *fn.Call, i int) error {
 
 type converter func(*castArgs) error
 
-// conversion finds the loop that converts between two types.
+// conversion returns the converter between two types, or an error if no cast exists.
 func conversion(from, to schema.Type) (converter, error) {
 	if from.List && to.List && from.More != to.More {
 		return nil, pgtype.ErrDimensions()
@@ -285,7 +285,7 @@ func needsFit(from, to schema.Type) bool {
 	return to.Length > 0 && from != to || to.ID == schema.TypeName && from.ID != schema.TypeName
 }
 
-// castLists converts the elements of all lists at once.
+// castLists casts an array vector by converting its element vector.
 func castLists(c *castArgs) error {
 	v := c.v
 	from, to := int(v.Offsets[0]), int(v.Offsets[v.N])
@@ -293,7 +293,7 @@ func castLists(c *castArgs) error {
 		return pgtype.ErrMixedDimensions()
 	}
 	if v.Elems.Wide() || v.Type.ID == schema.TypeRecord {
-		// Each element alone can be too small to be charged.
+		// Check the whole array, because each element can be below the accounting threshold.
 		if err := c.ctx.CheckMemory(int64(fn.ListBytes(v, from, to))); err != nil {
 			return err
 		}

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// FuzzCast converts a value of one type to another: no panic, vectors and
-// values agree.
+// FuzzCast checks that casts never panic, and that Cast and CastValue agree.
 func FuzzCast(f *testing.F) {
 	f.Add(int64(5), 1.5, []byte("12"), uint8(3), uint8(7))
 	f.Add(int64(math.MinInt64), math.NaN(), []byte("x"), uint8(5), uint8(6))
@@ -63,7 +62,7 @@ func FuzzCast(f *testing.F) {
 	})
 }
 
-// TestCastSelection checks that a cast looks only at selected rows.
+// TestCastSelection checks that a cast ignores unselected rows.
 func TestCastSelection(t *testing.T) {
 	v := fntest.Texts("1", "x", "3")
 	out := &column.Vector{}

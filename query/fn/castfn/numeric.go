@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// numericConversion picks the loop between two number types by their kinds.
+// numericConversion selects the converter between two numeric types by their storage kinds.
 func numericConversion(from, to schema.Type) converter {
 	switch to.Kind() {
 	case schema.KindInt32:

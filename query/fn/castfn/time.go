@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
-// timeConversion returns the conversion among dates, times and intervals, nil
-// when there is none.
+// timeConversion returns the converter between two date, time or interval types, or nil if there is
+// none.
 func timeConversion(from, to schema.TypeID) converter {
 	switch {
 	case from == schema.TypeDate && to == schema.TypeTimestamp:
@@ -36,7 +36,7 @@ func timeConversion(from, to schema.TypeID) converter {
 	return nil
 }
 
-// int64s appends f of each live row of src.
+// int64s applies f to each live row of src and appends the results.
 func (c *castArgs) int64s(src []int64, f func(int64) (int64, error)) error {
 	return c.each(func(i int) error {
 		x, err := f(src[i])

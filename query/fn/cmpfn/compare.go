@@ -116,8 +116,8 @@ func compareEval(op cmpOp) fn.EvalFunc {
 	}
 }
 
-// compareSlices brings the operands into the form column op column or column
-// op constant.
+// compareSlices normalizes the operands to "column op column" or "column op constant", and compares
+// them.
 func compareSlices[T cmp.Ordered](op cmpOp, a, b []T, aConst, bConst bool, out []bool) {
 	switch {
 	case aConst && bConst:
@@ -192,8 +192,8 @@ func compareVectors[T cmp.Ordered](op cmpOp, a, b []T, out []bool) {
 	}
 }
 
-// compareFloatSlices compares as ordered numbers and then corrects the rows
-// with a NaN, which equals itself and is above all others.
+// compareFloatSlices compares with Go's operators and then corrects the rows with a NaN. In
+// PostgreSQL, NaN equals itself and is greater than every number.
 func compareFloatSlices[T float32 | float64](op cmpOp, a, b []T, aConst, bConst bool, out []bool) {
 	compareSlices(op, a, b, aConst, bConst, out)
 	ia, ib := 1, 1
@@ -235,7 +235,7 @@ func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 	}
 }
 
-// compareRows is the slow form for kinds without a native order.
+// compareRows is the row-by-row fallback for kinds that Go's operators cannot compare.
 func compareRows(op cmpOp, a, b *column.Vector, out []bool) {
 	k, fast := sameScale(a, b)
 	for i := range out {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// compareRecords orders two rows field by field; NULLs are equal and above all values.
+// compareRecords compares two records field by field. NULLs are equal to each other and sort last.
 func compareRecords(ctx *fn.Context, a, b []byte) (int, error) {
 	x, err := column.Record(a)
 	if err != nil {

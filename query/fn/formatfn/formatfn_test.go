@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
-// FuzzTemplate prints and reads times by any template.
+// FuzzTemplate formats and parses times with arbitrary templates.
 func FuzzTemplate(f *testing.F) {
 	f.Add("YYYY-MM-DD HH24:MI:SS.US", "2024-01-02 03:04:05.6", int64(1))
 	f.Add("FMDay, DDth Month BC", "x", int64(-1))

@@ -16,7 +16,7 @@ type tplToken struct {
 	th      string // "TH" or "th" after the field
 }
 
-// tplFields are the fields of templates; the longest match counts.
+// tplFields lists the template patterns. The longest match wins.
 var tplFields = []string{
 	"SSSSS", "SSSS", "Y,YYY", "YYYY", "IYYY", "MONTH", "A.M.", "P.M.", "B.C.", "A.D.",
 	"YYY", "IYY", "HH24", "HH12", "IDDD", "DDD", "DAY", "MON", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6",

@@ -49,7 +49,7 @@ type numFormat struct {
 	fill      bool
 	sci       bool
 	roman     bool
-	lower     bool   // rn
+	lower     bool   // lower-case Roman numerals (rn)
 	sign      string // "", S, MI, SG, PL, PR
 	signFirst bool   // S precedes the digits
 	point     bool
@@ -162,8 +162,8 @@ func (f *numFormat) digit(tok string, afterV bool) {
 	}
 }
 
-// roundedText is the number without sign, with exactly the fraction digits of
-// the template.
+// roundedText formats the absolute value of argument 0, rounded to the template's fractional
+// digits.
 func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err error) {
 	v := c.Args[0]
 	if v.Kind() == schema.KindFloat32 || v.Kind() == schema.KindFloat64 {
@@ -275,7 +275,7 @@ type numPrinter struct {
 	neg         bool
 	pad         int // leading positions without a digit
 	pos, fpos   int
-	started     bool // a digit was printed, and the sign before it
+	started     bool // the leading sign and at least one digit have been printed
 	out         strings.Builder
 }
 
@@ -330,7 +330,7 @@ func (p *numPrinter) close() {
 	}
 }
 
-// start prints the sign that stands directly before the first digit.
+// start prints the sign that immediately precedes the first digit.
 func (p *numPrinter) start() {
 	if p.started {
 		return

@@ -37,7 +37,7 @@ func putFormattedTime(c *fn.Call, ts int64, template string, loc *time.Location,
 	return putTemplate(c, &p, template)
 }
 
-// putTemplate prints a time by a template.
+// putTemplate appends a time formatted according to a template.
 func putTemplate(c *fn.Call, p *timeParts, template string) error {
 	tokens, err := parseTemplate(template)
 	if err != nil {
@@ -89,7 +89,7 @@ func ordinal(number string) string {
 	return "th"
 }
 
-// padNumber prints x with leading zeros to a width, or bare with FM.
+// padNumber zero-pads x to a width, unless the token has the FM modifier.
 func padNumber(x int64, width int, t tplToken) string {
 	s := strconv.FormatInt(max(x, -x), 10)
 	if !t.fill {
@@ -312,7 +312,7 @@ func (p *timeParts) name(t tplToken) string {
 	return s
 }
 
-// inCase writes a name as its template is written: DAY, Day or day.
+// inCase capitalizes s like the template pattern: DAY, Day or day.
 func inCase(s, like string) string {
 	switch {
 	case len(like) > 1 && like[0] < 'a' && like[1] < 'a':

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// toNumber reads a number as a template describes it: each position of the
-// template takes one character, and what lies beyond the template is not read.
+// toNumber implements to_number. Each template position consumes one character, and input past the
+// end of the template is ignored.
 func toNumber(c *fn.Call, i int) error {
 	f, err := fn.Memoize(c, func() (*numFormat, error) { return parseNumFormat(c.Str(1, i)) }, 1)
 	if err != nil {
@@ -54,14 +54,14 @@ func toNumber(c *fn.Call, i int) error {
 	return c.PutNumeric(d, nil)
 }
 
-// numReader walks a template and a text side by side.
+// numReader parses a number according to a template.
 type numReader struct {
 	f          *numFormat
 	s          string
 	pos        int
-	sign       byte // '-', '+', ' ' while none was read
+	sign       byte // '-', '+', or ' ' until a sign is read
 	out        []byte
-	whole, dec int // digits read
+	whole, dec int // digits read before and after the decimal point
 	point      bool
 }
 

@@ -387,7 +387,7 @@ func (r *templateReader) outOfRange() error {
 	return sqlerr.New(sqlerr.DatetimeOverflow, "date/time field value out of range: %q", r.full)
 }
 
-// value puts the fields together.
+// value validates the parsed fields and combines them into a local timestamp.
 func (r *templateReader) value() (int64, error) {
 	if r.h12 {
 		if r.h < 1 || r.h > 12 {

@@ -224,7 +224,8 @@ func appendListAsJSON(dst []byte, ctx *fn.Context, v *column.Vector, i int) []by
 	return append(dst, ']')
 }
 
-// appendJSONTime writes a timestamp with T and a zone of hours and minutes.
+// appendJSONTime rewrites the text of a timestamp in ISO 8601 form, with a T separator and any
+// offset as ±hh:mm.
 func appendJSONTime(dst, text []byte) []byte {
 	s, bc := strings.CutSuffix(strings.Replace(string(text), " ", "T", 1), " BC")
 	if n := len(s); n > 3 && (s[n-3] == '+' || s[n-3] == '-') && strings.Contains(s, ":") {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// pathCall is the evaluation of a path over the value of a row.
+// pathCall holds the state for evaluating a jsonpath on one row.
 type pathCall struct {
 	path  *path.Path
 	value any
@@ -103,7 +103,7 @@ func plainJSON(v any) any {
 	return v
 }
 
-// fromPlainJSON is the inverse of plainJSON, for the results of a path.
+// fromPlainJSON converts a result of the jsonpath library back to a decoded jsonb value.
 func fromPlainJSON(v any) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -264,7 +264,7 @@ func jsonPathFanOut(node ast.Node, depth int) int {
 	return max(sequence, operands)
 }
 
-// plainJSONDepth returns the nesting depth of a value from plainJSON; a scalar has depth 0.
+// plainJSONDepth returns the nesting depth of a value from plainJSONValue. A scalar has depth 0.
 func plainJSONDepth(v any) int {
 	depth := 0
 	switch v := v.(type) {

@@ -125,7 +125,7 @@ const (
 // pathEdit sets, inserts or deletes the value at a path.
 type pathEdit struct {
 	path          []string
-	elements      *column.Vector // path with its NULLs
+	elements      *column.Vector // the path as a vector, which preserves NULL elements
 	newValue      any
 	mode          pathMode
 	create, after bool

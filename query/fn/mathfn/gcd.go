@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// registerDivisors registers gcd and lcm of numerics, and width_bucket on bounds.
+// registerDivisors registers gcd and lcm of numerics, and width_bucket with an array of thresholds.
 func registerDivisors(r *fn.Registry) {
 	// common returns the absolute coefficients of both arguments at a common scale.
 	common := func(c *fn.Call, i int) (x, y *big.Int, scale int, ok bool) {

@@ -136,7 +136,7 @@ func truncNumeric(n column.Numeric, digits int) column.Numeric {
 	return wholeScale(column.Numeric{Coef: coef, Scale: digits})
 }
 
-// wholeScale returns n with a scale that is not negative.
+// nonNegativeScale rescales n to scale 0 if its scale is negative.
 func wholeScale(n column.Numeric) column.Numeric {
 	if n.Scale >= 0 {
 		return n
@@ -165,14 +165,14 @@ func divTruncated(x, y column.Numeric) (column.Numeric, error) {
 	return column.Numeric{Coef: new(big.Int).Quo(x.Scaled(scale), y.Scaled(scale))}, nil
 }
 
-// sqrtNumeric has at least 16 significant digits, as in PostgreSQL.
+// sqrtNumeric returns the square root with at least 16 significant digits, as in PostgreSQL.
 func sqrtNumeric(n column.Numeric) (column.Numeric, error) {
 	if n.Coef.Sign() < 0 {
 		return n, errSqrt
 	}
 	scale := 15
 	if n.Coef.Sign() > 0 {
-		// Digits are counted in groups of four.
+		// PostgreSQL derives the scale from the weight of n in base 10,000.
 		weight := int(pgtime.FloorDiv(int64(n.WholeDigits()-1), 4))
 		scale = minDigits - ((weight+1)*2 - 1)
 	}

@@ -91,7 +91,8 @@ func mantissaLn(m *big.Float, prec uint) *big.Float {
 	return y
 }
 
-// lnFloat is the logarithm of a positive number as a float, whatever its size.
+// lnFloat approximates the natural logarithm of a positive n, which may exceed the range of
+// float64.
 func lnFloat(n column.Numeric) float64 {
 	digits := n.Coef.String()
 	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // always valid
@@ -229,7 +230,8 @@ func PowInt(x column.Numeric, n int) (column.Numeric, error) {
 	return fromBigFloat(p, scale), nil
 }
 
-// powReal is x^y by e^(y ln x); whole is y without trailing zeros.
+// powReal computes x^y as e^(y ln x). whole is y without trailing fractional zeros; its parity
+// gives the sign of the result for a negative x.
 func powReal(x, y, whole column.Numeric) (column.Numeric, error) {
 	neg := x.Coef.Sign() < 0 && whole.Coef.Bit(0) == 1
 	x.Coef = new(big.Int).Abs(x.Coef)

@@ -187,7 +187,7 @@ func reserveElements(c *fn.Call, n int) error {
 	case c.Out.N > 0 && fn.ResultBytes(c.Out)+size > fn.WideBytes:
 		return fn.ErrWide
 	}
-	return c.Reserve(3 * size) // a slice that grows is copied
+	return c.Reserve(3 * size) // growing a slice needs both the old and the new array
 }
 
 // elementAt returns the element at a 1-based index, or the zero value if the index is out of range.

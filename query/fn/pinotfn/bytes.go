@@ -104,7 +104,7 @@ func putDecoded(c *fn.Call, b []byte, charset string) error {
 	switch {
 	case charset == "UTF-8" || charset == "UTF8":
 	case charset == "US-ASCII" || charset == "ASCII":
-		b, _ = charmap.ISO8859_1.NewDecoder().Bytes(b) // a character for each byte
+		b, _ = charmap.ISO8859_1.NewDecoder().Bytes(b) // every byte is a valid character
 		b = replaceUnencodable(b, utf8.RuneSelf, utf8.RuneError)
 	case charsets[charset] != nil:
 		b, _ = charsets[charset].NewDecoder().Bytes(b) // malformed input becomes U+FFFD

@@ -15,7 +15,7 @@ import (
 )
 
 // registerPinotCasts registers the conversions of Pinot's CAST that differ from PostgreSQL's:
-// fractions are cut off, and numbers are printed as Java does.
+// fractions are truncated, and numbers are formatted as in Java.
 func registerPinotCasts(r *fn.Registry) {
 	registerUnaryVec(r, "tolong(float8) int8", sketch.JavaLong)
 	registerUnaryVec(r, "toint(float8) int4", javaInt)
@@ -72,7 +72,7 @@ func parseDouble(text []byte, as string) (float64, error) {
 	return x, nil
 }
 
-// parseLong parses a number, or a point in time as its milliseconds.
+// parseLong parses a number, or a timestamp as Unix milliseconds.
 func parseLong(text []byte) (int64, error) {
 	text = bytes.TrimSpace(text)
 	if x, err := strconv.ParseInt(string(text), 10, 64); err == nil {

@@ -27,7 +27,8 @@ func registerPinotLogs(r *fn.Registry) {
 	}
 }
 
-// appendLogMessage reports false if variables are missing or broken.
+// appendLogMessage expands the logtype of row i into c.Out.Data. It returns false if a variable is
+// missing or malformed.
 func appendLogMessage(c *fn.Call, i int) bool {
 	words, word, wordsEnd := c.ElementRange(1, i)
 	numbers, number, numbersEnd := c.ElementRange(2, i)

@@ -89,8 +89,8 @@ func timeConvert(c *fn.Call, i int) (func(int64) int64, error) {
 	return func(x int64) int64 { return out.count(in.toMillis(x)) }, nil
 }
 
-// javaPattern compiles a Java date pattern in a time zone. compile selects parsing or formatting
-// only.
+// javaPattern compiles a Java date pattern in a time zone. compile is timetext.CompilePattern for
+// parsing, or timetext.CompileFormat if the pattern is only used for output.
 func javaPattern(pattern string, loc *time.Location, compile func(pattern, zone string) (*timetext.Pattern, error)) (*timetext.Pattern, error) {
 	p, err := compile(pattern, "")
 	if err != nil {
@@ -99,7 +99,7 @@ func javaPattern(pattern string, loc *time.Location, compile func(pattern, zone 
 	return p.In(loc), nil
 }
 
-// patternArg is argument 1, a date pattern, in the zone of argument 2 if there is one.
+// patternArg compiles the date pattern in argument 1, with the optional time zone in argument 2.
 func patternArg(c *fn.Call, i int, compile func(pattern, zone string) (*timetext.Pattern, error)) (*timetext.Pattern, error) {
 	return fn.Memoize(c, func() (*timetext.Pattern, error) {
 		loc, err := zoneArg(c, 2, i)
@@ -248,7 +248,8 @@ func parseGranularity(text string) (size int64, unit timeUnit, err error) {
 	return size, unit, nil
 }
 
-// GranularityMillis reads one of Pinot's granularities, such as 1:HOURS.
+// GranularityMillis parses a Pinot granularity such as 1:HOURS, and returns its length in
+// milliseconds.
 func GranularityMillis(text string) (int64, error) {
 	size, unit, err := parseGranularity(text)
 	if err != nil {

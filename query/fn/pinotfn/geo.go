@@ -52,7 +52,7 @@ var wholeEarth = geoBox{{-180, 180}, {-90, 90}}
 
 func (b *geoBox) middle(axis int) float64 { return (b[axis][0] + b[axis][1]) / 2 }
 
-// halve keeps the upper half for a bit of 1.
+// halve narrows one axis to its upper half if bit is 1, and to its lower half otherwise.
 func (b *geoBox) halve(axis, bit int) { b[axis][1-bit] = b.middle(axis) }
 
 func encodeGeoHash(c *fn.Call, i int) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/geo"
 )
 
-// geoJSON is a geometry of GeoJSON, or a feature that has one.
+// geoJSON is a GeoJSON geometry or feature (RFC 7946).
 type geoJSON struct {
 	Type        string
 	Coordinates any
@@ -18,7 +18,7 @@ type geoJSON struct {
 	Geometry    *geoJSON
 }
 
-// parseGeoJSON parses a geometry, or that of a feature. A third coordinate is left out.
+// parseGeoJSON parses a geometry, or the geometry of a feature. It ignores Z coordinates.
 func parseGeoJSON(text []byte) (*geo.Geometry, error) {
 	var doc geoJSON
 	if err := json.Unmarshal(text, &doc); err != nil {
@@ -56,7 +56,7 @@ func (g *geoJSON) appendWKT(dst []byte) (_ []byte, err error) {
 	return appendPositions(dst, list)
 }
 
-// appendPositions appends a position, or a list of them or of such lists.
+// appendPositions appends a GeoJSON position, or nested arrays of positions, as WKT.
 func appendPositions(dst []byte, v any) (_ []byte, err error) {
 	list, _ := v.([]any)
 	if len(list) == 0 {

@@ -174,7 +174,8 @@ var md2Table = sync.OnceValue(func() (table [256]byte) {
 	return table
 })
 
-// digitsOfPi sums 2(1 + 1/3 + 1·2/(3·5) + …). The last few of the n digits are not right.
+// digitsOfPi computes π to n decimal places with the series 2(1 + 1/3 + 1·2/(3·5) + …). The
+// last few digits are inexact.
 func digitsOfPi(n int64) string {
 	sum, term := new(big.Int), new(big.Int).Exp(big.NewInt(10), big.NewInt(n), nil)
 	term.Lsh(term, 1)

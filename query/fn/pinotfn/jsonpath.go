@@ -26,7 +26,7 @@ type dollarPath struct {
 	length  bool
 }
 
-// pathStep chooses among the members or items of a value.
+// pathStep is one step of a path. It selects object members or array elements.
 type pathStep struct {
 	deep     bool // recursive descent (..)
 	all      bool
@@ -127,7 +127,7 @@ func (s *pathStep) parseBracket(text string) bool {
 			return false
 		}
 	}
-	return len(s.names) == 0 || len(s.names) == 1 && len(s.indexes) == 0 // several names would make an object
+	return len(s.names) == 0 || len(s.names) == 1 && len(s.indexes) == 0 // multiple names, which would produce an object, are not supported
 }
 
 func (s *pathStep) parseFilter(text string) bool {
@@ -203,11 +203,11 @@ func splitOutside(s, sep string) (parts []string) {
 	return append(parts, strings.TrimSpace(s))
 }
 
-// pathWalk is one search in a document.
+// pathWalk is the state of evaluating a path on one document.
 type pathWalk struct {
 	c     *fn.Call
 	found []byte // the matches, each preceded by a comma
-	// places, if not nil, collects the paths of the matches instead of their values.
+	// paths, if not nil, collects the paths of the matches instead of their values.
 	paths *[]string
 	steps int
 	err   error
@@ -236,7 +236,7 @@ func (p *dollarPath) find(c *fn.Call, doc []byte) (v []byte, err error) {
 	return v, err
 }
 
-// eachChild calls f with the members of an object, or, without keys, with the items of an array.
+// eachChild calls f for each member of an object or element of an array. Elements have no key.
 func eachChild(v []byte, f func(key []byte, at int, child []byte)) {
 	at := 0
 	switch {

@@ -165,7 +165,7 @@ func registerBitsOf[T int32 | int64, U uint32 | uint64](r *fn.Registry, t string
 	registerBinaryVec(r, "bitextract("+t+",int4) int4", func(a T, n int32) int32 { return int32(a>>(n&(width-1))) & 1 }, "extractbit")
 }
 
-// mix64 is the last step of MurmurHash3.
+// mix64 is the 64-bit finalizer of MurmurHash3.
 func mix64(h uint64) uint64 {
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53

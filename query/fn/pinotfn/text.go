@@ -155,7 +155,8 @@ func registerPinotSubstrings(r *fn.Registry) {
 	}
 }
 
-// nthIndex is the offset of the n-th occurrence, for a negative n from the end; -1 if there is none.
+// nthIndex returns the offset of the nth occurrence of part, or -1 if there is none. A negative n
+// counts from the end.
 func nthIndex(b, part []byte, n int) int {
 	at := -1
 	if len(part) == 0 && n > 0 {

@@ -119,7 +119,7 @@ func millisAt(c *fn.Call, k, i int) int64 {
 	return c.Int64(k, i)
 }
 
-// zoneArg reads an optional argument that names a zone; UTC without it.
+// zoneArg returns the time zone in the optional argument k, which defaults to UTC.
 func zoneArg(c *fn.Call, k, i int) (*time.Location, error) {
 	if k >= len(c.Args) {
 		return time.UTC, nil
@@ -365,7 +365,7 @@ func registerPinotFields(r *fn.Registry) {
 	}
 }
 
-// IsExtractField reports whether Pinot's EXTRACT knows a field.
+// IsExtractField reports whether Pinot's EXTRACT supports a field.
 func IsExtractField(name string) bool { return pinotFields[strings.ToLower(name)] != 0 }
 
 func fieldOfMillis(f pgtime.Field, loc *time.Location) func(int64) int64 {
@@ -394,7 +394,7 @@ func fieldOfMillis(f pgtime.Field, loc *time.Location) func(int64) int64 {
 	return func(ms int64) int64 { return get(ms + zone.At(ms*1000)*1000) }
 }
 
-// monthsOfUnit are the units whose lengths vary.
+// monthsOfUnit holds the length in months of each variable-length unit.
 var monthsOfUnit = map[pgtime.Field]int64{pgtime.FieldMonth: 1, pgtime.FieldQuarter: 3, pgtime.FieldYear: 12, pgtime.FieldDecade: 120, pgtime.FieldCentury: 1200, pgtime.FieldMillennium: 12000}
 
 // calendarStep is the length of a unit: in months or in milliseconds.
@@ -526,8 +526,8 @@ func registerPinotTimeLists(r *fn.Registry) {
 	}
 }
 
-// registerElementwise registers a function that applies another to the elements of argument k, the
-// last for -1.
+// registerElementwise registers name as a function that applies the function single to each element
+// of argument k. A k of -1 means the last argument.
 func registerElementwise(r *fn.Registry, name, single string, k int) {
 	for _, o := range r.Pinot[single] {
 		at := (k + len(o.Args)) % len(o.Args)
@@ -545,7 +545,7 @@ func registerElementwise(r *fn.Registry, name, single string, k int) {
 	}
 }
 
-// elementCall has the buffers of a function over elements.
+// elementCall holds the reusable buffers of an elementwise function.
 type elementCall struct {
 	views []column.Vector
 	args  []*column.Vector

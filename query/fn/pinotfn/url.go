@@ -71,7 +71,7 @@ func unescaped(b []byte) []byte {
 	return wellFormed([]byte(s))
 }
 
-// labels returns the last n parts of a host's name.
+// labels returns the last n DNS labels of a host name.
 func labels(host []byte, n int) []byte {
 	if at := nthIndex(bytes.TrimSuffix(host, []byte(".")), []byte("."), -n); at >= 0 {
 		return host[at+1:]
@@ -142,7 +142,7 @@ func registerPinotURLs(r *fn.Registry) {
 	}, "urldecodeformcomponent", "decodeurl")
 }
 
-// formEscapes are where Java's escaping differs from Go's.
+// formEscapes converts Go's form encoding to Java's.
 var formEscapes = strings.NewReplacer("%2A", "*", "~", "%7E")
 
 // fullPath is the path of a URL that has a scheme and a host.

@@ -93,7 +93,7 @@ func evaluate(expr, zone string, pinot bool) string {
 	return text
 }
 
-// oops returns the message of an internal error, and "" for other errors.
+// internalErrorText returns the message of an internal error, and "" for other errors.
 func oops(err error) string {
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		return " " + err.Error()

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// describer returns the session. Only a broker has one.
+// describer returns the session as a Describer. It returns false on servers, which have no session.
 func describer(c *fn.Call) (fn.Describer, bool) {
 	if c.Ctx == nil || c.Ctx.Session == nil {
 		return nil, false

@@ -31,8 +31,8 @@ type likePart struct {
 	n    int    // length in characters
 }
 
-// CompileLike compiles a pattern with % and _ and an escape character (0 for
-// none); fold ignores case.
+// CompileLike compiles a LIKE pattern. escape is the escape character, or 0 for none. If fold is
+// true, matching ignores case, as in ILIKE.
 func CompileLike(pattern string, escape rune, fold bool) (*LikePattern, error) {
 	p := &LikePattern{head: true, tail: true, fold: fold}
 	if fold {
@@ -101,7 +101,7 @@ func (p *LikePattern) Slow() bool {
 
 // Match reports whether the whole text matches.
 func (p *LikePattern) Match(b []byte) bool {
-	ok, _ := p.match(nil, b) // Only a call can be canceled.
+	ok, _ := p.match(nil, b) // the only error is cancellation, which needs a Call
 	return ok
 }
 

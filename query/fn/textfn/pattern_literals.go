@@ -22,7 +22,7 @@ type Literals struct {
 	// prefix matches.
 	Prefix     []byte
 	PrefixOnly bool
-	// Needle, is set if the whole expression is a literal, so that matching is a substring search.
+	// Needle is set if the whole expression is a literal, so that matching is a substring search.
 	Needle []byte
 }
 

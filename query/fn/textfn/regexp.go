@@ -19,8 +19,8 @@ var regexps struct {
 	m map[string]*regex.Regexp
 }
 
-// CompileRegexp compiles PostgreSQL's (ARE) pattern; flags are those of regexp
-// functions.
+// CompileRegexp compiles a PostgreSQL advanced regular expression (ARE). flags holds the flag
+// letters of the regexp_ functions. The result may be shared through a cache.
 func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
 	key := flags + "\x00" + pattern
 	regexps.Lock()

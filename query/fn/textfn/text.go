@@ -54,7 +54,7 @@ func registerText(r *fn.Registry) {
 	registerConcat(r)
 }
 
-// PutMapped appends b with each letter mapped; ASCII takes a fast path.
+// PutMapped appends b with f applied to each character. It has a fast path for ASCII.
 func PutMapped(c *fn.Call, b []byte, f func(rune) rune) error {
 	dst := c.Out.Data
 	for len(b) > 0 {
@@ -169,7 +169,8 @@ func registerTrim(r *fn.Registry) {
 	}
 }
 
-// maxScannedCutset bounds the characters for bytes.Trim, which scans them for each one it removes.
+// maxScannedCutset is the largest cutset for which bytes.Trim is used. bytes.Trim scans the cutset
+// for every character that it removes, which takes quadratic time.
 const maxScannedCutset = 256
 
 // trimRunes removes the characters of cutset from the ends of b in linear time.
@@ -276,8 +277,8 @@ func PutConcat(c *fn.Call, a, b []byte) error {
 	return c.EndRow()
 }
 
-// AppendArgText appends the text of an argument to the result's data; a boolean is
-// t or f.
+// AppendArgText appends the text output of an argument to c.Out.Data without ending the row.
+// Booleans are formatted as t or f.
 func AppendArgText(c *fn.Call, k, i int) {
 	c.Out.Data = textio.FormatText(c.Out.Data, c.Ctx, c.Args[k], i)
 }
@@ -359,7 +360,7 @@ func registerTextTransforms(r *fn.Registry) {
 	r.Row("overlay(text,text,int4,int4) text", func(c *fn.Call, i int) error { return overlay(c, i, int64(c.Int32(3, i))) })
 }
 
-// PutReplaced appends b with each from replaced by to.
+// PutReplaced appends b with every occurrence of from replaced by to.
 func PutReplaced(c *fn.Call, b, from, to []byte) error {
 	n := bytes.Count(b, from)
 	if err := c.GrowOutput(len(b) - n*len(from) + fn.MulSize(n, len(to))); err != nil {

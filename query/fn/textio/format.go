@@ -14,9 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// FormatText appends PostgreSQL's text form of row i of v to dst; NULL appends
-// nothing. ctx gives the zone and the session that names catalog objects; it
-// may be nil.
+// FormatText appends the PostgreSQL text format of row i of v to dst, or nothing for NULL. ctx,
+// which may be nil, supplies the styles, the time zone and the names of catalog objects.
 func FormatText(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	if v.IsNull(i) {
 		return dst

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// ParseText parses PostgreSQL's text form of a value of type t. The value does not share s. Errors
-// are 22P02, 22003, 22007, 22008 and, for the reg types, the ones of a failed look-up. ctx may be
-// nil where neither a zone nor a session is needed.
+// ParseText parses the PostgreSQL text format of type t. The result does not alias s. Invalid input
+// fails with a SQLSTATE such as 22P02, 22003, 22007 or 22008, and a reg type can also fail its
+// catalog lookup. ctx may be nil if neither a time zone nor a session is needed.
 func ParseText(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
 	if t.Kind() == schema.KindList {
 		return ParseList(ctx, string(s), t)

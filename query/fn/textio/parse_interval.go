@@ -51,7 +51,7 @@ type intervalParser struct {
 	// years is separate from months because PostgreSQL limits each to 32 bits.
 	years, months, days, micros int64
 	overflow                    bool
-	// units are those that the literal has given so far. None may occur twice.
+	// units lists the units seen so far. A unit must not occur twice.
 	units []unit
 	// standard is true if a leading sign applies to all fields (IntervalStyle sql_standard).
 	standard bool
@@ -86,7 +86,7 @@ func (p *intervalParser) bad() error {
 	return sqlerr.New(sqlerr.InvalidDatetime, "invalid input syntax for type interval: %q", p.text)
 }
 
-// result checks the bounds of the three parts.
+// result returns the interval, or an error if a field overflows.
 func (p *intervalParser) result() (column.Interval, error) {
 	if p.overflow || slices.ContainsFunc([]int64{p.years, p.months, p.days}, func(n int64) bool { return n != int64(int32(n)) }) {
 		return column.Interval{}, sqlerr.New(codeIntervalOverflow, "interval field value out of range: %q", p.text)
@@ -258,7 +258,7 @@ func (p *intervalParser) number(num, name string) error {
 	return p.add(num, u)
 }
 
-// yearMonth reads SQL's 1-2.
+// yearMonth parses the SQL standard's year-month form, such as 1-2.
 func (p *intervalParser) yearMonth(y, m string) error {
 	yn, err1 := strconv.Atoi(y)
 	mn, err2 := strconv.Atoi(m)

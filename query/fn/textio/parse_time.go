@@ -66,7 +66,7 @@ type timeParser struct {
 	named      bool // the month was given by name
 	julian     bool
 	zone       *time.Location
-	offset     int64 // seconds east of UTC, with haveZone and no zone
+	offset     int64 // seconds east of UTC; valid if haveZone is set and zone is nil
 	label      string
 	special    string // epoch, infinity, -infinity, now
 }
@@ -85,8 +85,8 @@ func (p *timeParser) misordered() error {
 		WithHint("Perhaps you need a different \"datestyle\" setting.")
 }
 
-// iso reads YYYY-MM-DD[( |T)hh:mm:ss[.f]][Z|±hh[:mm]], the form of nearly all
-// input, which means the same in every DateStyle; false for anything else.
+// iso is the fast path for YYYY-MM-DD[( |T)hh:mm:ss[.f]][Z|±hh[:mm]], which is the most common
+// form and does not depend on DateStyle. It returns false for other input.
 func (p *timeParser) iso(s string) bool {
 	if len(s) < 10 || s[4] != '-' || s[7] != '-' || !ascii.AllDigits(s[:4]) || !ascii.AllDigits(s[5:7]) || !ascii.AllDigits(s[8:10]) {
 		return false
@@ -131,7 +131,7 @@ func (p *timeParser) isoClock(s string) bool {
 	return ok
 }
 
-// value turns the fields into the stored number.
+// value validates the fields and converts them to the stored representation of the target type.
 func (p *timeParser) value() (int64, error) {
 	if p.special != "" {
 		return p.specialValue()
@@ -207,7 +207,7 @@ func (p *timeParser) timeOfDay() (int64, error) {
 	return int64(h)*pgtime.MicrosPerHour + int64(p.min)*pgtime.MicrosPerMinute + int64(p.sec)*pgtime.MicrosPerSecond + p.us, nil
 }
 
-// instant joins day and time of day; for timestamptz it applies the zone.
+// instant combines a day and a time of day. For timestamptz, it converts the result to UTC.
 func (p *timeParser) instant(day, us int64) (int64, error) {
 	if day > pgtime.MaxTimestamp/pgtime.MicrosPerDay && day <= pgtime.LastPostgresDay {
 		return 0, pgtime.LateTimestampError()
@@ -267,7 +267,7 @@ func (p *timeParser) infinite(date, ts int64) int64 {
 	return ts
 }
 
-// relativeDay is today, tomorrow or yesterday, by the session's calendar.
+// relativeDay sets the date for "today", "tomorrow" or "yesterday" in the session's time zone.
 func (p *timeParser) relativeDay(days int64) error {
 	if p.ctx == nil {
 		return p.bad()

@@ -69,8 +69,8 @@ func scanTimeWords(s string) ([]timeWord, bool) {
 	return out, len(out) > 0
 }
 
-// scanDigits reads a word that begins with a digit: a clock, a date with one kind
-// of separator, or a number.
+// scanDigits scans a token that begins with a digit: a time of day, a date with consistent
+// separators, or a number.
 func scanDigits(s string, i int) (int, wordKind) {
 	end := ascii.SkipWhile(s, i, ascii.IsDigit)
 	if end == len(s) {
@@ -99,8 +99,8 @@ func scanDigits(s string, i int) (int, wordKind) {
 	return ascii.SkipWhile(s, end, func(b byte) bool { return ascii.IsDigit(b) || ascii.IsAlpha(b) || b == sep }), wordDate
 }
 
-// scanName reads a word that begins with a letter. With punctuation or digits in
-// it, it is a date such as Jan-2-2024 or a time zone.
+// scanName scans a token that begins with a letter. A token that also contains punctuation or
+// digits is a date, such as Jan-2-2024, or a time zone.
 func scanName(s string, i int) (int, wordKind) {
 	end := ascii.SkipWhile(s, i, ascii.IsAlpha)
 	if end == len(s) {
@@ -129,7 +129,7 @@ func isTimeName(low string) bool {
 
 var labeledFields = regexp.MustCompile(`^\s*[yY]\d+[mM]\d+[dD]\d`)
 
-// words reads a literal word by word.
+// words tokenizes a literal and parses each token.
 func (p *timeParser) words(s string) error {
 	if labeledFields.MatchString(s) {
 		return sqlerr.Unsupported("date input with labeled fields, such as Y2001M02D03,")
@@ -154,7 +154,7 @@ func (p *timeParser) words(s string) error {
 	return nil
 }
 
-// word reads one word and returns the fields that it fills.
+// word parses one token and returns the fields that it sets.
 func (p *timeParser) word(w timeWord) (fieldSet, error) {
 	switch w.kind {
 	case wordClock:
@@ -208,7 +208,7 @@ func (p *timeParser) dateWord(w string) (fieldSet, error) {
 	return set | haveZone, err
 }
 
-// date reads a date of numbers and a month's name with separators between them.
+// date parses a date with separators. The month may be a name.
 func (p *timeParser) date(w string) (fieldSet, error) {
 	parts := strings.FieldsFunc(w, func(r rune) bool { return r < 0x80 && !ascii.IsDigit(byte(r)) && !ascii.IsAlpha(byte(r)) })
 	set := fieldSet(0)
@@ -250,7 +250,7 @@ func orBad(err error, p *timeParser) error {
 	return p.bad()
 }
 
-// numberWord reads a number that stands alone.
+// numberWord parses a token of kind wordNumber.
 func (p *timeParser) numberWord(w string) (fieldSet, error) {
 	switch p.label {
 	case "julian":
@@ -342,8 +342,8 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	return field, nil
 }
 
-// run reads digits that run together: YYMMDD or YYYYMMDD while there is no date,
-// then hhmmss[.f] or hhmm.
+// run parses concatenated fields: YYMMDD or YYYYMMDD if the date is still missing, and otherwise
+// hhmmss[.f] or hhmm.
 func (p *timeParser) run(w string, have fieldSet) (fieldSet, error) {
 	whole, frac, point := strings.Cut(w, ".")
 	n := len(whole)
@@ -390,7 +390,7 @@ func (p *timeParser) clock(w string) error {
 	return nil
 }
 
-// name reads a word of letters.
+// name parses a token of kind wordName.
 func (p *timeParser) name(w string) (fieldSet, error) {
 	switch w {
 	case "am", "pm":

@@ -5,7 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// EachField calls f for the fields of a row; one that is malformed has none.
+// EachField calls f for each field of an encoded record, passing the value as a constant vector. It
+// does nothing for a malformed record.
 func EachField(b []byte, f func(i int, name string, v *column.Vector)) {
 	fields, err := column.Record(b)
 	if err != nil {

@@ -98,7 +98,7 @@ func dateTrunc(t schema.Type) fn.EvalFunc {
 	}
 }
 
-// truncSpec reads unit and zone of row i.
+// truncSpec returns the unit and the time zone of date_trunc for row i.
 func truncSpec(ctx *fn.Context, args []*column.Vector, t schema.Type, i int) (pgtime.Field, *time.Location, error) {
 	name := string(args[0].Bytes(i))
 	f := pgtime.FieldsByName[strings.ToLower(name)]
@@ -165,7 +165,7 @@ var (
 	errBinStride = sqlerr.New(sqlerr.DatetimeOverflow, "stride must be greater than zero")
 )
 
-// dateBin puts timestamps into bins of a stride counted from an origin.
+// dateBin implements date_bin(stride, timestamp, origin).
 func dateBin(t schema.Type) fn.EvalFunc {
 	return func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(t)

@@ -127,7 +127,7 @@ type fieldFunc func(c *fn.Call, i int) (x int64, scale uint8, state fieldState, 
 // maxEpochDays is a number of days whose microseconds certainly fit into 64 bits.
 const maxEpochDays = 290_000 * 365.25
 
-// fieldReader returns the extraction for values of a type.
+// fieldReader returns the function that extracts fields from values of type t.
 func fieldReader(t schema.Type) fieldFunc {
 	return func(c *fn.Call, i int) (int64, uint8, fieldState, error) {
 		f, err := fn.Memoize(c, func() (pgtime.Field, error) { return fieldOf(c.Str(0, i), t) }, 0)

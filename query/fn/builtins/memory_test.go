@@ -221,8 +221,8 @@ func evalOnce(ctx *fn.Context, f *fn.Func, args []column.Value) error {
 	return f.Eval(ctx, vecs, 1, nil, &column.Vector{})
 }
 
-// TestWideRowsEndTheBatch checks that oversized batches fail with ErrWide, and single rows do not.
-func TestWideRowsEndTheBatch(t *testing.T) {
+// TestOversizedBatchReturnsErrWide checks that oversized batches fail with ErrWide, and single rows do not.
+func TestOversizedBatchReturnsErrWide(t *testing.T) {
 	f, _, err := Resolve("repeat", []schema.Type{schema.Text, schema.Int32}, fn.Postgres)
 	if err != nil {
 		t.Fatal(err)

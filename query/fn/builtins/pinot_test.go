@@ -199,8 +199,8 @@ func FuzzPinotTexts(f *testing.F) {
 	})
 }
 
-// BenchmarkPinotTwins compares Pinot functions with their PostgreSQL equivalents.
-func BenchmarkPinotTwins(b *testing.B) {
+// BenchmarkPinotEquivalents compares Pinot functions with their PostgreSQL equivalents.
+func BenchmarkPinotEquivalents(b *testing.B) {
 	const n = 4096
 	millis, times, numbers := column.New(schema.Int64, n), column.New(schema.Timestamp, n), column.New(schema.Float64, n)
 	docs, words := column.New(schema.JSON, n), column.New(schema.Text, n)

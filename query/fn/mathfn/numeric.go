@@ -120,7 +120,7 @@ func factorial(c *fn.Call, i int) error {
 // roundNumeric rounds half away from zero; negative digits round before the point.
 func roundNumeric(n column.Numeric, digits int) column.Numeric {
 	digits = min(max(digits, -column.MaxWholeDigits-1), column.MaxNumericScale)
-	return wholeScale(n.Rescale(digits))
+	return nonNegativeScale(n.Rescale(digits))
 }
 
 // truncNumeric rounds toward zero.
@@ -133,11 +133,11 @@ func truncNumeric(n column.Numeric, digits int) column.Numeric {
 	if n.WholeDigits()+digits > 0 {
 		coef.Quo(n.Coef, column.Pow10(n.Scale-digits))
 	}
-	return wholeScale(column.Numeric{Coef: coef, Scale: digits})
+	return nonNegativeScale(column.Numeric{Coef: coef, Scale: digits})
 }
 
 // nonNegativeScale rescales n to scale 0 if its scale is negative.
-func wholeScale(n column.Numeric) column.Numeric {
+func nonNegativeScale(n column.Numeric) column.Numeric {
 	if n.Scale >= 0 {
 		return n
 	}

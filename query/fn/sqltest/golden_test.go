@@ -88,13 +88,13 @@ func evaluate(expr, zone string, pinot bool) string {
 	}
 	text, err := run(ctx, "SELECT "+expr)
 	if err != nil {
-		return "ERROR " + sqlerr.Code(err) + oops(err)
+		return "ERROR " + sqlerr.Code(err) + internalErrorText(err)
 	}
 	return text
 }
 
 // internalErrorText returns the message of an internal error, and "" for other errors.
-func oops(err error) string {
+func internalErrorText(err error) string {
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		return " " + err.Error()
 	}

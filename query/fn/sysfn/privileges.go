@@ -162,14 +162,14 @@ func roleArg(c *fn.Call, i, arg int) (string, error) {
 }
 
 // object resolves the object argument. An unknown name is an error, but an unknown OID is not.
-func (p *privileges) object(c *fn.Call, i, arg int) (oid uint32, there bool, err error) {
+func (p *privileges) object(c *fn.Call, i, arg int) (oid uint32, exists bool, err error) {
 	switch {
 	case p.id == schema.TypeInvalid:
 		return 0, true, nil
 	case c.Args[arg].Kind() == schema.KindInt64:
 		oid = uint32(c.Int64(arg, i))
-		_, there = textio.RegName(c.Ctx, p.id, oid)
-		return oid, there, nil
+		_, exists = textio.RegName(c.Ctx, p.id, oid)
+		return oid, exists, nil
 	}
 	oid, err = textio.LookupReg(c.Ctx, c.Str(arg, i), p.id)
 	return oid, err == nil, err

@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 )
 
-// constArgs binds the arguments of an aggregation that are the same for all
-// rows. Those that hold parameters, or functions that are constant within one
-// execution, have their values at Bind only.
+// constArgs binds the direct arguments of an aggregate, which are the same for all rows. Arguments
+// with parameters or stable functions stay expressions until the plan is bound.
 func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]Expr, error) {
 	var out []Expr
 	for i, n := range nodes {
@@ -48,8 +47,8 @@ func constantAtBind(e Expr) bool {
 	})
 }
 
-// setParams gives an aggregation its constant arguments. Until they are known
-// the spec has NULLs of their types, on which the type of the result depends.
+// setParams sets the direct arguments of the aggregate. While an argument is not constant yet, Spec
+// holds a NULL of its type, because the result type depends on it.
 func (c *AggCall) setParams(params []Expr) error {
 	vals, known := constValues(params)
 	if known {
@@ -74,8 +73,8 @@ func constValues(list []Expr) (vals []column.Value, known bool) {
 	return vals, known
 }
 
-// bindParams gives the aggregations of an operator the arguments that are
-// known once parameters are.
+// bindParams resolves the direct arguments of an operator's aggregates after parameter
+// substitution.
 func (f *finisher) bindParams(n Node) error {
 	switch n := n.(type) {
 	case *Leaf:

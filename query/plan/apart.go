@@ -6,12 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// GroupColumn returns which column of the table group column i of a leaf is, or equals in all
-// groups; -1 for none.
+// GroupColumn returns the index in Cols of the table column that group key i is, or is equi-joined
+// to. It returns -1 if there is none.
 func (l *Leaf) GroupColumn(i int) int { return l.ownColumn(l.GroupBy[i]) }
 
-// Apart returns two leaves that together give the groups of one: own reads the rows whose column
-// col, which holds whole numbers and no NULL, lies outside of some ranges, common the others.
+// SplitByRanges splits the leaf for partition-wise aggregation. common reads the rows whose column
+// col is inside one of the ranges, and own reads the rest. col must be an integer column without
+// NULLs.
 func (l *Leaf) Apart(col int, ranges []Interval) (own, common *Leaf, err error) {
 	c := comparer{ref: &ColRef{Index: col, Name: l.Cols[col].Name, Typ: l.Cols[col].Type}}
 	rest, within := l.Filter, []Expr(nil)
@@ -37,7 +38,7 @@ func oneOf(list []Expr) Expr {
 	return &Or{Args: list}
 }
 
-// comparer makes comparisons of a column with whole numbers.
+// comparer builds comparisons of a column with integer constants.
 type comparer struct {
 	ref *ColRef
 	err error

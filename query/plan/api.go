@@ -8,32 +8,31 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Options say how a statement is planned.
+// Options configure the planning of a statement.
 type Options struct {
 	Catalog Catalog
 	Dialect fn.Dialect
-	// SearchPath lists the schemas in which unqualified names are looked up.
-	// The catalog decides; it is part of what a cached plan depends on.
+	// SearchPath lists the schemas in which Catalog looks up unqualified names. A cached plan
+	// depends on it.
 	SearchPath []string
 	// ParamTypes are the declared parameter types. One without a type
 	// (schema.TypeInvalid or TypeUnknown) or beyond the end is inferred.
 	ParamTypes []schema.Type
-	// Guard says what the statement may see; nil allows all.
+	// Guard enforces privileges and row-level security. Nil allows everything.
 	Guard Guard
 	// DefaultLimit is the LIMIT of a query without one; 0 means none.
 	DefaultLimit int64
-	// Pinot says what else Pinot's dialect means.
+	// Pinot holds the query options of Pinot's dialect.
 	Pinot PinotRules
-	// Statistics tell of the rows of tables; nil means that nothing is known.
+	// Statistics provides table statistics. It may be nil.
 	Statistics StatisticsOf
-	// KeepSubqueries leaves subqueries as they are written, to be run for the rows that
-	// ask for them; else those that can become joins do.
+	// KeepSubqueries disables decorrelation and the other rules that can raise a spurious error.
 	KeepSubqueries bool
 	// DisabledRules are the optimizer rules that must not run.
 	DisabledRules Rules
-	// SystemTime is that of temporal tables of which the statement says nothing; nil for the
-	// present. TableAt returns a temporal table with the columns that it had at a moment, whose
-	// expression is constant; nil: columns are always those of today.
+	// SystemTime applies to temporal tables without a FOR SYSTEM_TIME clause; nil means the
+	// present. TableAt returns the schema that a temporal table had at a constant point in time. If
+	// TableAt is nil, the current schema is used.
 	SystemTime *TimeClause
 	TableAt    func(ctx *fn.Context, t *schema.Table, at TimePoint) (*schema.Table, error)
 }
@@ -46,46 +45,44 @@ type Query struct {
 	Root       Node
 	Columns    []OutCol
 	ParamTypes []schema.Type
-	// Unnested tells that correlated subqueries became joins, which compute
-	// expressions also for rows that no row around asks for, or that others run though
-	// there may be no row at all. If one of them fails, a
-	// plan made with Options.KeepSubqueries tells whether that is an error.
+	// Unnested is true if the plan may evaluate expressions for rows that the query as written
+	// never reaches, for example after decorrelation. If such a plan fails, the caller retries with
+	// Options.KeepSubqueries to find out whether the error is real.
 	Unnested bool
 
-	// Exchanges tells that Distribute is expected to change the plan.
+	// Exchanges is true if distributing the plan is expected to add exchanges.
 	Exchanges bool
 
-	// Repeated are the tables that several leaves read, or one that may run several times: they
-	// are to see the same rows.
+	// Repeated lists the IDs of the tables that may be scanned more than once. All scans of such a
+	// table must see the same snapshot.
 	Repeated []uint32
 
-	// Moving tells that the columns of a table, or how far back it is known, are those of a moment that is another one each time:
-	// the plan is not to be kept.
+	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
+	// horizon of a temporal table.
 	Moving bool
-	// Written tells that a table is read whose rows come by SQL or in loads, not by a stream.
+	// Written is true if the query reads a table that has no stream.
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
 	NestedLocking bool
-	// Reads are the object ids of the relations that Options.Guard was asked about. Hides tells that policies keep rows or values
-	// from the statement, PolicyReads that they read tables for that.
+	// Reads lists the OIDs of the relations that Options.Guard checked. Hides is true if policies
+	// or masks hide rows or values, and PolicyReads is true if they read tables to do so.
 	Reads              []uint32
 	Hides, PolicyReads bool
 	// Unchecked lists the calls with side effects of a query that was planned without a Guard, so
 	// that sessions which share the plan can check them.
 	Unchecked []SideEffect
 
-	ahead   []Expr   // constants that Bind computes first, see shield.go
+	ahead   []Expr   // constants that Bind evaluates before any row is read; see package rls
 	dynamic bool     // Bind has something to substitute or fold
-	joins   []uint32 // tables whose leaves join
+	joins   []uint32 // IDs of the tables that have leaf joins
 	sizes   sizes
 	rules   ruleConfig
 }
 
-// JoinsInLeaves returns the ids of the tables whose leaves join.
+// JoinsInLeaves returns the IDs of the tables whose leaves contain joins.
 func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
 
-// Prepare resolves and types a SELECT, VALUES or TABLE statement (or the one
-// that EXPLAIN is about) and makes its plan.
+// Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
 func Prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (q *Query, err error) {
 	defer contain(&err)
 	return prepare(ctx, stmt, opt)
@@ -99,9 +96,8 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n Node, err error)
 	return q.bind(ctx, params)
 }
 
-// contain makes a panic the error of the statement that is planned. Its functions run on
-// constants here, with arguments that nobody may have thought of; nothing is held meanwhile
-// that others need.
+// recoverPanic, when deferred, converts a panic into an error. Planning calls functions on
+// arbitrary constants, and it holds no shared state, so recovery is safe.
 func contain(err *error) {
 	if r := recover(); r != nil {
 		*err = sqlerr.Panic(r)

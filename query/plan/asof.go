@@ -2,8 +2,8 @@ package plan
 
 import "slices"
 
-// repeated returns the tables that several leaves read, or one that may run for each row of
-// something else.
+// rescannedTables returns the IDs of the tables that several leaves read, or that one leaf may read
+// repeatedly.
 func repeated(root Node) (out []uint32) {
 	var once []uint32
 	eachLeafIn(root, map[*CTE]bool{}, false, func(l *Leaf, again bool) {
@@ -27,7 +27,7 @@ func (q *Query) ReadsTables() (reads bool) {
 	return reads
 }
 
-// readsWritten tells whether a plan reads a table without a stream.
+// readsStreamlessTable reports whether a plan reads a table that has no stream.
 func readsWritten(root Node) (yes bool) {
 	eachLeafIn(root, map[*CTE]bool{}, false, func(l *Leaf, _ bool) {
 		yes = yes || l.Table.Config == nil || l.Table.Config.Stream == nil

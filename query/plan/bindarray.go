@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// array binds ARRAY[…]; t is its type if a cast gives it. Arrays in it give it another dimension.
+// array binds ARRAY[…]. t is the type of an enclosing cast, if any. Nested arrays add a
+// dimension.
 func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (Expr, error) {
 	locs := func(i int) int { return nodeLoc(a.Elements[i]) }
 	elems := make([]Expr, len(a.Elements))
@@ -46,7 +47,7 @@ func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (Expr, error) {
 	return &Array{Elems: elems, Typ: t}, err
 }
 
-// indirection is (record).field or array[i].
+// indirection binds (record).field or array[i].
 func (x *exprBinder) indirection(a *pg.A_Indirection) (Expr, error) {
 	e, err := x.expr(a.Arg)
 	if err != nil {
@@ -127,8 +128,8 @@ func (x *exprBinder) subscript(e Expr, s *pg.A_Indices, loc int) (Expr, error) {
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 
-// arrayIndex binds a subscript; of a slice's bounds, the first (0) and the last (1) may
-// be left out.
+// arrayIndex binds a subscript. A nil n is an omitted slice bound: the lower one if which is 0, the
+// upper one if it is 1.
 func (x *exprBinder) arrayIndex(n *pg.Node, which int) (Expr, error) {
 	if n == nil {
 		return &Const{Value: column.IntValue(schema.Int32, int64([]int{1, math.MaxInt32}[which]))}, nil
@@ -172,7 +173,7 @@ func isStar(n *pg.Node) bool {
 	return c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil
 }
 
-// nameSubscript is name[i], the character i from 0.
+// nameSubscript binds name[i], which selects a character by its zero-based index.
 func (x *exprBinder) nameSubscript(e Expr, s *pg.A_Indices, loc int) (Expr, error) {
 	i, err := x.arrayIndex(s.Uidx, 0)
 	if err != nil {

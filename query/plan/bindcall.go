@@ -49,8 +49,8 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 	return out[:last+1], nil
 }
 
-// typeCall is type(x), which casts: an untyped literal, and what no function of that name
-// takes. It returns nil for other calls.
+// typeCall binds the function-style cast type(x). It applies to an untyped literal, and to an
+// argument that no function of that name accepts. It returns nil for other calls.
 func (x *exprBinder) typeCall(name string, args []Expr, loc int) (Expr, error) {
 	t, ok := fn.CalledType(name)
 	if !ok || len(args) != 1 || x.pinot() {
@@ -67,7 +67,7 @@ func (x *exprBinder) typeCall(name string, args []Expr, loc int) (Expr, error) {
 // variadicPrefix begins the names of functions that are called with VARIADIC.
 const variadicPrefix = "variadic "
 
-// variadic is f(…, VARIADIC array).
+// variadic binds f(…, VARIADIC array).
 func (x *exprBinder) variadic(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	for i := range args {
@@ -83,12 +83,12 @@ func (x *exprBinder) variadic(name string, args []Expr, loc int) (Expr, error) {
 		if args[len(args)-1].Type().Kind() != schema.KindList {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "VARIADIC argument must be an array").At(loc)
 		}
-		return x.call(name, args, loc) // one that takes an array as it is
+		return x.call(name, args, loc) // the function may accept the array itself
 	}
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 
-// overlaps is (a, b) OVERLAPS (c, d), where b and d may be how long the periods are.
+// overlaps binds (a, b) OVERLAPS (c, d), where b and d may be intervals.
 func (x *exprBinder) overlaps(args []Expr, loc int) (Expr, error) {
 	for i := 1; i < len(args); i += 2 {
 		if args[i].Type().ID != schema.TypeInterval {

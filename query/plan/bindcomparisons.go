@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// constantsAt returns the constants of a row of comparisons of which the tree has only
-// the first, nil if it has all.
+// constantsAt returns the constants of a long chain of comparisons that the parser collapsed into
+// its first comparison, or nil.
 func (b *binder) constantsAt(constant *pg.Node) *sql.Constants {
 	if len(b.stmt.Extensions) == 0 {
 		return nil
@@ -42,8 +42,8 @@ func (x *exprBinder) comparisons(op string, left Expr, c *sql.Constants, loc int
 	return x.eachComparison(op, left, c, loc)
 }
 
-// strictest returns the number that decides a row of < or >: with AND the one that
-// fewest pass, with OR the one that most do.
+// decisiveBound returns the constant that decides a chain of < or > comparisons: the tightest bound
+// for AND and the loosest for OR.
 func strictest(op string, c *sql.Constants) int64 {
 	if (op[0] == '>') != c.Or {
 		return slices.Max(c.Integers)
@@ -51,7 +51,7 @@ func strictest(op string, c *sql.Constants) int64 {
 	return slices.Min(c.Integers)
 }
 
-// integerConst is a whole number as the grammar gives it: int4 if it fits, else int8.
+// integerConst returns an integer literal: int4 if it fits, otherwise int8.
 func integerConst(v int64) *Const {
 	t := schema.Int32
 	if v != int64(int32(v)) {
@@ -96,8 +96,8 @@ func (x *exprBinder) eachComparison(op string, left Expr, c *sql.Constants, loc 
 	return foldLogic(parts, c.Or), nil
 }
 
-// wholeSyntax returns the syntax of a subquery by which it is known again, nil where
-// constants of the statement are kept beside the tree and it does not say all.
+// comparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
+// nil if the tree is incomplete.
 func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
 	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
@@ -105,9 +105,9 @@ func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
 	return s
 }
 
-// isComplete reports whether a syntax tree says all about its part of the statement, which it may not
-// if extensions are recorded beside the tree. Only QUALIFY can be attributed to a part: it is recorded
-// at the first output of its SELECT.
+// isComplete reports whether a syntax tree fully describes its part of the statement. It may not if
+// the parser recorded extensions outside the tree. Only QUALIFY can be attributed to a subtree: it
+// is recorded at the first output of its SELECT.
 func (b *binder) isComplete(n *pg.Node) bool {
 	if len(b.stmt.Extensions) == 0 {
 		return true
@@ -127,7 +127,7 @@ func (b *binder) isComplete(n *pg.Node) bool {
 	return complete
 }
 
-// sameExpr reports whether two expressions are written alike.
+// sameExpr reports whether two expressions have the same syntax.
 func (b *binder) sameExpr(x, y *pg.Node) bool {
 	return x == y || sameSyntax(x, y) && b.isComplete(x) && b.isComplete(y)
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// slicesName is array[a:b][c:d], flatName all elements of an array of several dimensions.
+// The names of the functions that slice and flatten a multidimensional array.
 const (
 	slicesName = "[:][:]"
 	flatName   = "[*]"
 )
 
-// subscripts are those with which a list of indirections begins.
+// subscripts returns the leading subscripts of an indirection list.
 func subscripts(list []*pg.Node) (out []*pg.A_Indices) {
 	for _, n := range list {
 		s := n.GetAIndices()
@@ -63,7 +63,8 @@ func (x *exprBinder) dimensions(e Expr, list []*pg.A_Indices, loc int) (Expr, er
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 
-// slicesFunc is array[a:b][c:d]: empty with more slices than dimensions.
+// slicesFunc implements array[a:b][c:d]. The result is empty if there are more slices than
+// dimensions.
 func slicesFunc(args []schema.Type) *fn.Func {
 	t := args[0]
 	return &fn.Func{
@@ -92,7 +93,8 @@ func slicesFunc(args []schema.Type) *fn.Func {
 	}
 }
 
-// sliced returns what is within a pair of bounds for each of the first dimensions.
+// sliceDimensions slices the leading dimensions of l. bounds holds a lower and an upper bound for
+// each.
 func sliced(l *column.Vector, bounds []int) *column.Vector {
 	from, to := max(bounds[0]-1, 0), max(min(bounds[1], l.N), 0)
 	l = l.Slice(min(from, to), to)
@@ -110,7 +112,7 @@ func sliced(l *column.Vector, bounds []int) *column.Vector {
 	return out
 }
 
-// flatFunc gives the elements of an array as one of one dimension.
+// flatFunc returns the function that flattens an array to one dimension.
 func flatFunc(array schema.Type) *fn.Func {
 	t := array.Base().AsList()
 	return &fn.Func{
@@ -129,7 +131,7 @@ func flatFunc(array schema.Type) *fn.Func {
 	}
 }
 
-// oneDimension returns an array with the elements of one of several dimensions.
+// flattenArray converts a multidimensional array to one dimension.
 func oneDimension(e Expr) Expr {
 	if e.Type().More == 0 {
 		return e

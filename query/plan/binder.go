@@ -23,34 +23,34 @@ const (
 	codeAmbiguousParameter = "42P08"
 )
 
-// binder gives the names and operators of one statement their meaning.
+// binder resolves the names in one statement and builds its logical query.
 type binder struct {
 	ctx    *fn.Context
 	opt    Options
 	stmt   *sql.Statement
-	params []schema.Type // TypeUnknown until something decides
-	// literals remembers where untyped literals stand, for errors in them.
+	params []schema.Type // TypeUnknown until inferred
+	// literals holds the source position of each untyped literal, for error messages.
 	literals    map[*Const]int
-	sizes       map[Expr]int // of large expressions
+	sizes       map[Expr]int // memoized node counts of large expressions
 	steps       int          // expressions bound so far
-	chained     int          // operators that calls of ADD and MULT around what is bound stand for
-	repeats     int          // how often aggregations around what is bound bind it; 0 for once
-	args        []Expr       // those of the function whose body is bound, nil outside of one
-	nested      int          // views and functions around what is bound
-	asOf        string       // the snapshot that tables are read as of which name no other
+	chained     int          // operator depth that the enclosing ADD and MULT calls expand to
+	repeats     int          // how often the enclosing aggregates bind the current expression; 0 means once
+	args        []Expr       // arguments of the SQL function being inlined, or nil
+	nested      int          // depth of enclosing views and functions
+	asOf        string       // default snapshot for tables without AS OF SNAPSHOT
 	past        bool         // some table is read as of a snapshot
-	known       []Expr       // conditions of the join at hand about when its right side was known
-	demanded    *demanded    // of the rows of its left side, nil for nothing
-	moving      bool         // as Query.Moving
+	known       []Expr       // predicates that a per-row FOR SYSTEM_TIME adds to the current join
+	demanded    *demanded    // check on the left rows of the current join, or nil
+	moving      bool         // the plan must not be cached
 	periodScans int          // counts the scans of temporal tables that are not AS OF one valid time
-	times       *times       // clauses about time that temporal tables without one have, nil for none
+	times       *times       // default time clauses for temporal tables, or nil
 	guarded
 
-	nestedLocking bool // as Query.NestedLocking
+	nestedLocking bool // a subquery, CTE or view has a locking clause
 }
 
-// goesOn fails if the statement was cancelled or its time is over; it looks now
-// and then.
+// checkCanceled returns an error if the statement was canceled or timed out. It polls on every
+// 256th call.
 func (b *binder) goesOn() error {
 	if b.steps++; b.steps&0xff != 0 {
 		return nil
@@ -62,7 +62,7 @@ func lower(s string) string { return strings.ToLower(s) }
 
 func (b *binder) pinot() bool { return b.opt.Dialect == fn.Pinot }
 
-// at gives an error a position if it has none.
+// errorAt sets the source position of a SQL error that has none.
 func at(err error, loc int) error {
 	var e *sqlerr.Error
 	if errors.As(err, &e) {
@@ -71,8 +71,8 @@ func at(err error, loc int) error {
 	return err
 }
 
-// plainType drops the modifiers of a type: what an untyped literal or
-// parameter beside it becomes.
+// plainType strips the modifiers of t. An untyped literal or parameter that is compared with a t
+// gets this type.
 func plainType(t schema.Type) schema.Type {
 	if t.ID == schema.TypeSymbol {
 		t.ID = schema.TypeText
@@ -80,7 +80,7 @@ func plainType(t schema.Type) schema.Type {
 	return schema.Type{ID: t.ID, List: t.List, More: t.More}
 }
 
-// param is a reference to parameter n.
+// param binds a reference to parameter $n.
 func (b *binder) param(n int, loc int) (Expr, error) {
 	if b.args != nil {
 		if n < 1 || n > len(b.args) {
@@ -102,13 +102,13 @@ func (b *binder) param(n int, loc int) (Expr, error) {
 	return &Param{N: n, Typ: b.params[n-1]}, nil
 }
 
-// coerce converts e to type t: a literal is read, a parameter without a type
-// takes it, anything else is cast. Without explicit only implicit casts do.
+// coerce converts e to type t. It parses an untyped literal, infers the type of an untyped
+// parameter, and casts anything else. Unless explicit is set, only implicit casts are allowed.
 func (b *binder) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
 	e = asValue(e)
 	from := e.Type()
 	if from.List && t.List && t.More == 0 {
-		t.More = from.More // an array type is one for all dimensions
+		t.More = from.More // an array type accepts any number of dimensions
 	}
 	if from == t || t.ID == schema.TypeUnknown {
 		return e, nil
@@ -149,8 +149,8 @@ func (b *binder) coerceArray(a *Array, t schema.Type, loc int) (Expr, error) {
 	return out, nil
 }
 
-// readLiteral reads an untyped literal as a value of type t. What depends on
-// the session or the time stays a cast, but malformed text is an error now.
+// parseLiteral parses an untyped literal as type t. A value that depends on the session or the
+// clock stays a cast, but malformed input is rejected immediately.
 func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 	if c.Value.Null {
 		return &Const{Value: column.NullValue(t)}, nil
@@ -175,7 +175,7 @@ func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 	return &Const{Value: v}, nil
 }
 
-// typeParam gives a parameter without a type the type that its use asks for.
+// inferParam infers the type of an untyped parameter from its use.
 func (b *binder) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
 	want := plainType(t)
 	known := b.params[p.N-1]
@@ -206,7 +206,7 @@ func (b *binder) coerceBool(e Expr, clause string, loc int) (Expr, error) {
 	return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of %s must be type boolean, not type %s", clause, plainType(t)).At(loc)
 }
 
-// settle makes a value that is still untyped text.
+// resolveUnknown converts an expression that is still untyped to text.
 func (b *binder) settle(e Expr, loc int) (Expr, error) {
 	if e.Type().ID == schema.TypeUnknown {
 		return b.coerce(e, schema.Text, false, loc)
@@ -234,7 +234,7 @@ func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Exp
 	out := make([]Expr, len(list))
 	for i, e := range list {
 		if isText(e.Type()) && isText(t) {
-			out[i] = e // stored alike
+			out[i] = e // same representation
 			continue
 		}
 		x, err := b.coerceExactly(e, t, false, locs(i))
@@ -246,8 +246,8 @@ func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Exp
 	return out, t, nil
 }
 
-// isText reports whether a type is text without modifiers: what needs no
-// conversion to another such type.
+// isText reports whether t is a string type without modifiers. Such types need no cast between
+// them.
 func isText(t schema.Type) bool {
 	return t == schema.Text || t == schema.Symbol || t == schema.Varchar
 }
@@ -302,8 +302,7 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 	return call, b.allowCall(call)
 }
 
-// convertArg converts an argument to what an overload takes; the overload was
-// chosen because that is possible.
+// convertArg converts an argument to the parameter type of an already resolved overload.
 func (b *binder) convertArg(a Expr, t schema.Type, loc int) (Expr, error) {
 	if a.Type() == t {
 		return a, nil
@@ -368,7 +367,7 @@ func nodeLoc(n *pg.Node) int {
 	return -1
 }
 
-// names returns the strings of a dotted name.
+// nameParts returns the parts of a qualified name.
 func names(list []*pg.Node) []string {
 	out := make([]string, 0, len(list))
 	for _, n := range list {

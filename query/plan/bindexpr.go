@@ -22,13 +22,13 @@ type exprBinder struct {
 	sel *selectBinder
 	// clause names the clause in errors.
 	clause string
-	// What may occur here.
+	// Whether the clause allows aggregates, window functions and set-returning functions.
 	aggs, windows, sets bool
 	inAgg, inWindow     bool
-	// outputs tells that names may also be those of the select list.
+	// outputs is true if names may also refer to the select list.
 	outputs bool
-	// direct tells that the expression about to be bound is a condition of
-	// WHERE or joined to one by AND and OR, so that false and NULL are alike.
+	// direct is true if only AND and OR separate the next expression from WHERE, so that FALSE and
+	// NULL are equivalent.
 	direct bool
 }
 
@@ -48,7 +48,7 @@ func (x *exprBinder) expr(n *pg.Node) (Expr, error) {
 	return e, nil
 }
 
-// plainExpr is expr where a list stays one, though its elements are grouped by.
+// plainExpr is like expr, but does not replace a grouped multi-value column with its element.
 func (x *exprBinder) plainExpr(n *pg.Node) (Expr, error) {
 	if n == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
@@ -107,8 +107,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (Expr, error) {
 	return nil, sqlerr.Unsupported(name).At(loc)
 }
 
-// construct names a syntax node that is not supported, by the word at which it begins in
-// the statement.
+// constructName names an unsupported syntax node by its first keyword, for error messages.
 func (b *binder) construct(n *pg.Node) (name string, loc int) {
 	m := n.ProtoReflect()
 	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
@@ -158,11 +157,11 @@ func (x *exprBinder) constant(c *pg.A_Const) (Expr, error) {
 	return &Const{Value: v}, at(err, int(c.Location))
 }
 
-// number reads a number that is no int4: int8 if it fits, else numeric, in the
-// Pinot dialect double.
+// number parses a numeric literal that does not fit int4. The type is int8 if it fits, otherwise
+// numeric, or double precision in Pinot's dialect.
 func (x *exprBinder) number(text string, loc int) (Expr, error) {
 	if i, err := strconv.ParseInt(text, 0, 64); err == nil && !strings.ContainsAny(text, ".eE_") {
-		if i == math.MinInt32 { // whose digits alone are no int4
+		if i == math.MinInt32 { // fits int4 only together with its sign
 			return &Const{Value: column.IntValue(schema.Int32, i)}, nil
 		}
 		return &Const{Value: column.IntValue(schema.Int64, i)}, nil
@@ -236,8 +235,8 @@ func (x *exprBinder) bareColumn(id identifier, loc int) (Expr, error) {
 	return nil, x.sc.undefinedColumn(id, loc)
 }
 
-// wholeRow is the row of a table used as a value; a function that returns one
-// column stands for that column.
+// wholeRow binds a whole-row reference. For a function with one result column, it returns that
+// column.
 func (x *exprBinder) wholeRow(it *nsItem, loc int) Expr {
 	cols := it.columns(loc)
 	if it.rel != nil && it.rel.call != nil && len(cols) == 1 {
@@ -431,8 +430,8 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (Expr, error) {
 	return operands.bind(out), nil
 }
 
-// when binds the condition of a branch: of the searched form, or of the simple
-// one, which compares with arg.
+// when binds the condition of a CASE branch. arg is the operand of a simple CASE, or nil for a
+// searched one.
 func (x *exprBinder) when(arg Expr, w *pg.CaseWhen) (Expr, error) {
 	if arg == nil {
 		return x.condition(w.Expr, "CASE/WHEN")
@@ -467,8 +466,7 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (Expr, error) {
 	return coalesceOf(args, t), nil
 }
 
-// coalesceOf is COALESCE as a CASE, so that later arguments are computed only
-// where they are needed.
+// coalesceOf expands COALESCE to a CASE, so that later arguments are evaluated lazily.
 func coalesceOf(args []Expr, t schema.Type) Expr {
 	if len(args) == 1 {
 		return args[0]
@@ -505,8 +503,7 @@ func (x *exprBinder) minMax(m *pg.MinMaxExpr) (Expr, error) {
 	return x.call(name, args, int(m.Location))
 }
 
-// collate accepts the collations that change nothing here: text is compared by
-// bytes.
+// collate accepts only the collations that compare strings bytewise.
 func (x *exprBinder) collate(c *pg.CollateClause) (Expr, error) {
 	e, err := x.expr(c.Arg)
 	if err != nil {

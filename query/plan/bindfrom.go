@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// addItems makes names of FROM visible; a name may stand there once.
+// addItems adds FROM items to a scope and rejects duplicate names.
 func addItems(sc *scope, items []*nsItem) error {
 	for _, it := range items {
 		for _, o := range sc.items {
@@ -44,7 +44,7 @@ func (b *binder) fromItem(n *pg.Node, sc *scope) (fromItem, []*nsItem, error) {
 	return nil, nil, sqlerr.Unsupported(strings.TrimPrefix(name, "the expression ") + " in FROM").At(loc)
 }
 
-// single wraps a relation as an item with its name.
+// singleItem wraps a relation as a FROM item and a namespace entry.
 func single(rel *relation, schemaName string) (fromItem, []*nsItem, error) {
 	return &relItem{rel}, []*nsItem{{name: rel.name, schema: schemaName, rel: rel, relVisible: true, colsVisible: true}}, nil
 }
@@ -110,7 +110,8 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error
 	return item, ns, err
 }
 
-// relationAt makes what was found for a name a relation, as of a snapshot if one is named there.
+// relationAt builds the range table entry for a catalog relation, and applies the AS OF SNAPSHOT
+// clause at loc.
 func (b *binder) relationAt(found *Relation, loc int) (*relation, error) {
 	outer := b.asOf
 	defer func() { b.asOf = outer }()
@@ -137,7 +138,7 @@ func (b *binder) relationAt(found *Relation, loc int) (*relation, error) {
 	return rel, nil
 }
 
-// searchesPublic says whether search_path leads to the schema of the tables.
+// searchesPublic reports whether search_path includes the public schema.
 func (b *binder) searchesPublic() bool {
 	return b.pinot() || b.opt.SearchPath == nil || slices.Contains(b.opt.SearchPath, "public")
 }
@@ -153,7 +154,7 @@ func (r *Relation) name() string {
 	return r.Virtual.Name
 }
 
-// tableIdents reads the spelling of a table name back from the text.
+// tableIdents recovers the original case and quoting of a table name from the query text.
 func (b *binder) tableIdents(r *pg.RangeVar) []identifier {
 	var parts []string
 	for _, p := range []string{r.Catalogname, r.Schemaname, r.Relname} {
@@ -224,7 +225,7 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (fromItem, []*n
 	}
 	outer := sc
 	if !r.Lateral {
-		// What stands before in FROM is hidden, but known for errors.
+		// Earlier FROM items are not visible, but error messages mention them.
 		outer = &scope{parent: sc.parent, ctes: sc.ctes, pending: sc.items}
 	}
 	q, err := b.query(sel, outer)
@@ -264,8 +265,8 @@ func newFunctionRelation(name string, c *Call, ordinality bool) *relation {
 	return rel
 }
 
-// relationFunctions are PostgreSQL's functions behind system views: here the views are
-// what there is.
+// relationFunctions maps the functions that implement PostgreSQL's system views to those views.
+// Here, the function is implemented by reading the view.
 var relationFunctions = map[string]string{
 	"pg_show_all_settings": "pg_settings", "pg_available_extensions": "pg_available_extensions",
 	"pg_available_extension_versions": "pg_available_extension_versions", "pg_stat_get_activity": "pg_stat_activity",
@@ -428,7 +429,7 @@ func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*Call, string, erro
 	return &Call{Fn: fun, Args: []Expr{arg}, Typ: fun.Ret}, name, err
 }
 
-// tableExpr is CURRENT_USER and the like in FROM.
+// tableExpr binds a keyword function, such as CURRENT_USER, in FROM.
 func (x *exprBinder) tableExpr(n *pg.Node) (*Call, string, error) {
 	e, err := x.expr(n)
 	if err != nil {
@@ -517,7 +518,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 		}
 	}
 	if item.kind == JoinSemi || item.kind == JoinAnti {
-		all = leftNames // nothing else can be seen after it
+		all = leftNames // the right side is not visible after a semi or anti join
 	}
 	if j.Alias != nil {
 		all, err = aliasJoin(j.Alias, all)
@@ -639,8 +640,8 @@ func usingColumn(items []*nsItem, id identifier, side string) (Expr, string, err
 	return e, id.Name, nil // a hidden column
 }
 
-// mergedColumn is the value of a USING column: that of the side that is always
-// there, of whichever is there for FULL.
+// mergedColumn returns the value of a USING column: that of the preserved side, or the COALESCE of
+// both sides for a FULL join.
 func (b *binder) mergedColumn(kind JoinKind, l, r Expr) (Expr, error) {
 	switch kind {
 	case JoinRight:

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// funcName returns the name of a function call; schemas other than the
-// system's have no functions.
+// funcName returns the name of a built-in function. It rejects schemas other than the system
+// schemas.
 func (x *exprBinder) funcName(f *pg.FuncCall) (string, error) {
 	parts := names(f.Funcname)
 	name := parts[len(parts)-1]
@@ -106,7 +106,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 	return e, nil
 }
 
-// notAggregate is the error for a function that is called like an aggregation.
+// notAggregate returns the error for a scalar function that is called with aggregate syntax.
 func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	what := "DISTINCT specified"
 	switch {
@@ -132,8 +132,8 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	return sqlerr.New(sqlerr.WrongObjectType, "%s, but %s is not an aggregate function", what, name).At(int(f.Location))
 }
 
-// setCall is a set-returning function in an expression. One that returns rows
-// of several columns becomes a relation of FROM.
+// setCall binds a set-returning function in an expression. A function with several result columns
+// becomes a FROM item.
 func (x *exprBinder) setCall(c *Call, loc int) (Expr, error) {
 	if !x.sets || x.sel == nil || x.inAgg {
 		return nil, sqlerr.Unsupported("a set-returning function in " + x.clause).At(loc)
@@ -164,7 +164,7 @@ func (x *exprBinder) aggregate(f *pg.FuncCall, name string) (Expr, error) {
 	return x.settleAggregate(&aggExpr{call: *call, typ: t, loc: loc})
 }
 
-// aggCall binds the arguments of an aggregation, or of one over a window.
+// aggCall binds the arguments of a plain or windowed aggregate.
 func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*AggCall, schema.Type, error) {
 	loc := int(f.Location)
 	in := *x
@@ -287,7 +287,7 @@ func (x *exprBinder) orderedSetArgs(f *pg.FuncCall, name string) (args, params [
 	return asValues(args), params, nil
 }
 
-// rowArgs makes rows among the arguments values, but count(t) counts the rows of t.
+// rowArgs converts row arguments to values. As a special case, count(t) counts the rows of t.
 func rowArgs(args []Expr, name string, f *pg.FuncCall) []Expr {
 	args = asValues(args)
 	if c, ok := args[0].(*Call); ok && c.Fn.Name == "row" && name == "count" && !f.AggDistinct {
@@ -296,7 +296,7 @@ func rowArgs(args []Expr, name string, f *pg.FuncCall) []Expr {
 	return args
 }
 
-// sortKey binds an ORDER BY item, whose expression find binds.
+// sortKey binds an ORDER BY item, using find to bind its expression.
 func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (SortKey, error) {
 	if op := usedOperator(s); op != "" && op != "<" && op != ">" {
 		return SortKey{}, sqlerr.New(sqlerr.WrongObjectType, "operator %s is not a valid ordering operator", op).At(int(s.Location)).
@@ -315,8 +315,8 @@ func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (S
 	return SortKey{Expr: e, Desc: isDesc(s), NullsFirst: nullsFirst(s)}, nil
 }
 
-// sortKeys binds an ORDER BY item; a row is sorted by its fields, among which NULL
-// is above all values.
+// sortKeys is like sortKey, but expands a row into one key per field. NULL fields sort as the
+// largest values.
 func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (Expr, error)) ([]SortKey, error) {
 	var row *recordExpr
 	k, err := x.sortKey(s, func(n *pg.Node) (Expr, error) {
@@ -340,7 +340,7 @@ func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (
 	return keys, nil
 }
 
-// orderedKeys makes keys of what does not sort by its own bytes.
+// orderedKeys applies orderKey to each sort key, in place.
 func (x *exprBinder) orderedKeys(keys []SortKey) []SortKey {
 	for i := range keys {
 		keys[i].Expr = x.ordered(keys[i].Expr)
@@ -361,7 +361,8 @@ func isDesc(s *pg.SortBy) bool {
 	return s.SortbyDir == pg.SortByDir_SORTBY_DESC || usedOperator(s) == ">"
 }
 
-// nullsFirst is PostgreSQL's default, NULLs above all values, unless told.
+// nullsFirst reports whether NULLs sort first. By default they are the largest values, as in
+// PostgreSQL.
 func nullsFirst(s *pg.SortBy) bool {
 	switch s.SortbyNulls {
 	case pg.SortByNulls_SORTBY_NULLS_FIRST:

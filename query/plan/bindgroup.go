@@ -96,8 +96,8 @@ func crossSets(a, b [][]int) ([][]int, error) {
 	return out, nil
 }
 
-// groupItem binds one item of GROUP BY and returns its grouping sets; simple
-// tells that it is an expression.
+// groupItem binds one GROUP BY item and returns its grouping sets. simple is true for a plain
+// expression.
 func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err error) {
 	g := n.GetGroupingSet()
 	if g == nil {
@@ -191,7 +191,7 @@ func (sb *selectBinder) groupColumn(e Expr, loc int) (int, error) {
 		return 0, err
 	}
 	i := -1
-	if _, isConst := e.(*Const); isConst { // each stands for the output column that names it
+	if _, isConst := e.(*Const); isConst { // equal constants of different output columns stay separate
 		i = slices.Index(sb.body.groupBy, e)
 	} else {
 		i = sb.groups.find(sb.body.groupBy, e)
@@ -203,8 +203,8 @@ func (sb *selectBinder) groupColumn(e Expr, loc int) (int, error) {
 	return i, nil
 }
 
-// recordFields returns the fields of a row, which is grouped and sorted by them;
-// any other expression stands for itself.
+// recordFields flattens a row into its fields, for grouping and sorting. It returns any other
+// expression as the only field.
 func recordFields(e Expr) []Expr {
 	r, ok := e.(*recordExpr)
 	if !ok {
@@ -217,8 +217,8 @@ func recordFields(e Expr) []Expr {
 	return out
 }
 
-// groupExpr is an output column by number, an input column, an output column
-// by name, or an expression, in this order.
+// groupExpr resolves a GROUP BY item as an output position, an input column, an output name or an
+// expression, in that order.
 func (sb *selectBinder) groupExpr(n *pg.Node) (Expr, error) {
 	e, err := sb.ordinal(n, "GROUP BY")
 	if e == nil && err == nil {
@@ -235,7 +235,7 @@ func (sb *selectBinder) groupExpr(n *pg.Node) (Expr, error) {
 	return e, sb.checkGroupTarget(e, nodeLoc(n))
 }
 
-// checkGroupTarget refuses output columns that exist only after grouping.
+// checkGroupTarget rejects a group key that contains an aggregate or a window function.
 func (sb *selectBinder) checkGroupTarget(e Expr, loc int) error {
 	var bad error
 	walk(e, func(x Expr) bool {
@@ -259,7 +259,7 @@ func (sb *selectBinder) groupName(n *pg.Node) (Expr, error) {
 	if sb.virtualName(c) != "" {
 		return nil, nil
 	}
-	if sb.singleStage() { // an alias comes first
+	if sb.singleStage() { // in Pinot, an alias takes precedence
 		if e, err := sb.targetNamed(id, int(c.Location), "GROUP BY"); err == nil && e != nil && !contains(e, isAggregate) {
 			return e, nil
 		}
@@ -274,7 +274,7 @@ func (sb *selectBinder) groupName(n *pg.Node) (Expr, error) {
 	}
 }
 
-// checkGrouping demands that every column outside aggregations is grouped by.
+// checkGrouping verifies that every column outside an aggregate is a group key.
 func (sb *selectBinder) checkGrouping() error {
 	sb.body.grouped = sb.body.grouped || sb.hasAggs
 	if !sb.body.grouped {
@@ -348,7 +348,8 @@ func (g *groupCheck) column(v *colVar, format string) {
 	}
 }
 
-// follows tells whether a column has one value in each group because the groups are by the primary key of its table.
+// functionallyDependent reports whether the group keys include the primary key of the column's
+// table.
 func (g *groupCheck) follows(v *colVar) bool {
 	if g.body.sets != nil || v.rel.table == nil || v.rel.table.Table == nil || v.rel.temporal != nil || v.rel.events {
 		return false

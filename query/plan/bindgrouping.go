@@ -16,7 +16,7 @@ const codeTooManyArguments = "54023"
 // maxGroupingArgs is the number of bits of GROUPING's result.
 const maxGroupingArgs = 31
 
-// groupingExpr is GROUPING(…) until GROUP BY is bound.
+// groupingExpr is a GROUPING(…) call. The binder replaces it once GROUP BY is bound.
 type groupingExpr struct {
 	args []Expr
 	loc  int
@@ -52,7 +52,7 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {
 	return &groupingExpr{args: args, loc: loc}, nil
 }
 
-// settleGrouping computes GROUPING from the number of the row's grouping set.
+// expandGrouping replaces each GROUPING call with an expression over the grouping set number.
 func (sb *selectBinder) settleGrouping() error {
 	if !sb.hasGrouping {
 		return nil
@@ -126,9 +126,9 @@ func (b *selectBody) groupingValue(g *groupingExpr) (Expr, error) {
 	return c, nil
 }
 
-// groupRefs puts references to the group columns in the place of what is grouped by,
-// wherever it stands after grouping. Only then can a column be NULL in the rows of
-// a set that lacks it, whatever the expression is rewritten to.
+// groupRefs replaces group keys with group references in all expressions above the aggregation.
+// This keeps a key NULL in the grouping sets that omit it, however its expression is rewritten
+// later.
 func (sb *selectBinder) groupRefs() error {
 	b := sb.body
 	if b.sets == nil {
@@ -147,8 +147,8 @@ func (sb *selectBinder) groupRefs() error {
 	return nil
 }
 
-// overGroups rewrites an expression over the input to one over the groups. A
-// constant is one of them only where it is the one that GROUP BY names.
+// overGroups rewrites an expression over input rows to one over groups. A constant counts as a
+// group key only if it is the very node that GROUP BY names.
 func (b *selectBody) overGroups(e Expr) Expr {
 	if _, ok := e.(*aggExpr); ok {
 		return e
@@ -176,8 +176,7 @@ func (b *selectBody) overGroups(e Expr) Expr {
 	return rewriteChildren(e, b.overGroups)
 }
 
-// needsSetNumber reports whether anything after grouping asks for the number
-// of the grouping set.
+// needsSetNumber reports whether an expression above the aggregation reads the grouping set number.
 func (b *selectBody) needsSetNumber() bool {
 	found := false
 	note := func(e Expr) {

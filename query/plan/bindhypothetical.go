@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// isHypothetical reports whether a call asks for the place that a row would have among
-// others: rank(3) WITHIN GROUP (ORDER BY x).
+// isHypothetical reports whether a call is a hypothetical-set aggregate, such as rank(3) WITHIN
+// GROUP (ORDER BY x).
 func isHypothetical(f *pg.FuncCall, name string) bool {
 	switch name {
 	case "rank", "dense_rank", "percent_rank", "cume_dist":
@@ -19,7 +19,7 @@ func isHypothetical(f *pg.FuncCall, name string) bool {
 	return false
 }
 
-// hypothetical writes such a call as counts of the rows that come before.
+// hypothetical expands a hypothetical-set aggregate to filtered counts of the preceding rows.
 func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
@@ -61,7 +61,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	return x.expr(e)
 }
 
-// syntax makes nodes at one position.
+// nodeFactory builds syntax nodes that share one source position.
 type syntax struct{ loc int32 }
 
 func (s syntax) name(n string) []*pg.Node {
@@ -104,8 +104,8 @@ func (s syntax) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
 }
 
-// places returns the conditions that a row stands before the arguments of f, and beside
-// them.
+// rankPredicates returns the predicates that a row sorts before, and equal to, the direct arguments
+// of f.
 func (s syntax) places(f *pg.FuncCall) (before, equal *pg.Node) {
 	var alternatives, same []*pg.Node
 	for i, n := range f.AggOrder {

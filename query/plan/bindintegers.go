@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// integersAt returns the long list of numbers of which the tree has only the
-// first, nil if the list of IN is another.
+// integersAt returns the long integer IN list that the parser collapsed into its first element, or
+// nil.
 func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
 	if len(b.stmt.Extensions) == 0 || len(nodes) != 1 {
 		return nil
@@ -24,8 +24,8 @@ func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
 	return &ext
 }
 
-// newIntegers makes an In of whole numbers for a left side of whole numbers; nil
-// for any other.
+// newIntegerIn builds an IN list of integers. It returns nil unless left is an integer that can
+// equal one of the values.
 func newIntegers(left Expr, values []int64, negated bool) Expr {
 	t := left.Type()
 	if t != schema.Int16 && t != schema.Int32 && t != schema.Int64 {
@@ -39,7 +39,7 @@ func newIntegers(left Expr, values []int64, negated bool) Expr {
 	seen := make(map[int64]struct{}, len(values))
 	for _, v := range values {
 		if t != schema.Int64 && (v < least || v > most) {
-			continue // the left side can't be that
+			continue // out of range for the left operand
 		}
 		if _, dup := seen[v]; !dup {
 			seen[v] = struct{}{}
@@ -52,7 +52,7 @@ func newIntegers(left Expr, values []int64, negated bool) Expr {
 	return in
 }
 
-// integerNodes makes the syntax of the numbers, as the grammar would have.
+// integerNodes expands a collapsed integer list to the nodes that the grammar would have produced.
 func integerNodes(ext *sql.Extension) []*pg.Node {
 	values := ext.Integers()
 	out := make([]*pg.Node, len(values))

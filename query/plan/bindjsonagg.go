@@ -4,9 +4,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 )
 
-// composedAggs are aggregate functions that are written as others: array_agg of an item
-// that each row gives, and a function that joins the items. So they are ordered,
-// filtered, windowed and merged between servers like array_agg.
+// composedAggs are the aggregates that expand to join(array_agg(item(args))). They inherit ORDER
+// BY, FILTER, OVER and partial aggregation from array_agg.
 var composedAggs = map[string]struct{ item, join string }{
 	"json_agg":         {"json_agg_item", "json_agg_items"},
 	"jsonb_agg":        {"json_agg_item", "jsonb_agg_items"},
@@ -14,14 +13,14 @@ var composedAggs = map[string]struct{ item, join string }{
 	"jsonb_object_agg": {"json_object_agg_item", "jsonb_object_agg_items"},
 }
 
-// ComposedAggregates returns the names of the aggregate functions that consist of
-// others, for the catalog.
+// ComposedAggregates returns the names of the aggregates that the binder expands to other
+// aggregates, for the system catalog.
 func ComposedAggregates() []string {
 	return []string{"json_agg", "json_object_agg", "jsonb_agg", "jsonb_object_agg"}
 }
 
-// composedAgg binds an aggregate function that consists of others. DISTINCT is about
-// the texts of the items, which stand in the order of the arguments.
+// composedAgg binds one of composedAggs. DISTINCT compares the serialized items and overrides ORDER
+// BY.
 func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (Expr, error) {
 	parts := composedAggs[name]
 	call := func(name string, args ...*pg.Node) *pg.FuncCall {

@@ -5,18 +5,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// In Pinot's dialect a condition on a multi-value column and a single value is
-// about the column's elements: = , IN, BETWEEN, LIKE and ranges hold when any
-// element fulfils them, <> and NOT IN when none fulfils the opposite.
+// In Pinot's dialect, a predicate between a multi-value column and a scalar applies to the column's
+// elements. =, IN, BETWEEN, LIKE and ranges are true if any element matches. <> and NOT IN are true
+// if no element matches the positive form.
 
-// betweenName is the condition that an element lies between two values.
+// betweenName names the function that tests whether any element is between two values.
 const betweenName = AnyPrefix + "between"
 
-// ofPrefix begins the name of a condition whose operator has the elements on
-// its left: the function takes the array first.
+// anyElementPrefix starts the name of a function (array, x) that tests "element op x" for any
+// element.
 const ofPrefix = AnyPrefix + "of "
 
-// aboutElements reports whether an operator between the two is about elements.
+// comparesElements reports whether an operator between list and single applies to the elements of
+// list.
 func (x *exprBinder) aboutElements(list, single Expr) bool {
 	return x.opt.Dialect == fn.Pinot && list.Type().Kind() == schema.KindList && single.Type().Kind() != schema.KindList
 }
@@ -52,7 +53,7 @@ func (x *exprBinder) multiValue(name string, left, right Expr, loc int) (Expr, e
 	return nil, nil
 }
 
-// ofElements is element op single for any element.
+// anyElement binds the predicate that "element op single" holds for any element of list.
 func (x *exprBinder) ofElements(op string, list, single Expr, loc int) (Expr, error) {
 	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, x.opt.Dialect)
 	if err != nil {
@@ -70,8 +71,7 @@ func (x *exprBinder) ofElements(op string, list, single Expr, loc int) (Expr, er
 	return &Call{Fn: ofElementsFunc(ofPrefix+op, f, exprTypes(args)), Args: args, Typ: schema.Bool}, nil
 }
 
-// elementsIn is mv IN (list) and mv NOT IN (list): some element is one of the
-// list, or none.
+// elementsIn binds mv [NOT] IN (list) for a multi-value column.
 func (x *exprBinder) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
 	elem := mv.Type().Elem()
 	values := &Array{Typ: elem.AsList()}
@@ -89,8 +89,8 @@ func (x *exprBinder) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Ex
 	return e, err
 }
 
-// elementsEqual is elementsIn for values that do not become elements, such as
-// 1.5 beside whole numbers.
+// elementsEqual is the fallback of elementsIn for values that do not convert to the element type,
+// such as 1.5 for integers.
 func (x *exprBinder) elementsEqual(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
 	if err := x.repeat(mv, len(list), loc); err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (x *exprBinder) elementsEqual(mv Expr, list []Expr, negated bool, loc int) 
 	return e, nil
 }
 
-// elementBetween is mv BETWEEN lo AND hi: one element lies between both.
+// elementBetween binds mv BETWEEN lo AND hi. The same element must satisfy both bounds.
 func (x *exprBinder) elementBetween(mv, lo, hi Expr, loc int) (Expr, error) {
 	elem := mv.Type().Elem()
 	if t, ok := fn.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {

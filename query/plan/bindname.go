@@ -29,8 +29,8 @@ func (b *binder) targetName(n *pg.Node) string {
 	return noName
 }
 
-// figureName returns a name and how good it is: 2 for a column or function, 1
-// for a type or construct, 0 for none.
+// figureName derives a column name from an expression, like PostgreSQL's FigureColname. The
+// strength is 2 for a column or function, 1 for a type or construct, and 0 for no name.
 func (b *binder) figureName(n *pg.Node) (string, int) {
 	if n == nil {
 		return "", 0
@@ -233,7 +233,7 @@ func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
 	if len(args) > 1 && (strings.HasPrefix(name, "distinctcount") || name == "histogram") {
 		args = args[:1]
 	}
-	if len(args) > 1 && strings.HasPrefix(name, "percentile") { // the percentile is a DOUBLE, behind a space
+	if len(args) > 1 && strings.HasPrefix(name, "percentile") { // Pinot prints a space and then a DOUBLE
 		p := strings.Trim(args[1], "'")
 		if !strings.Contains(p, ".") {
 			p += ".0"
@@ -243,7 +243,7 @@ func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
 	return name + "(" + strings.Join(args, ",") + ")", true
 }
 
-// idents reads the spelling of a column reference back from the text.
+// idents recovers the original case and quoting of a column reference from the query text.
 func (b *binder) idents(c *pg.ColumnRef) []sql.Ident {
 	parts := names(c.Fields)
 	ids := b.stmt.Idents(int(c.Location))
@@ -261,8 +261,7 @@ func (b *binder) idents(c *pg.ColumnRef) []sql.Ident {
 	return ids
 }
 
-// sameNames checks identifiers read from the text against the tree, which has
-// the last word.
+// sameNames reports whether identifiers scanned from the query text agree with the syntax tree.
 func (b *binder) sameNames(ids []sql.Ident, parts []string) bool {
 	if len(ids) != len(parts) {
 		return false

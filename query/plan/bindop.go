@@ -69,7 +69,8 @@ func (x *exprBinder) operator(e *pg.A_Expr) (Expr, error) {
 	return x.binary(name, left, right, loc)
 }
 
-// prefix binds a prefix operator; the minus of a number belongs to it.
+// prefix binds a prefix operator. It folds a constant operand, so that a negative number is a
+// literal.
 func (x *exprBinder) prefix(name string, arg Expr, loc int) (Expr, error) {
 	e, err := x.call(name, []Expr{arg}, loc)
 	if err != nil {
@@ -110,8 +111,8 @@ func (x *exprBinder) binary(name string, left, right Expr, loc int) (Expr, error
 	return e, err
 }
 
-// comparesJSON tells whether a call compares jsonb in a way that its text does not tell:
-// texts are equal where no number is, and in order where both are strings.
+// comparesJSON reports whether a jsonb comparison needs order keys. Comparing the stored text
+// suffices only for equality with a constant that contains no number.
 func comparesJSON(c *Call) bool {
 	if len(c.Args) != 2 || c.Args[0].Type() != schema.JSONB || c.Args[1].Type() != schema.JSONB {
 		return false
@@ -128,15 +129,15 @@ func comparesJSON(c *Call) bool {
 	return false
 }
 
-// ordered returns an expression that sorts and compares as e does: e, but for jsonb, whose
-// text does not.
+// orderKey returns an expression whose stored form sorts in the order of e. That is e itself,
+// except for jsonb.
 func (x *exprBinder) ordered(e Expr) Expr {
 	if e.Type() != schema.JSONB {
 		return e
 	}
 	key, err := x.call("jsonb_order_key", []Expr{e}, -1)
 	if err != nil {
-		panic(err) // it is there
+		panic(err) // the function is built in
 	}
 	return key
 }
@@ -188,8 +189,8 @@ func (x *exprBinder) orderRows(name string, l, r []Expr, loc int) (Expr, error) 
 	return &Or{Args: []Expr{strict, &And{Args: []Expr{same, rest}}}}, nil
 }
 
-// in binds x IN (list): as a list of constants where it is one, else as an OR
-// of comparisons.
+// in binds x IN (list), as an In node if the list is constant and as an OR of comparisons
+// otherwise.
 func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 	left, err := x.expr(e.Lexpr)
 	if err != nil {
@@ -214,7 +215,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 		return x.elementsIn(left, list, negated, int(e.Location))
 	}
 	var parts []Expr
-	if left.Type() != schema.JSONB { // which binary compares by value
+	if left.Type() != schema.JSONB { // jsonb needs the order keys that binary adds
 		if in := x.constantIn(left, list, negated); in != nil {
 			return in, nil
 		}
@@ -235,10 +236,10 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 	return foldLogic(parts, !negated), nil
 }
 
-// inArray compares left with those of the list that hold no column as with an
-// array, if there are several: they and left decide on one type together, as in
-// PostgreSQL, where real IN (0.1, 0.2) compares reals but real = 0.1 doubles. It
-// returns the others, and the comparison if there is one.
+// inArray turns the column-free items of an IN list into one array comparison, if there are at
+// least two. The items and left resolve to a common type, as in PostgreSQL, where real IN (0.1,
+// 0.2) compares reals but real = 0.1 compares doubles. It returns the remaining items and the
+// comparison, if any.
 func (x *exprBinder) inArray(left Expr, list []Expr, nodes []*pg.Node, negated bool) (rest []Expr, restNodes []*pg.Node, parts []Expr, err error) {
 	values, types := []Expr{}, []schema.Type{left.Type()}
 	var at []int
@@ -272,7 +273,7 @@ func (x *exprBinder) inArray(left Expr, list []Expr, nodes []*pg.Node, negated b
 	return rest, restNodes, []Expr{e}, err
 }
 
-// isVariable holds for what may differ from row to row.
+// isVariable reports whether the node e can vary from row to row.
 func isVariable(e Expr) bool {
 	switch e.(type) {
 	case *colVar, *subExpr, *aggExpr, *outerAgg, *windowExpr, *groupingExpr:
@@ -281,8 +282,8 @@ func isVariable(e Expr) bool {
 	return false
 }
 
-// constantIn makes an In of constants that have, or take, the type of left; it
-// returns nil where comparisons must decide.
+// constantIn builds an In node if all items are constants that have, or parse as, the type of left.
+// Otherwise it returns nil.
 func (x *exprBinder) constantIn(left Expr, list []Expr, negated bool) Expr {
 	t := left.Type()
 	if orderClass(t) == 0 {
@@ -313,8 +314,8 @@ func (x *exprBinder) constantIn(left Expr, list []Expr, negated bool) Expr {
 	return newIn(left, values, negated)
 }
 
-// plainLiteral is the type that a literal beside a column of type t takes: for
-// a scaled numeric that scale, so that both are stored alike.
+// plainLiteral returns the type as which to parse a literal that is compared with a column of type
+// t.
 func plainLiteral(t schema.Type) schema.Type {
 	if t.ID == schema.TypeNumeric {
 		return schema.Numeric
@@ -322,7 +323,8 @@ func plainLiteral(t schema.Type) schema.Type {
 	return plainType(t)
 }
 
-// newIn makes an In; the values are of an order that left's type shares.
+// newIn builds an In node and removes duplicate values. The values must satisfy sameOrder with the
+// type of left.
 func newIn(left Expr, values []column.Value, negated bool) Expr {
 	in := &In{Arg: left, List: column.New(left.Type(), len(values)), Negated: negated}
 	seen := make(map[string]bool, len(values))
@@ -389,7 +391,7 @@ func (x *exprBinder) between(e *pg.A_Expr) (Expr, error) {
 	return out, nil
 }
 
-// quantified is left op ANY (array) or ALL (array).
+// quantified binds left op ANY (array) or left op ALL (array).
 func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) (Expr, error) {
 	left = asValue(left)
 	right, err := x.asArray(left.Type(), right, loc)
@@ -419,8 +421,8 @@ func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) 
 	return &Call{Fn: q, Args: args, Typ: schema.Bool}, nil
 }
 
-// asArray makes an untyped literal or parameter an array over the type of the
-// other side.
+// asArray converts the right operand of ANY or ALL to a one-dimensional array. An untyped operand
+// gets left as its element type.
 func (x *exprBinder) asArray(left schema.Type, right Expr, loc int) (Expr, error) {
 	t := right.Type()
 	switch {
@@ -436,7 +438,7 @@ func (x *exprBinder) asArray(left schema.Type, right Expr, loc int) (Expr, error
 	return oneDimension(right), nil
 }
 
-// distinct is IS [NOT] DISTINCT FROM.
+// distinctFrom binds IS [NOT] DISTINCT FROM.
 func (x *exprBinder) distinct(left, right Expr, negated bool, loc int) (Expr, error) {
 	if l, ok := left.(*recordExpr); ok {
 		if r, ok := right.(*recordExpr); ok && len(l.fields) == len(r.fields) {
@@ -473,9 +475,8 @@ func (x *exprBinder) distinct(left, right Expr, negated bool, loc int) (Expr, er
 	}}, nil
 }
 
-// keepsLeft reports whether PostgreSQL compares the two types without converting
-// the left one: it has operators between whole numbers of any size, between
-// floats, and between points in time.
+// keepsLeft reports whether PostgreSQL compares two types without casting the left operand. It has
+// cross-type operators for integers, floats and timestamps.
 func keepsLeft(l, r schema.Type) bool {
 	return l.IsInteger() && r.IsInteger() || l == schema.Float32 && r.IsNumeric() || l.IsTime() && r.IsTime() ||
 		l.ID == schema.TypeName && r.IsText()
@@ -528,7 +529,7 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (Expr, error) {
 	return nil, sqlerr.Unsupported("this kind of subquery").At(loc)
 }
 
-// inner binds the query of a subquery.
+// subLinkQuery binds the query inside a subquery expression.
 func (x *exprBinder) inner(s *pg.SubLink) (*query, error) {
 	sel := s.Subselect.GetSelectStmt()
 	if sel == nil {
@@ -541,7 +542,7 @@ func (x *exprBinder) inner(s *pg.SubLink) (*query, error) {
 	return x.binder.query(sel, x.sc)
 }
 
-// quantifiedQuery is x IN (query), x op ANY (query), x op ALL (query).
+// quantifiedQuery binds x IN (query), x op ANY (query) and x op ALL (query).
 func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr, error) {
 	loc := int(s.Location)
 	name := operatorName(s)
@@ -575,8 +576,8 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr
 	return &subExpr{kind: kind, query: q, arg: arg, op: &opInfo{fn: f, right: castTo[1]}, typ: schema.Bool, syntax: x.wholeSyntax(s), scope: x.sc}, nil
 }
 
-// wholePattern returns the only text that a regular expression matches: clients look for
-// names by ^(name)$, and = can use an index.
+// exactPattern returns the only string that a regular expression matches, if any. Clients look up
+// names with ^(name)$, and an equality can use an index.
 func wholePattern(op string, left, right Expr) (string, bool) {
 	c, ok := right.(*Const)
 	if t := left.Type(); op != "~" || !ok || c.Value.Null || !c.Value.Type.IsText() || !isText(t) && t != schema.Name {

@@ -12,8 +12,8 @@ import (
 
 // Comparisons of a row with the rows of a subquery.
 
-// comparedRows is a query that has a subquery in its FROM and compares its rows with one
-// around it.
+// comparedRows is a generated query that selects from a subquery and compares each row with a row
+// of the outer query.
 type comparedRows struct {
 	query *query
 	body  *selectBody
@@ -69,7 +69,7 @@ func (c *comparedRows) output(e Expr) *query {
 	return c.query
 }
 
-// exist tells whether there are rows with all conditions.
+// exist returns an EXISTS test for the rows that satisfy all predicates.
 func (c *comparedRows) exist(where ...Expr) Expr {
 	for _, e := range where {
 		c.body.from.where = append(c.body.from.where, Conjuncts(e)...)
@@ -77,7 +77,7 @@ func (c *comparedRows) exist(where ...Expr) Expr {
 	return &subExpr{kind: SubqueryExists, query: c.output(&Const{Value: column.IntValue(schema.Int32, 1)}), typ: schema.Bool}
 }
 
-// rowCompared is (a, b) op (query), where the query gives one row at most.
+// rowCompared binds (a, b) op (query), where the query returns at most one row.
 func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (Expr, error) {
 	loc := int(s.Location)
 	arg, err := x.expr(left)
@@ -98,9 +98,8 @@ func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (Exp
 	return &subExpr{kind: SubqueryScalar, query: c.output(c.cmp), typ: schema.Bool}, nil
 }
 
-// rowQuantified is (a, b) op ANY (query), as which IN is written, and op ALL, which is the
-// opposite of ANY with the opposite operator. A condition of WHERE (direct) does not tell
-// NULL from FALSE.
+// rowQuantified binds (a, b) op ANY (query), including IN. ALL becomes NOT ANY with the negated
+// operator. If direct is set, the result need not distinguish NULL from FALSE.
 func (x *exprBinder) rowQuantified(s *pg.SubLink, r *recordExpr, name string, q *query, direct bool) (Expr, error) {
 	loc := int(s.Location)
 	if slices.ContainsFunc(r.fields, func(e Expr) bool { _, nested := e.(*recordExpr); return nested }) {
@@ -169,9 +168,9 @@ func withCTE(c *cteDef, e Expr) Expr {
 	return &subExpr{kind: SubqueryScalar, query: q, typ: e.Type()}
 }
 
-// rowUnknown tells whether the comparison with some row is NULL. That takes a NULL on one
-// side: few rows of a query have one, and rows that have one themselves are few, so that
-// hardly ever many are compared with many.
+// rowUnknown returns a predicate that is true if the comparison with some row is NULL. That
+// requires a NULL field on one side. Testing for such fields first usually avoids the quadratic
+// comparison.
 func (x *exprBinder) rowUnknown(r *recordExpr, name string, another func() (*query, error), loc int) (Expr, error) {
 	var c [3]*comparedRows
 	for i := range c {
@@ -184,12 +183,12 @@ func (x *exprBinder) rowUnknown(r *recordExpr, name string, another func() (*que
 		}
 	}
 	return &Or{Args: []Expr{
-		&And{Args: []Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), &IsNull{Arg: c[1].cmp})}}, // the first runs once
+		&And{Args: []Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), &IsNull{Arg: c[1].cmp})}}, // the first EXISTS is uncorrelated and runs once
 		&And{Args: []Expr{anyNull(r), c[2].exist(&IsNull{Arg: c[2].cmp})}},
 	}}, nil
 }
 
-// anyNull tells whether a field of a row is NULL.
+// anyNull returns the predicate that some field of r is NULL.
 func anyNull(r *recordExpr) Expr {
 	parts := make([]Expr, len(r.fields))
 	for i, f := range r.fields {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The name of a relation is also the type of its rows. A value of it is taken apart while the query is
-// bound, like any row: (x::t).a is the field a of the text x.
+// The name of a relation also names its composite row type. The binder decomposes such values like
+// any other row: (x::t).a extracts field a from the text of x.
 
 // rowType is the type of the rows of a relation.
 type rowType struct {
@@ -20,7 +20,7 @@ type rowType struct {
 	cols []fn.SetCol
 }
 
-// rowTypeNamed returns the type that a name means if that is a relation's, else nil.
+// rowTypeNamed returns the row type of the relation that tn names, or nil.
 func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 	parts := names(tn.Names)
 	if b.opt.Catalog == nil || len(parts) == 0 || len(tn.ArrayBounds)+len(tn.Typmods) > 0 || tn.PctType || tn.Setof {
@@ -48,7 +48,7 @@ func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 	return out, nil
 }
 
-// castToRow is a cast to the type of a relation's rows; nil if the type is none.
+// castToRow binds a cast to a relation's row type. It returns nil for other types.
 func (x *exprBinder) castToRow(c *pg.TypeCast) (Expr, error) {
 	t, err := x.rowTypeNamed(c.TypeName)
 	if t == nil || err != nil {
@@ -97,8 +97,9 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (Expr, error) {
 
 func int32Const(i int) Expr { return &Const{Value: column.IntValue(schema.Int32, int64(i))} }
 
-// populated is json_populate_record(row, document), and with a set of documents json_populate_recordset: rows of
-// the type of the first argument. It returns nil for other calls. inFrom tells that a relation is wanted.
+// populateRecord binds json[b]_populate_record and json[b]_populate_recordset, whose result type is
+// the row type of the first argument. It returns nil for other calls. inFrom is true for a call in
+// FROM.
 func (x *exprBinder) populated(name string, args []Expr, inFrom bool, loc int) (Expr, error) {
 	kind, one := strings.CutSuffix(name, "_populate_record")
 	if !one {

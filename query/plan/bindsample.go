@@ -10,13 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Sample tells that a leaf reads a random part of its rows.
+// Sample describes a TABLESAMPLE clause.
 type Sample struct {
-	// Share of the rows, from 0 to 1.
+	// Share is the fraction of rows to read, from 0 to 1.
 	Share float64
-	// Blocks tells that rows are taken or left together with their neighbours (SYSTEM).
+	// Blocks selects whole blocks of rows (SYSTEM) instead of single rows (BERNOULLI).
 	Blocks bool
-	// Seed makes the choice the same each time; 0 makes another one for every run.
+	// Seed makes the sample repeatable. Zero draws a new sample on every run.
 	Seed uint64
 }
 
@@ -100,8 +100,8 @@ func (s *Sample) String() string {
 	return out
 }
 
-// sample ends a leaf that has one; others end before it. Servers that do not know of samples
-// would read all rows.
+// sample appends the optional last field of a leaf. It fails for older servers, which would read
+// all rows.
 func (w *encoder) sample(s *Sample) {
 	switch {
 	case s == nil:

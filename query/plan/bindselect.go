@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// query binds a query inside the scope of another; outer may be nil. Columns
-// of untyped literals stay untyped: see settleQuery.
+// query binds a query in the scope outer, which may be nil. Untyped literal columns stay untyped
+// until resolveUnknownColumns.
 func (b *binder) query(s *pg.SelectStmt, outer *scope) (*query, error) {
 	sc := outer
 	var ctes []*cteDef
@@ -51,8 +51,8 @@ func refuseClauses(s *pg.SelectStmt) error {
 	return nil
 }
 
-// lockless names what keeps the rows of a query from being those of its tables, "" for nothing. Which rows
-// a locking clause is about concerns sessions; elsewhere it has no effect.
+// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
+// session implements locking clauses; they do not affect the plan.
 func lockless(s *pg.SelectStmt) string {
 	switch {
 	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
@@ -140,19 +140,20 @@ type selectBinder struct {
 	stmt    *pg.SelectStmt
 	body    *selectBody
 	cols    []queryCol
-	nodes   []*pg.Node // syntax of the targets that are no expansion of *
+	nodes   []*pg.Node // syntax of each target; nil if it was expanded from *
 	windows map[string]*windowDef
-	setRels []*relation // functions of the select list that return rows
-	groups  exprIndex   // of body.groupBy
+	setRels []*relation // set-returning functions of the select list
+	groups  exprIndex   // index over body.groupBy
 	// groupTargets maps a position in body.groupBy to the output column that GROUP BY named there.
 	// It is nil unless the query has grouping sets.
 	groupTargets map[int]int
 
 	sharedKeys []sharedKey
 
-	fills  []fillCall  // that wait for their windows
-	around *exprBinder // of the subquery that is being bound
-	// elements are the lists whose elements are grouped by, multiValues the arguments of ARRAYTOMV.
+	fills  []fillCall  // locf and interpolate calls whose windows are not set yet
+	around *exprBinder // binder of the clause that contains the current subquery
+	// elements are the multi-value columns that are grouped by element. multiValues are the
+	// arguments of ARRAYTOMV.
 	elements, multiValues []Expr
 
 	hasAggs, hasWindows, hasSets, hasGrouping bool
@@ -364,8 +365,7 @@ func (sb *selectBinder) order() error {
 	return sb.checkDistinctOn()
 }
 
-// checkDistinctOn demands that ORDER BY begins with the DISTINCT ON
-// expressions, in any order.
+// checkDistinctOn verifies that ORDER BY starts with the DISTINCT ON expressions, in any order.
 func (sb *selectBinder) checkDistinctOn() error {
 	for i, k := range sb.body.order {
 		if i < len(sb.body.on) && !slices.ContainsFunc(sb.body.on, func(e Expr) bool { return equal(e, k.Expr) }) {
@@ -407,7 +407,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (Expr, error) {
 	return e, nil
 }
 
-// ordinal is an output column by number; nil if n is no number.
+// ordinal resolves an output column by position. It returns nil if n is not a constant.
 func (sb *selectBinder) ordinal(n *pg.Node, clause string) (Expr, error) {
 	c := n.GetAConst()
 	if c == nil {
@@ -423,7 +423,7 @@ func (sb *selectBinder) ordinal(n *pg.Node, clause string) (Expr, error) {
 	return sb.settledTarget(i - 1)
 }
 
-// settledTarget returns a target, made text if it is untyped.
+// typedTarget returns target i, after converting it to text if it is untyped.
 func (sb *selectBinder) settledTarget(i int) (Expr, error) {
 	t := &sb.body.targets[i]
 	e, err := sb.settle(t.expr, -1)
@@ -454,7 +454,7 @@ func (sb *selectBinder) targetNamed(id identifier, loc int, clause string) (Expr
 	return sb.settledTarget(found)
 }
 
-// expandRecords gives record columns hidden columns for their fields.
+// expandRecords adds a hidden output column for each field of a record column.
 func (q *query) expandRecords(body *selectBody) {
 	n := len(body.targets)
 	for i := range n {

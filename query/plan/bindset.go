@@ -154,8 +154,8 @@ func (b *binder) values(s *pg.SelectStmt, sc *scope) (*query, error) {
 	return q, b.setOrder(q, s)
 }
 
-// valuesColumn gives column i of VALUES one type; it stays untyped if nothing
-// in it has one.
+// valuesColumn converts column i of VALUES to a common type. The column stays untyped if all its
+// values are.
 func (x *exprBinder) valuesColumn(body *valuesBody, s *pg.SelectStmt, i int) (schema.Type, error) {
 	col := make([]Expr, len(body.rows))
 	untyped := true
@@ -174,7 +174,7 @@ func (x *exprBinder) valuesColumn(body *valuesBody, s *pg.SelectStmt, i int) (sc
 	return t, err
 }
 
-// settleQuery makes the output columns that are still untyped text.
+// resolveUnknownColumns converts the output columns that are still untyped to text.
 func (b *binder) settleQuery(q *query, loc int) error {
 	types := make([]schema.Type, len(q.cols))
 	unknown := false
@@ -190,8 +190,8 @@ func (b *binder) settleQuery(q *query, loc int) error {
 	return b.castColumns(q, types, loc)
 }
 
-// castColumns converts the output columns of a query where its expressions
-// are, so that untyped literals are read as the wanted type.
+// castColumns converts the output columns of a query. It converts the expressions in place where
+// possible, so that untyped literals are parsed as the target type.
 func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	if slices.EqualFunc(q.cols[:len(types)], types, func(c queryCol, t schema.Type) bool { return c.typ == t }) {
 		return nil
@@ -416,7 +416,7 @@ func ctesOf(inner, sc *scope) []*cteDef {
 	return inner.ctes
 }
 
-// matchStep gives the step of a recursive query the types of its base.
+// matchStep converts the recursive term of a CTE to the column types of the non-recursive term.
 func (b *binder) matchStep(def *cteDef, loc int) error {
 	cols := def.step.visibleCols()
 	if len(cols) != len(def.cols) {

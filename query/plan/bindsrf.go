@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// setRelation makes a function of the select list a relation of FROM; equal
-// calls share one.
+// setRelation returns the relation for a set-returning function of the select list. Equal calls
+// share one relation.
 func (sb *selectBinder) setRelation(c *Call) *relation {
 	for _, r := range sb.setRels {
 		if equal(r.call, c) {
@@ -23,9 +23,9 @@ func (sb *selectBinder) setRelation(c *Call) *relation {
 	return rel
 }
 
-// settleSets decides how the set-returning functions of the select list run. Several that are
-// whole output columns run in lockstep in the projection. In all other cases the functions are
-// joined laterally, which lets them stand anywhere in an expression.
+// placeSetFunctions decides how the set-returning functions of the select list run. Several that
+// are whole output columns run in lockstep in the projection. In all other cases the functions are
+// joined laterally, which allows them anywhere in an expression.
 func (sb *selectBinder) settleSets() error {
 	if !sb.hasSets && len(sb.setRels) == 0 {
 		return nil
@@ -110,8 +110,8 @@ func (sb *selectBinder) joinSets(calls []*Call) {
 	}
 }
 
-// groupedSets joins a set-returning function that is grouped by: its rows are made
-// before they are grouped.
+// groupedSets moves a set-returning function in GROUP BY to FROM, so that it expands before the
+// aggregation.
 func (sb *selectBinder) groupedSets() error {
 	var calls []*Call
 	for _, g := range sb.body.groupBy {
@@ -144,8 +144,7 @@ func (sb *selectBinder) groupedSets() error {
 	return nil
 }
 
-// replace puts another expression in the place of one in the select list and
-// ORDER BY.
+// replace substitutes an expression in the select list, ORDER BY and DISTINCT ON.
 func (sb *selectBinder) replace(old, now Expr) {
 	f := func(e Expr) Expr {
 		if equal(e, old) {
@@ -160,8 +159,7 @@ func (sb *selectBinder) replace(old, now Expr) {
 	sb.body.on, _ = rewriteList(sb.body.on, func(e Expr) Expr { return rewrite(e, f) })
 }
 
-// checkSets refuses set-returning functions that are only part of an output
-// expression.
+// checkSets rejects a set-returning function that is nested in an output expression.
 func (sb *selectBinder) checkSets() error {
 	for _, t := range sb.body.targets {
 		if hasInnerSet(t.expr) {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// summed binds an aggregation. What none is for is written with others: avg(interval) is sum / count, and money is
-// added up as numeric.
+// withSumFallback binds an aggregate, and emulates two overloads that have no implementation:
+// avg(interval) as sum / count, and sum(money) through numeric.
 func (x *exprBinder) summed(f *pg.FuncCall, name string, bind func(*pg.FuncCall, string) (Expr, error)) (Expr, error) {
 	e, err := bind(f, name)
 	if err == nil || name != "avg" && name != "sum" || len(f.Args) != 1 {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// withTies makes FETCH FIRST n ROWS WITH TIES a condition on the rank of rows in the order of the query: the rows
-// that compare equal to the last one wanted have a rank that is wanted, too.
+// withTies rewrites FETCH FIRST n ROWS WITH TIES to QUALIFY rank() <= n + offset, over the query's
+// sort order.
 func (b *binder) withTies(q *query) error {
 	body, isSelect := q.body.(*selectBody)
 	switch {

@@ -15,15 +15,15 @@ var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference
 
 var errOldTemporal = sqlerr.New(sqlerr.FeatureNotSupported, "reading temporal tables is not supported until all servers have been upgraded")
 
-// times are clauses about time around what is bound: those of a view are of the temporal tables in
-// it that have none.
+// timeDefaults are the time clauses of an enclosing view reference. They apply to the temporal
+// tables that have none of their own.
 type times struct {
 	system, valid *TimeClause
-	used          bool // some table has taken them
+	used          bool // some table has used the clauses
 }
 
-// withTimes binds a relation with the clauses that stand behind its name. sc is what the other side of
-// a join has.
+// withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
+// sc holds the left side of the enclosing join.
 func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*relation, error)) (*relation, error) {
 	own := b.stmt.TimesOf(loc)
 	if own == nil {
@@ -70,7 +70,8 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 	return rel, err
 }
 
-// temporal returns what a temporal table is read as of, nil for all rows as they were written.
+// temporal returns the time clauses for a scan of a temporal table, or nil if the scan reads the
+// raw events.
 func (b *binder) temporal() *Temporal {
 	out := &Temporal{}
 	if b.times != nil {
@@ -101,7 +102,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*T
 		if err == nil {
 			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
 			if want == schema.Unknown {
-				want = schema.Text // each table reads it by the type of its valid time
+				want = schema.Text // each table parses the string as its own valid-time type
 				if e.Type().ID != schema.TypeUnknown {
 					want = e.Type()
 				}
@@ -120,9 +121,9 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*T
 	return out, nil
 }
 
-// then returns a temporal table with the columns that it had at the moment that it is read as of. That is
-// known of literals and of functions of the statement's time, not of parameters. A view asks for the columns
-// that it was made of, whatever the moment.
+// historicalSchema returns a temporal table with the columns that it had at the requested system
+// time. This works for literals and stable functions, but not for parameters. A view always sees
+// the columns that it was defined with.
 func (b *binder) then(found *Relation) (*Relation, error) {
 	if found.Table.Temporal() == nil || b.nested > 0 || b.opt.TableAt == nil {
 		return found, nil

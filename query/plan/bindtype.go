@@ -69,7 +69,7 @@ func (e *UndefinedTypeError) Error() string { return "undefined type " + e.Name 
 
 var informationSchemaDomains = []string{"cardinal_number", "character_data", "sql_identifier", "time_stamp", "yes_or_no"}
 
-// typeNames are what a misspelt type may have meant.
+// typeNames are the suggestions for a misspelled type name.
 var typeNames = []string{
 	"bigint", "boolean", "bytea", "date", "double", "integer", "interval", "json", "jsonb", "numeric",
 	"real", "smallint", "text", "time", "timestamp", "timestamptz", "uuid", "varchar", "int4", "int8", "float8",
@@ -105,7 +105,7 @@ func (b *binder) typeModifiers(tn *pg.TypeName, name string) (string, error) {
 	return "(" + strings.Join(nums, ",") + ")", nil
 }
 
-// checkNumericModifiers says which modifier of numeric(p,s) is out of bounds.
+// checkNumericModifiers validates the precision and scale of numeric(p,s).
 func checkNumericModifiers(name, mods string, loc int) error {
 	if mods == "" || name != "numeric" && name != "decimal" {
 		return nil
@@ -121,8 +121,8 @@ func checkNumericModifiers(name, mods string, loc int) error {
 	return nil
 }
 
-// timePrecision returns the digits of the seconds that a type such as timestamp(3) keeps
-// and the function that rounds to them; "" for other types, and for the full six digits.
+// timePrecision returns the fractional digits of a type such as timestamp(3), and the function that
+// rounds to them. The function is "" for other types and for full precision.
 func timePrecision(tn *pg.TypeName) (digits int32, function string) {
 	parts := names(tn.Names)
 	if len(parts) == 0 || len(tn.Typmods) != 1 || len(tn.ArrayBounds) > 0 {
@@ -138,7 +138,7 @@ func timePrecision(tn *pg.TypeName) (digits int32, function string) {
 	return 0, ""
 }
 
-// TypeOf resolves the name of a type, such as PREPARE gives to its parameters.
+// TypeOf resolves a type name outside of a query, for example a parameter type of PREPARE.
 func TypeOf(tn *pg.TypeName, dialect fn.Dialect) (schema.Type, error) {
 	b := binder{opt: Options{Dialect: dialect}}
 	return b.typeName(tn)

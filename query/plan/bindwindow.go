@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// windowDef is a window: what it has itself or from the window that it refers to.
+// windowDef is a window definition, including the clauses inherited from a named window.
 type windowDef struct {
 	partition, order []*pg.Node
 	frame            *pg.WindowDef
@@ -34,7 +34,7 @@ func (sb *selectBinder) namedWindows() error {
 	return nil
 }
 
-// unusedWindows finds the errors in windows that no function uses.
+// unusedWindows validates the named windows that no function uses.
 func (sb *selectBinder) unusedWindows() error {
 	for _, n := range sb.stmt.WindowClause {
 		if def := sb.windows[n.GetWindowDef().Name]; !def.used {
@@ -55,7 +55,7 @@ func (sb *selectBinder) windowNamed(name string, loc int) (*windowDef, error) {
 	return nil, sqlerr.New(sqlerr.UndefinedObject, "window %q does not exist", name).At(loc)
 }
 
-// newWindow is a window with its own clauses and those of the window that it copies.
+// newWindow merges a window definition with the named window that it references.
 func (sb *selectBinder) newWindow(d *pg.WindowDef) (*windowDef, error) {
 	def := &windowDef{partition: d.PartitionClause, order: d.OrderClause, frame: d}
 	if d.Refname == "" {
@@ -148,7 +148,7 @@ func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
 	return sb.newWindow(d)
 }
 
-// noWindowFunc is the error for another function with OVER.
+// noWindowFunc returns the error for OVER on a scalar or unknown function.
 func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
 	if !fn.Exists(name, x.opt.Dialect) {
 		return x.notAggregate(f, name)
@@ -172,7 +172,7 @@ func (x *exprBinder) windowAgg(w *WindowCall, f *pg.FuncCall) error {
 	return err
 }
 
-// windowFunc binds the arguments of a function that is no aggregation.
+// windowFunc binds the arguments of a non-aggregate window function.
 func (x *exprBinder) windowFunc(w *WindowCall, f *pg.FuncCall) error {
 	loc := int(f.Location)
 	switch {
@@ -236,8 +236,8 @@ func (x *exprBinder) over(w *WindowCall, d *windowDef) error {
 	return err
 }
 
-// Bits of WindowDef.FrameOptions. Those of a frame's end follow those of its start, and
-// are one place to their left.
+// Bits of WindowDef.FrameOptions. The bit for a frame end is the bit for the same frame start,
+// shifted left by one.
 const (
 	frameNonDefault         = 0x00001
 	frameRows               = 0x00004
@@ -335,7 +335,7 @@ func (x *exprBinder) frameOffset(n *pg.Node, clause string) (Expr, error) {
 	return e, nil
 }
 
-// countOffset is an offset in rows or groups.
+// countOffset converts the offset of a ROWS or GROUPS frame.
 func (x *exprBinder) countOffset(e Expr, clause string, loc int) (Expr, error) {
 	if t := e.Type(); t.ID != schema.TypeUnknown && !t.IsInteger() {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, plainType(t)).At(loc)
@@ -358,7 +358,7 @@ var rangeTypes = map[schema.TypeID]struct{ key, offset schema.Type }{
 	schema.TypeInterval:    {schema.Interval, schema.Interval},
 }
 
-// rangeOffset binds an offset that is a distance of sort keys.
+// rangeOffset binds the offset of a RANGE frame.
 func (x *exprBinder) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, offset Expr, loc int) error {
 	const unsupported = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
 	key := order.Expr.Type()

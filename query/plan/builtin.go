@@ -8,30 +8,28 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The functions of this file stand for syntax that has no function of its own
-// in query/fn: array subscripts and comparisons with the elements of an array
-// (those of Pinot's multi-value columns are in builtinmulti.go).
-// They are made for their argument types, and a fragment names them like any
-// other function.
+// The names of the intrinsic functions for array subscripts and slices. Intrinsics implement syntax
+// that has no function in query/fn. They are instantiated for their argument types, and a fragment
+// refers to them by name like any other function.
 
 const (
 	subscriptName = "[]"
 	sliceName     = "[:]"
 )
 
-// AnyPrefix and AllPrefix begin the names of the functions over an array that
-// are TRUE when an operator is for any element, or for all of them.
+// AnyPrefix and AllPrefix, followed by an operator, name the intrinsics for x op ANY (array) and x
+// op ALL (array).
 const (
 	AnyPrefix = "any "
 	AllPrefix = "all "
 )
 
-// isBuiltin reports whether a name is one of the functions of this file.
 func isBuiltin(name string) bool {
 	return name == subscriptName || name == sliceName || name == slicesName || name == flatName || strings.HasPrefix(name, variadicPrefix) || name == onlyName || name == elementName || strings.HasPrefix(name, keepPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
-// builtin returns the function of that name, nil if it is none of this file.
+// intrinsic instantiates an intrinsic function for the argument types. It returns nil if there is
+// no match.
 func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if f := builtinOfElements(name, args, d); f != nil {
 		return f
@@ -108,7 +106,7 @@ func subscriptFunc(array schema.Type) *fn.Func {
 	}
 }
 
-// sliceFunc is array[lower:upper], of what is within the bounds.
+// sliceFunc implements array[lower:upper]. The bounds are clamped to the array.
 func sliceFunc(array schema.Type) *fn.Func {
 	t := array.Elem().AsList()
 	return &fn.Func{

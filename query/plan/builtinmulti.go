@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// builtinOfElements returns the function of that name over the elements of an
-// array in Pinot's dialect, nil for another name.
+// multiValueIntrinsic instantiates a predicate over the elements of a Pinot multi-value column, or
+// returns nil.
 func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if len(args) < 2 || args[0].Kind() != schema.KindList {
 		return nil
@@ -33,7 +33,8 @@ func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	return ofElementsFunc(name, f, args)
 }
 
-// ofElementsFunc is element op x for any element of an array.
+// anyElementFunc returns a function (array, x) that tests whether f(element, x) holds for any
+// element.
 func ofElementsFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
 	return &fn.Func{
 		Name: name, Args: args, Ret: schema.Bool, NullCall: true,
@@ -57,7 +58,7 @@ func ofElementsFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
 	}
 }
 
-// betweenFunc is whether one element of an array lies between two values.
+// betweenFunc returns a function that tests whether any element is between two values.
 func betweenFunc(args []schema.Type) *fn.Func {
 	return &fn.Func{
 		Name: betweenName, Args: args, Ret: schema.Bool,
@@ -71,7 +72,7 @@ func betweenFunc(args []schema.Type) *fn.Func {
 	}
 }
 
-// anyBetween is NULL where no element is between the two but some are NULL.
+// anyBetween returns NULL if no element matches and some element is NULL.
 func anyBetween(array, lo, hi column.Value) column.Value {
 	if array.Null || lo.Null || hi.Null {
 		return column.NullValue(schema.Bool)

@@ -37,10 +37,10 @@ const (
 	inNegated
 )
 
-// encoder appends to dst and remembers the first fault.
+// encoder appends to dst and records a failure in err.
 type encoder struct {
 	dst     []byte
-	version uint32 // of the fragment, for what depends on it
+	version uint32 // fragment version to write
 	err     error
 }
 
@@ -167,8 +167,7 @@ func (w *encoder) aggs(list []AggCall) {
 	}
 }
 
-// decoder consumes src and remembers the first fault; after one it yields zero
-// values.
+// decoder consumes src and records the first error. After an error it returns zero values.
 type decoder struct {
 	src     []byte
 	version uint32
@@ -231,7 +230,8 @@ func (d *decoder) uint32() uint32 {
 	return uint32(v)
 }
 
-// length reads a count of things that take at least size bytes each.
+// length reads an element count, and checks that the input can hold that many elements of at least
+// size bytes.
 func (d *decoder) length(size int) int {
 	v := d.uvarint()
 	if v > uint64(len(d.src)/size) {
@@ -304,7 +304,7 @@ func (d *decoder) keys() []SortKey {
 	return out
 }
 
-// nullExpr stands for an expression that could not be decoded.
+// nullExpr is the placeholder that is returned in place of an expression after an error.
 var nullExpr = &Const{Value: column.NullValue(schema.Bool)}
 
 func (d *decoder) expr() Expr {
@@ -473,8 +473,8 @@ func (d *decoder) aggs() []AggCall {
 	return out
 }
 
-// resolveExact finds the function that a call in a fragment names: its
-// arguments have the types of the overload already.
+// resolveExact finds the function or intrinsic whose overload takes exactly these argument types,
+// without casts.
 func resolveExact(name string, args []schema.Type, d fn.Dialect) (*fn.Func, error) {
 	if f := builtin(name, args, d); f != nil {
 		return f, nil

@@ -34,8 +34,7 @@ func fragmentOf(t testing.TB, text string) *Fragment {
 	}
 }
 
-// wantedOf returns what a plan wants of the groups of its leaf, nil if it has
-// none.
+// pushdownOf returns the pushdown of the plan's MergeAgg, or nil.
 func wantedOf(root Node) (w *Wanted) {
 	eachNode(root, func(n Node) {
 		if m, ok := n.(*MergeAgg); ok {
@@ -105,7 +104,7 @@ func TestFragmentRoundTrip(t *testing.T) {
 	}
 }
 
-// A server of an older release finds functions and aggregations by their names, and tells the one that it lacks.
+// Functions are resolved by name, so an older server can report the one that it lacks.
 func TestUnknownFunctionIsNamed(t *testing.T) {
 	b, err := EncodeFragment(fragmentOf(t, "select stddev_pop(sqrt(price)) from events"))
 	if err != nil {

@@ -2,11 +2,10 @@ package plan
 
 import "slices"
 
-// refersOut reports whether a plan depends on a row around it.
+// isCorrelated reports whether a plan references a row of an enclosing query.
 func refersOut(n Node) bool { return refersBeyond(n, 1) }
 
-// refersBeyond looks for references that reach a row around the plan of which n is a
-// part, from so many levels inside.
+// refersBeyond reports whether n has an outer reference that reaches at least level queries up.
 func refersBeyond(n Node, level int) bool {
 	for _, e := range nodeExprs(n) {
 		if contains(e, func(x Expr) bool {

@@ -1,24 +1,23 @@
 package plan
 
-// correlation is a subquery that only filters a product, taken apart: what it is by
-// itself, and what connects it with the queries around it.
+// correlation is the FROM and WHERE of a subquery, with the predicates split into local and
+// correlated ones.
 type correlation struct {
 	items []fromItem
-	own   []Expr // conditions on its own relations
+	own   []Expr // uncorrelated predicates
 	keys  []keyPair
-	loose []Expr // other conditions that refer to the queries around
-	// inside are all relations of the subquery.
+	loose []Expr // correlated predicates other than keys
+	// inside holds all relations of the subquery.
 	inside relSet
 }
 
-// keyPair is an equality between an expression of a subquery and one of the queries
-// around it.
+// keyPair is a correlated equality between an inner and an outer expression.
 type keyPair struct {
 	eq      *Call
 	in, out Expr
 }
 
-// with returns the equality with another expression in the place of that inside.
+// with returns the equality with its inner expression replaced.
 func (k keyPair) with(in Expr) Expr {
 	args := []Expr{in, k.out}
 	if k.eq.Args[1] == k.in {
@@ -27,8 +26,8 @@ func (k keyPair) with(in Expr) Expr {
 	return &Call{Fn: k.eq.Fn, Args: args, Typ: k.eq.Typ}
 }
 
-// correlate takes the FROM and WHERE of a subquery apart; ok is false if more than
-// its conditions refers to the queries around.
+// correlate classifies the predicates of a subquery. ok is false if a FROM item is itself
+// correlated.
 func (u *unnester) correlate(q *query, b *selectBody) (c correlation, ok bool) {
 	c.inside = definedIn(q)
 	items, where := flatten(b.from.items, b.from.where, u.rules)
@@ -51,7 +50,7 @@ func (u *unnester) correlate(q *query, b *selectBody) (c correlation, ok bool) {
 	return c, true
 }
 
-// key takes an equality apart that connects a subquery with the queries around.
+// key matches a hashable correlated equality.
 func (c *correlation) key(e Expr) (k keyPair, ok bool) {
 	eq, isCall := e.(*Call)
 	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 || !hashable(eq.Args[0].Type(), eq.Args[1].Type()) {
@@ -61,8 +60,8 @@ func (c *correlation) key(e Expr) (k keyPair, ok bool) {
 	return keyPair{eq: eq, in: in, out: out}, ok
 }
 
-// sides returns which argument of a comparison is of the subquery and which of the
-// queries around; ok is false if one is neither.
+// sides returns the inner and the outer operand of a comparison. ok is false unless there is one of
+// each.
 func (c *correlation) sides(cmp *Call) (in, out Expr, ok bool) {
 	for i := range 2 {
 		in, out = cmp.Args[i], cmp.Args[1-i]
@@ -73,7 +72,7 @@ func (c *correlation) sides(cmp *Call) (in, out Expr, ok bool) {
 	return nil, nil, false
 }
 
-// computedInPlace holds for what cannot move out of a subquery, or into one.
+// computedInPlace reports whether the node e cannot move into or out of a subquery.
 func computedInPlace(e Expr) bool {
 	_, sub := e.(*subExpr)
 	return sub || unmergeable(e)
@@ -105,21 +104,21 @@ func definedIn(q *query) relSet {
 	return s
 }
 
-// holds reports whether all columns of an expression are of relations of s.
+// covers reports whether e references only relations in s.
 func (s relSet) holds(e Expr) bool {
 	ok := true
 	walkDeep(e, func(x Expr) { ok = ok && !s.misses(x) })
 	return ok
 }
 
-// holdsQuery reports whether all columns that a query names are of relations of s.
+// coversQuery is like covers for a query.
 func (s relSet) holdsQuery(q *query) bool {
 	ok := true
 	eachQueryExpr(q, func(x Expr) { ok = ok && !s.misses(x) })
 	return ok
 }
 
-// holdsItem is holds for a part of FROM.
+// coversItem is like covers for a FROM item.
 func (s relSet) holdsItem(it fromItem) bool {
 	ok := true
 	fromSlots(it, func(e *Expr) { ok = ok && s.holds(*e) })
@@ -131,8 +130,8 @@ func (s relSet) holdsItem(it fromItem) bool {
 	return ok
 }
 
-// misses holds for a column of another relation. A column of grouping sets, or an
-// aggregation of a query around, belongs to a query, not to a relation, and counts as one of another.
+// isForeign reports whether e is a column of a relation outside s. Group references and outer
+// aggregates belong to a query, not to a relation, and always count as foreign.
 func (s relSet) misses(e Expr) bool {
 	switch e := e.(type) {
 	case *colVar:
@@ -143,5 +142,5 @@ func (s relSet) misses(e Expr) bool {
 	return false
 }
 
-// lacks reports whether no column of an expression is of a relation of s.
+// unusedBy reports whether e references no relation in s.
 func (s relSet) lacks(e Expr) bool { return len(s.used(e)) == 0 }

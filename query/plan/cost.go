@@ -6,32 +6,31 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Cost is what EXPLAIN expects of an operator, in the units of PostgreSQL, where reading a
-// page of 8 kB from disk in order costs 1. Planners of other servers that read tables here
-// compare it with their own.
+// Cost is the estimate that EXPLAIN prints, in PostgreSQL's units: one sequential 8 kB page read
+// costs 1. Remote planners that query this database compare it with their own costs.
 type Cost struct {
-	// Startup is spent before the first row, Total with the last.
+	// Startup is the cost up to the first row, and Total the cost up to the last.
 	Startup, Total float64
 	Rows           float64
-	Width          int // bytes of a row
+	Width          int // bytes per row
 }
 
-// Prices of work on one row: PostgreSQL's own for an operator's row, a tenth of that for a
-// value of a column, of which leaves read whole blocks.
+// Unit costs. A row costs as much as in PostgreSQL. A column value is much cheaper, because leaves
+// read whole blocks.
 const (
 	rowPrice   = 0.01
 	valuePrice = 0.00025
-	// leafPrice is that of asking servers.
+	// leafPrice is the cost of a round trip to the servers.
 	leafPrice = 1
 )
 
-// pricer adds up costs from estimates.
+// coster computes and memoizes operator costs from cardinality estimates.
 type pricer struct {
 	est   *estimator
 	known map[Node]Cost
 }
 
-// cost returns that of an operator with its inputs.
+// cost returns the cost of an operator, including its inputs.
 func (p *pricer) cost(n Node) Cost {
 	if c, ok := p.known[n]; ok {
 		return c
@@ -90,13 +89,13 @@ func (p *pricer) operator(n Node, c *Cost) {
 	c.Total += work
 	switch n.(type) {
 	case *Sort, *Aggregate, *MergeAgg, *Distinct, *Window, *SetOp, *GapFill:
-		c.Startup = c.Total // nothing comes out before everything went in
+		c.Startup = c.Total // blocking operators
 	default:
 		c.Startup = slowest
 	}
 }
 
-// textWidth is what PostgreSQL expects of a value whose length nobody knows.
+// textWidth is PostgreSQL's default width of a variable-length value, in bytes.
 const textWidth = 32
 
 func widthOf(cols []OutCol) int {

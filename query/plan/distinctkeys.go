@@ -3,15 +3,13 @@ package plan
 import "slices"
 
 const (
-	// fewDistinct is the share of rows with different keys up to which the right side of a
-	// semi join is grouped.
+	// fewDistinct is the largest ratio of distinct keys to rows at which deduplication pays off.
 	fewDistinct = 0.5
-	// manySemiRows is the number of rows from which that is worth it.
+	// manySemiRows is the smallest input that is worth deduplicating.
 	manySemiRows = 10_000
 )
 
-// distinctKeys has the right side of a semi or anti join give each key once, where it would
-// give most of them many times: only whether there is one matters.
+// distinctKeys deduplicates the right side of a semi or anti join if most of its keys repeat.
 func (p *planner) distinctKeys(j *Join) {
 	if j.Kind != JoinSemi && j.Kind != JoinAnti || j.Residual != nil || len(j.RightKeys) == 0 || !fusable(j.Right) {
 		return
@@ -24,7 +22,7 @@ func (p *planner) distinctKeys(j *Join) {
 	var out []OutCol
 	for _, k := range j.RightKeys {
 		c, ok := k.(*ColRef)
-		if !ok || in.cols[c.Index].distinct == 0 { // nobody knows how many there are
+		if !ok || in.cols[c.Index].distinct == 0 { // no statistics
 			return
 		}
 		out = append(out, cols[c.Index])

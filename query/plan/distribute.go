@@ -6,41 +6,41 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// ExchangeOptions say when Distribute divides work among servers.
+// ExchangeOptions control when Distribute adds exchanges.
 type ExchangeOptions struct {
 	Statistics StatisticsOf
 	Dialect    fn.Dialect
-	// Always divides all that can be divided, however little there is to gain.
+	// Always adds every possible exchange, regardless of cost.
 	Always bool
-	// Finished reports whether servers can finish most groups of a leaf by themselves, since
-	// each has all rows of its groups; nil: they cannot.
+	// Finished reports whether partition-wise aggregation can finalize most groups of a leaf
+	// without an exchange. Nil means that it cannot.
 	Finished func(l *Leaf) bool
 }
 
-// From so many rows on that a join reads, or groups that servers find, it pays to divide
-// them among servers rather than to bring them all to the broker.
+// The number of join input rows, and of groups, from which an exchange is cheaper than sending
+// everything to the broker.
 const (
 	dividedRows   = 250_000
 	dividedGroups = 50_000
 )
 
-// The broker merges up to so many groups of leaves, of so many bytes: they need not go by way of
-// another server.
+// The number and total size of partial groups up to which the broker merges them without an
+// exchange.
 const (
 	mergedGroups = 250_000
 	mergedBytes  = 6 << 20
 )
 
-// Distribute returns a plan with the same answer in which servers do what the broker
-// would do with many rows: the rows are divided among them by the keys of joins and
-// groups (Gather, Redistribute). root is bound and stays as it is.
+// Distribute returns an equivalent plan in which servers run large joins and aggregations,
+// partitioned by their keys between Redistribute and Gather nodes. root must be bound, and is not
+// modified.
 func Distribute(root Node, opt ExchangeOptions) Node { return newDistributor(opt).node(root) }
 
 type distributor struct {
 	opt     ExchangeOptions
 	est     *estimator
 	ctes    map[*CTE]*CTE
-	split   map[Node]Node // see whole
+	split   map[Node]Node // memoizes hoistLargeJoins
 	gathers int
 }
 
@@ -48,26 +48,27 @@ func newDistributor(opt ExchangeOptions) *distributor {
 	return &distributor{opt: opt, est: newEstimator(opt.Statistics, nil), ctes: map[*CTE]*CTE{}, split: map[Node]Node{}}
 }
 
-// exchanges reports whether Distribute finds something to divide, and the sizes of the
-// tables that decided about it.
+// needsExchanges reports whether Distribute would add an exchange, and returns the table sizes on
+// which that decision depends.
 func exchanges(root Node, opt Options) (bool, sizes) {
 	d := newDistributor(ExchangeOptions{Statistics: opt.Statistics, Dialect: opt.Dialect})
 	d.node(root)
 	return d.gathers > 0, d.est.sizes
 }
 
-// share is a part of a plan as servers compute it, each for some of the rows.
+// partitioned is a subplan that runs on several servers, each over one partition of the rows.
 type share struct {
 	node Node
-	// by lists columns of node: rows that agree in all of one list are on one server. The
-	// order is that in which they were hashed.
+	// by lists the partitioning keys, as columns of node in hash order. Rows that are equal in all
+	// columns of one key are on the same server.
 	by [][]int
-	// after makes what the plan says of the rows of all servers; nil: they are that.
+	// after adds the operators that combine the gathered partitions. It is nil if concatenation
+	// suffices.
 	after func(Node) Node
 	pays  bool
 }
 
-// node returns a plan for n.
+// node returns the distributed plan for n.
 func (d *distributor) node(n Node) Node {
 	if s := d.share(n, nil); s != nil && (s.pays || d.opt.Always) {
 		return d.gather(s)
@@ -75,14 +76,14 @@ func (d *distributor) node(n Node) Node {
 	return d.below(d.whole(n))
 }
 
-// below copies an operator with plans for its inputs.
+// distributeInputs copies an operator and distributes its inputs.
 func (d *distributor) below(n Node) Node {
 	out := copyWhole(n)
 	if s, ok := out.(*CTEScan); ok {
 		s.CTE = d.cte(s.CTE)
 		return out
 	}
-	var lateral *Node // it is run for each row: nothing to start servers for
+	var lateral *Node // runs once per row, so an exchange would not pay off
 	if j, ok := out.(*Join); ok && j.Lateral {
 		lateral = &j.Right
 	}
@@ -107,7 +108,7 @@ func (d *distributor) cte(c *CTE) *CTE {
 	return d.ctes[c]
 }
 
-// gather puts a share in the place of what it computes.
+// gather returns the plan that collects a partitioned subplan at the broker.
 func (d *distributor) gather(s *share) Node {
 	d.gathers++
 	d.finish(s.node)
@@ -118,7 +119,7 @@ func (d *distributor) gather(s *share) Node {
 	return g
 }
 
-// finish numbers the inputs of operators, and makes plans for what their leaves join.
+// finish numbers the ports of each stage and distributes the build sides of its leaves.
 func (d *distributor) finish(n Node) {
 	for i, r := range Ports(n) {
 		r.Port = i
@@ -130,8 +131,8 @@ func (d *distributor) finish(n Node) {
 	}
 }
 
-// share returns what servers do for an operator, nil if the broker must. Where there is a
-// choice the rows are divided by keys, expressions over the columns of n.
+// partition returns the partitioned form of n, or nil if n must run on the broker. keys, over the
+// columns of n, is the preferred partitioning.
 func (d *distributor) share(n Node, keys []Expr) *share {
 	n = d.whole(n)
 	for _, e := range nodeExprs(n) {
@@ -161,7 +162,7 @@ func (d *distributor) share(n Node, keys []Expr) *share {
 	return nil
 }
 
-// input is share for the input of an operator, which must get its rows as they are.
+// input is like partition, but rejects a subplan that needs a combining step.
 func (d *distributor) input(n Node, keys []Expr) *share {
 	if s := d.share(n, keys); s != nil && s.after == nil {
 		return s
@@ -169,8 +170,7 @@ func (d *distributor) input(n Node, keys []Expr) *share {
 	return nil
 }
 
-// over returns the share of an operator with one input that does not care on which server
-// a row is.
+// over partitions a unary operator that works with any partitioning of its input.
 func (d *distributor) over(n, in Node, keys []Expr) *share {
 	s := d.input(in, keys)
 	if s == nil {
@@ -211,7 +211,7 @@ func (d *distributor) project(n *Project) *share {
 	return s
 }
 
-// distinct has equal rows on one server.
+// distinct partitions a Distinct so that equal rows reach the same server.
 func (d *distributor) distinct(n *Distinct) *share {
 	s := d.over(n, n.Input, nil)
 	if s == nil || n.On != nil {
@@ -224,7 +224,7 @@ func (d *distributor) distinct(n *Distinct) *share {
 	return s
 }
 
-// merged has the partial groups of a leaf merged by servers.
+// merged moves the merge of a leaf's partial groups to the servers.
 func (d *distributor) merged(n *MergeAgg, keys []Expr) *share {
 	l, ok := n.Input.(*Leaf)
 	if !ok || n.Groups == 0 || n.GroupingSets != nil || refersOut(l) {
@@ -246,8 +246,8 @@ func (d *distributor) merged(n *MergeAgg, keys []Expr) *share {
 	return &share{node: &out, by: [][]int{by}, pays: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
 }
 
-// aggregate groups rows where they are. Where a group may be on several servers, these
-// find parts of it, which are merged: by servers if there are many, else by the broker.
+// aggregate partitions an aggregation. If a group can span servers, they compute partial groups,
+// which are merged by servers if there are many and by the broker otherwise.
 func (d *distributor) aggregate(n *Aggregate) *share {
 	if n.GroupingSets != nil || slices.ContainsFunc(n.Aggs, func(a AggCall) bool { return len(a.OrderBy) > 0 }) {
 		return nil
@@ -264,7 +264,7 @@ func (d *distributor) aggregate(n *Aggregate) *share {
 	}
 	groups := d.est.profile(n).rows
 	many := len(n.GroupBy) > 0 && (groups >= dividedGroups || d.opt.Always)
-	if many && groups*2 > d.est.profile(n.Input).rows { // there is little to find before
+	if many && groups*2 > d.est.profile(n.Input).rows { // partial aggregation would barely reduce the rows
 		own.Input = redistribute(s.node, n.GroupBy)
 		return &share{node: &own, by: [][]int{all}, pays: s.pays}
 	}
@@ -281,8 +281,8 @@ func (d *distributor) aggregate(n *Aggregate) *share {
 	}}
 }
 
-// within returns the places in keys of the columns by which the rows are divided, in the
-// order in which these were hashed; nil if rows that agree in the keys may be apart.
+// keyPositions returns the positions in keys of the partitioning columns, in hash order. It returns
+// nil if rows with equal keys can be on different servers.
 func (s *share) within(keys []Expr) []int {
 	for _, list := range s.by {
 		var at []int
@@ -310,7 +310,7 @@ func firstColumns(n int) []int {
 	return out
 }
 
-// columnsOf returns the columns that expressions are, nil if one is more than that.
+// columnsOf returns the column index of each expression, or nil if one is not a plain column.
 func columnsOf(exprs []Expr) []int {
 	var out []int
 	for _, e := range exprs {

@@ -111,8 +111,7 @@ func TestStagesRoundTrip(t *testing.T) {
 	}
 }
 
-// Rows are divided anew only where they are not together already, and not at all where there
-// are few.
+// An exchange is added only for large inputs that are not already partitioned suitably.
 func TestDistributeByCost(t *testing.T) {
 	f := func(text string, gathers, exchanges int) {
 		t.Helper()

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// join has the rows of both sides that may belong together on one server.
+// join co-partitions both inputs of an equi-join.
 func (d *distributor) join(n *Join) *share {
 	if len(n.LeftKeys) == 0 || n.Lateral || n.NullAware {
 		return nil
@@ -15,7 +15,7 @@ func (d *distributor) join(n *Join) *share {
 	if left == nil || right == nil {
 		return nil
 	}
-	// One side may stay where it is if the other one follows it.
+	// Reuse the partitioning of one input, so that only the other input is shuffled.
 	at := left.within(n.LeftKeys)
 	if at == nil {
 		at = right.within(n.RightKeys)
@@ -40,7 +40,7 @@ func (d *distributor) join(n *Join) *share {
 	return s
 }
 
-// side returns one side of a join: what servers compute, or a leaf.
+// joinInput returns a join input as a partitioned subplan or a leaf, or nil.
 func (d *distributor) side(n Node, keys []Expr) *share {
 	n = d.whole(n)
 	if l, ok := n.(*Leaf); ok {
@@ -52,7 +52,7 @@ func (d *distributor) side(n Node, keys []Expr) *share {
 	return d.input(n, keys)
 }
 
-// dividedBy returns the rows of a share divided by keys.
+// partitionedBy returns the subplan partitioned by keys, adding an exchange if necessary.
 func (s *share) dividedBy(keys []Expr) Node {
 	if cols := columnsOf(keys); cols != nil && slices.ContainsFunc(s.by, func(by []int) bool { return slices.Equal(by, cols) }) {
 		return s.node
@@ -68,12 +68,12 @@ func pickKeys(keys []Expr, at []int) []Expr {
 	return out
 }
 
-// sentBytes is what the build side of a leaf's join takes at most when it is sent to
-// every server: well below what a message may have, for it is an estimate.
+// maxBroadcastBytes limits the estimated size of a broadcast build side. It is well below the
+// message size limit, to allow for estimation errors.
 const sentBytes = 40 << 20
 
-// whole returns an operator whose leaf only joins what can be sent to all servers; the
-// joins from the first other one on are operators above it.
+// hoistLargeJoins moves the first join whose build side is too large to broadcast, and all later
+// joins, out of a leaf.
 func (d *distributor) whole(n Node) Node {
 	if out := d.split[n]; out != nil {
 		return out
@@ -99,10 +99,10 @@ func (d *distributor) whole(n Node) Node {
 	return out
 }
 
-// fusableJoins reports whether the joins of a leaf may be done above it.
+// canHoistJoins reports whether the joins of a leaf can run above it.
 func fusableJoins(l *Leaf) bool { return l.Aggregate || l.Limit < 0 && l.First == nil }
 
-// sendable returns how many of a leaf's joins are with sides that can be sent.
+// broadcastJoins returns the number of leading joins of a leaf whose build sides can be broadcast.
 func (d *distributor) sendable(l *Leaf) int {
 	if d.opt.Always {
 		keep := len(l.Joins)
@@ -120,7 +120,7 @@ func (d *distributor) sendable(l *Leaf) int {
 	return len(l.Joins)
 }
 
-// fromTables reports whether servers can give all that an operator reads.
+// fromTables reports whether all sources of a plan are table scans.
 func fromTables(n Node) bool {
 	if _, ok := n.(*Leaf); ok {
 		return true
@@ -149,5 +149,5 @@ func columnWidth(t schema.Type) float64 {
 	case schema.KindDecimal, schema.KindInterval:
 		return 17
 	}
-	return 24 // a text of some length
+	return 24 // typical string
 }

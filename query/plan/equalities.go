@@ -2,21 +2,20 @@ package plan
 
 import "slices"
 
-// equality is a class of columns that conditions of one product make equal: a = b and
-// b = c make one of three. Any two of its columns on different sides join these, so
-// that the order of the joins does not depend on how the conditions are written.
+// equivalenceClass is a set of columns that inner join predicates make equal: a = b AND b = c
+// yields {a, b, c}. Any two members can join their relations, so the join order does not depend on
+// how the predicates are written.
 //
-// A column stays among the outputs of what is joined while it is held: one on each
-// side is enough, until the class is whole.
+// A held column has a use count that keeps it in the output of its subtree. One held column per
+// subtree suffices until the whole class is joined.
 type equality struct {
-	eq   *Call // one of the conditions
+	eq   *Call // one of the original predicates
 	vars []*colVar
 	held []bool
 }
 
-// equalities takes the conditions that make columns of several items equal from
-// j.joins. Conditions on one column of a class are given to the others too, and columns
-// of one item that must be equal are compared there.
+// buildClasses moves the column equalities from j.joins into equivalence classes. It propagates
+// constant bounds within each class, and compares members of the same item in that item's filter.
 func (j *joiner) equalities() {
 	var rest []Expr
 	for _, c := range j.joins {
@@ -45,7 +44,7 @@ func (j *joiner) equalities() {
 	}
 }
 
-// equalColumns takes a condition a = b over two columns of the same type apart.
+// equalColumns matches a = b for two columns of the same hashable type.
 func equalColumns(c Expr) (a, b *colVar, ok bool) {
 	eq, isCall := c.(*Call)
 	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {
@@ -56,7 +55,7 @@ func equalColumns(c Expr) (a, b *colVar, ok bool) {
 	return a, b, isCol && isCol2 && a.typ == b.typ && hashable(a.typ, b.typ)
 }
 
-// equal notes that two columns are equal.
+// unite merges the classes of two columns.
 func (j *joiner) equal(c *Call, a, b *colVar) {
 	j.p.uses.drop(c)
 	ka, kb := j.classOf(a), j.classOf(b)
@@ -92,7 +91,7 @@ func (k *equality) between(a, b *colVar) Expr {
 	return &Call{Fn: k.eq.Fn, Args: []Expr{a, b}, Typ: k.eq.Typ}
 }
 
-// spread gives simple conditions on one column of a class to the others.
+// propagateBounds copies comparisons with constants to all columns of a class.
 func (j *joiner) spread(k *equality) {
 	type found struct {
 		v    *colVar
@@ -126,8 +125,7 @@ func (j *joiner) spread(k *equality) {
 	}
 }
 
-// boundsOnly reports whether a condition compares a column with what is constant
-// within a statement.
+// boundsOnly reports whether c compares v with values that are constant during one execution.
 func boundsOnly(c Expr, v *colVar) bool {
 	switch c := c.(type) {
 	case *In:
@@ -139,9 +137,9 @@ func boundsOnly(c Expr, v *colVar) bool {
 	return false
 }
 
-// joins returns the condition that joins two sides by the class, nil if it has no
-// column on one of them. The references that it takes are those by which its columns
-// were held: one column of the two sides stays held for the others of the class.
+// joinPredicate returns the equality that joins two subtrees, or nil if one has no member of the
+// class. The predicate takes over the use counts of both columns. The left column stays held if
+// other members remain to be joined.
 func (k *equality) joins(left, right relSet, uses useCounts) Expr {
 	l, r, others := -1, -1, false
 	for i, v := range k.vars {

@@ -2,22 +2,22 @@ package plan
 
 import "math"
 
-// profile is what the planner expects of the output of an operator.
+// cardinality is the estimated row count and column statistics of an operator's output.
 type profile struct {
 	rows float64
 	cols []colProfile
 }
 
-// colProfile is what is expected of a column.
+// columnEstimate holds the estimated statistics of one column.
 type colProfile struct {
-	distinct float64 // 0 unknown
-	nulls    float64 // share of the rows
-	ranged   bool    // lo and hi bound the values, as numberOf gives them
+	distinct float64 // 0 if unknown
+	nulls    float64 // fraction of the rows
+	ranged   bool    // lo and hi bound the values, on the scale of numberOf
 	lo, hi   float64
-	mean     float64 // of a count or a sum, which few groups have much more of; 0 unknown
+	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 }
 
-// distinctOf returns how many values a column has, which are no more than its rows.
+// distinctOf returns the estimated number of distinct values of column i, at most the row count.
 func (p *profile) distinctOf(i int) float64 {
 	if i >= len(p.cols) || p.cols[i].distinct == 0 {
 		return max(p.rows/10, 1)
@@ -25,7 +25,7 @@ func (p *profile) distinctOf(i int) float64 {
 	return max(min(p.cols[i].distinct, p.rows), 1)
 }
 
-// keep reduces a profile to a share of its rows that does not depend on the columns.
+// scale applies a selectivity that is independent of the columns.
 func (p *profile) keep(share float64) {
 	before := max(p.rows, 1)
 	p.rows = max(p.rows*share, 1)
@@ -34,25 +34,26 @@ func (p *profile) keep(share float64) {
 		if c.distinct == 0 || share >= 1 {
 			continue
 		}
-		// A value is gone when all of its rows are.
+		// A value disappears only if all its rows are filtered out.
 		perValue := max(before/c.distinct, 1)
 		c.distinct = max(c.distinct*(1-math.Pow(1-share, perValue)), 1)
 	}
 }
 
-// estimator finds profiles of operators from the statistics of tables.
+// estimator derives cardinalities from table statistics and memoizes them. It is not safe for
+// concurrent use.
 type estimator struct {
 	of    StatisticsOf
-	z     *normalizer // nil for a plan whose conditions are in their final form
+	z     *normalizer // nil if the predicates are already normalized
 	known map[Node]*profile
-	sizes sizes // of the tables that were asked for
+	sizes sizes // row counts of the tables consulted so far
 }
 
 func newEstimator(of StatisticsOf, z *normalizer) *estimator {
 	return &estimator{of: of, z: z, known: map[Node]*profile{}, sizes: sizes{}}
 }
 
-// profile returns that of an operator. It is read-only.
+// cardinality returns the estimate for an operator. The caller must not modify it.
 func (e *estimator) profile(n Node) *profile {
 	if p := e.known[n]; p != nil {
 		return p
@@ -128,10 +129,10 @@ func (e *estimator) estimate(n Node) *profile {
 	return &profile{rows: catalogRows} // functions, recursion
 }
 
-// catalogRows is how many rows are expected where nobody knows.
+// catalogRows is the default row count of functions and virtual tables.
 const catalogRows = 1000
 
-// virtual returns the profile of all rows of a virtual relation.
+// virtual estimates an unfiltered virtual table.
 func (e *estimator) virtual(r *Virtual) *profile {
 	if r.Rows == nil {
 		return &profile{rows: catalogRows}
@@ -143,13 +144,13 @@ func (e *estimator) virtual(r *Virtual) *profile {
 	return p
 }
 
-// copyOf returns the profile of an operator to change.
+// copyOf returns a mutable copy of an operator's estimate.
 func (e *estimator) copyOf(n Node) *profile {
 	in := e.profile(n)
 	return &profile{rows: in.rows, cols: append([]colProfile(nil), in.cols...)}
 }
 
-// forget drops what is known of columns.
+// clearColumns drops the column statistics.
 func (p *profile) forget() {
 	for i := range p.cols {
 		p.cols[i] = colProfile{}
@@ -164,7 +165,7 @@ func (e *estimator) first(n Node, limit int64) *profile {
 	return p
 }
 
-// joined returns the profile of the rows that a leaf groups or returns, by its columns.
+// afterJoins estimates the rows of a leaf after its filters and joins, indexed like Leaf.Cols.
 func (e *estimator) joined(l *Leaf) *profile {
 	p := e.table(l)
 	if l.Sample != nil {
@@ -189,7 +190,7 @@ func (e *estimator) leaf(l *Leaf) *profile {
 	return out
 }
 
-// table returns the profile of all rows of a leaf's table, by the columns of the leaf.
+// table estimates the unfiltered table of a leaf, indexed like Leaf.Cols.
 func (e *estimator) table(l *Leaf) *profile {
 	p := &profile{cols: make([]colProfile, len(l.Cols))}
 	ids := []uint32{l.Table.ID}
@@ -213,7 +214,8 @@ func (e *estimator) table(l *Leaf) *profile {
 	return p
 }
 
-// merge adds what a half of a table knows, which has rows beside others.
+// merge adds the statistics of one physical table with the given row count. others is the row count
+// merged so far, from the other table of a hybrid table.
 func (c *colProfile) merge(s ColumnStatistics, rows, others float64) {
 	half := colProfile{distinct: s.Distinct, nulls: s.Nulls}
 	if s.HasRange {
@@ -231,8 +233,7 @@ func (c *colProfile) merge(s ColumnStatistics, rows, others float64) {
 	c.lo, c.hi = min(c.lo, half.lo), max(c.hi, half.hi)
 }
 
-// merged returns the profile of finished groups: a column for each result in the place
-// of those of its state.
+// merged estimates the output of a MergeAgg.
 func (e *estimator) merged(n *MergeAgg) *profile {
 	in := e.profile(n.Input)
 	if n.Groups == 0 && n.GroupingSets == nil {
@@ -252,7 +253,7 @@ func (e *estimator) merged(n *MergeAgg) *profile {
 	return out
 }
 
-// resultProfiles returns what is expected of aggregations over rows that fall into groups.
+// aggregateEstimates estimates the result columns of aggregates.
 func resultProfiles(in *profile, groups float64, aggs []AggCall) []colProfile {
 	out := make([]colProfile, len(aggs))
 	rows := in.rows / max(groups, 1)
@@ -282,7 +283,7 @@ func (e *estimator) groups(in *profile, by []Expr, results int) *profile {
 	return out
 }
 
-// groupsOf returns how many different rows some expressions have.
+// groupCount estimates the number of distinct combinations of the expressions.
 func groupsOf(in *profile, by []Expr) float64 {
 	n := 1.0
 	for _, g := range by {
@@ -299,7 +300,7 @@ func columnRefs(n Node) []Expr {
 	return out
 }
 
-// distinctExpr returns how many values an expression over the columns of p has.
+// distinctValues estimates the number of distinct values of an expression over p.
 func distinctExpr(p *profile, e Expr) float64 {
 	if c, ok := bareColumn(e); ok {
 		return p.distinctOf(c.Index)

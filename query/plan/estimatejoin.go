@@ -1,11 +1,10 @@
 package plan
 
-// keysMatch returns the share of the pairs of two inputs that agree in keys which
-// have so many distinct combinations on either side: the side with fewer is taken to
-// be contained in the other.
+// joinSelectivity returns the selectivity of an equi-join from the distinct key counts of its
+// inputs. It assumes that the smaller key set is contained in the larger (Selinger et al., 1979).
 func keysMatch(left, right float64) float64 { return 1 / max(left, right, 1) }
 
-// leafJoin applies join i of a leaf to the profile of its columns.
+// leafJoin applies join i of a leaf to p.
 func (e *estimator) leafJoin(p *profile, l *Leaf, i int) {
 	j := &l.Joins[i]
 	if j.Build == nil {
@@ -29,12 +28,11 @@ func (e *estimator) leafJoin(p *profile, l *Leaf, i int) {
 	}
 }
 
-// pairs makes of the profile of a left side that of the join, without the columns of
-// the right side. share is that of the pairs that match; left and right are the
-// distinct keys.
+// applyJoin turns p, the estimate of the left input, into that of the join, without adding the
+// right columns. share is the join selectivity, and left and right are the distinct key counts.
 func (e *estimator) pairs(p, build *profile, kind JoinKind, share, left, right float64) {
 	before := p.rows
-	some := min(right/max(left, 1), 1) // of the left rows that have a partner
+	some := min(right/max(left, 1), 1) // fraction of left rows that have a match
 	switch kind {
 	case JoinSemi:
 		p.keep(some)

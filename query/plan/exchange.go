@@ -5,19 +5,17 @@ import (
 	"slices"
 )
 
-// Gather has servers compute what is below it, each for a share of the rows, and gives
-// what all of them return, in any order. Where the operators below it end there are
-// Redistribute nodes.
+// Gather runs its input on several servers, each over one partition, and returns their rows in any
+// order. Every path below it leads to a Redistribute.
 type Gather struct{ Input Node }
 
-// Redistribute sends the rows of its input to the servers that run the operators above
-// it, up to the next Redistribute or Gather. The input is a Leaf, or what other servers
-// compute of rows that were sent to them.
+// Redistribute shuffles its input to the servers that run the stage above it, which extends to the
+// next Redistribute or Gather. The input is a Leaf or another stage.
 type Redistribute struct {
 	Input Node // nil on a server
-	// Keys divide the rows: those that agree in all of them meet on one server.
+	// Keys are the partitioning keys. Rows with equal keys reach the same server.
 	Keys []Expr
-	// Port numbers the inputs of the operators above, from 0 on.
+	// Port is the zero-based index of this input in its stage.
 	Port int
 	Out  []OutCol
 }
@@ -39,8 +37,7 @@ func (n *Redistribute) Inputs() []Node {
 	return []Node{n.Input}
 }
 
-// Ports returns the inputs of the operators that servers run below a Gather or a
-// Redistribute, by their numbers: n is the first of these operators.
+// Ports returns the inputs of the stage rooted at n, in port order.
 func Ports(n Node) []*Redistribute {
 	if r, ok := n.(*Redistribute); ok {
 		return []*Redistribute{r}
@@ -52,8 +49,8 @@ func Ports(n Node) []*Redistribute {
 	return out
 }
 
-// Operators lists the operators that a server runs below a Gather or a Redistribute, its
-// inputs included, in an order that broker and server agree on: n is the first.
+// Operators lists the operators of the stage rooted at n, including its ports, in preorder. Broker
+// and server rely on getting the same order.
 func Operators(n Node) []Node {
 	out := []Node{n}
 	if _, ok := n.(*Redistribute); ok {
@@ -82,8 +79,8 @@ func TablesBelow(n Node) []uint32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// ColumnOf returns the column of its table that an expression over the output of a leaf is,
-// or equals in all rows since rows are joined by it; nil if it is more than that.
+// ColumnOf returns the table column that e, an expression over the leaf's output, is or is
+// equi-joined to. It returns nil if there is none.
 func (l *Leaf) ColumnOf(e Expr) *LeafCol {
 	c, ok := e.(*ColRef)
 	if !ok {
@@ -102,8 +99,7 @@ func (l *Leaf) ColumnOf(e Expr) *LeafCol {
 	return nil
 }
 
-// ownColumn returns which column of the table an expression over the columns of a leaf is, or
-// equals where rows are joined; -1 for none.
+// ownColumn is like ColumnOf for an expression over Cols. It returns an index, or -1.
 func (l *Leaf) ownColumn(e Expr) int {
 	c, ok := e.(*ColRef)
 	if !ok {
@@ -118,7 +114,7 @@ func (l *Leaf) ownColumn(e Expr) int {
 	}
 	j := &l.Joins[col.Join-1]
 	if j.Kind != JoinInner {
-		return -1 // rows without a partner have NULL
+		return -1 // unmatched rows are NULL-extended
 	}
 	for i, k := range j.Keys {
 		own, ok := k.(*ColRef)

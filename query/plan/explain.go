@@ -6,26 +6,24 @@ import (
 	"time"
 )
 
-// ExplainOptions say what Explain tells beside the plan.
+// ExplainOptions select the annotations that are printed with a plan.
 type ExplainOptions struct {
-	// Statistics, when not nil, have the rows told that are expected of an operator, and
-	// with Costs what that will cost.
+	// Statistics, if set, adds row estimates. Costs also adds cost estimates.
 	Statistics StatisticsOf
 	Costs      bool
-	// Actual returns what an operator did. It may be nil.
+	// Actual returns the runtime statistics of an operator. It may be nil.
 	Actual func(Node) (Actual, bool)
-	// LeafLines returns lines to tell below a leaf, such as what EXPLAIN
-	// ANALYZE learnt of it. It may be nil.
+	// LeafLines returns extra lines for a leaf, for example for EXPLAIN ANALYZE. It may be nil.
 	LeafLines func(*Leaf) []string
-	// NodeLines returns lines to tell below any other operator. It may be nil.
+	// NodeLines returns extra lines for any other operator. It may be nil.
 	NodeLines func(Node) []string
 }
 
-// Actual is what an operator did.
+// Actual holds the runtime statistics of an operator.
 type Actual struct {
 	Rows      int64
 	Time      time.Duration
-	PeakBytes int64 // that it and its inputs held
+	PeakBytes int64 // including the inputs
 }
 
 // Explain prints a plan as indented text in the style of PostgreSQL's EXPLAIN.
@@ -35,16 +33,16 @@ func Explain(root Node, opt ExplainOptions) []string {
 
 // Explained is an operator as EXPLAIN shows it.
 type Explained struct {
-	// Part is what the operator is to the one above, "" for a plain input.
+	// Part is the relationship to the parent, such as "SubPlan", or "" for a plain input.
 	Part  string
 	Title string
-	// Cost and Actual are nil where they are not known or not wanted.
+	// Cost and Actual are nil if unavailable or not requested.
 	Cost   *Cost
 	Actual *Actual
-	// Details are lines of the form "What: …", or anything else.
+	// Details are the lines below the title, usually "Label: value".
 	Details []string
 	Inputs  []*Explained
-	rows    bool // of Cost only the rows are wanted
+	rows    bool // print only the row estimate of Cost
 }
 
 // ExplainTree describes a plan.
@@ -123,8 +121,8 @@ func (e *Explained) text(lines []string, depth int) []string {
 	return lines
 }
 
-// figures are what is expected and what was seen, in PostgreSQL's words: other servers and
-// tools read them.
+// figures formats the estimates and runtime statistics exactly as PostgreSQL does, because tools
+// parse them.
 func (e *Explained) figures() (out string) {
 	if c := e.Cost; c != nil && e.rows {
 		out = fmt.Sprintf("  (rows=%.0f)", c.Rows)

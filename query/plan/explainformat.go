@@ -8,8 +8,8 @@ import (
 	"unicode"
 )
 
-// Property is a name with a value for EXPLAIN's formats that programs read: a text, a
-// json.Number, a list of texts, or Properties.
+// Property is a named value in a machine-readable EXPLAIN format. Value is a string, a json.Number,
+// a []string, Properties or a []Properties.
 type Property struct {
 	Name  string
 	Value any
@@ -18,7 +18,7 @@ type Property struct {
 // Properties are an object whose names keep their order.
 type Properties []Property
 
-// Properties describe an operator by the names that PostgreSQL has for what it shows.
+// Properties describes an operator with PostgreSQL's property names.
 func (e *Explained) Properties() Properties {
 	kind, what, on := strings.Cut(e.Title, " on ")
 	p := Properties{{"Node Type", kind}}
@@ -69,8 +69,8 @@ func isPropertyName(name string) bool {
 	})
 }
 
-// NamedLines turns lines of the form "What: …" into properties; what stands there several
-// times is a list, and lines without a name are the list Details.
+// NamedLines converts "Label: value" lines to properties. A repeated label becomes a list, and
+// unlabeled lines go to the list "Details".
 func NamedLines(lines []string) Properties {
 	var p Properties
 	at := map[string]int{}
@@ -107,7 +107,7 @@ func (p Properties) MarshalJSON() ([]byte, error) {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		name, _ := json.Marshal(x.Name) // a string
+		name, _ := json.Marshal(x.Name) // cannot fail for a string
 		value, err := json.Marshal(x.Value)
 		if err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (p Properties) JSON() (string, error) {
 	return string(b), err
 }
 
-// YAML returns the properties as EXPLAIN (FORMAT YAML) does. Its texts are JSON's.
+// YAML returns the properties as EXPLAIN (FORMAT YAML) does. Strings are quoted as in JSON.
 func (p Properties) YAML() string {
 	var b strings.Builder
 	p.yaml(&b, "- ", "  ")
@@ -159,7 +159,7 @@ func (p Properties) yaml(b *strings.Builder, first, indent string) {
 }
 
 func quotedText(s string) string {
-	b, _ := json.Marshal(s) // a string
+	b, _ := json.Marshal(s) // cannot fail for a string
 	return string(b)
 }
 
@@ -207,6 +207,6 @@ func (p Properties) xml(b *strings.Builder, indent string) {
 
 func xmlText(s string) string {
 	var b strings.Builder
-	xml.EscapeText(&b, []byte(s)) // a strings.Builder takes everything
+	xml.EscapeText(&b, []byte(s)) // a strings.Builder never fails
 	return b.String()
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Expr is a typed scalar expression over the columns of one input. The set of
-// implementations is closed: the types of this file.
+// Expr is a typed scalar expression over the columns of one input. A finished plan contains only
+// the types of this file. During planning, a tree can also contain a LogicalExpr.
 type Expr interface {
 	// Type is the type of the value.
 	Type() schema.Type
 	expr()
 }
 
-// ColRef is column Index of the input (for a Leaf: of Leaf.Columns).
+// ColRef is column Index of the operator's input. In a Leaf, it indexes Leaf.Cols.
 type ColRef struct {
 	Index int
 	Name  string
@@ -60,8 +60,8 @@ type IsNull struct {
 	Negated bool
 }
 
-// In tests membership in constants of the argument's kind; HasNull tells that
-// the list also held NULL (so a miss is NULL).
+// In tests membership in a list of constants of the argument's kind. If HasNull is set, the list
+// also contained NULL, so a miss yields NULL.
 type In struct {
 	Arg     Expr
 	List    *column.Vector // without NULLs, distinct
@@ -110,7 +110,7 @@ type SubqueryKind uint8
 
 // The uses of a subquery.
 const (
-	SubqueryScalar SubqueryKind = iota // one value, 21000 for more rows
+	SubqueryScalar SubqueryKind = iota // one value; SQLSTATE 21000 if there are several rows
 	SubqueryExists
 	SubqueryAny   // Arg Op ANY (plan): Op compares Arg with column 0
 	SubqueryAll   // Arg Op ALL (plan)
@@ -121,7 +121,7 @@ const (
 type Subquery struct {
 	Kind SubqueryKind
 	Plan Node
-	// Correlated tells that Plan holds OuterRefs and must run per row.
+	// Correlated is true if Plan has outer references and must run once per row.
 	Correlated bool
 	Arg        Expr     // SubqueryAny, SubqueryAll
 	Op         *fn.Func // boolean comparison of (Arg, column 0)

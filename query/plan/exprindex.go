@@ -2,9 +2,8 @@ package plan
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// exprIndex finds equal expressions in a list that only grows, so that
-// statements with thousands of them are planned in a time that grows as they do.
-// The zero value is ready.
+// exprIndex is a hash index over an append-only list of expressions. It keeps planning time linear
+// for statements with thousands of expressions. The zero value is ready to use.
 type exprIndex struct {
 	n  int
 	at map[uint64][]int
@@ -27,18 +26,17 @@ func (x *exprIndex) find(list []Expr, e Expr) int {
 	return -1
 }
 
-// shapeDepth is how far down an expression shape looks: what differs deeper is
-// told apart by equal.
+// hashDepth is the number of tree levels that hashExpr covers.
 const shapeDepth = 4
 
-// shape is a hash that equal expressions share.
+// hashExpr returns a hash that is the same for equal expressions.
 func shape(e Expr) uint64 {
 	h := shaper(14695981039346656037)
 	h.expr(e, shapeDepth)
 	return uint64(h)
 }
 
-// shaper hashes by FNV-1a, a word at a time.
+// exprHasher computes FNV-1a over 64-bit words.
 type shaper uint64
 
 func (h *shaper) add(x uint64) { *h = (*h ^ shaper(x)) * 1099511628211 }
@@ -76,7 +74,7 @@ func (h *shaper) expr(e Expr, depth int) {
 		h.add(uint64(e.index) + 4)
 		return
 	case *subExpr, *outerAgg, *windowExpr, *groupingExpr, setNumber, *recordExpr:
-		return // few, and compared in full
+		return // rare, so collisions are cheap
 	}
 	eachChild(e, func(c Expr) { h.expr(c, depth-1) })
 }

@@ -1,7 +1,7 @@
 package plan
 
-// AppendExpr appends the canonical form of an expression: what decides its
-// value, besides the columns it refers to, the dialect and the session's zone.
+// AppendExpr appends the canonical encoding of an expression, for use as a cache key. The key does
+// not cover the referenced columns' identities, the dialect or the time zone.
 func AppendExpr(dst []byte, e Expr) ([]byte, error) {
 	w := encoder{dst: dst}
 	w.expr(e)

@@ -2,12 +2,11 @@ package plan
 
 import "github.com/alluviumdb/alluvium/internal/sqlerr"
 
-// maxExprSize bounds the parts of an expression. Some constructs repeat an
-// operand (BETWEEN, COALESCE, CASE x WHEN); nested in each other they would
-// grow without bound from a short text.
+// maxExprSize limits the nodes of an expression. BETWEEN, COALESCE and simple CASE repeat an
+// operand, so nesting them grows the tree exponentially.
 const maxExprSize = 200_000
 
-// repeat checks that an operand may occur a number of times.
+// checkRepeat returns an error if that many copies of e would exceed maxExprSize.
 func (b *binder) repeat(e Expr, times, loc int) error {
 	if b.size(e) > maxExprSize/max(times, 1) {
 		return sqlerr.New(sqlerr.StatementTooComplex, "expression is too complex").At(loc)
@@ -15,8 +14,8 @@ func (b *binder) repeat(e Expr, times, loc int) error {
 	return nil
 }
 
-// size counts the parts of an expression, repeated ones as often as they
-// occur; it looks at each part once.
+// size counts the nodes of an expression, with shared subtrees counted at every occurrence.
+// Memoization keeps the time linear.
 func (b *binder) size(e Expr) int {
 	if n, ok := b.sizes[e]; ok {
 		return n

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// extendJoin makes a join the ASOF, SEMI or ANTI JOIN that it is written as, of which the
-// tree has only the JOIN.
+// extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
+// the syntax tree.
 func (b *binder) extendJoin(item *joinItem, j *pg.JoinExpr) error {
 	e := b.joinWord(j)
 	word := e.Text
@@ -40,8 +40,8 @@ func (b *binder) extendJoin(item *joinItem, j *pg.JoinExpr) error {
 	return nil
 }
 
-// joinWord returns the extension of a join. The tree does not say where its JOIN stands,
-// but it is after all of the left side and before all of the right one.
+// joinExtension returns the parser extension of a join. JoinExpr has no position, so the extension
+// is identified by being between the two inputs.
 func (b *binder) joinWord(j *pg.JoinExpr) sql.Extension {
 	for at, e := range b.stmt.Extensions {
 		if e.Kind != sql.ExtJoin {
@@ -74,15 +74,15 @@ func extent(n *pg.Node) (first, last int) {
 	return first, last
 }
 
-// extendedJoin plans ASOF, SEMI and ANTI JOIN. Conditions on the right side alone choose
-// among its rows before partners are looked for.
+// extendedJoin plans ASOF, SEMI and ANTI JOIN. Predicates on the right side alone are applied
+// before matching.
 func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Node, *layout, error) {
 	lrels, rrels := relsOf(j.left), relsOf(j.right)
 	all := lrels.union(rrels)
 	if len(dependsOn(j.right, lrels)) > 0 {
 		return nil, nil, sqlerr.Unsupported("LATERAL in an ASOF, SEMI or ANTI JOIN")
 	}
-	keepsAll := j.kind == JoinLeft || j.kind == JoinAnti // left rows that ON refuses stay
+	keepsAll := j.kind == JoinLeft || j.kind == JoinAnti // left rows that fail ON are preserved
 	var lown, rown, on, above []Expr
 	for _, c := range where {
 		if lrels.containsAll(all.used(c)) && p.pushesPastJoin(c) {
@@ -127,8 +127,8 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 	return n, l, err
 }
 
-// nearest takes, of the conditions of a join beside its keys, the first inequality as the one by which an ASOF
-// JOIN chooses. The others say which rows it may choose among.
+// extractAsof moves the first inequality of Residual to Asof. The other predicates restrict the
+// candidate rows.
 func (j *Join) nearest() error {
 	conds := Conjuncts(j.Residual)
 	for i, c := range conds {

@@ -5,16 +5,15 @@ import (
 	"slices"
 )
 
-// Relations of the catalog have rows of all tables, and find those that have a key in some of
-// their columns. Clients ask for one table among thousands by joining a dozen of them. So where
-// no stored table is among the items of a product they are joined one after the other, in an
-// order in which each is asked for the partners of the rows that are there.
+// System catalog relations cover all tables and support lookups by key. Clients typically join a
+// dozen of them to describe one table among thousands. A join without stored tables is therefore
+// planned as a left-deep chain of lookup joins.
 
-// askedKeys is up to how many keys such a relation is asked for.
+// maxLookupKeys is the largest number of keys for which a lookup join is used.
 const askedKeys = 4096
 
-// findsBy returns about how many rows an operator finds for a key in a column; ok is false
-// where it reads all to find them. The operators of query/rel pass keys on where this says so.
+// lookupRows estimates the rows that a lookup of one key in column col returns. ok is false if the
+// lookup needs a full scan. It must agree with the operators of query/rel that pass keys down.
 func findsBy(n Node, col int) (rows float64, ok bool) {
 	switch n := n.(type) {
 	case *VirtualScan:
@@ -54,8 +53,8 @@ func findsByAny(n Node, keys []Expr) bool {
 	return slices.ContainsFunc(keys, func(k Expr) bool { _, ok := findsByExpr(n, k); return ok })
 }
 
-// asked decides which side of a join is asked for the partners of the other one's rows, which
-// are read first.
+// lookupSide chooses the side of a join that is read by key lookup, after the other side has been
+// read.
 func (p *planner) asked(j *Join) JoinSide {
 	if j.Lateral || j.NullAware || j.Asof != nil || len(j.LeftKeys) == 0 {
 		return NoSide
@@ -72,7 +71,7 @@ func (p *planner) asked(j *Join) JoinSide {
 	return NoSide
 }
 
-// reads is about how many rows are made to read an operator that nobody gives keys.
+// scanRows estimates the rows that an operator produces internally when it gets no lookup keys.
 func (p *planner) reads(n Node) float64 {
 	switch n := n.(type) {
 	case *VirtualScan:
@@ -98,7 +97,7 @@ func (p *planner) reads(n Node) float64 {
 	return sum
 }
 
-// picksKeys tells whether a condition says by which keys the rows of a relation are found.
+// picksKeys reports whether a predicate on a virtual table can be evaluated by key lookup.
 func picksKeys(r *Virtual, cond Expr) bool {
 	col, single := -1, true
 	walk(cond, func(x Expr) bool {
@@ -123,7 +122,7 @@ func picksKeys(r *Virtual, cond Expr) bool {
 	return false
 }
 
-// inCatalog tells that relations that find rows are among what is joined, and no stored table.
+// inCatalog reports whether the inputs include a relation with key lookups, and no stored table.
 func inCatalog(parts []planned) bool {
 	finds, stored := false, false
 	var look func(n Node)
@@ -144,7 +143,7 @@ func inCatalog(parts []planned) bool {
 	return finds && !stored
 }
 
-// countCalls tells an orderer how many rows functions in FROM give, where that is known.
+// countCalls refines the row estimates of functions in FROM.
 func (o *orderer) countCalls(parts []planned) {
 	for i, p := range parts {
 		if f, ok := p.node.(*FunctionScan); ok {
@@ -154,7 +153,7 @@ func (o *orderer) countCalls(parts []planned) {
 	}
 }
 
-// rowsOfCall is how many rows are expected of a function in FROM.
+// rowsOfCall estimates the row count of a function in FROM.
 func rowsOfCall(c *Call) float64 {
 	if !c.Fn.Set {
 		return 1
@@ -169,10 +168,10 @@ func rowsOfCall(c *Call) float64 {
 	return catalogRows
 }
 
-// manyStarts is up to how many items each is tried as the first one.
+// manyStarts is the largest number of items for which each one is tried as the start of the chain.
 const manyStarts = 12
 
-// found returns the cheapest order in which each item but the first is asked for partners.
+// lookupOrder returns the cheapest chain of lookup joins that it finds.
 func (o *orderer) found() *joinTree {
 	starts := make([]int, len(o.rows))
 	for i := range starts {
@@ -191,7 +190,7 @@ func (o *orderer) found() *joinTree {
 	return best
 }
 
-// foundFrom joins the item that costs least with those that are there until none is left.
+// lookupChain greedily builds a chain that starts with the given item.
 func (o *orderer) foundFrom(first int) *joinTree {
 	tree := &joinTree{set: 1 << first, cost: o.reads[first]}
 	rows := o.rows[first]
@@ -211,7 +210,7 @@ func (o *orderer) foundFrom(first int) *joinTree {
 	return tree
 }
 
-// ask returns what it costs to join item i with rows that are there, and how many they become.
+// lookupCost returns the cost and the output row count of joining item i to the items in have.
 func (o *orderer) ask(have items, rows float64, i int) (cost, out float64) {
 	left, right, share, read := 1.0, 1.0, 1.0, o.reads[i]
 	keyed := false
@@ -236,7 +235,7 @@ func (o *orderer) ask(have items, rows float64, i int) (cost, out float64) {
 	return cost, out
 }
 
-// each returns how many rows a side finds for a key, 0 if it reads all.
+// rowsPerKey returns the rows that a lookup in side returns per key, or 0 if it needs a full scan.
 func (e *joinEdge) each(side items) float64 {
 	for _, k := range e.keys {
 		if k.set == side && k.each > 0 {
@@ -246,7 +245,7 @@ func (e *joinEdge) each(side items) float64 {
 	return 0
 }
 
-// rest is the share of the rows that pass a condition that is no key of the last join.
+// filterSelectivity returns the selectivity of the edge when it is applied as a residual filter.
 func (e *joinEdge) rest() float64 {
 	if e.share > 0 {
 		return e.share

@@ -13,9 +13,8 @@ import (
 // codeInvalidOffset is the SQLSTATE of a negative OFFSET.
 const codeInvalidOffset = "2201X"
 
-// finisher copies a plan and finishes its expressions: it substitutes
-// parameters, folds, normalises conditions, and moves limits down. The plan
-// that it reads stays as it is.
+// finalizer copies a plan while it substitutes parameters, folds constants, normalizes predicates
+// and pushes limits down. It never modifies its input.
 type finisher struct {
 	z      normalizer
 	params []column.Value
@@ -25,7 +24,6 @@ type finisher struct {
 	err    error
 }
 
-// bind is Query.Bind.
 func (q *Query) bind(ctx *fn.Context, params []column.Value) (Node, error) {
 	if len(params) != len(q.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
@@ -41,9 +39,8 @@ func (q *Query) bind(ctx *fn.Context, params []column.Value) (Node, error) {
 	return f.node(q.Root)
 }
 
-// expr finishes a scalar expression.
 func (f *finisher) expr(e Expr) Expr {
-	if c, ok := e.(*ColRef); ok { // as most are
+	if c, ok := e.(*ColRef); ok { // fast path
 		return c
 	}
 	return f.z.expr(f.values(e))
@@ -145,7 +142,7 @@ func (f *finisher) node(n Node) (Node, error) {
 	return out, nil
 }
 
-// conditions simplifies the conditions of an operator, where only true counts.
+// conditions simplifies the predicates of an operator, for which FALSE and NULL are equivalent.
 func (f *finisher) conditions(n Node) {
 	switch n := n.(type) {
 	case *Filter:
@@ -219,7 +216,9 @@ func (f *finisher) cte(c *CTE) (*CTE, error) {
 	return &out, nil
 }
 
-// copyNode copies an operator and the slices of its expressions.
+// copyNode returns a copy of an operator whose expression slots can be overwritten. Inputs are
+// shared. It clears the pushdown hints Leaf.First, MergeAgg.Pushdown and Window.Top, which must be
+// derived again.
 func copyNode(n Node) Node {
 	switch n := n.(type) {
 	case *Leaf:
@@ -310,8 +309,7 @@ func copyNode(n Node) Node {
 	return n
 }
 
-// copyWhole is copyNode for a plan that is finished: what is known of the rows that are
-// needed stays.
+// copyWithHints is like copyNode, but preserves the pushdown hints.
 func copyWhole(n Node) Node {
 	out := copyNode(n)
 	switch out := out.(type) {
@@ -333,7 +331,7 @@ func copyAggs(aggs []AggCall) []AggCall {
 	return out
 }
 
-// pushLimit tells the operators below a LIMIT how many rows are wanted.
+// pushLimit pushes a constant LIMIT down to the sort, scan or aggregation below it.
 func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
 	n, ok := wanted(l)
 	if !ok || !rules.enabled(rulePushLimit) {
@@ -371,7 +369,7 @@ func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
 	}
 }
 
-// keepFirst cuts the rows of a leaf to the first n by keys over its output.
+// setTopN limits a leaf to its first n rows by keys, which refer to its output.
 func (l *Leaf) keepFirst(keys []SortKey, n int64) {
 	l.Limit, l.OrderBy = n, nil
 	for _, k := range keys {
@@ -385,8 +383,7 @@ func isSetCall(e Expr) bool {
 	return ok && c.Fn.Set
 }
 
-// wanted is the number of rows that a LIMIT reads; ok is false if that is
-// unknown or unlimited.
+// rowsNeeded returns LIMIT plus OFFSET. It reports false if the sum is unknown or unlimited.
 func wanted(l *Limit) (int64, bool) {
 	count, ok := constInt(l.Count)
 	if !ok || count < 0 {
@@ -410,7 +407,7 @@ func constInt(e Expr) (int64, bool) {
 	return c.Value.I, true
 }
 
-// checkLimit refuses negative counts and drops those that are NULL.
+// checkLimit rejects a negative LIMIT or OFFSET and removes a NULL one.
 func checkLimit(l *Limit) error {
 	if v, ok := constInt(l.Count); ok && v < 0 {
 		return sqlerr.New(sqlerr.InvalidRowCountInLimit, "LIMIT must not be negative")
@@ -422,7 +419,7 @@ func checkLimit(l *Limit) error {
 	return nil
 }
 
-// notNull returns nil for a NULL constant.
+// nilIfNull returns nil if e is a NULL constant, and e otherwise.
 func notNull(e Expr) Expr {
 	if c, ok := e.(*Const); ok && c.Value.Null {
 		return nil

@@ -15,8 +15,8 @@ import (
 // yet.
 var errNotConstant = errors.New("not constant")
 
-// evaluate computes an expression of constants. With stable set it also calls
-// functions that hold still within a statement.
+// evaluate computes a constant expression, and fails for any other. If stable is set, it also calls
+// functions that are constant within one execution.
 func evaluate(ctx *fn.Context, e Expr, stable bool) (column.Value, error) {
 	ev := evaluator{ctx: ctx, stable: stable}
 	return ev.value(e)
@@ -89,14 +89,14 @@ func (ev *evaluator) call(e *Call) (column.Value, error) {
 }
 
 const (
-	// foldBytes bounds what planning may take to compute constants: what needs
-	// more is computed by the statement, at its own cost.
+	// foldBytes limits the memory of constant folding. Larger expressions are evaluated at run time
+	// and charged to the statement.
 	foldBytes = 64 << 20
-	// maxFolded bounds what a function may add to a plan, which may be kept.
+	// maxFolded limits the bytes of a folded value, because the plan may be cached.
 	maxFolded = 64 << 10
 )
 
-// foldContext is ctx with the memory that computing constants may take.
+// foldContext returns a copy of ctx with the memory budget for constant folding.
 func foldContext(ctx *fn.Context) *fn.Context {
 	c := *ctx
 	c.Memory = resource.NewAccount(foldBytes)
@@ -152,18 +152,19 @@ func styledText(t schema.Type) bool {
 	return false
 }
 
-// hasClock reports whether text of a type may mean the present.
+// hasClock reports whether type t accepts relative input such as 'now'.
 func hasClock(t schema.Type) bool {
 	e := t.Elem()
 	return e.IsTime() || e.ID == schema.TypeTime
 }
 
-// AsSessionSays reports whether the value of an expression depends on settings of the session, such as its time zone.
+// DependsOnSession reports whether the value of an expression depends on session settings, such as
+// the time zone.
 func AsSessionSays(e Expr) bool {
 	return contains(e, func(x Expr) bool {
 		switch x := x.(type) {
 		case *Call:
-			if x.Fn.Name == "||" { // it makes texts of other values
+			if x.Fn.Name == "||" { // converts its operands to text
 				return slices.ContainsFunc(x.Args, func(a Expr) bool { return styledText(a.Type()) || zoneCast(a.Type(), schema.Text) })
 			}
 			return x.Fn.Volatility != fn.Immutable || x.Fn.NeedsSession
@@ -179,8 +180,7 @@ func zoneCast(from, to schema.Type) bool {
 	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ)
 }
 
-// relativeTime reports whether text may mean the present: one of its words is now,
-// today, ….
+// relativeTime reports whether a literal contains now, today, tomorrow or yesterday.
 func relativeTime(b []byte) bool {
 	notLetter := func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }
 	for _, w := range bytes.FieldsFunc(b, notLetter) {
@@ -192,7 +192,7 @@ func relativeTime(b []byte) bool {
 	return false
 }
 
-// sessionCast reports whether a conversion asks the catalog.
+// sessionCast reports whether a cast needs a catalog lookup.
 func sessionCast(from, to schema.Type) bool {
 	return isReg(from.ID) != isReg(to.ID) && (from.IsText() || to.IsText() || from.List || to.List)
 }
@@ -201,7 +201,7 @@ func isReg(id schema.TypeID) bool {
 	return id != schema.TypeOID && schema.Type{ID: id}.IsOID()
 }
 
-// logic is AND or OR; absorbing is the value that decides alone.
+// logic evaluates AND (absorbing is false) or OR (absorbing is true).
 func (ev *evaluator) logic(args []Expr, absorbing bool) (column.Value, error) {
 	out := column.BoolValue(!absorbing)
 	var failed error
@@ -280,7 +280,7 @@ func fold(ctx *fn.Context, e Expr, stable bool) Expr {
 	return rewriteUp(e, func(x Expr) Expr { return foldOne(ctx, x, stable) })
 }
 
-// foldOne folds an expression whose parts are folded.
+// foldOne folds an expression whose children are already folded.
 func foldOne(ctx *fn.Context, e Expr, stable bool) Expr {
 	switch x := e.(type) {
 	case *Const, *ColRef, *colVar, *Param, *OuterRef:
@@ -293,7 +293,7 @@ func foldOne(ctx *fn.Context, e Expr, stable bool) Expr {
 		return foldCase(x)
 	case *Call:
 		if !x.Fn.NullCall && !x.Fn.Set && slices.ContainsFunc(x.Args, isNullConst) {
-			return &Const{Value: column.NullValue(x.Typ)} // whatever the others are
+			return &Const{Value: column.NullValue(x.Typ)} // strict function
 		}
 	}
 	if !constParts(e) {
@@ -324,7 +324,8 @@ func constParts(e Expr) bool {
 	return false
 }
 
-// foldLogic drops the neutral constants of AND or OR and flattens it.
+// foldLogic returns the OR of args if absorbing is true, and their AND otherwise. It flattens
+// nested operators and folds constants.
 func foldLogic(args []Expr, absorbing bool) Expr {
 	var out []Expr
 	for _, a := range args {
@@ -403,8 +404,8 @@ func foldCase(e *Case) Expr {
 	return &Case{Whens: whens, Else: e.Else, Typ: e.Typ}
 }
 
-// retype gives a constant the type of the expression that it stands for; other
-// expressions differ from it by a modifier at most.
+// retype gives a constant the type t of the expression that it replaces. Other expressions differ
+// from t by at most a modifier and are returned unchanged.
 func retype(e Expr, t schema.Type) Expr {
 	if c, ok := e.(*Const); ok && c.Value.Type != t && c.Value.Type.Kind() == t.Kind() {
 		v := c.Value

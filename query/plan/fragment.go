@@ -9,25 +9,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Fragment is what a broker sends to a server: a leaf and the segments to run it over, or
-// operators over rows that other servers send, and the surroundings that expressions may
-// ask for.
+// Fragment is the unit of work that a broker sends to a server: a leaf with its segments, or an
+// exchange stage, plus the session state that expressions need. Package fragcodec encodes it.
 type Fragment struct {
-	// Version is the one that the fragment is written in, and its answer with
-	// it; 0 means FragmentVersion.
+	// Version is the wire version of the fragment and its response. Zero means the newest.
 	Version uint32
 	// Leaf is decoded with a Table that has only ID, Version, Name and Type,
 	// and without names of output columns: a server knows its tables by id.
 	Leaf     *Leaf
 	Segments []string
-	// Consuming names those of Segments that took rows when the fragment was
-	// routed. Where one has ended since, the server reads those that followed it
-	// too, so that a broker whose state is old misses no rows. From version 3 on.
+	// Consuming lists the Segments that were consuming at routing time. If one has been sealed
+	// since, the server also reads its successors, so that a stale broker misses no rows. Since
+	// version 3.
 	Consuming []string
-	// Seen says up to where the broker's queries have seen partitions that several
-	// servers consume: one that is not there yet waits, so that no answer goes back
-	// when another replica gives it. The answer tells how far it went. From version 4
-	// on.
+	// Seen holds the broker's read watermarks of replicated partitions. A replica that lags waits
+	// until it reaches them, which keeps reads monotonic. The response reports the new watermarks.
+	// Since version 4.
 	Seen []SnapshotMark
 	// NowMicros is the statement's time, µs UTC.
 	NowMicros int64
@@ -42,68 +39,61 @@ type Fragment struct {
 	MemoryLimit int64
 	// TimeoutMicros is the time left when the fragment was sent; 0 means none.
 	TimeoutMicros int64
-	// Snapshot says which rows of a partition are visible; partitions that are
-	// not named are visible as far as the server has them.
+	// Snapshot limits the visible rows per partition. Partitions without a mark are fully visible.
 	Snapshot []SnapshotMark
-	// Stage, when not nil, stands in the place of Leaf, and Send, when not nil, says which
-	// servers get the rows in the place of the broker. From version 6 on.
+	// Stage, if set, replaces Leaf. Send, if set, directs the output to other servers instead of
+	// the broker. Since version 6.
 	Stage *Stage
 	Send  *Send
-	// Inputs, when not nil, says which build sides of the leaf other servers send. From version 7
-	// on.
+	// Inputs, if set, lists the build sides that other servers send. Since version 7.
 	Inputs *Inputs
-	// Wanted, when not nil, tells that the fragment reads every segment of an
-	// aggregating leaf: the server finishes the groups and gives what is
-	// wanted of them, in the columns of FinishedColumns.
+	// Pushdown is set if the fragment reads every segment of an aggregating leaf. The server then
+	// finalizes the groups, applies Pushdown, and returns FinishedColumns.
 	Wanted *Wanted
-	// Sides has the rows of the build sides of the leaf's joins, encoded, when they came
-	// from another process. They are sent beside the binary form.
+	// Sides holds the encoded build sides of the leaf's joins, if they came from another process.
+	// It is sent separately from the encoded fragment.
 	Sides [][]byte
-	// EncodeSides, which stays at the broker, makes Sides of what the fragment's segments may
-	// be joined with, in at most limit bytes; nil for none.
+	// EncodeSides encodes, in at most limit bytes, the build rows that can match the fragment's
+	// segments. It is used only on the broker and may be nil.
 	EncodeSides func(limit int) ([][]byte, error)
-	// Fence is what the fragment was planned with. It is sent beside the binary form.
+	// Fence identifies the cluster state used for planning. It is sent separately.
 	Fence Fence
-	// Private are rows of the table that the transaction has written and that nobody else
-	// sees. They are sent beside the binary form.
+	// Private holds the transaction's uncommitted inserts into the table. It is sent separately.
 	Private []PrivateBlock
-	// Dead are rows that the transaction has deleted, and that others still see. They are
-	// sent beside the binary form.
+	// Dead holds the transaction's uncommitted deletes. It is sent separately.
 	Dead []DeadRows
 }
 
-// DeadRows are rows of one segment, or of a block of Private.
+// DeadRows is the delete bitmap of one segment or PrivateBlock.
 type DeadRows struct {
-	Segment string // its name, or the id of the block
-	Rows    []byte // a roaring bitmap of the numbers that _row gives
+	Segment string // segment name or block ID
+	Rows    []byte // roaring bitmap of _row values
 }
 
-// PrivateBlock names a batch of rows that a transaction has written, and the servers that have
-// it.
+// PrivateBlock identifies a block of uncommitted rows and the servers that store it.
 type PrivateBlock struct {
 	ID            string
 	Servers       []string
 	CRC           uint32
 	SchemaVersion uint32
-	// Schema has the columns as JSON where the transaction has changed them, else nil.
+	// Schema is the JSON schema if the transaction has altered the table, otherwise nil.
 	Schema []byte
-	// Data are the rows where they are few, else nil: then the servers have them.
+	// Data holds the rows of a small block inline. It is nil if the block is stored on Servers.
 	Data []byte
 }
 
-// Fence names the state of the cluster that a broker planned with. A server that does
-// not know yet what the state says of the table waits for it, or refuses with ErrFenced;
-// one of another cluster refuses at once.
+// Fence identifies the cluster state that a broker planned with. A server whose view of the table
+// is older waits, or fails with ErrFenced. A server of another cluster fails immediately.
 type Fence struct {
-	Cluster string // "" unknown
-	Index   uint64 // 0 unknown
-	// Dead is the last entry up to Index that took rows of the table away, 0 for none:
-	// whoever does not know it would show them.
+	Cluster string // "" if unknown
+	Index   uint64 // 0 if unknown
+	// Dead is the index of the last log entry up to Index that deleted rows of the table, or 0. A
+	// server that has not applied it would return those rows.
 	Dead uint64
 }
 
-// ErrFenced is wrapped by the errors of servers that refuse a fragment for what it was
-// planned with. Another replica may answer it, or the same one a little later.
+// ErrFenced is wrapped by the error of a server that cannot satisfy a Fence. The fragment can be
+// retried on another replica, or later.
 var ErrFenced = errors.New("the server does not have the cluster state that the query was planned with")
 
 // SnapshotMark ends a partition at a row sequence number: rows with _seq >= Seq
@@ -125,14 +115,11 @@ func (f *Fragment) Context() *fn.Context {
 	return ctx
 }
 
-// ErrFragment is returned by DecodeFragment for bytes that are no fragment of
-// a version that this binary reads.
+// ErrFragment reports a malformed fragment or an unsupported version.
 var ErrFragment = errors.New("malformed query fragment")
 
-// EncodeFragment returns the fragment in its binary form: the version, the
-// leaf as AppendLeaf writes it with its length before it, then the other
-// fields in the order of the struct, maps by rising key. Equal fragments give
-// equal bytes.
+// EncodeFragment serializes a fragment: the version, the dialect, the length-prefixed leaf, and
+// then the other fields. Maps are sorted by key, so equal fragments yield equal bytes.
 func EncodeFragment(f *Fragment) ([]byte, error) {
 	version := f.Version
 	if version == 0 {
@@ -229,7 +216,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 	return f, nil
 }
 
-// join takes over the error of a decoder for a part, which must be used up.
+// finishPart checks that a nested decoder consumed its input, and adopts its error.
 func (d *decoder) join(part *decoder) {
 	if part.err == nil && len(part.src) != 0 {
 		part.fail("%d trailing bytes after the leaf", len(part.src))
@@ -239,8 +226,8 @@ func (d *decoder) join(part *decoder) {
 	}
 }
 
-// AppendLeaf appends the canonical form of a leaf: what decides its answer
-// over a segment, without names of output columns and without the rows of build sides.
+// AppendLeaf appends the canonical encoding of a leaf, for use as a cache key. It omits output
+// names and the rows of build sides.
 func AppendLeaf(dst []byte, l *Leaf) ([]byte, error) { return appendLeaf(dst, l, newestFragment) }
 
 func appendLeaf(dst []byte, l *Leaf, version uint32) ([]byte, error) {

@@ -11,17 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// GapFill adds rows where a series has no row for a bucket of time. They hold the
-// series' columns and the time; all other columns are NULL. Rows come by series and time.
+// GapFill adds a row for each time bucket that is missing from a series. An added row has the
+// series columns and the time, and NULL elsewhere. The output is ordered by series and time.
 type GapFill struct {
 	Input Node
-	// Time is the column with the beginnings of buckets, Width their width.
+	// Time is the column with the bucket start, and Width is the bucket width.
 	Time  int
 	Width Expr
-	// Series are the columns that tell series apart; without any there is one.
+	// Series lists the columns that identify a series. If it is empty, there is one series.
 	Series []int
-	// From and To are times of the first bucket and after the last; nil for those of
-	// the rows. With ToLast, To is within the last bucket.
+	// From and To bound the time range; nil means the range of the input. To is exclusive unless
+	// ToLast is set.
 	From, To Expr
 	ToLast   bool
 }
@@ -34,12 +34,12 @@ func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
 
 // gapFill is GROUP BY time_bucket_gapfill(…) of a SELECT.
 type gapFill struct {
-	group    int // of groupBy
+	group    int // index of the bucket among the group keys
 	from, to Expr
 	toLast   bool
 }
 
-// isGapBucket holds for the calls that ask for buckets without rows.
+// isGapBucket reports whether e is a call of time_bucket_gapfill.
 func isGapBucket(e Expr) bool {
 	c, ok := e.(*Call)
 	return ok && c.Fn.Name == fn.GapBucket
@@ -77,7 +77,7 @@ func (sb *selectBinder) gapFill() error {
 	return sb.gapBounds(b.gaps, bucket.(*Call))
 }
 
-// noGapBucket refuses time_bucket_gapfill outside GROUP BY, where it would fill nothing.
+// noGapBucket rejects time_bucket_gapfill outside GROUP BY, where it would have no effect.
 func (sb *selectBinder) noGapBucket() error {
 	found := false
 	sb.body.eachOutput(func(e Expr) { found = found || contains(e, isGapBucket) })
@@ -88,8 +88,7 @@ func (sb *selectBinder) noGapBucket() error {
 	return nil
 }
 
-// gapBounds finds where the series begin and end: in the arguments, or in the conditions
-// on the time.
+// gapBounds takes the time range from the bucket's arguments, or else from WHERE.
 func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 	if len(bucket.Args) == 4 {
 		g.from, g.to = notNull(bucket.Args[2]), notNull(bucket.Args[3])
@@ -110,7 +109,7 @@ func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 		}
 		bound, err := x.coerce(bound, bucket.Typ, true, -1)
 		if err != nil {
-			continue // of a type that says nothing of the time
+			continue // not convertible to the bucket's type
 		}
 		switch {
 		case (op == ">" || op == ">=") && g.from == nil:
@@ -122,7 +121,7 @@ func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 	return nil
 }
 
-// turned are comparisons with their sides exchanged.
+// commutedBounds maps =, <, <=, > and >= to the operator for swapped operands.
 var turned = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
 
 func withoutCast(e Expr) Expr {
@@ -139,8 +138,7 @@ type fillCall struct {
 	call *WindowCall
 }
 
-// fill binds locf(x), the last value that is not NULL, or interpolate(x), a value on the
-// line between those before and after.
+// fill binds locf(x), the last non-NULL value, or interpolate(x), a linear interpolation.
 func (x *exprBinder) fill(f *pg.FuncCall, name string) (Expr, error) {
 	loc := int(f.Location)
 	if !x.windows || x.inWindow || x.sel == nil {

@@ -62,7 +62,7 @@ func TestGoldenPlans(t *testing.T) {
 	}
 }
 
-// goldenOptions returns the surroundings that a file's name asks for.
+// goldenOptions selects the dialect and catalog by file name.
 func goldenOptions(path string) Options {
 	switch {
 	case strings.Contains(path, "pinot"):
@@ -195,12 +195,13 @@ func roundTripLeaves(t *testing.T, text string, root Node, d fn.Dialect) {
 	})
 }
 
-// unsettled reports whether an operator has expressions that get their values later.
+// hasUnboundValues reports whether an operator has expressions that are replaced with constants at
+// run time.
 func unsettled(n Node) bool {
 	for _, e := range nodeExprs(n) {
 		if contains(e, func(x Expr) bool {
 			switch x.(type) {
-			case *Param, *Subquery, *OuterRef: // become constants
+			case *Param, *Subquery, *OuterRef:
 				return true
 			}
 			return false

@@ -7,14 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// groupEarly groups the right side of a LEFT JOIN by its keys before the join, where the
-// groups of the query are those of the left side and only aggregations read the right one:
+// aggregateBeforeLeftJoin applies eager aggregation (Yan and Larson, 1995) to the right side of a
+// LEFT JOIN, if only aggregates read that side:
 //
 //	SELECT c.k, count(o.x) FROM c LEFT JOIN o ON o.k = c.k GROUP BY c.k
 //	SELECT c.k, sum(d.count) FROM c LEFT JOIN (SELECT k, count(x) FROM o GROUP BY k) d ON d.k = c.k GROUP BY c.k
 //
-// The right side of such a join cannot be scanned past the left one, however large it is;
-// its groups are fewer, and each row then finds one at most.
+// The right side must be the build side however large it is. Aggregating shrinks it, and leaves at
+// most one match per row.
 func (u *unnester) groupEarly(b *selectBody) {
 	if len(b.from.items) != 1 {
 		return
@@ -48,8 +48,8 @@ func (u *unnester) groupEarly(b *selectBody) {
 	b.from = &fromGroup{items: []fromItem{&joinItem{kind: JoinLeft, left: j.left, right: &relItem{rel}, on: on}}, where: b.from.where}
 }
 
-// grouped has the aggregations of a SELECT made of parts, which one relation has grouped by its
-// keys. It returns that and the conditions that join it.
+// preAggregate computes the partial aggregates in a derived table grouped by the join keys, and
+// rewrites b to merge them. It returns the derived table and its join predicates.
 func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*relation, []Expr) {
 	outputs := make([]Expr, len(parts))
 	for i := range parts {
@@ -70,20 +70,20 @@ func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*
 	return rel, on
 }
 
-// groupNarrow groups rows by a key before they are joined with what else is grouped by, where
-// that is several texts:
+// aggregateByJoinKey aggregates by a join key before a join that adds several string columns to the
+// group key:
 //
 //	SELECT c.k, c.name, c.phone, sum(o.x) FROM c, o WHERE o.c = c.k GROUP BY c.k, c.name, c.phone
 //	SELECT c.k, c.name, c.phone, sum(d.sum) FROM c, (SELECT c, sum(x) FROM o GROUP BY c) d WHERE d.c = c.k GROUP BY c.k, c.name, c.phone
 //
-// There are about as many groups by the key alone, and texts are read, and sent to other servers,
-// once for each instead of once for each row.
+// The group count is about the same, but the strings are read and shuffled once per group instead
+// of once per row.
 func (u *unnester) groupNarrow(b *selectBody) {
 	if texts(b.groupBy) < narrowTexts {
 		return
 	}
 	items, where := flatten(b.from.items, b.from.where, u.rules)
-	around := relSet{} // what is grouped by
+	around := relSet{} // relations that supply group keys
 	for _, g := range b.groupBy {
 		walk(g, func(x Expr) bool {
 			if v, ok := x.(*colVar); ok {
@@ -115,7 +115,7 @@ func (u *unnester) groupNarrow(b *selectBody) {
 		case isKey && slices.ContainsFunc(b.groupBy, func(g Expr) bool { return equal(g, k.out) }):
 			c.keys = append(c.keys, k)
 		default:
-			// Other conditions would leave out groups that were made in vain.
+			// Any other predicate would discard groups after they were computed.
 			if _, _, ok := equalColumns(w); !ok || !c.inside.lacks(w) {
 				return
 			}
@@ -136,7 +136,7 @@ func (u *unnester) groupNarrow(b *selectBody) {
 	rest.items, rest.where = append(rest.items, &relItem{rel}), append(rest.where, on...)
 }
 
-// narrowTexts is from how many texts among the groups on groupNarrow pays.
+// minStringKeys is the number of string group keys from which aggregateByJoinKey pays off.
 const narrowTexts = 3
 
 func texts(list []Expr) (n int) {
@@ -148,14 +148,14 @@ func texts(list []Expr) (n int) {
 	return n
 }
 
-// partialAgg is an aggregation that can be made of those of parts.
+// partialAgg is a decomposable aggregate.
 type partialAgg struct {
 	agg  *aggExpr
-	name string // of the aggregation over the parts
+	name string // the aggregate that merges the partial results
 }
 
-// partial returns the aggregations of a SELECT if all of them are made of parts and read
-// only the relations of right, which nothing else does.
+// decomposeAggregates returns the aggregates of b if all are decomposable and read only relations
+// in right, and nothing else reads those relations.
 func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 	var out []partialAgg
 	for _, a := range b.aggregates() {
@@ -184,11 +184,11 @@ func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 	return out, clean && len(out) > 0
 }
 
-// merged is the aggregation over the results of its parts.
+// merged returns the expression that merges the partial results.
 func (p *partialAgg) merged(part Expr, u *unnester) Expr {
 	e, err := aggregateOf(p.name, part, -1, u.dialect)
 	if err != nil {
-		return part // partial has tried
+		return part // unreachable: decomposeAggregates resolved the same call
 	}
 	if e.Type() != p.agg.typ {
 		e = &Cast{Arg: e, Typ: p.agg.typ}
@@ -199,8 +199,7 @@ func (p *partialAgg) merged(part Expr, u *unnester) Expr {
 	return e
 }
 
-// repeats reports whether the keys of a side are there several times each, as far as is
-// known.
+// hasDuplicateKeys reports whether a join input is expected to have several rows per key.
 func (u *unnester) repeats(it fromItem, keys []keyPair) bool {
 	r, ok := it.(*relItem)
 	if !ok || r.rel.table == nil || r.rel.table.Table == nil {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestGroupNarrow looks for a subquery that groups by the key alone, before texts are joined.
+// TestEagerKeyAggregation checks when a query is aggregated by its join key before strings are
+// joined.
 func TestGroupNarrow(t *testing.T) {
 	f := func(text string, narrow bool) {
 		t.Helper()
@@ -23,8 +24,8 @@ func TestGroupNarrow(t *testing.T) {
 	const by = " GROUP BY c_custkey, c_name, c_phone, n_name"
 	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity), count(l_tax)"+from+" AND o_totalprice > 5"+by+" ORDER BY 5 LIMIT 20", true)
 	f("SELECT c_name, c_phone, n_name, sum(l_quantity)"+from+" GROUP BY c_name, c_phone, n_name", false)            // the key is missing
-	f("SELECT c_custkey, c_name, c_phone, n_name, avg(l_quantity)"+from+by, false)                                  // of which parts tell too little
+	f("SELECT c_custkey, c_name, c_phone, n_name, avg(l_quantity)"+from+by, false)                                  // avg is not decomposed
 	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity + c_acctbal)"+from+by, false)                      // both sides are read
-	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false) // most groups would be made in vain
-	f("SELECT c_custkey, c_name, count(l_tax)"+from+" GROUP BY c_custkey, c_name", false)                           // one text costs little
+	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false) // most groups would be discarded
+	f("SELECT c_custkey, c_name, count(l_tax)"+from+" GROUP BY c_custkey, c_name", false)                           // too few string keys
 }

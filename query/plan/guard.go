@@ -14,15 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// A restricted relation is bound like any other. When all of the statement is, it is replaced by a subquery that has the
-// conditions and masks: from there on the plan is that of SQL in which they are written out, and no rewrite, index or cache
-// has to know of them. shield.go keeps errors from telling of the rows that are left out.
+// Row-level security and column masks. A restricted relation is first bound like any other. After
+// the whole statement is bound, the relation is replaced with a subquery that applies the policies
+// and masks. From then on the query is ordinary SQL, so indexes and caches need no special
+// handling. Package rls prevents errors from leaking hidden rows.
 
-// Guard says what a statement may see. It is asked for each name of a relation and each call of a function of users.
+// Guard enforces access control during binding. The binder consults it for each relation and each
+// user-defined function.
 type Guard interface {
-	// Relation returns what is kept from the statement of a relation, nil for nothing, or why it must not be read.
+	// Relation returns the restrictions on a relation, nil if there are none, or an error if access
+	// is denied.
 	Relation(r *Relation, use Use) (*Restriction, error)
-	// Function returns why a function must not be called, nil if it may. within is as in Use.
+	// Function returns an error if the function must not be called. within is as in Use.
 	Function(f *Function, within []uint32) error
 	// SideEffect returns an error if a built-in function with a side effect must not be called.
 	SideEffect(call *Call, within []uint32) error
@@ -31,11 +34,11 @@ type Guard interface {
 	Barrier(v *View) (bool, error)
 }
 
-// Use is where a statement names a relation.
+// Use describes a reference to a relation.
 type Use struct {
 	// Name is the name in the statement's tree.
 	Name *pg.RangeVar
-	// View is the object id of the view whose query has the name, 0 outside of views.
+	// View is the OID of the view that contains the reference, or 0.
 	View uint32
 	// Within holds the object ids of the views and functions whose definitions lead to the name,
 	// outermost first. For a policy or mask it begins with the table. The slice must not be retained.
@@ -48,61 +51,65 @@ type SideEffect struct {
 	Within []uint32
 }
 
-// Restriction is what a statement does not see of a relation.
+// Restriction holds the column privileges, row policies and masks that apply to a relation.
 type Restriction struct {
-	// Instead, when not nil, is read in the place of the relation.
+	// Instead, if set, replaces the relation.
 	Instead *Relation
-	// Column tells whether a column may be named, by its id, 0 for pseudo columns; nil allows all. Denied is the error else.
+	// Column reports whether the column with an ID, 0 for pseudocolumns, may be referenced. Nil
+	// allows all. Denied is the error for a forbidden column.
 	Column func(id uint32) bool
 	Denied error
-	// Rows are conditions of which a row must fulfil one in each list.
+	// Rows holds the policies. A row must satisfy at least one rule of every list.
 	Rows [][]*RowRule
-	// Masks stand in the place of columns, by their ids.
+	// Masks maps column IDs to the expressions that replace the columns.
 	Masks map[uint32]*RowRule
 }
 
-// RowRule is an expression over a row of a table.
+// RowRule is a policy or mask expression over one row of a table.
 type RowRule struct {
-	// What names it in errors.
+	// What names the rule in errors.
 	What string
-	// Stmt is SELECT and the expression. Names of tables and functions in it mean what Catalog says.
+	// Stmt is "SELECT expression". Catalog resolves its tables and functions.
 	Stmt    *sql.Statement
 	Catalog Catalog
-	// Reads are the columns that it may name, by their ids.
+	// Reads maps the IDs of the columns that the rule may reference to their names.
 	Reads map[uint32]string
-	// Own tells that who asks has written it. Like the statement, it must not fail for rows that others hide.
+	// Own is true if the requesting user wrote the rule. Like the statement, it must not raise
+	// errors for rows that other rules hide.
 	Own bool
 }
 
-// OwnLocation is the location of a column reference that the client did not write, and whose value it does not get: it
-// needs no privilege and is not masked. An UPDATE copies the columns so that it does not set.
+// OwnLocation is the source position of a generated column reference whose value the client never
+// sees. It needs no privilege and is not masked. UPDATE uses it to copy the columns that it does
+// not set.
 const OwnLocation = -2
 
 // restricted is a relation of FROM with its restriction.
 type restricted struct {
 	item *relItem
 	*Restriction
-	// around are the tables whose policies lead to it.
+	// around lists the tables whose policies led to this relation, to detect recursion.
 	around []uint32
 }
 
-// guarded is what a binder keeps for its Guard.
+// securityState is the binder's access control state.
 type guarded struct {
 	inView      uint32   // as Use.View
 	definitions []uint32 // as Use.Within
 	inPolicies  []uint32 // the tables whose policies are being bound
-	inRule      bool     // one of them, or a mask, is
+	inRule      bool     // a policy or mask is being bound
 	restricted  []restricted
-	barriers    []*query // of views with security_barrier
+	barriers    []*query // queries of security_barrier views
 	reads       []uint32
-	unchecked   []SideEffect // as in Query
-	storedReads int          // how often a stored table was named
-	// ahead are the constants of plain policies, passing those of the statement's conditions.
+	unchecked   []SideEffect // calls with side effects that no Guard checked
+	storedReads int          // number of references to stored tables
+	// ahead holds the constants to evaluate before any row is read. passing holds the constants of
+	// the statement's predicates, which join ahead once there is a barrier.
 	ahead, passing     []Expr
-	hides, policyReads bool // as in Query
+	hides, policyReads bool // as in Result
 }
 
-// allow asks the guard about a relation, and returns the one that is read.
+// allow checks a relation with the guard, and returns the relation to read and its restrictions.
 func (b *binder) allow(found *Relation, name *pg.RangeVar) (*Relation, *Restriction, error) {
 	if b.opt.Guard == nil {
 		return found, nil, nil
@@ -126,7 +133,7 @@ func (b *binder) enter(oid uint32) (leave func()) {
 	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
 }
 
-// allowCall asks the guard about a call of a built-in function.
+// allowCall checks a call of a built-in function with the guard.
 func (b *binder) allowCall(call *Call) error {
 	if !hasSideEffect(call.Fn) {
 		return nil
@@ -147,7 +154,7 @@ func hasSideEffect(f *fn.Func) bool {
 	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(changing, fn.PinotName(f.Name))
 }
 
-// restrict notes that a relation is to be restricted when the statement is bound.
+// restrict queues a restriction for applyRestrictions.
 func (b *binder) restrict(it fromItem, x *Restriction) {
 	if x != nil {
 		item := it.(*relItem)
@@ -156,7 +163,7 @@ func (b *binder) restrict(it fromItem, x *Restriction) {
 	}
 }
 
-// applyRestrictions refuses columns that the statement must not name, and puts subqueries in the place of relations.
+// applyRestrictions checks column privileges, and applies policies, masks and security barriers.
 func (b *binder) applyRestrictions(q *query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
 		return nil
@@ -185,7 +192,7 @@ func (b *binder) applyRestrictions(q *query) error {
 	return b.ctx.Canceled()
 }
 
-// columnID returns the id of the column of a table or view that a column of a relation is, 0 for a pseudo column.
+// columnID returns the table or view column ID of column col, or 0 for a pseudocolumn.
 func (r *relation) columnID(col int) uint32 {
 	switch c := &r.cols[col]; {
 	case r.table == nil: // a view
@@ -215,7 +222,7 @@ func (x restricted) checkColumns(uses useCounts) error {
 	return nil
 }
 
-// enclose replaces a relation by a subquery of it.
+// wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
 func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) error {
 	inner := x.item.rel
 	b.inPolicies = append(slices.Clip(x.around), inner.table.OID)
@@ -260,13 +267,14 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 	return nil
 }
 
-// bar makes a subquery a barrier. leaky tells that the statement has conditions that can fail.
+// makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates
+// that are not leakproof.
 func (b *binder) bar(sub *query, leaky bool) {
 	b.ahead, b.passing, b.hides = append(b.ahead, b.passing...), nil, true
 	sub.barrier, sub.fenced = true, leaky
 }
 
-// shown returns what the statement gets for a column of a restricted relation.
+// maskedColumn returns a column of a restricted relation, with its mask applied.
 func (b *binder) shown(x restricted, col int) (Expr, error) {
 	rel := x.item.rel
 	c := rel.cols[col]
@@ -283,7 +291,7 @@ func (b *binder) shown(x restricted, col int) (Expr, error) {
 	})
 }
 
-// rowCondition binds what rows must fulfil.
+// rowCondition binds the policies of a relation as one predicate.
 func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
 	var all, own []Expr
 	for _, rules := range rows {
@@ -301,15 +309,16 @@ func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
 			all = append(all, foldLogic(any, true))
 		}
 	}
-	// Only a plain policy is sure to be in the leaf's filter, ahead of what can fail.
+	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
+	// fail.
 	if len(own) > 0 && !leakproof(foldLogic(own, false), foldsAtBind) && !b.plainPolicy(foldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.table.name())
 	}
 	return foldLogic(append(all, own...), false), nil
 }
 
-// bindRule binds the expression of a rule. It means the same to everybody: it is in PostgreSQL's dialect, sees values as
-// they are stored, has its times in UTC unless they name a zone, and reads other tables as they are now.
+// bindRule binds a policy or mask independently of the session. It uses PostgreSQL's dialect and
+// UTC, sees stored NULLs, and reads the current state of other tables.
 func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *pg.Node) (Expr, error)) (out Expr, err error) {
 	space, name := schema.SplitSchema(rel.table.Definition().Name)
 	row := &nsItem{name: name, schema: space, relVisible: true, colsVisible: true}
@@ -337,7 +346,7 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 	return out, err
 }
 
-// storedColumn returns the column of a relation for a field of its table, with its NULLs.
+// storedColumn returns the column that reads a table field without Pinot's default values.
 func (r *relation) storedColumn(field int) int {
 	if r.fields != nil {
 		r.field(field)
@@ -350,7 +359,7 @@ func (r *relation) storedColumn(field int) int {
 	return len(r.cols) - 1
 }
 
-// ownColumn returns the twin of a column for references at OwnLocation.
+// unmaskedColumn returns the hidden duplicate of a column that references at OwnLocation use.
 func (r *relation) ownColumn(col int) int {
 	twin := r.cols[col]
 	twin.own, twin.hidden = true, true
@@ -360,7 +369,8 @@ func (r *relation) ownColumn(col int) int {
 	return slices.Index(r.cols, twin)
 }
 
-// PrepareRule plans SELECT of what rows of a table must fulfil, or with a column's id of its mask, FROM the table.
+// PrepareRule plans a query that selects the policy predicate from a table or, if masked is a
+// column ID, that column's mask.
 func PrepareRule(ctx *fn.Context, table *Relation, x *Restriction, masked uint32, guard Guard) (q *Query, err error) {
 	defer contain(&err)
 	c := foldContext(ctx)
@@ -384,7 +394,7 @@ func PrepareRule(ctx *fn.Context, table *Relation, x *Restriction, masked uint32
 	return b.plan(bound)
 }
 
-// ReadRule reads the text of an expression over a row of a table. simple tells that it has no subquery.
+// ReadRule parses a policy or mask expression over table t. simple is true if it has no subquery.
 func ReadRule(text string, t *schema.Table) (rule *RowRule, simple bool, err error) {
 	list, err := sql.Parse("SELECT ("+text+"\n)", false)
 	if err != nil {
@@ -410,5 +420,5 @@ func ReadRule(text string, t *schema.Table) (rule *RowRule, simple bool, err err
 	return rule, simple, err
 }
 
-// fence is an OFFSET that skips nothing: no operator is moved past it.
+// barrierOffset is the OFFSET 0 that keeps operators from being pushed into a security barrier.
 var fence = &Const{Value: column.IntValue(schema.Int64, 0)}

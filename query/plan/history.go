@@ -112,7 +112,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 	return &list[0], nil
 }
 
-// askedOf is what DIFF keeps of its rows: changes at the valid time that is asked for.
+// validTimeFilter returns the WHERE clause that restricts DIFF to the requested valid time.
 func askedOf(d *sql.Diff) string {
 	switch {
 	case d.ValidFrom == "":
@@ -125,8 +125,9 @@ func askedOf(d *sql.Diff) string {
 	return " WHERE r.valid_from < " + d.ValidTo + " AND " + d.ValidFrom + " < r.valid_to"
 }
 
-// diffText compares two states. Their intervals are cut at all ends of both, so that each piece is
-// wholly in one interval of each; pieces that follow each other and say the same are put together again.
+// diffText returns the SQL that compares two states of a table. It splits the valid-time periods at
+// the boundaries of both states, compares each piece, and coalesces adjacent pieces with the same
+// change.
 func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	x := t.Temporal()
 	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their
@@ -168,14 +169,14 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	changes := " FOR SYSTEM_TIME CHANGES " + d.From + " TO " + d.To
 	forgets := b.forgets(t)
 	if !forgets {
-		changes += " WITH CURRENT SCHEMA" // tells that the changes stand for the states, too
+		changes += " WITH CURRENT SCHEMA" // signals that both states are derived from the changes
 	}
 	state := func(at, other, bound string) string {
-		if forgets { // it may keep a state without what happened since
+		if forgets { // a state may be retained without the changes since
 			return "(SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_ FROM " + from + " FOR SYSTEM_TIME AS OF " + at + " UNLIKE " + other + where + ")"
 		}
-		// What began or ended to be known tells both states where they differ: what the one knows has no beginning, and what the
-		// other knows has no end.
+		// The changes contain both states where they differ: rows of the old state have no
+		// _sys_from, and rows of the new state have no _sys_to.
 		return "(SELECT " + keys + ", " + cols + "_from_, _to_ FROM h WHERE " + bound + " IS NULL)"
 	}
 	values := each(rest, "", func(n string) string {
@@ -206,16 +207,16 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 		", g AS (SELECT *, CASE WHEN lag(_to_) OVER w = _from_ AND lag(change) OVER w = change" + lagged + " THEN 0 ELSE 1 END AS _begins_ FROM d WINDOW w AS (PARTITION BY " + keys + " ORDER BY _from_))" +
 		", n AS (SELECT *, sum(_begins_) OVER (PARTITION BY " + keys + " ORDER BY _from_) AS _run_ FROM g)" +
 		", r AS (SELECT " + keys + ", min(_from_) AS valid_from, max(_to_) AS valid_to, change" + outs + ", " + columns + " AS changed_columns FROM n GROUP BY " + keys + ", _run_, change" + outs + ")" +
-		// What happened to a key at a time, by the commits with which something began or ended to be known.
+		// Collect the commits that added or superseded rows in each changed period.
 		", j AS (SELECT " + of("r") + "r.valid_from, h._sys_from, h._sys_to FROM r JOIN h ON " + together("h") + "h._from_ < r.valid_to AND r.valid_from < h._to_)" +
 		", m AS (SELECT " + keys + ", valid_from, array_agg(DISTINCT _commit_ ORDER BY _commit_) AS commits FROM (SELECT " + keys + ", valid_from, _sys_from AS _commit_ FROM j" +
 		" UNION ALL SELECT " + keys + ", valid_from, _sys_to FROM j) AS u WHERE _commit_ IS NOT NULL GROUP BY " + keys + ", valid_from)" +
 		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d)
 }
 
-// forgets tells whether a table has forgotten a part of its past by now.
+// hasExpiredHistory reports whether part of a table's history has expired.
 func (b *binder) forgets(t *schema.Table) bool {
-	b.moving = true // another answer will need another plan
+	b.moving = true // the plan depends on the current horizon
 	if b.ctx.Session == nil {
 		return false
 	}
@@ -223,8 +224,8 @@ func (b *binder) forgets(t *schema.Table) bool {
 	return commit > 0
 }
 
-// aboutKeys refuses a condition behind KEYS WHERE that names more than columns of the key: of a row
-// that does not fulfil it, another one may tell what changed.
+// checkKeysPredicate rejects a KEYS WHERE predicate that references non-key columns. Such a
+// predicate could match only one of the two versions of a changed row.
 func (b *binder) aboutKeys(cond string, key []string, table *pg.RangeVar) error {
 	var tree sql.Builder
 	where, err := tree.Expression(cond)

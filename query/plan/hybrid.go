@@ -9,23 +9,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// dayMicros is a day in the numbers by which segments bound columns of dates.
+// dayMicros is one day in microseconds, the unit of a segment's time bounds for date columns.
 const dayMicros = 86_400_000_000
 
-// On returns the leaf over one half of its hybrid table. Both halves have the same
-// columns under the same ids.
+// On returns a copy of a hybrid table's leaf that scans only its OFFLINE or REALTIME table. Both
+// tables have the same column IDs.
 func (l *Leaf) On(half *schema.Table) *Leaf {
 	out := *l
 	out.Table, out.Offline = half, nil
 	return &out
 }
 
-// Halves returns the leaves that a leaf over a hybrid table stands for: rows up to a
-// time, inclusive and in the numbers of segment.Metadata.MaxTime, are those of the
-// OFFLINE half, later ones and those without a time those of the REALTIME half. What
-// divides them is an ordinary condition, so that segments are pruned by it, and is left
-// out where the filter implies it. A half in which no row can pass is left out too,
-// unless both are.
+// SplitHybrid splits the leaf of a hybrid table at the time boundary at, in the unit of
+// segment.Metadata.MaxTime. The OFFLINE table serves rows up to and including the boundary. The
+// REALTIME table serves later rows and rows with a NULL time. The boundary becomes an ordinary
+// predicate, so that it prunes segments. If the filter selects only one table, or none, a single
+// leaf without the predicate is returned.
 func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
 	offline, realtime := l.On(l.Offline), l.On(l.Table)
 	i, err := realtime.needTime()
@@ -51,7 +50,7 @@ func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	if asked == everything { // else rows without a time don't pass anyway
+	if asked == everything { // otherwise the filter rejects NULL times anyway
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols
@@ -59,7 +58,7 @@ func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
 	return []*Leaf{offline, realtime}, nil
 }
 
-// needTime returns the index of the time column in the leaf, which gets it if it lacks it.
+// ensureTimeColumn returns the index of the time column in Cols, and adds the column if necessary.
 func (l *Leaf) needTime() (int, error) {
 	if i := timeColumn(l); i >= 0 {
 		return i, nil
@@ -106,7 +105,7 @@ func compareTime(op string, l *Leaf, i int, bound column.Value) (Expr, error) {
 	return &Call{Fn: f, Args: args, Typ: schema.Bool}, nil
 }
 
-// also adds a condition to a filter.
+// addConjunct returns filter AND cond. filter may be nil, and is not modified.
 func also(filter, cond Expr) Expr {
 	switch f := filter.(type) {
 	case nil:
@@ -117,7 +116,7 @@ func also(filter, cond Expr) Expr {
 	return &And{Args: []Expr{filter, cond}}
 }
 
-// DescribeHalves says for EXPLAIN what of a hybrid table is read.
+// DescribeHybrid returns the EXPLAIN lines for the result of Leaf.SplitHybrid.
 func DescribeHalves(halves []*Leaf) []string {
 	var out []string
 	for _, l := range halves {

@@ -9,8 +9,8 @@ type Inequality struct {
 	Op          string
 }
 
-// Inequalities returns the conditions of Residual by which the rows of one side can be
-// ordered for the other. They stay part of Residual.
+// Inequalities returns the conjuncts of Residual that a range join can use. They remain in
+// Residual.
 func (j *Join) Inequalities() []Inequality {
 	var out []Inequality
 	for _, c := range Conjuncts(j.Residual) {
@@ -39,7 +39,7 @@ func (j *Join) inequality(e Expr) (Inequality, bool) {
 
 func isInequality(op string) bool { return op == ">=" || op == ">" || op == "<=" || op == "<" }
 
-// The sides whose columns an expression reads; it has neither or both otherwise.
+// Bits for the join inputs that an expression reads.
 const (
 	leftSide = 1 << iota
 	rightSide
@@ -66,7 +66,7 @@ func sideOf(e Expr, shift int) int {
 	return side
 }
 
-// shifted returns an expression over columns that have moved.
+// shiftColumns adds an offset to every column index in e.
 func shifted(e Expr, by int) Expr {
 	return rewrite(e, func(e Expr) Expr {
 		if c, ok := e.(*ColRef); ok {
@@ -92,9 +92,9 @@ func (j *Join) keyConditions() ([]Expr, bool) {
 	return out, true
 }
 
-// PairwiseNotIn returns a null-aware join as a plain one that looks at every pair: a key
-// that is not known to differ keeps a row out. It serves keys of several columns and
-// further conditions, where no look-up of a key answers.
+// PairwiseNotIn converts a NULL-aware anti join to a nested-loop anti join in which a NULL
+// comparison counts as a match. It handles multi-column keys and residual predicates, which a hash
+// lookup cannot.
 func (j *Join) PairwiseNotIn() *Join {
 	conds, ok := j.keyConditions()
 	if !ok {

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Inputs tell a server which build sides of its leaf other servers send. They are tables
-// before the leaf runs.
+// Inputs lists the build sides that a server receives from other servers. It builds their hash
+// tables before it runs the leaf.
 type Inputs struct {
 	ID    string  // as Stage.ID
 	Sides []Input // by port
@@ -15,22 +15,22 @@ type Inputs struct {
 
 // Input is a build side that other servers send.
 type Input struct {
-	Join    int // of Leaf.Joins
-	Senders int // fragments that send rows of it
+	Join    int // index in Leaf.Joins
+	Senders int // number of sending fragments
 	Types   []schema.Type
 }
 
-// Near says which rows a receiver wants: those that have column Col, of whole numbers, in one of
-// some ranges, which are ascending and apart.
+// RangeFilter selects the rows whose integer column Col is in one of the ranges, which are sorted
+// and disjoint.
 type Near struct {
 	Col int
 	In  []Interval
 }
 
-// Interval is a range of whole numbers with both of its ends.
+// Interval is an inclusive range of integers.
 type Interval struct{ Min, Max int64 }
 
-// inputs appends what exchanges have from version 7 on.
+// inputs appends the exchange fields that version 7 added.
 func (w *encoder) inputs(f *Fragment, version uint32) {
 	var near []*Near
 	if f.Send != nil {
@@ -97,7 +97,7 @@ func (d *decoder) inputs(f *Fragment) {
 	}
 }
 
-// near reads what a receiver wants of rows with some columns.
+// rangeFilter decodes a receiver's filter over rows with the given columns.
 func (d *decoder) near(cols []OutCol) *Near {
 	if !d.bool() {
 		return nil

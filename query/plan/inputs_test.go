@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// sideFragments are those of a leaf that gets a build side from other servers, and of the leaf
-// that gives it.
+// sideFragments returns the fragments that receive and send a build side.
 func sideFragments(t *testing.T) []*Fragment {
 	t.Helper()
 	c, s := tpchCatalog()
@@ -69,7 +68,7 @@ func TestInputsAreChecked(t *testing.T) {
 	f("ranges in disorder", func(_, gives *Fragment) { gives.Send.Near[1].In = []Interval{{5, 9}, {9, 10}} })
 }
 
-// TestLeafApart looks at the rows that the two leaves read.
+// TestSplitByRanges checks the filters of the two leaves.
 func TestLeafApart(t *testing.T) {
 	c, s := tpchCatalog()
 	q, err := prepareText(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", Options{Catalog: c, Statistics: s})
@@ -90,7 +89,7 @@ func TestLeafApart(t *testing.T) {
 	}
 }
 
-// TestGroupColumn finds the column of the table that groups go by, also where its partner is named.
+// TestGroupColumn traces a group key to a table column, including through an equi-join.
 func TestGroupColumn(t *testing.T) {
 	c, s := tpchCatalog()
 	f := func(text, want string) {

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The types of this file are expressions of a bound query that has no plan
-// yet: its columns are not numbered. They never occur in a finished plan.
+// The expressions in this file exist only in a logical query, where columns have no positions yet.
+// The physical planner replaces all of them.
 
 // colVar is a column of a relation of the range table.
 type colVar struct {
@@ -37,11 +37,12 @@ type subExpr struct {
 	arg   Expr
 	op    *opInfo
 	typ   schema.Type
-	// syntax and scope say what the subquery was made of: the same text in the
-	// same surroundings means the same.
+	// syntax and scope identify the source of the subquery. Subqueries with the same syntax in the
+	// same scope are equal.
 	syntax *pg.SubLink
 	scope  *scope
-	// fetched tells that it is a set of a policy, which must be a constant in the filter of its leaf: see withSets.
+	// fetched marks a policy's value set, which must become a constant in the leaf's filter; see
+	// package rls.
 	fetched bool
 }
 
@@ -52,22 +53,22 @@ func (e *subExpr) equal(o *subExpr) bool {
 	return e.query == o.query || e.syntax != nil && o.syntax != nil && e.scope == o.scope && sameSyntax(e.syntax, o.syntax)
 }
 
-// groupRef is a group column of a query with grouping sets, where it may be NULL
-// though the expression that is grouped by is not.
+// groupRef references a group key of a query with grouping sets. It is NULL in the sets that omit
+// the key.
 type groupRef struct {
 	body  *selectBody
 	index int
 	typ   schema.Type
 }
 
-// recordExpr is a value of several columns: a row, a table's row or the result
-// of a function. It exists only to be taken apart; see rowValue.
+// recordExpr is a row constructor, a whole-row reference or a composite function result. The binder
+// either decomposes it into fields or converts it with rowValue.
 type recordExpr struct {
 	names  []string
 	fields []Expr
-	// nullable tells that a join may have put NULLs in the place of the row.
+	// nullable is true if an outer join can NULL-extend the row.
 	nullable bool
-	typ      schema.Type // of a table's row, else the zero Type
+	typ      schema.Type // the table's row type, or the zero Type
 }
 
 func (e *colVar) Type() schema.Type     { return e.typ }
@@ -83,7 +84,7 @@ func (*aggExpr) expr()    {}
 func (*subExpr) expr()    {}
 func (*recordExpr) expr() {}
 
-// recordType is the type of a row: that of a table's rows, if it is one.
+// recordType returns row if it is set, and the anonymous record type otherwise.
 func recordType(row schema.Type) schema.Type {
 	if row.ID == schema.TypeInvalid {
 		return fn.RecordType
@@ -91,7 +92,7 @@ func recordType(row schema.Type) schema.Type {
 	return row
 }
 
-// Conjuncts splits a condition at its ANDs, also at those inside others. Of nil there are none.
+// Conjuncts splits a predicate at its ANDs, including nested ones. It returns nil for nil.
 func Conjuncts(e Expr) []Expr {
 	if e == nil {
 		return nil

@@ -6,65 +6,61 @@ import (
 	"slices"
 )
 
-// items is a set of items of a product, a bit for each.
+// itemSet is a bit set of join inputs.
 type items uint64
 
 const (
-	// exhaustive is up to how many items all orders are looked at; more are joined by
-	// taking the cheapest pair again and again.
+	// exhaustive is the largest join that is ordered by dynamic programming. Larger joins are
+	// ordered greedily.
 	exhaustive = 8
-	// maxOrdered is up to how many items are put in order at all.
+	// maxOrdered is the largest join that is reordered at all.
 	maxOrdered = 48
 )
 
-// The costs of joins, in probes of a small table.
+// Join costs. The unit is one probe of a small hash table.
 const (
-	costBuild   = 10.0 // a row that is made, sent to the broker and put in a table
-	costRow     = 0.5  // a row that a join gives
+	costBuild   = 10.0 // producing, sending and inserting a build row
+	costRow     = 0.5  // an output row
 	costBroker  = 20.0 // a row that is joined at the broker rather than in a leaf
-	costPair    = 0.5  // a pair of rows that no key tells apart
+	costPair    = 0.5  // a pair of rows in a nested loop
 	smallTable  = 50_000
 	mediumTable = 1_000_000
-	// costStage is what it costs to begin with a leaf when the one that makes its build
-	// side has ended.
+	// costStage is the latency of a leaf that waits for a build side with joins of its own.
 	costStage = 25_000.0
-	// costMoreKeys is what a probe by several columns costs beside one by a single
-	// column: that is looked up once per value of its dictionary, and what has no partner
-	// is left out by the scan.
+	// costMoreKeys is the cost factor of a multi-column key. A single-column key is probed once per
+	// dictionary value and filters the scan.
 	costMoreKeys = 6.0
 )
 
-// maxBuildRows is how many rows are expected of a build side at most that is sent to
-// leaves.
+// maxBuildRows is the largest estimated build side that is broadcast to leaves.
 const maxBuildRows = 1 << 25
 
-// joinTree says how items are joined: the rows of build are kept by their keys, those of
-// probe go past them. One item has neither.
+// joinTree is a tree of hash joins. probe and build are nil for a single input.
 type joinTree struct {
 	set          items
 	probe, build *joinTree
 	cost         float64
-	leaf         bool // it runs inside of a leaf
+	leaf         bool // the join runs inside a leaf
 }
 
-// joinEdge is a condition that joins items. Keyed ones have the distinct values on
-// either side; a class of equal columns has one for each of its items.
+// joinEdge is an edge of the join graph. An equi-join edge has a key for each side, and an
+// equivalence class has one for each item.
 type joinEdge struct {
 	set   items
-	share float64 // of the pairs that pass; 0 for keys
+	share float64 // selectivity; 0 for an equi-join
 	keys  []joinKey
 }
 
 type joinKey struct {
 	set      items
 	distinct float64
-	each     float64 // rows that are found for a key; 0 where all are read
+	each     float64 // rows per lookup key; 0 if lookups are unsupported
 }
 
-// orderer finds a cheap order for the joins of a product.
+// orderer searches for the cheapest order of an inner join.
 type orderer struct {
-	rows  []float64 // of each item
-	reads []float64 // rows that are made to read each item
+	rows  []float64 // output rows of each item
+	reads []float64 // rows scanned for each item
 	leaf  []bool    // whether the item is a leaf that may take joins
 	edges []joinEdge
 	known map[items]float64
@@ -81,7 +77,7 @@ func (o *orderer) order() *joinTree {
 
 func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaf: o.leaf[i]} }
 
-// all tries every tree.
+// enumerate finds the cheapest bushy tree by dynamic programming over subsets.
 func (o *orderer) all() *joinTree {
 	full := items(1)<<len(o.rows) - 1
 	best := make([]*joinTree, full+1)
@@ -92,7 +88,7 @@ func (o *orderer) all() *joinTree {
 		if best[set] != nil {
 			continue
 		}
-		// Among equals the first item stays first.
+		// On a tie, the first item stays on the probe side.
 		for probe := set & -set; probe != set; probe = (probe - set) & set {
 			o.try(&best[set], best[probe], best[set^probe])
 		}
@@ -100,7 +96,7 @@ func (o *orderer) all() *joinTree {
 	return best[full]
 }
 
-// try takes a join for the best if it is.
+// try replaces *best if joining probe and build is cheaper.
 func (o *orderer) try(best **joinTree, probe, build *joinTree) {
 	cost, leaf := o.cost(probe, build)
 	if *best == nil || cost < (*best).cost {
@@ -108,9 +104,8 @@ func (o *orderer) try(best **joinTree, probe, build *joinTree) {
 	}
 }
 
-// greedy joins the two trees that cost least until one is left. Those without a key wait
-// until no others are left: pairs of small tables cost little, and multiply all that comes
-// after them.
+// greedy repeatedly joins the cheapest pair of trees. Cross joins come last: they are cheap for
+// small tables, but multiply the cost of all later joins.
 func (o *orderer) greedy() *joinTree {
 	var left []*joinTree
 	for i := range o.rows {
@@ -124,7 +119,7 @@ func (o *orderer) greedy() *joinTree {
 					continue
 				}
 				_, _, keyed := o.matches(left[i].set, left[k].set)
-				// What the trees have cost so far is spent either way.
+				// The cost of the subtrees is sunk.
 				cost, _ := o.cost(left[i], left[k])
 				cost -= left[i].cost + left[k].cost
 				if keyed && !withKey || keyed == withKey && cost < least {
@@ -158,7 +153,7 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaf bool) {
 	return cost, leaf
 }
 
-// keyCost is what the columns of a key make of the cost of a probe.
+// keyCost returns the probe cost factor for the number of key columns.
 func (o *orderer) keyCost(probe, build items) float64 {
 	keys := 0
 	for i := range o.edges {
@@ -172,7 +167,7 @@ func (o *orderer) keyCost(probe, build items) float64 {
 	return 1
 }
 
-// probeCost rises with the size of a table, which the processor's caches hold or not.
+// probeCost grows as the hash table outgrows the CPU caches.
 func probeCost(rows float64) float64 {
 	switch {
 	case rows <= smallTable:
@@ -183,8 +178,8 @@ func probeCost(rows float64) float64 {
 	return 4
 }
 
-// size returns how many rows the join of some items has. It does not depend on the
-// order: the smallest item is always taken for the last one.
+// size estimates the rows of a join. It always adds the smallest item last, so that the estimate is
+// independent of the join order.
 func (o *orderer) size(set items) float64 {
 	if set&(set-1) == 0 {
 		return o.rows[bits.TrailingZeros64(uint64(set))]
@@ -209,8 +204,8 @@ func (o *orderer) size(set items) float64 {
 	return n
 }
 
-// matches returns the share of the pairs of two sides that agree in their keys, that of
-// what passes the other conditions between them, and whether they have a key at all.
+// matches returns the selectivities of the equi-join keys and of the other predicates between a and
+// b, and whether there is a key.
 func (o *orderer) matches(a, b items) (keys, share float64, keyed bool) {
 	left, right, share := 1.0, 1.0, 1.0
 	for i := range o.edges {
@@ -227,7 +222,7 @@ func (o *orderer) matches(a, b items) (keys, share float64, keyed bool) {
 	return keysMatch(min(left, o.size(a)), min(right, o.size(b))), share, keyed
 }
 
-// sides returns the distinct values that a keyed condition has on each side.
+// sides returns the distinct key count on each side of an equi-join edge.
 func (e *joinEdge) sides(a, b items) (left, right float64, ok bool) {
 	for _, k := range e.keys {
 		switch {

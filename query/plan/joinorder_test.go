@@ -2,8 +2,8 @@ package plan
 
 import "testing"
 
-// TestManyTablesJoinByKeys has more tables than all orders are tried for. Pairs of the
-// small ones would be the cheapest joins, one at a time.
+// TestManyTablesJoinByKeys checks that the greedy search avoids cross joins of small tables,
+// although each is locally cheapest.
 func TestManyTablesJoinByKeys(t *testing.T) {
 	o := &orderer{rows: []float64{1_000_000}, leaf: []bool{true}}
 	for i := range exhaustive + 2 {
@@ -28,8 +28,8 @@ func TestManyTablesJoinByKeys(t *testing.T) {
 	}
 }
 
-// TestStarsAreReadOnce has a large table with small ones around it. Their pairs would be
-// few, but a look at the large table's rows by several keys leaves none out of the scan.
+// TestStarsAreReadOnce checks that a star join probes each dimension separately. A cross product of
+// the dimensions is small, but its multi-column key cannot filter the scan.
 func TestStarsAreReadOnce(t *testing.T) {
 	o := &orderer{rows: []float64{600_000, 120, 8, 2191}, leaf: []bool{true, true, true, true}}
 	for i, distinct := range []float64{3000, 200, 2406} {

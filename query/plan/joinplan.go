@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// planned is an item of a product, or some that are joined.
+// subplan is a planned FROM item, or a join of several.
 type planned struct {
 	node   Node
 	layout *layout
@@ -41,7 +41,7 @@ func (j *joiner) byCost() (Node, *layout, error) {
 	return out.node, out.layout, err
 }
 
-// orderer describes the items and the conditions between them.
+// orderer builds the join graph.
 func (j *joiner) orderer(parts []planned) *orderer {
 	o := &orderer{}
 	for i := range parts {
@@ -102,7 +102,7 @@ func (j *joiner) relsIn(set items) relSet {
 	return out
 }
 
-// keyOf returns the items of one side of an equality and how many values it has.
+// keyOf returns the items and the distinct count of one operand of an equality.
 func (j *joiner) keyOf(e Expr, parts []planned) joinKey {
 	k := joinKey{set: j.itemsOf(e), distinct: 1}
 	walk(e, func(x Expr) bool {
@@ -120,7 +120,7 @@ func (j *joiner) keyOf(e Expr, parts []planned) joinKey {
 	return k
 }
 
-// assemble makes the operators of a tree.
+// assemble builds the operators for a join tree.
 func (j *joiner) assemble(t *joinTree, parts []planned) (planned, error) {
 	if t.probe == nil {
 		return parts[bits.TrailingZeros64(uint64(t.set))], nil
@@ -143,7 +143,8 @@ func (j *joiner) assemble(t *joinTree, parts []planned) (planned, error) {
 	return out, nil
 }
 
-// conditions takes those that can be checked once two sides are joined.
+// takePredicates removes and returns the predicates that become evaluable when two subtrees are
+// joined.
 func (j *joiner) conditions(left, right relSet) []Expr {
 	var out []Expr
 	for _, k := range j.classes {

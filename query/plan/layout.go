@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// layout says what the columns of an operator's output are.
+// layout maps logical expressions to the output columns of an operator.
 type layout struct {
 	exprs []Expr
 	vars  map[varKey]int
@@ -20,8 +20,8 @@ type varKey struct {
 	col int
 }
 
-// outerLink leads from a subquery, or from the right side of a lateral join,
-// to the row around it. used is set when something inside refers through it.
+// outerLink connects a subquery, or the right side of a lateral join, to the enclosing row. used is
+// set once an outer reference crosses the link.
 type outerLink struct {
 	layout *layout
 	used   bool
@@ -117,7 +117,7 @@ func (p *planner) lowerAll(list []Expr, l *layout) ([]Expr, error) {
 	return out, nil
 }
 
-// outerRef finds a column in the rows around.
+// outerRef resolves a column in the enclosing queries.
 func (l *layout) outerRef(v Expr) (Expr, error) {
 	depth := 0
 	var crossed []*outerLink
@@ -134,14 +134,14 @@ func (l *layout) outerRef(v Expr) (Expr, error) {
 	return nil, errors.New("plan: could not resolve a column")
 }
 
-// subqueryKey names a subquery at a place. An expression that occurs twice,
-// as the arguments of COALESCE do, has its subquery planned and run once.
+// subqueryKey identifies a subquery at one operator. A repeated expression, such as an argument of
+// COALESCE, is thereby planned and run once.
 type subqueryKey struct {
 	query *query
 	at    *layout
 }
 
-// subquery plans a subquery whose rows around are those of l.
+// subquery plans a subquery whose outer row has layout l.
 func (p *planner) subquery(s *subExpr, l *layout) (Expr, error) {
 	key := subqueryKey{s.query, l}
 	if done := p.subqueries[key]; done != nil && s.arg == nil {

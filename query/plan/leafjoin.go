@@ -2,32 +2,29 @@ package plan
 
 import "github.com/alluviumdb/alluvium/query/join"
 
-// LeafJoin joins the rows of a leaf, on the server that reads them, with those of
-// another plan: the rows that pass Leaf.Filter go through Leaf.Joins in order, then
-// through Leaf.After, and are only then grouped, sorted or returned. A row with
-// several partners becomes several rows.
+// LeafJoin is a broadcast hash join that runs on the server that scans the leaf. Rows that pass
+// Leaf.Filter go through Leaf.Joins in order and then through Leaf.After, before they are grouped,
+// sorted or returned.
 //
-// The leaf's rows are the left side: Kind is JoinInner, JoinLeft, JoinSemi or
-// JoinAnti. The columns of Build that the leaf reads stand in Leaf.Cols with
-// LeafCol.Join; expressions of a join may refer to those of the joins before it, and
-// Residual to its own.
+// The leaf is the left, probe side. Kind is JoinInner, JoinLeft, JoinSemi or JoinAnti. Build
+// columns appear in Leaf.Cols with LeafCol.Join set. Keys can reference the columns of earlier
+// joins, and Residual also those of this join.
 type LeafJoin struct {
 	Kind JoinKind
-	// Build makes the rows of the other side at the broker, before the leaf runs.
-	// It is nil on a server.
+	// Build is the plan of the build side, which runs before the leaf. It is nil on a server.
 	Build Node
 	// Keys equal the columns BuildKeys of Build.
 	Keys      []Expr
 	BuildKeys []int
-	// Residual is what else a pair must fulfil; nil for nothing.
+	// Residual is an additional join predicate, or nil.
 	Residual Expr
 	// NullAware makes JoinAnti mean NOT IN: a NULL on either side keeps a row out,
 	// unless Build has no rows.
 	NullAware bool
-	// Table holds the rows of Build once they are there.
+	// Table is the hash table, once Build has run.
 	Table *join.Table
-	// From, when not nil, is a leaf that gives the rows: the servers that read it send them to
-	// those that join them, in the place of a Table.
+	// From, if set, replaces Table: the servers that run this leaf send the build rows directly to
+	// the probing servers.
 	From *Leaf
 }
 

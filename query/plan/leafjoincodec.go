@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// joins appends the joins of a leaf, and which of its columns are of their build sides.
-// The rows of these travel beside the fragment.
+// joins appends the joins of a leaf and the origin of each column. Build rows are sent separately.
 func (w *encoder) joins(l *Leaf) {
 	if len(l.Joins) == 0 && l.After == nil {
 		if w.version >= joinFragment {

@@ -2,12 +2,10 @@ package plan
 
 import "slices"
 
-// fuse moves a join into the leaf that is its left side, where servers can do it. l says
-// what the columns of the join are; the leaf gives only those that are still used, which
-// the layout that is returned names.
+// fuse pushes a join into the leaf on its left, if servers can run it. l is the join's layout. The
+// returned layout omits the columns that are no longer used.
 //
-// A side that is made anew for each row of a query around stays out: the other one is
-// then read once only.
+// A join with a correlated input is not pushed, so that the other input is read only once.
 func (p *planner) fuse(j *Join, l *layout) (Node, *layout) {
 	if p.rules.enabled(ruleSemiJoinReduction) {
 		p.narrow(j)
@@ -79,13 +77,12 @@ func (p *planner) buildSide(j *Join) (Node, []int) {
 	return p.project(j.Right, exprs, out), keys
 }
 
-// leafFuser writes expressions over the columns of a join as such over those of the
-// leaf that does it.
+// leafFuser rewrites expressions over a join's columns to expressions over the leaf's columns.
 type leafFuser struct {
-	leaf  *Leaf // which gets the columns of the build side that are asked for
-	left  *Leaf // as it was
+	leaf  *Leaf // receives the referenced build columns
+	left  *Leaf // the leaf before the join
 	build Node
-	cols  map[int]int // columns of the build side in the leaf
+	cols  map[int]int // build column to index in leaf.Cols
 }
 
 func (f *leafFuser) expr(e Expr) Expr {
@@ -141,7 +138,7 @@ func (l *Leaf) DropUnread() {
 	*l = *own
 }
 
-// renumber gives columns other places.
+// renumber replaces each column index i in e with at[i].
 func renumber(e Expr, at []int) Expr {
 	return rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok && at[c.Index] != c.Index {
@@ -151,8 +148,8 @@ func renumber(e Expr, at []int) Expr {
 	})
 }
 
-// filterAfter puts a condition on the rows of a leaf that joins into the leaf; nil if
-// it does not belong there.
+// filterAfter pushes a predicate into Leaf.After of a leaf with joins. It returns nil if that is
+// impossible.
 func (p *planner) filterAfter(n Node, cond Expr) Node {
 	if !fusable(n) || len(n.(*Leaf).Joins) == 0 {
 		return nil

@@ -5,9 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// leafSafe reports whether servers can compute an expression: it depends on
-// the row, on constants and on the statement alone, and its functions are
-// found again by their names and types.
+// leafSafe reports whether servers can evaluate an expression. It must depend only on the row and
+// on per-execution constants, and its functions must be resolvable by name and argument types.
 func leafSafe(e Expr, d fn.Dialect) bool {
 	switch e := e.(type) {
 	case *ColRef, *colVar, *Const, *Param:
@@ -31,7 +30,7 @@ func leafSafe(e Expr, d fn.Dialect) bool {
 	return ok
 }
 
-// findable reports whether a fragment's reader would find the same function.
+// resolvable reports whether decoding a fragment would resolve the call to the same function.
 func findable(c *Call, d fn.Dialect) bool {
 	f, err := resolveExact(c.Fn.Name, exprTypes(c.Args), d)
 	if err != nil {

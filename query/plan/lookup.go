@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// lookUp binds Pinot's LOOKUP('table', 'column', 'key', value, …) as the subquery that it means, which becomes a
-// join like others. So it sees one state of the table throughout, whatever is loaded meanwhile. The table's
-// columns get names that no value could mean. Of several rows with one key any counts.
+// lookUp binds Pinot's LOOKUP('table', 'column', 'key', value, …) as a scalar subquery, which is
+// then decorrelated. The statement thus sees one snapshot of the table. Generated aliases keep the
+// table's columns from capturing names in the values. If several rows match, any one is used.
 func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 	bad := sqlerr.New(sqlerr.InvalidParameter, "lookup requires a table name, a column name, and pairs of key name and value").
 		WithHint("For example: lookup('teams', 'name', 'id', team).").At(int(f.Location))
@@ -57,8 +57,8 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 	return e, nil
 }
 
-// lookedUpDefault returns the default of the column that the subquery of lookUp reads, which is
-// Pinot's answer where no row has the key. It is nil where columns are read with their NULLs.
+// lookedUpDefault returns the default value of the looked-up column, which Pinot returns if no row
+// matches. It returns nil if null handling is enabled.
 func (x *exprBinder) lookedUpDefault(e Expr) Expr {
 	sub, ok := e.(*subExpr)
 	if !ok {

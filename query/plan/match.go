@@ -10,22 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Range is what is known of a column over some rows, such as a segment's.
+// Range summarizes a column over a set of rows, such as a segment.
 type Range struct {
 	// Type is the type of Min and Max, that of the column when they were
 	// written; it may be narrower than the table's column is now.
 	Type schema.Type
-	// HasRange tells that Min and Max bound the non-NULL values.
+	// HasRange is true if Min and Max bound the non-NULL values.
 	HasRange bool
 	Min, Max column.Value
-	// HasNulls tells that a value may be NULL, AllNull that all are.
+	// HasNulls is true if a value may be NULL, and AllNull if all values are.
 	HasNulls, AllNull bool
-	// Holds reports whether some value may equal v; nil when nothing beyond
-	// the bounds is known. It is sound: false means that none does.
+	// Holds is an optional membership test. It may return false positives, but no false negatives.
 	Holds func(v column.Value) bool
 }
 
-// RangeFunc returns what is known of a column of a leaf.
+// RangeFunc returns the Range of a leaf's column.
 type RangeFunc func(c *LeafCol) Range
 
 // Unbounded is the Range of a column of which nothing is known.
@@ -51,7 +50,7 @@ func StatsRanges(s *segment.Stats) RangeFunc {
 // MetadataRanges returns the ranges of a segment's metadata.
 func MetadataRanges(s *segment.Metadata) RangeFunc {
 	return func(c *LeafCol) Range {
-		if c.Pseudo == segment.SeqColumnName && s.Streamed { // a consuming segment grows: nobody knows the last of its rows
+		if c.Pseudo == segment.SeqColumnName && s.Streamed { // a consuming segment has no upper bound
 			return Range{Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, int64(s.FirstSeq)), Max: column.IntValue(schema.Int64, math.MaxInt64)}
 		}
 		if c.ID == 0 {
@@ -196,13 +195,13 @@ func (m *matcher) in(e *In) outcome {
 		miss = canNull
 	}
 	var out outcome
-	all := true // every value of the column is in the list
+	all := true // no list value is certain to match
 	for i := range e.List.N {
 		o := m.compare("=", c, e.List.Value(i))
 		out |= o & (canTrue | canNull)
 		all = all && o&canFalse != 0
 		if o&canTrue != 0 && o&canFalse != 0 {
-			break // the column has several values: no other of the list tells more
+			break // further list values cannot change the outcome
 		}
 	}
 	if all || e.List.N == 0 {

@@ -2,7 +2,7 @@ package plan
 
 import "slices"
 
-// sided decides which side of a join the broker keeps in memory, and which it asks for partners.
+// chooseSides selects the build side and the lookup side of a join that runs on the broker.
 func (p *planner) sided(j *Join) *Join {
 	j.Ask = p.asked(j)
 	j.BuildLeft = j.Ask == NoSide && !j.Lateral && !j.NullAware && j.Asof == nil && len(j.LeftKeys) > 0 && !hasSubquery(j.Residual) &&
@@ -10,15 +10,15 @@ func (p *planner) sided(j *Join) *Join {
 	return j
 }
 
-// hasSubquery reports whether a condition asks a subquery, whose plan refers to the columns
-// of the pair by their places.
+// hasSubquery reports whether e has a subquery. Its plan references the joined columns by position,
+// so the sides cannot be swapped.
 func hasSubquery(e Expr) bool {
 	return contains(e, func(e Expr) bool { _, ok := e.(*Subquery); return ok })
 }
 
-// Mirrored returns the join with its sides exchanged: its rows begin with the columns of
-// Right. A semi or anti join keeps its kind and still chooses among the rows of what was
-// Left, which is Right now. Residual has no subquery.
+// Mirrored returns the join with its inputs swapped, so its output starts with the columns of the
+// old Right. A semi or anti join keeps its kind and still returns rows of the old Left. Residual
+// must not contain a subquery.
 func (j *Join) Mirrored() *Join {
 	out := *j
 	out.BuildLeft = false

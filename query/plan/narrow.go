@@ -6,24 +6,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A subquery that became a join groups all rows of its table, though the query around
-// may ask for few keys: TPC-H's q17 for 200 parts of 200,000. So the right side of a
-// join is narrowed to the keys that the left side has: the leaf in which they are read
-// gets a semi join with the keys, taken from where they are had at the least cost. That
-// may be a side that is joined with the left one by the same key, or the left side
-// itself, which is then read twice. Rows of the right side without a partner change
-// nothing in inner, left, semi and anti joins.
+// Semi-join reduction. A decorrelated subquery aggregates its whole table even if the outer query
+// needs few keys: TPC-H Q17 needs 200 parts of 200,000. The leaf that reads the right side's key
+// therefore gets a semi join with the left side's keys. The keys come from the cheapest source: a
+// build side of the left input with the same key, or a second scan of the left input. This is
+// correct for inner, left, semi and anti joins, which ignore unmatched right rows.
 
-// What operators cost, in nanoseconds for a row, roughly. Only the relations matter.
+// Approximate costs in nanoseconds per row. Only their ratios matter.
 const (
-	narrowScan  = 2         // to look at a row of a segment
-	narrowJoin  = 15        // to join a row in a leaf
-	narrowRow   = 40        // to group a row, or to return it
-	narrowGroup = 150       // to merge a group, or to put it into a table
-	narrowLeast = 1_000_000 // that it must save
+	narrowScan  = 2         // scanning a row
+	narrowJoin  = 15        // probing in a leaf
+	narrowRow   = 40        // aggregating or returning a row
+	narrowGroup = 150       // merging a group or inserting it into a hash table
+	narrowLeast = 1_000_000 // minimum total saving
 )
 
-// narrow narrows the right side of a join where that is expected to pay.
+// reduceRightSide applies semi-join reduction if it is estimated to pay off.
 func (p *planner) narrow(j *Join) {
 	if !leafKind(j) || refersOut(j.Left) || refersOut(j.Right) || wantsPartners(j) {
 		return
@@ -50,15 +48,14 @@ func (p *planner) narrow(j *Join) {
 	}
 }
 
-// wantsPartners reports whether a row of the left side could miss its partner if the
-// right one is narrowed: to NOT IN a NULL is like one, and rows that arrive between two
-// readings of the left side would have none. Where those without a partner are left out
-// it is as if they had come later.
+// needsAllMatches reports whether reduction could change the result. NOT IN must see NULL keys. In
+// a left or anti join, a row ingested between the two scans of the left side would wrongly appear
+// unmatched. Inner and semi joins drop that row, as if it had arrived later.
 func wantsPartners(j *Join) bool {
 	return j.NullAware || (j.Kind == JoinLeft || j.Kind == JoinAnti) && !holdsStill(j.Left)
 }
 
-// holdsStill reports whether the tables below an operator take no rows one by one.
+// readsOnlyOffline reports whether a plan scans only OFFLINE tables.
 func holdsStill(n Node) bool {
 	if l, ok := n.(*Leaf); ok && (l.Table.Type != schema.Offline || l.Offline != nil) {
 		return false
@@ -95,18 +92,18 @@ func repeatable(n Node) bool {
 		!slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !repeatable(in) })
 }
 
-// narrowing is a way to narrow column col of a plan: by the keys that a leaf gives.
+// reduction is a candidate that filters column col by the output of keys.
 type narrowing struct {
 	keys Node
 	col  int
 	gain float64
 }
 
-// narrowTarget is a leaf that reads a key: how many rows it groups or returns, how many
-// values the key has, and what it costs to do more with the rows.
+// reductionTarget holds the estimates for the leaf to reduce: its rows, its distinct keys, and the
+// cost of processing the rows.
 type narrowTarget struct{ rows, distinct, cost float64 }
 
-// target finds the leaf in which a column of a plan is read.
+// target estimates the leaf that produces a column of a plan.
 func (p *planner) target(n Node, col int) (t narrowTarget, ok bool) {
 	l, e := readIn(n, col)
 	if l == nil || !leafSafe(e, p.dialect) {
@@ -118,8 +115,8 @@ func (p *planner) target(n Node, col int) (t narrowTarget, ok bool) {
 	return t, true
 }
 
-// readIn returns the leaf whose rows can be narrowed by a column of a plan, and the
-// column as an expression over its columns.
+// sourceLeaf returns the leaf to which a filter on column col can be pushed, and the column as an
+// expression over the leaf's columns.
 func readIn(n Node, col int) (*Leaf, Expr) {
 	switch n := n.(type) {
 	case *Leaf:
@@ -162,7 +159,7 @@ func readInColumn(n Node, e Expr) (*Leaf, Expr) {
 	return nil, nil
 }
 
-// narrowed returns a plan with a semi join in the leaf that readIn finds.
+// withKeyFilter returns a copy of a plan with a semi join in the leaf that sourceLeaf finds.
 func narrowed(n Node, col int, keys Node) Node {
 	if l, ok := n.(*Leaf); ok {
 		_, e := readIn(n, col)
@@ -177,7 +174,7 @@ func narrowed(n Node, col int, keys Node) Node {
 		col = x.Exprs[col].(*ColRef).Index
 	}
 	out := copyNode(n)
-	// The operators of readIn have one input.
+	// sourceLeaf descends only through unary operators.
 	_ = eachInput(out, func(in *Node) error {
 		*in = narrowed(*in, col, keys)
 		return nil
@@ -188,8 +185,8 @@ func narrowed(n Node, col int, keys Node) Node {
 	return out
 }
 
-// sources returns plans that have in their only column all values, and perhaps more,
-// that an expression over the output of a plan has.
+// keySources returns single-column plans that each produce a superset of the values of e, an
+// expression over the output of n.
 func (p *planner) sources(n Node, e Expr) []Node {
 	l, ok := n.(*Leaf)
 	if !ok || !fusable(l) || refersOut(l) {
@@ -220,7 +217,7 @@ func (p *planner) sources(n Node, e Expr) []Node {
 		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != JoinInner && !less.reads(n); n-- {
 			less.Joins, less.After = l.Joins[:n-1:n-1], nil
 		}
-		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // gives more, at less cost
+		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective
 			less.DropUnread()
 			out = append(out, &less)
 		}
@@ -230,7 +227,8 @@ func (p *planner) sources(n Node, e Expr) []Node {
 	return out
 }
 
-// reads reports whether the output or a join of a leaf reads columns of join n.
+// readsJoin reports whether the output or an earlier join of a leaf reads columns of join n,
+// counted from 1.
 func (l *Leaf) reads(n int) bool {
 	of := func(e Expr) bool {
 		return contains(e, func(x Expr) bool { c, ok := x.(*ColRef); return ok && l.Cols[c.Index].Join == uint32(n) })
@@ -246,7 +244,7 @@ func (l *Leaf) reads(n int) bool {
 	return false
 }
 
-// weigh compares what the keys cost with what is then saved.
+// weigh returns the reduction if its saving sufficiently exceeds its cost, and nil otherwise.
 func (p *planner) weigh(keys Node, t narrowTarget, col int) *narrowing {
 	wanted := p.est.profile(keys)
 	share := min(wanted.distinctOf(0)/max(t.distinct, 1), 1)
@@ -258,7 +256,7 @@ func (p *planner) weigh(keys Node, t narrowTarget, col int) *narrowing {
 	return &narrowing{keys: keys, col: col, gain: gain}
 }
 
-// work is what a plan of leaves costs.
+// work estimates the cost of running a plan.
 func (p *planner) work(n Node) float64 {
 	l, ok := n.(*Leaf)
 	if !ok {
@@ -277,8 +275,7 @@ func (p *planner) work(n Node) float64 {
 	return sum
 }
 
-// shared returns a plan for keys that is run once, however many sides are narrowed by
-// it.
+// sharedKeyScan wraps a key source in a CTE, so that equal sources run once.
 func (p *planner) shared(keys Node) Node {
 	l := keys.(*Leaf)
 	for _, c := range p.keys {
@@ -291,7 +288,7 @@ func (p *planner) shared(keys Node) Node {
 	return &CTEScan{CTE: c, Out: c.Out}
 }
 
-// sameKeys reports whether two leaves that return rows do the same.
+// sameKeys reports whether two non-aggregating leaves are equivalent.
 func sameKeys(a, b *Leaf) bool {
 	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.shielded == b.shielded &&
 		slices.Equal(a.Cols, b.Cols) && equal(a.Filter, b.Filter) && equal(a.After, b.After) && equalLists(a.Output, b.Output) &&

@@ -10,21 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Nearest asks for the K rows of a segment whose vectors in a column of the leaf are nearest to Vector.
+// Nearest is a K-nearest-neighbor search in leaf column Col, per segment.
 type Nearest struct {
 	Col      int
 	Vector   []float32
 	Distance schema.Distance
 	K        int
-	// Dimensions are those that the table's config gives the column, 0 for none or not known.
+	// Dimensions is the configured vector length, or 0 if unknown.
 	Dimensions int
 }
 
-// defaultSimilar is the number of rows of a VECTOR_SIMILARITY that names none.
+// defaultSimilar is the default K of VECTOR_SIMILARITY.
 const defaultSimilar = 10
 
-// distanceFuncs are the functions by which rows can be ordered from the nearest on, and whether that is
-// descending.
+// distanceFuncs maps each distance function to its metric and to the sort direction that puts the
+// nearest row first.
 var distanceFuncs = map[string]struct {
 	distance schema.Distance
 	desc     bool
@@ -35,7 +35,7 @@ var distanceFuncs = map[string]struct {
 	"inner_product":      {schema.DistanceInnerProduct, true},
 }
 
-// nearestFirst recognises a leaf that wants its first rows by their distance from a constant vector.
+// nearestFirst matches a leaf with ORDER BY distance(column, constant) LIMIT k.
 func (l *Leaf) nearestFirst() (n Nearest, ok bool) {
 	if l.Aggregate || len(l.OrderBy) == 0 || l.Limit <= 0 || l.Limit > math.MaxInt32 || len(l.Joins) > 0 || l.After != nil {
 		return n, false
@@ -52,7 +52,8 @@ func (l *Leaf) nearestFirst() (n Nearest, ok bool) {
 	return n, n.between(call.Args[0], call.Args[1]) || n.between(call.Args[1], call.Args[0])
 }
 
-// between takes a column and a constant vector, if they are that.
+// setOperands sets Col and Vector, and reports whether the operands are a column and a constant
+// vector.
 func (n *Nearest) between(col, vector Expr) bool {
 	ref, isRef := col.(*ColRef)
 	k, isConst := vector.(*Const)
@@ -64,13 +65,13 @@ func (n *Nearest) between(col, vector Expr) bool {
 	return true
 }
 
-// IsSimilarity tells whether an expression is a call of VECTOR_SIMILARITY.
+// IsSimilarity reports whether e is a call of VECTOR_SIMILARITY.
 func IsSimilarity(e Expr) bool {
 	call, ok := e.(*Call)
 	return ok && call.Fn.Name == fn.VectorSimilarity
 }
 
-// Similarity returns what a call of VECTOR_SIMILARITY in the filter of a leaf asks for.
+// Similarity returns the search that a VECTOR_SIMILARITY call in a leaf's filter describes.
 func Similarity(e Expr) (n Nearest, err error) {
 	args := e.(*Call).Args
 	if len(args) != 5 || !n.between(args[0], args[1]) {
@@ -94,7 +95,7 @@ func Similarity(e Expr) (n Nearest, err error) {
 	return n, nil
 }
 
-// VectorIndex returns the config of the vector index of one of the leaf's columns. Servers know none.
+// VectorIndex returns the vector index config of a leaf column. A decoded leaf has no config.
 func (l *Leaf) VectorIndex(col int) (c schema.VectorIndexConfig, ok bool) {
 	id := l.Cols[col].ID
 	for _, t := range []*schema.Table{l.Table, l.Offline} {
@@ -108,9 +109,9 @@ func (l *Leaf) VectorIndex(col int) (c schema.VectorIndexConfig, ok bool) {
 	return c, ok
 }
 
-// completeSimilarities tells the calls of VECTOR_SIMILARITY in the filter what the config says of their
-// columns, so that segments with and without the index go by the same distance. It is L2 for a column that has
-// none, as in Pinot.
+// completeSimilarities adds the configured metric and dimensions to each VECTOR_SIMILARITY call in
+// the filter, so that segments with and without the index agree. The default metric is L2, as in
+// Pinot.
 func (l *Leaf) completeSimilarities() {
 	if l.Filter == nil || !contains(l.Filter, IsSimilarity) {
 		return
@@ -120,7 +121,7 @@ func (l *Leaf) completeSimilarities() {
 			return e
 		}
 		given := e.(*Call).Args
-		ref, ok := bareColumn(given[0]) // the default of a missing vector is near nothing
+		ref, ok := bareColumn(given[0]) // the default value of a missing vector must not match
 		if !ok || len(given) > 3 {
 			return e
 		}
@@ -141,22 +142,22 @@ func (l *Leaf) completeSimilarities() {
 
 // Vectors says how a leaf uses vector indexes.
 type Vectors struct {
-	// Off forbids them.
+	// Off disables vector indexes.
 	Off bool
-	// Breadth is that of segment.VectorSearch.
+	// Breadth is the search breadth of segment.VectorSearch.
 	Breadth int
-	// First is not nil when only the rows nearest to a vector are wanted, and some of them may be missed.
+	// First is set if the leaf's top-N may use an approximate search.
 	First *Nearest
 }
 
-// VectorsOf returns how a leaf uses vector indexes under the settings of its session. Pinot answers ORDER BY
-// exactly, and so does its dialect unless a breadth is asked for.
+// VectorsOf returns how a leaf uses vector indexes under the session settings. As in Pinot, ORDER
+// BY is exact in Pinot's dialect unless vector_ef_search is set.
 func VectorsOf(leaf *Leaf, dialect fn.Dialect, settings map[string]string) (v Vectors) {
 	if v.Off = settings["vector_index"] == "off"; v.Off {
 		return v
 	}
 	if text := settings["vector_ef_search"]; text != "" {
-		v.Breadth, _ = strconv.Atoi(text) // the session has checked it
+		v.Breadth, _ = strconv.Atoi(text) // validated by the session
 	}
 	if n, ok := leaf.nearestFirst(); ok && (dialect != fn.Pinot || v.Breadth > 0) {
 		first := n

@@ -1,7 +1,9 @@
-// Package plan turns statements into typed plans: it resolves names and types
-// (by query/fn and query/agg), rewrites, pushes work down to leaves that run on
-// servers, prunes segments, and prints plans. Plans are plain trees; the
-// operators that run them are in query/exec.
+// Package plan defines query plans: operators (Node), scalar expressions (Expr), the fragments that
+// brokers send to servers, and the Catalog, Statistics and Options from which plans are built. It
+// also has the only code that enumerates the children of operators and expressions.
+//
+// The planning passes are in the subdirectories, and query/compiler runs them in order. query/rel
+// and query/exec execute plans. See DESIGN.md.
 package plan
 
 import (
@@ -16,13 +18,12 @@ import (
 type OutCol struct {
 	Name string
 	Type schema.Type
-	// TableOID and AttNum name the table column behind it, 0 for expressions.
+	// TableOID and AttNum identify the source table column. They are 0 for expressions.
 	TableOID uint32
 	AttNum   int16
 }
 
-// Node is an operator of the broker's part of a plan. The set of
-// implementations is closed: the types of this file.
+// Node is a plan operator. All implementations are in this package.
 type Node interface {
 	Columns() []OutCol
 	Inputs() []Node
@@ -35,37 +36,35 @@ type LeafCol struct {
 	Name   string
 	Type   schema.Type
 	Pseudo string
-	// Join, when not 0, tells that the column is column BuildCol of
-	// Leaf.Joins[Join-1].Build; ID is 0 then.
+	// Join, if not 0, makes this column BuildCol of Leaf.Joins[Join-1].Build. ID is then 0.
 	Join     uint32
 	BuildCol uint32
 }
 
-// Leaf is the part of a plan that runs on servers over the segments of one
-// table. Expressions refer to Columns by index.
+// Leaf is the part of a plan that runs on servers over the segments of one table. All its
+// expressions refer to Cols by index.
 //
-// With Aggregate false it returns rows: Output per row that passes Filter,
-// cut to the first Limit rows by OrderBy (a key's Expr refers to Columns, like
-// Output). With Aggregate true it returns one row per group: the GroupBy
-// values, then for each of Aggs its state columns (agg.Spec.StateTypes).
+// If Aggregate is false, it returns Output for each row that passes Filter, limited to the first
+// Limit rows by OrderBy. Otherwise it returns one row per group: the GroupBy values, then the state
+// columns of each of Aggs (agg.Spec.StateTypes).
 type Leaf struct {
 	Table *schema.Table
-	// Offline is set for a hybrid table: its OFFLINE half, while Table is the REALTIME
-	// one. Such a leaf runs as Halves.
+	// Offline is the OFFLINE table of a hybrid table, whose REALTIME table is Table. See
+	// SplitHybrid.
 	Offline  *schema.Table
 	TableOID uint32
-	// AsOf, when not "", names the snapshot that the table is read as of. Servers are told what
-	// that means, not the name.
+	// AsOf names the snapshot to read, or is "". The broker resolves the name; servers never see
+	// it.
 	AsOf string
-	// Temporal is not nil for a temporal table: which of its states are read.
+	// Temporal selects the states of a temporal table. It is nil for other tables.
 	Temporal *Temporal
-	// Sample, when not nil, tells that only a part of the rows is read.
+	// Sample is the TABLESAMPLE clause, or nil.
 	Sample *Sample
 	Cols   []LeafCol
 	Filter Expr // nil: all rows; over the table's own columns
-	// shielded tells that a policy leaves rows out, which errors of the filter must not tell of.
+	// hasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
 	shielded bool
-	// rules are those of the statement, for NormalizeFilter.
+	// rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	rules ruleConfig
 	// Joins and After, a condition over all columns, apply to what passes Filter.
 	Joins     []LeafJoin
@@ -75,18 +74,16 @@ type Leaf struct {
 	OutNames  []string
 	OrderBy   []SortKey
 	Limit     int64 // -1: no limit; includes OFFSET
-	// First, when not nil, tells which rows are needed, if there is no Limit. It is a
-	// permission to leave the others out.
+	// First, if set, allows a leaf without Limit to return only the top rows of each partition.
 	First   *LeafFirst
 	GroupBy []Expr
 	Aggs    []AggCall
 	Out     []OutCol
-	// Of is the leaf of the plan that this one was made of to run it, nil for that
-	// itself.
+	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
 }
 
-// Planned returns the leaf as the plan has it.
+// Planned returns the leaf of the original plan: Of if it is set, otherwise l.
 func (l *Leaf) Planned() *Leaf {
 	if l.Of != nil {
 		return l.Of
@@ -109,7 +106,7 @@ type MergeAgg struct {
 	GroupingSets [][]int
 	NumberSets   bool
 
-	// Wanted is empty with grouping sets: their groups are made of others.
+	// Pushdown is unused with grouping sets, which need all partial groups.
 	Wanted Wanted
 	Out    []OutCol
 }
@@ -123,7 +120,7 @@ type Aggregate struct {
 	Aggs         []AggCall
 	GroupingSets [][]int
 	NumberSets   bool
-	// Partial has the states of the aggregations in the place of results, for a MergeAgg.
+	// Partial outputs aggregate states instead of results, for a MergeAgg.
 	Partial bool
 	Out     []OutCol
 }
@@ -177,28 +174,26 @@ const (
 	JoinAnti
 )
 
-// Join joins two inputs; On refers to the columns of Left followed by those of
-// Right. LeftKeys[i] = RightKeys[i] are its equalities, found by the planner,
-// over the columns of one side each; Residual is what remains of On. Lateral
-// tells that Right holds OuterRefs (Depth 1) to the row of Left.
+// Join joins two inputs. LeftKeys[i] = RightKeys[i] are the equi-join keys, each over the columns
+// of its own input. Residual is the rest of the predicate, over the columns of Left followed by
+// those of Right. If Lateral is set, Right has OuterRefs of depth 1 to the row of Left.
 type Join struct {
 	Kind                Kind
 	Left, Right         Node
 	LeftKeys, RightKeys []Expr
 	Residual            Expr
 	Lateral             bool
-	// NullAware makes JoinAnti mean NOT IN, as in LeafJoin; it needs keys. A condition
-	// that connects the subquery with its query is better a key of a plain JoinAnti,
-	// with (x = y) IS NOT FALSE as Residual.
+	// NullAware gives JoinAnti the semantics of NOT IN, as in LeafJoin. It requires keys. For a
+	// correlated NOT IN, prefer a plain JoinAnti on the correlation, with (x = y) IS NOT FALSE as
+	// Residual.
 	NullAware bool
-	// BuildLeft tells that the broker had better keep Left in memory than Right.
+	// BuildLeft makes Left the build side of the hash join.
 	BuildLeft bool
-	// Ask is the side that finds rows by their keys: the other one is read first. Such joins
-	// are the broker's.
+	// Lookup is the side that is read by key lookup, after the other side. Lookup joins run on the
+	// broker.
 	Ask JoinSide
-	// Asof, for JoinInner and JoinLeft, keeps of the rows of Right that fulfil it the
-	// one with the value nearest to that of Left, the last of several. There is no
-	// Residual then.
+	// Asof makes a JoinInner or JoinLeft an ASOF join. Among the right rows that satisfy the
+	// inequality, the nearest one matches, or the last one on a tie.
 	Asof *Inequality
 	Out  []OutCol
 }
@@ -269,8 +264,8 @@ type CTE struct {
 	All       bool
 	Base      Node
 	Step      Node
-	// Correlated tells that the plan holds OuterRefs to rows around the query
-	// that defines the CTE: it is computed again for each of them.
+	// Correlated is true if the CTE has outer references, and must be recomputed for each outer
+	// row.
 	Correlated bool
 	Out        []OutCol
 	// original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
@@ -286,10 +281,9 @@ func (c *CTE) Identity() *CTE {
 	return c
 }
 
-// CTEScan reads a CTE (inside Step: the rows of the previous round). Up counts
-// the subqueries and lateral joins between the scan and the query that defines
-// the CTE: OuterRefs of the CTE's plan with Depth d mean the row that OuterRefs
-// beside the scan reach with Depth d + Up.
+// CTEScan reads a CTE or, inside Step, the rows of the previous iteration. Up counts the subqueries
+// and lateral joins between the scan and the query that defines the CTE: depth d in the CTE's plan
+// is depth d + Up at the scan.
 type CTEScan struct {
 	CTE *CTE
 	Up  int
@@ -298,7 +292,7 @@ type CTEScan struct {
 	Out       []OutCol
 }
 
-// Virtual is a table whose rows are made on request by the broker.
+// Virtual is a table whose rows the broker generates on demand.
 type Virtual struct {
 	Schema string
 	Name   string
@@ -307,51 +301,52 @@ type Virtual struct {
 	// Scan returns the rows; need lists the wanted columns (the others may be
 	// empty NULL vectors). The result has all columns.
 	Scan func(ctx *fn.Context, need []int) (*column.Batch, error)
-	// Batches, when not nil, takes the place of Scan for rows that come in several batches:
-	// it returns what gives the next one, nil at the end. It may return nil: then Scan has all.
+	// Batches, if set, is used instead of Scan. It returns an iterator that yields nil at the end.
+	// If the iterator itself is nil, Scan is used.
 	Batches func(ctx *fn.Context, need []int) func() (*column.Batch, error)
-	// Where, when not nil, takes the place of both for rows of which it may leave out some that fail a filter (nil for none).
+	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
+	// can be nil.
 	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
-	// Numbered tells that rows have _segment and _row behind Cols, which * leaves out.
+	// Numbered adds the hidden columns _segment and _row after Cols.
 	Numbered bool
-	// Replacing tells that rows have xmax behind Cols, which * leaves out.
+	// Replacing adds the hidden column xmax after Cols.
 	Replacing bool
-	// Find returns the rows that have one of the keys in a column, where it can find them,
-	// perhaps with others; nil means that it cannot. Find itself may be nil. need is as for Scan.
+	// Find, if set, returns a superset of the rows whose column col has one of the keys, or nil if
+	// it cannot look them up. need is as for Scan.
 	Find func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error)
-	// Keys lists the texts by which Find finds rows in a column, so that conditions can pick
-	// some of them; nil where there is no such list. It goes with Find.
+	// Keys returns all string keys of a column, so that a predicate can select among them, or nil.
+	// It is set together with Find.
 	Keys func(col int) *column.Vector
-	// Finds tells by which columns Find finds rows; it goes with Find.
+	// Finds reports whether Find supports a column. It is set together with Find.
 	Finds func(col int) bool
-	// Rows is about how many there are, Distinct how many values a column has; they go with
-	// Find.
+	// Rows and Distinct estimate the row count and a column's distinct count. They are set together
+	// with Find.
 	Rows     func() int
 	Distinct func(col int) int
 }
 
-// Relation is what a name in FROM means: a stored table or a virtual one.
+// Relation is a resolved name in FROM: a stored table, a virtual table or a view.
 type Relation struct {
 	Table   *schema.Table
 	Offline *schema.Table // as in Leaf
 	OID     uint32
-	RowType uint32 // object id of the type of its rows, 0 if that has none
+	RowType uint32 // OID of the row type, or 0
 	Virtual *Virtual
 	View    *View
 	// Schema is the one that an unqualified name was found in, "" for public.
 	Schema string
-	// Columns, when not nil, are those of Table that a definition knows, under the names
-	// that they had when it was written.
+	// Columns, if set, restricts Table to the columns that a stored definition references, under
+	// their names at definition time.
 	Columns []KnownColumn
-	// Name is what columns are qualified by where that is not the name of Table.
+	// Name, if set, overrides the name of Table as the column qualifier.
 	Name string
-	// Of, when not nil, is the table whose rows Virtual has, with its columns in their order.
+	// Of, if set, is the table whose rows and column order Virtual has.
 	Of *schema.Table
-	// Refused, when not nil, is why nobody can read the relation at present.
+	// Refused, if set, is the error that any read of the relation currently fails with.
 	Refused error
 }
 
-// KnownColumn is a column of a table under a name that it had once.
+// KnownColumn is a table column under the name that a stored definition uses.
 type KnownColumn struct {
 	ID   uint32
 	Name string
@@ -359,10 +354,9 @@ type KnownColumn struct {
 
 // Catalog resolves names for the planner. It is implemented by the broker.
 type Catalog interface {
-	// Relation resolves a table name; schemaName is "" for an unqualified
-	// one, quoted tells how name was written (DESIGN: exact, lower case, then
-	// the only case-insensitive match). It returns (nil, nil) when there is
-	// none.
+	// Relation resolves a table name; schemaName is "" if it is unqualified. A quoted name must
+	// match exactly. An unquoted name also matches in lower case, or else the only case-insensitive
+	// match. The result is (nil, nil) if there is no such relation.
 	Relation(ctx context.Context, schemaName, name string, quoted bool) (*Relation, error)
 	// RelationNames lists known names, for "did you mean".
 	RelationNames() []string

@@ -1,7 +1,7 @@
 package plan
 
-// eachInput calls f for the place of each input of an operator, so that f can put
-// another one there. A CTEScan has none: its CTE is shared.
+// eachInput calls f with a pointer to each input of an operator, so that f can replace it. It stops
+// at the first error. A CTEScan has no inputs, because its CTE is shared.
 func eachInput(n Node, f func(in *Node) error) error {
 	two := func(a, b *Node) error {
 		if err := f(a); err != nil {

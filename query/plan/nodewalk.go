@@ -1,6 +1,6 @@
 package plan
 
-// nodeExprs lists the expressions of an operator itself.
+// nodeExprs returns the expressions of an operator, excluding those of its inputs.
 func nodeExprs(n Node) []Expr {
 	var out []Expr
 	eachNodeExpr(n, func(e Expr) Expr {
@@ -10,8 +10,7 @@ func nodeExprs(n Node) []Expr {
 	return out
 }
 
-// eachNodeExpr replaces each expression of an operator by f of it. Expressions
-// that are absent are left out.
+// replaceExprs replaces each non-nil expression e of an operator with f(e), in place.
 func eachNodeExpr(n Node, f func(Expr) Expr) {
 	one := func(e *Expr) {
 		if *e != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// normalizer brings conditions into the forms that executors and pruning know:
-// column op constant, In, NOT only where it cannot be moved inwards.
+// normalizer rewrites predicates to the forms that executors and pruning recognize: column op
+// constant, IN lists, and NOT pushed inward. Stable also folds the functions that are constant
+// within one execution.
 type normalizer struct {
 	ctx     *fn.Context
 	dialect fn.Dialect
@@ -15,7 +16,7 @@ type normalizer struct {
 	rules   ruleConfig
 }
 
-// expr folds an expression and normalises the conditions in it.
+// expr folds constants in e and normalizes its predicates.
 func (z *normalizer) expr(e Expr) Expr {
 	return rewriteUp(e, func(x Expr) Expr { return z.one(foldOne(z.ctx, x, z.stable)) })
 }
@@ -27,8 +28,8 @@ func (l *Leaf) NormalizeFilter(ctx *fn.Context) {
 	l.Filter = z.onlyTrueOrNil(z.expr(l.Filter))
 }
 
-// onlyTrue simplifies a condition of which false and NULL mean the same: x IS
-// TRUE is x.
+// onlyTrue simplifies a predicate for which FALSE and NULL are equivalent. For example, x IS TRUE
+// becomes x.
 func (z *normalizer) onlyTrue(e Expr) Expr {
 	switch x := e.(type) {
 	case *And:
@@ -57,7 +58,7 @@ func isTrueTest(e *Case) (Expr, bool) {
 	return nil, false
 }
 
-// one normalises an expression whose parts are normalised.
+// one normalizes an expression whose children are already normalized.
 func (z *normalizer) one(e Expr) Expr {
 	switch x := e.(type) {
 	case *Not:
@@ -113,8 +114,7 @@ func (z *normalizer) notAll(args []Expr) []Expr {
 	return out
 }
 
-// operator makes a call of an operator over arguments that have its types;
-// nil if there is no such operator.
+// operator builds a Boolean operator call without casts. It returns nil if no overload matches.
 func (z *normalizer) operator(name string, args []Expr) Expr {
 	if name == "" || len(args) != 2 {
 		return nil
@@ -159,7 +159,7 @@ func (z *normalizer) binary(e *Call) Expr {
 	return e
 }
 
-// anyOf makes x = ANY (constant array), or x <> ALL, a list.
+// anyOf converts x = ANY (constant array) and x <> ALL (constant array) to IN lists.
 func (z *normalizer) anyOf(e *Call, negated bool) Expr {
 	k, ok := e.Args[1].(*Const)
 	if !ok || k.Value.Null || orderClass(e.Args[0].Type()) == 0 || !sameOrder(e.Args[0].Type(), k.Value.Type.Elem()) {
@@ -172,7 +172,7 @@ func (z *normalizer) anyOf(e *Call, negated bool) Expr {
 	return z.in(newIn(e.Args[0], values, negated).(*In))
 }
 
-// in simplifies a list: an empty one, one of a single value, one over a cast.
+// in simplifies an IN list that is empty, has one value, or tests a cast.
 func (z *normalizer) in(e *In) Expr {
 	if e.List.N == 0 && !e.HasNull {
 		return boolConst(e.Negated)
@@ -240,7 +240,7 @@ func (z *normalizer) mergeEquals(args []Expr, op string, neg bool, whole Expr) E
 	return foldLogic(out, !neg)
 }
 
-// equalsList takes x = constant or x IN (constants) apart.
+// equalsList matches x op constant and x [NOT] IN (constants).
 func equalsList(e Expr, op string, neg bool) (arg Expr, values []column.Value, ok bool) {
 	switch x := e.(type) {
 	case *Call:

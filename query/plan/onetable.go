@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// OneTable is a catalog in which every name is the same table: for expressions that
-// are planned as a query over it.
+// OneTable is a catalog that resolves every name to the same table.
 type OneTable struct{ Table *schema.Table }
 
 // Relation implements Catalog.
@@ -25,8 +24,8 @@ func (OneTable) RelationNames() []string { return nil }
 // Functions implements Catalog. Servers plan with OneTable, and they have no user-defined functions.
 func (OneTable) Functions(string, string) []*Function { return nil }
 
-// LeafOf plans a query of a single table, whatever it calls that, and returns its leaf. The leaf is nil if the text is not
-// one statement without parameters that reads the table once.
+// LeafOf plans a query in which every table name means t, and returns its leaf. The leaf is nil
+// unless text is one statement without parameters that scans the table once.
 func LeafOf(ctx *fn.Context, t *schema.Table, text string) (*Leaf, error) {
 	return leafIn(fn.Postgres, ctx, t, text)
 }
@@ -67,7 +66,7 @@ func planLeaf(dialect fn.Dialect, ctx *fn.Context, t *schema.Table, stmt *sql.St
 	return OnlyLeaf(node), nil
 }
 
-// OnlyLeaf returns the only leaf below a node, nil if there is no such.
+// OnlyLeaf returns the leaf at the end of a chain of unary operators, or nil.
 func OnlyLeaf(n Node) *Leaf {
 	for {
 		if l, ok := n.(*Leaf); ok {

@@ -5,11 +5,11 @@ import "slices"
 // maxOrArms bounds the alternatives that are compared with each other.
 const maxOrArms = 64
 
-// alternatives takes out of ORs what they say of all their cases:
+// factorOrs factors the common conjuncts out of each OR:
 //
-//	(a AND b) OR (a AND c) is a AND (b OR c)
+//	(a AND b) OR (a AND c) => a AND (b OR c)
 //
-// A join hidden in such a condition is found so. uses follows what the conditions refer to.
+// This exposes join predicates. It keeps uses up to date.
 func alternatives(where []Expr, uses useCounts) []Expr {
 	var out []Expr
 	for _, c := range where {
@@ -30,7 +30,7 @@ func alternatives(where []Expr, uses useCounts) []Expr {
 	return out
 }
 
-// commonConditions returns the conditions that stand in all cases of an OR.
+// commonConditions returns the conjuncts that all arms of an OR share.
 func commonConditions(c Expr) []Expr {
 	or, ok := c.(*Or)
 	if !ok || len(or.Args) > maxOrArms || contains(c, computedOnce) {
@@ -46,14 +46,13 @@ func commonConditions(c Expr) []Expr {
 	return common
 }
 
-// computedOnce holds for what must not be repeated in a condition.
+// computedOnce reports whether the node e must not be duplicated.
 func computedOnce(e Expr) bool {
 	_, sub := e.(*subExpr)
 	return sub || unmergeable(e)
 }
 
-// withoutCommon returns what remains of an OR beside the conditions that all cases
-// have; nil if one case has no others.
+// withoutCommon removes the common conjuncts from an OR. It returns nil if an arm becomes empty.
 func withoutCommon(or *Or, common []Expr) Expr {
 	var arms []Expr
 	for _, a := range or.Args {
@@ -68,11 +67,11 @@ func withoutCommon(or *Or, common []Expr) Expr {
 	return &Or{Args: arms}
 }
 
-// implied gives items what an OR between several of them says of each: of
+// deriveOrFilters derives single-item filters from ORs that span several items. For example,
 //
 //	(a.x = 1 AND b.y = 2) OR (a.x = 2 AND b.y = 1)
 //
-// follows a.x = 1 OR a.x = 2. The condition itself stays.
+// implies a.x = 1 OR a.x = 2. The original predicate remains.
 func (j *joiner) implied() {
 	for _, c := range j.joins {
 		or, ok := c.(*Or)
@@ -94,8 +93,8 @@ func (j *joiner) onlyOf(e Expr, r relSet) bool {
 	return len(used) > 0 && r.containsAll(used)
 }
 
-// impliedFor returns what an OR says of that alone for which is holds; nil if one case
-// says nothing.
+// impliedFor reduces each arm of an OR to the conjuncts that satisfy is. It returns nil if an arm
+// has none.
 func impliedFor(or *Or, is func(Expr) bool) Expr {
 	var arms []Expr
 	for _, a := range or.Args {

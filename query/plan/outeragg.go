@@ -5,20 +5,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// outerAgg is, in a subquery, an aggregation that has columns of an enclosing query alone:
-// by the standard it belongs to that one, looks at its rows, and is a constant here.
+// outerAgg is an aggregate in a subquery that references only columns of an enclosing query. By the
+// SQL standard, that query computes it, and it is a constant in the subquery.
 type outerAgg struct {
 	of  *lender
 	agg *aggExpr
 }
 
-// lender is a SELECT whose subqueries have aggregations of it.
-type lender struct{ _ byte } // not of size 0: pointers tell them apart
+// aggOwner identifies the SELECT that computes an outerAgg.
+type lender struct{ _ byte } // nonzero size keeps pointers distinct
 
 func (e *outerAgg) Type() schema.Type { return e.agg.typ }
 func (*outerAgg) expr()               {}
 
-// lent calls f for the aggregations of a SELECT that stand in a subquery.
+// eachOuterAgg calls f for each aggregate in the subquery s that belongs to b.
 func (b *selectBody) lent(s *subExpr, f func(*aggExpr)) {
 	if b.lends == nil {
 		return
@@ -30,8 +30,7 @@ func (b *selectBody) lent(s *subExpr, f func(*aggExpr)) {
 	})
 }
 
-// settleAggregate gives an aggregation to the SELECT that it belongs to: the innermost one
-// with a column that it reads.
+// assignAggregate assigns an aggregate to the innermost SELECT whose columns it references.
 func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	home, at := x.home(a), x
 	if home != x.sel {
@@ -55,7 +54,7 @@ func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	return home.body.lend(a), nil
 }
 
-// lend returns a reference by which a subquery reads an aggregate of the SELECT.
+// newOuterAgg returns a reference by which a subquery reads an aggregate of the SELECT.
 func (b *selectBody) lend(a *aggExpr) Expr {
 	if b.lends == nil {
 		b.lends = &lender{}
@@ -63,7 +62,7 @@ func (b *selectBody) lend(a *aggExpr) Expr {
 	return &outerAgg{of: b.lends, agg: a}
 }
 
-// home finds the SELECT of an aggregation, or of an argument of GROUPING.
+// owningSelect returns the SELECT that an aggregate or a GROUPING argument belongs to.
 func (x *exprBinder) home(a Expr) *selectBinder {
 	read := relSet{}
 	walkDeep(a, func(e Expr) {

@@ -18,9 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// pinotAggAliases are Pinot's aggregations that are others here. Where Pinot chooses between an exact
-// answer and a sketch, or has another sketch for the same estimate, the parameters that tune that
-// are not needed: args is how many arguments count, 0 for all.
+// pinotAggAliases maps Pinot aggregates to native ones. args is the number of arguments to keep, or
+// 0 for all. The dropped arguments only tune Pinot's choice of algorithm.
 var pinotAggAliases = map[string]struct {
 	name     string
 	distinct bool
@@ -36,7 +35,7 @@ var pinotAggAliases = map[string]struct {
 // percentileName is the old form that has the percentile in the name, such as PERCENTILEEST95MV.
 var percentileName = regexp.MustCompile(`^(percentile[a-z]*?)(\d{1,3})(mv)?$`)
 
-// callOf returns a call like f of another aggregation.
+// callOf returns a copy of the aggregate call f with another name and other arguments.
 func callOf(f *pg.FuncCall, name string, args ...*pg.Node) *pg.FuncCall {
 	return &pg.FuncCall{
 		Funcname: []*pg.Node{stringNode(name)}, Args: args, AggOrder: f.AggOrder, AggFilter: f.AggFilter, Over: f.Over,
@@ -53,7 +52,7 @@ func castNode(n *pg.Node, to string, loc int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: n, TypeName: t, Location: loc}}}
 }
 
-// pinotAggregate binds an aggregation by one of Pinot's names; nil if the name is none.
+// pinotAggregate binds an aggregate by its Pinot name. It returns nil for other functions.
 func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (Expr, error) {
 	if strings.HasPrefix(name, "percentile") && len(f.Args) == 1 {
 		if m := percentileName.FindStringSubmatch(name); m != nil {
@@ -73,7 +72,7 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (Expr, error) {
 		}
 	}
 	own := agg.InPinot(name)
-	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && fn.Exists(name, fn.Pinot) { // BITAND(a, b) is no bit_and
+	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && fn.Exists(name, fn.Pinot) { // the scalar BITAND(a, b) is not the aggregate bit_and
 		return nil, nil
 	}
 	return x.pinotAgg(f, own)
@@ -135,11 +134,12 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (Expr, error)
 	return nil, nil
 }
 
-// maxRepeats bounds how often an expression is bound. An aggregation that is made of several binds its
-// arguments for each, and through subqueries such aggregations can lie within each other.
+// maxRepeats limits how often one expression is bound. A composed aggregate binds its arguments
+// several times, and nesting through subqueries multiplies that.
 const maxRepeats = 4 * fn.MaxFunnelSteps
 
-// bindTimes notes that what is bound from now on is bound n times, until setRepeats.
+// multiplyRepeats records that the following expressions are bound n times, until setRepeats
+// restores the count.
 func (b *binder) bindTimes(n, loc int) error {
 	if b.repeats = max(b.repeats, 1) * n; b.repeats > maxRepeats {
 		return sqlerr.New(sqlerr.StatementTooComplex, "funnel and range aggregates are nested too deeply").At(loc).
@@ -157,7 +157,7 @@ func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Nod
 	return x.funcCall(scalarCall(function, f.Location, append([]*pg.Node{callNode(list)}, more...)...))
 }
 
-// stUnion is ST_UNION. Where Pinot has no NULL, that of no rows is an empty point.
+// stUnion binds ST_UNION. Without null handling, the result for no rows is an empty point.
 func (x *exprBinder) stUnion(f *pg.FuncCall) (Expr, error) {
 	e, err := x.ofDistinct(f, "stunionof")
 	if err != nil || !x.showsDefaults() {
@@ -167,7 +167,7 @@ func (x *exprBinder) stUnion(f *pg.FuncCall) (Expr, error) {
 	return orElse(e, &Const{Value: column.BytesValue(schema.Bytea, none.AppendBytes(nil))}), nil
 }
 
-// extremeRows is EXPRMIN(x, by, …) or EXPRMAX, which give a row for each that has the extreme.
+// extremeRows binds EXPRMIN(x, by, …) and EXPRMAX, which return one row per tied extreme.
 func (x *exprBinder) extremeRows(f *pg.FuncCall, name string) (Expr, error) {
 	list, err := x.aggregate(f, name)
 	if err != nil {
@@ -193,7 +193,7 @@ func (x *exprBinder) sumPrecision(f *pg.FuncCall) (Expr, error) {
 	return x.pinotFunction("toprecision", append([]Expr{sum}, digits...), int(f.Location))
 }
 
-// mode is MODE(x [, 'MIN' | 'MAX']), where the text chooses among values that are equally frequent.
+// mode binds MODE(x [, 'MIN' | 'MAX']). The second argument breaks ties.
 func (x *exprBinder) mode(f *pg.FuncCall) (Expr, error) {
 	order := &pg.SortBy{Node: castNode(f.Args[0], "float8", f.Location), SortbyDir: pg.SortByDir_SORTBY_ASC}
 	if len(f.Args) == 2 {
@@ -257,7 +257,7 @@ func (x *exprBinder) arrayAgg(f *pg.FuncCall) (Expr, error) {
 	return x.coerce(e, t.AsList(), true, int(f.Location))
 }
 
-// pinotAgg binds an aggregation by its name here, with the result that Pinot gives.
+// pinotAgg binds an aggregate by its native name, with Pinot's result type and empty-input value.
 func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (Expr, error) {
 	if f.Over != nil {
 		return x.summed(f, name, x.windowCall)
@@ -271,7 +271,7 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (Expr, error) {
 			return nil, err
 		}
 	}
-	// A group has rows, and these have values.
+	// With GROUP BY, every group has at least one value.
 	hasRows := x.sel != nil && len(x.sel.stmt.GroupClause) > 0 && f.AggFilter == nil && !strings.HasSuffix(name, "_samp") && !strings.HasSuffix(name, "mv")
 	if v, ok := resultOfNone(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.showsDefaults() && !hasRows {
 		return orElse(e, &Const{Value: v}), nil
@@ -279,7 +279,7 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (Expr, error) {
 	return e, nil
 }
 
-// resultOfNone is what an aggregation gives for no rows where Pinot has no NULL.
+// pinotEmptyResult returns Pinot's result for an aggregate over no rows without null handling.
 func resultOfNone(name string, distinct bool, t schema.Type) (v column.Value, ok bool) {
 	v = column.Value{Type: t}
 	switch {
@@ -307,15 +307,15 @@ func resultOfNone(name string, distinct bool, t schema.Type) (v column.Value, ok
 	return column.IntValue(t, v.I), t == schema.Int64
 }
 
-// ofStoredSketches are the aggregations that take the place of others over a column of sketches.
+// ofStoredSketches maps aggregates to their variants over a column of serialized sketches.
 var ofStoredSketches = map[string]string{
 	"distinctcounthll": "distinctcountstoredhll", "distinctcountthetasketch": "distinctcountstoredthetasketch",
 	"distinctcountcpcsketch": "distinctcountstoredcpcsketch",
 	"percentilekll":          "percentilestoredkll", "percentiletdigest": "percentilestoredtdigest", "percentileest": "percentilestoredest",
 }
 
-// pinotArgType returns the type to which Pinot converts an argument that an aggregation does not take, if it does.
-// Raw sketches hash the form in which it is stored.
+// pinotArgType returns the type to which Pinot converts an otherwise unsupported aggregate
+// argument. Raw sketches hash the stored representation.
 func pinotArgType(name string, t schema.Type) (to schema.Type, ok bool) {
 	switch stored := strings.HasPrefix(name, "distinctcountraw") || name == "frequentlongssketch" || name == "percentilerawest"; {
 	case name == "frequentstringssketch":
@@ -328,11 +328,11 @@ func pinotArgType(name string, t schema.Type) (to schema.Type, ok bool) {
 	return schema.Float64, isInstant(t) || t == schema.Bool || t.IsText()
 }
 
-// pinotAggArgs chooses the aggregation over elements for a multi-value column, and makes numbers
-// of what an aggregation takes as nothing else.
+// pinotAggArgs selects the multi-value or stored-sketch variant of an aggregate, and converts
+// arguments that no overload accepts.
 func (x *exprBinder) pinotAggArgs(name string, args []Expr, distinct bool, loc int) (_ string, _ []Expr, _ bool, err error) {
 	switch {
-	case len(args) == 1 && args[0].Type() == schema.Bytea: // to Pinot these are sketches
+	case len(args) == 1 && args[0].Type() == schema.Bytea: // Pinot treats BYTES as serialized sketches
 		name = cmp.Or(ofStoredSketches[name], name)
 	case name == "distinctcounthllplus" || name == "distinctcountull":
 		name = "distinctcounthll"

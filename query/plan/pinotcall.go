@@ -11,16 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// pinotOperators are the functions of Pinot that are operators here. Those of sums and products take any
-// number of arguments.
+// pinotOperators maps Pinot functions to operators. The functions for + and * are variadic.
 var pinotOperators = map[string]string{
 	"add": "+", "plus": "+", "sub": "-", "minus": "-", "mult": "*", "times": "*", "div": "/", "divide": "/", "mod": "%",
 	"equals": "=", "notequals": "<>", "greaterthan": ">", "greaterthanorequal": ">=", "lessthan": "<", "lessthanorequal": "<=",
 	"likevar": "~~", "arraysoverlap": "&&",
 }
 
-// maxChained bounds the operators that nested calls of ADD and MULT become: they lie below each other,
-// where the parser, which bounds the depth of a tree, saw them side by side.
+// maxChained limits the depth of the operator tree that ADD and MULT calls expand to. The parser's
+// depth limit sees only flat argument lists.
 const maxChained = 1000
 
 var pinotBooleanTests = map[string]pg.BoolTestType{
@@ -36,8 +35,8 @@ func listNode(items []*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: items}}}
 }
 
-// pinotSyntax returns the syntax of SQL that a call of one of Pinot's functions stands for, nil if
-// it is a function here too.
+// pinotSyntax desugars a Pinot function to standard SQL syntax. It returns nil for an ordinary
+// function.
 func pinotSyntax(name string, args []*pg.Node, loc int32) *pg.Node {
 	op, n := pinotOperators[name], len(args)
 	switch {
@@ -82,7 +81,8 @@ func pinotSyntax(name string, args []*pg.Node, loc int32) *pg.Node {
 	return nil
 }
 
-// pinotCall binds a call that Pinot's dialect treats in a way of its own; nil for the others.
+// pinotCall binds a call that needs special handling in Pinot's dialect. It returns nil for other
+// calls.
 func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 	name, loc := fn.PinotName(written), int(f.Location)
 	if err := fn.PinotRefuses(written); err != nil {
@@ -119,7 +119,7 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 	return nil, nil
 }
 
-// typedCall binds a function of which an argument says the type of the result.
+// typedCall binds a function whose result type is named by an argument.
 func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 	loc := int(f.Location)
 	args, err := x.exprs(f.Args)
@@ -145,7 +145,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 	return x.pinotFunction(typed, args, loc)
 }
 
-// unitCall binds TIMESTAMPADD and its like, whose unit may be a bare word.
+// unitCall binds TIMESTAMPADD and similar functions, whose unit may be an unquoted word.
 func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error) {
 	word := names(f.Args[0].GetColumnRef().GetFields())
 	if len(word) != 1 || !fn.IsPinotField(word[0]) {
@@ -158,7 +158,7 @@ func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error
 	return x.pinotFunction(name, append([]Expr{&Const{Value: column.TextValue(word[0])}}, args...), loc)
 }
 
-// pinotFunction resolves a scalar function, and converts its arguments as far as Pinot does.
+// pinotFunction resolves a scalar function with Pinot's implicit conversions.
 func (x *exprBinder) pinotFunction(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	switch short := fn.PinotName(name); {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Pinot converts between all its types wherever one is wanted: a TIMESTAMP is a LONG of
-// milliseconds, BYTES are written in hexadecimal, and a fraction is cut off.
+// Pinot converts implicitly between all its types: a TIMESTAMP is a LONG of milliseconds, BYTES are
+// hexadecimal strings, and fractions are truncated.
 
 func isFloat(t schema.Type) bool { return t == schema.Float32 || t == schema.Float64 }
 
@@ -20,7 +20,7 @@ func isInstant(t schema.Type) bool { return t == schema.Timestamp || t == schema
 
 func isUntyped(e Expr) bool { return e.Type() == schema.Unknown }
 
-// isNumber holds for the numbers, not for arrays of them.
+// isNumber reports whether t is a scalar numeric type.
 func isNumber(t schema.Type) bool { return !t.List && t.IsNumeric() }
 
 // literalText returns the text of an untyped literal.
@@ -32,7 +32,7 @@ func literalText(e Expr) (string, bool) {
 	return string(c.Value.B), true
 }
 
-// isMillis tells milliseconds since 1970 from a date such as 20240131.
+// isMillis reports whether text is epoch milliseconds, as opposed to a date such as 20240131.
 func isMillis(text string) bool {
 	digits := strings.TrimPrefix(text, "-")
 	return len(digits) != len("20240131") && digits != "" && strings.Trim(digits, "0123456789") == ""
@@ -45,7 +45,7 @@ func (b *binder) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
 		e = &Const{Value: column.TextValue(text)}
 	}
 	from := e.Type()
-	if from.List && !to.List && !to.IsText() { // a multi-value column stays one
+	if from.List && !to.List && !to.IsText() { // cast each element
 		to = to.AsList()
 	}
 	if from.List || to.List || isUntyped(e) || plainType(from) == to {
@@ -68,8 +68,8 @@ func (b *binder) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
 	return b.coerce(e, to, true, loc)
 }
 
-// conversionSteps are the functions and types by way of which a value becomes one that
-// PostgreSQL's cast converts as Pinot would have converted the first.
+// conversionSteps returns the functions and casts to apply first, so that a final PostgreSQL cast
+// yields Pinot's result.
 func conversionSteps(from, to schema.Type) []string {
 	whole := map[bool]string{true: "toint", false: "tolong"}[to == schema.Int32]
 	wantsWhole := to == schema.Int32 || to == schema.Int64
@@ -94,7 +94,7 @@ func conversionSteps(from, to schema.Type) []string {
 	return nil
 }
 
-// pinotTypeOf corrects the type of a cast: FLOAT is the smaller one.
+// pinotTypeOf adjusts the target type of a cast: Pinot's FLOAT has 32 bits.
 func (b *binder) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
 	if ids := b.stmt.Idents(int(tn.Location)); t == schema.Float64 && len(ids) == 1 && strings.EqualFold(ids[0].Name, "float") {
 		return schema.Float32
@@ -136,8 +136,8 @@ func (b *binder) pinotOperand(e Expr, t schema.Type, loc int) (Expr, error) {
 	return fold(b.ctx, e, false), nil
 }
 
-// comparedAs is the type in which e is compared with another, or with its elements. A constant takes
-// the type of a column, so that the column's indexes serve.
+// comparedAs returns the type in which e is compared with other or its elements. A constant takes
+// the column's type, so that indexes apply.
 func comparedAs(e, other Expr) schema.Type {
 	t, o := e.Type(), other.Type()
 	if o.List {
@@ -166,8 +166,8 @@ func comparedAs(e, other Expr) schema.Type {
 	return t
 }
 
-// computedAs is the type in which e takes part in arithmetic with another. Pinot's first engine
-// computes with DOUBLEs, but for decimals and between constants.
+// computedAs returns the type of e in arithmetic with other. Pinot's single-stage engine uses
+// DOUBLE, except for decimals and between constants.
 func (b *binder) computedAs(e, other Expr) schema.Type {
 	t, o := e.Type(), other.Type()
 	counts := func(t schema.Type) bool {
@@ -188,7 +188,7 @@ func (b *binder) computedAs(e, other Expr) schema.Type {
 	return schema.Float64
 }
 
-// pinotList converts the constants of IN, or the bounds of BETWEEN, for what they are compared with.
+// pinotList converts the constants of IN or BETWEEN, in place, for comparison with left.
 func (b *binder) pinotList(left Expr, list []Expr, loc int) (err error) {
 	if !b.pinot() {
 		return nil
@@ -201,7 +201,7 @@ func (b *binder) pinotList(left Expr, list []Expr, loc int) (err error) {
 	return err
 }
 
-// pinotArgs converts the arguments of a function for the overload that is nearest to them.
+// pinotArgs converts the arguments of a function to the closest overload.
 func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
 	params, ok := fn.PinotParams(name, exprTypes(args))
 	if !ok {
@@ -217,8 +217,8 @@ func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
 	return args, nil
 }
 
-// pinotCommon converts the branches of a CASE or its like where they mix numbers with texts or
-// times: to texts, else to LONGs.
+// pinotCommon unifies branches, as of a CASE, that mix numbers with strings or timestamps. The
+// result is STRING if any branch is a string, otherwise LONG.
 func (b *binder) pinotCommon(list []Expr) []Expr {
 	out, to := slices.Clone(list), schema.Int64
 	if slices.ContainsFunc(list, func(e Expr) bool { return e.Type().IsText() && !isUntyped(e) }) {

@@ -8,11 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// To Pinot a multi-value column without elements is a missing value as well. Segments do not tell whether they have such rows,
-// so that a test for them would always stay in a filled column, and keep it from indexes and dictionaries. It is put only
-// where the default makes a difference, and for groups of elements behind the servers' work.
+// Pinot also treats an empty multi-value column as missing. Segment metadata does not record empty
+// lists, so a general test for them could never be removed and would defeat indexes and
+// dictionaries. The test is added only where the default affects the result. When grouping by
+// elements, the broker applies it.
 
-// filledList recognises a filled multi-value column.
+// defaultedList is like defaultedColumn, but matches only multi-value columns.
 func filledList(e Expr) (ref *ColRef, with *Const, ok bool) {
 	ref, with, ok = filledColumn(e)
 	return ref, with, ok && ref.Typ.List
@@ -20,18 +21,18 @@ func filledList(e Expr) (ref *ColRef, with *Const, ok bool) {
 
 // isEmptyList is the condition that a list has no elements.
 func isEmptyList(list Expr) Expr {
-	count, _, _ := fn.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both are there for all types
+	count, _, _ := fn.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both functions always resolve
 	equals, _, _ := fn.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 	return &Call{Fn: equals, Args: []Expr{&Call{Fn: count, Args: []Expr{list}, Typ: schema.Int32}, int32Const(0)}, Typ: schema.Bool}
 }
 
-// unlessEmpty is a list, or another one where it is NULL or has no elements.
+// unlessEmpty returns an expression that yields list, or other if list is NULL or empty.
 func unlessEmpty(list, other Expr) Expr {
 	missing := &Or{Args: []Expr{&IsNull{Arg: list}, isEmptyList(list)}}
 	return &Case{Whens: []When{{Cond: missing, Then: other}}, Else: list, Typ: list.Type()}
 }
 
-// withEmptyLists returns a condition on a list that is true for those without elements as passes says, and else as it was.
+// withEmptyLists adjusts a predicate on a list so that its result for an empty list is passes.
 func (z *normalizer) withEmptyLists(cond Expr, list *ColRef, passes bool) Expr {
 	empty := &Const{Value: column.Value{Type: list.Typ, List: column.New(list.Typ.Elem(), 0)}}
 	v, err := evaluate(z.ctx, rewrite(cond, func(e Expr) Expr {
@@ -49,8 +50,8 @@ func (z *normalizer) withEmptyLists(cond Expr, list *ColRef, passes bool) Expr {
 	return foldLogic([]Expr{cond, &Not{Arg: isEmptyList(list)}}, false)
 }
 
-// fillEmptyLists gives empty lists their default in what a leaf computes of its rows. Lists that are grouped
-// by stay as they are, and so do vectors by which an index orders.
+// fillEmptyLists substitutes the default for empty lists outside the filter of a leaf. Group keys
+// and nearest-neighbor searches are left unchanged.
 func (l *Leaf) fillEmptyLists() {
 	if _, near := l.nearestFirst(); near || !slices.ContainsFunc(l.Cols, func(c LeafCol) bool { return c.Type.List }) {
 		return

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// keepPrefix begins the name of the function that FILTERMV(list, 'v > 1') is. The condition follows as it
-// was written, so that a server makes the same function of the name.
+// filterMVPrefix starts the function name of FILTERMV(list, 'v > 1'). The predicate's source text
+// follows, so that a server can rebuild the function from its name.
 const keepPrefix = "elements where "
 
 func (x *exprBinder) filterMV(f *pg.FuncCall) (Expr, error) {
@@ -30,7 +30,8 @@ func (x *exprBinder) filterMV(f *pg.FuncCall) (Expr, error) {
 	return &Call{Fn: keep, Args: []Expr{list}, Typ: keep.Ret}, nil
 }
 
-// keepFunc makes the function of a name that begins with keepPrefix.
+// filterMVFunc compiles the FILTERMV function whose name is plan.FilterMVPrefix followed by a
+// predicate.
 func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 	if !list.List || list.More > 0 {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
@@ -69,8 +70,8 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 	}, nil
 }
 
-// bindsRepeatedly reports whether a condition has parts whose work may multiply with each level. Nothing
-// could cancel that: keepFunc knows no statement.
+// bindsRepeatedly reports whether binding a predicate could take exponential time. filterMVFunc has
+// no statement context, so it could not be canceled.
 func bindsRepeatedly(cond *pg.Node) (found bool) {
 	walkSyntax(cond.ProtoReflect(), func(m protoreflect.Message) {
 		switch n := m.Interface().(type) {
@@ -83,7 +84,7 @@ func bindsRepeatedly(cond *pg.Node) (found bool) {
 	return found
 }
 
-// keeper computes a condition once for each distinct element of a batch.
+// elementFilter evaluates a predicate once per distinct element of a batch.
 type keeper struct {
 	ctx    *fn.Context
 	cond   Expr

@@ -25,8 +25,8 @@ func logicNode(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
 
 var windowFunnels = []string{"funnelmaxstep", "funnelmatchstep", "funnelcompletecount", "funnelstepdurationstats", "funneleventsfunctioneval"}
 
-// windowFunnel binds FUNNELMAXSTEP(time, window, n, step 1, … step n, modes…) and its like: the
-// events are collected, and a function walks them.
+// windowFunnel binds FUNNELMAXSTEP(time, window, n, step 1, … step n, modes…) and related
+// aggregates, as a scalar function over array_agg of the events.
 func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	n := 0
 	if len(f.Args) > 3 {
@@ -62,7 +62,8 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	return x.funcCall(scalarCall(name+"of", f.Location, slices.Concat([]*pg.Node{callNode(events)}, f.Args[1:3], modes)...))
 }
 
-// withFields lets an event carry the values that follow the steps, after their number, and returns the arguments behind them.
+// withFields consumes a count and that many extra fields from args, and attaches them to event. It
+// also returns the remaining arguments.
 func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, error) {
 	n := -1
 	if len(args) > 0 && args[0].GetAConst().GetIval() != nil {
@@ -77,8 +78,8 @@ func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, 
 	return event, args[1+n:], nil
 }
 
-// funnelCount binds FUNNELCOUNT(STEPS(…), CORRELATE_BY(x) [, SETTINGS(…)]). The settings choose among
-// Pinot's ways to count; here it is always exact.
+// funnelCount binds FUNNELCOUNT(STEPS(…), CORRELATE_BY(x) [, SETTINGS(…)]). The settings are
+// ignored, because the count is always exact.
 func (x *exprBinder) funnelCount(f *pg.FuncCall) (Expr, error) {
 	parts := map[string][]*pg.Node{}
 	for _, a := range f.Args {

@@ -16,18 +16,18 @@ import (
 // TIMESERIESON(column…)) of a select list. Rows are added to the output for the buckets in
 // which a series has none; those outside of start and end are dropped.
 type pinotGaps struct {
-	// exprs are the time as written, the beginning of its bucket in ms, the columns of
-	// the series, and those that take the previous value.
+	// exprs holds the time expression, its bucket start in milliseconds, the series columns, and
+	// the FILL_PREVIOUS_VALUE columns, in that order.
 	exprs    []Expr
 	series   int
-	from, to Expr // ms
+	from, to Expr // epoch milliseconds
 	step     int64
-	// back turns ms, column 0, into the time as written.
+	// back converts millisColumn to the format of the time expression.
 	back Expr
 	loc  int
 }
 
-// millisColumn stands for the time in ms until its column is known.
+// millisColumn is a placeholder for the bucket start until its column index is known.
 var millisColumn = &ColRef{Typ: schema.Int64}
 
 const millisFormat = "1:MILLISECONDS:EPOCH"
@@ -68,7 +68,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	return time, nil
 }
 
-// gapTimes makes the expressions between the time as written and ms.
+// gapTimes builds the conversions between the time format and epoch milliseconds.
 func (x *exprBinder) gapTimes(g *pinotGaps, time Expr, words [4]string) error {
 	text := func(s string) Expr { return &Const{Value: column.TextValue(s)} }
 	convert := func(e Expr, from, to, grain string, t schema.Type) (Expr, error) {
@@ -136,8 +136,8 @@ func (x *exprBinder) gapColumns(g *pinotGaps, args []*pg.Node) error {
 	return nil
 }
 
-// fillColumn returns the column of FILL(column, 'FILL_PREVIOUS_VALUE'), nil for
-// FILL_DEFAULT_VALUE, which all columns have.
+// fillColumn returns the column of FILL(column, 'FILL_PREVIOUS_VALUE'). It returns nil for
+// FILL_DEFAULT_VALUE, which is the default mode.
 func (x *exprBinder) fillColumn(f *pg.FuncCall) (Expr, error) {
 	loc := int(f.Location)
 	if len(f.Args) != 2 || f.Args[1].GetAConst().GetSval() == nil {
@@ -158,7 +158,7 @@ func (x *exprBinder) fillColumn(f *pg.FuncCall) (Expr, error) {
 	}
 }
 
-// refs returns the columns of an output that hold g.exprs.
+// pinotGapColumns returns the output column of each GAPFILL expression, adding columns as needed.
 func (g *pinotGaps) refs(o *outputs) []int {
 	if g == nil {
 		return nil
@@ -170,8 +170,8 @@ func (g *pinotGaps) refs(o *outputs) []int {
 	return out
 }
 
-// plan fills the gaps of an output whose columns refs name: rows are added, those outside
-// of start and end dropped, and values put where there are none.
+// planPinotGaps adds the operators for GAPFILL: they insert missing buckets, drop rows outside the
+// range, and fill in values.
 func (g *pinotGaps) plan(n Node, refs []int) Node {
 	millis, series, fills := refs[1], refs[2:2+g.series], refs[2+g.series:]
 	cols := n.Columns()
@@ -212,12 +212,12 @@ func (g *pinotGaps) plan(n Node, refs []int) Node {
 	return out
 }
 
-// within is the condition that a time is not before the start and before the end.
+// inGapRange returns the predicate start <= millis < end.
 func (g *pinotGaps) within(millis Expr) Expr {
 	compare := func(op string, bound Expr) Expr {
 		f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
 		if err != nil {
-			panic(err) // whole numbers can be compared
+			panic(err) // integer comparisons always resolve
 		}
 		return &Call{Fn: f, Args: []Expr{millis, bound}, Typ: schema.Bool}
 	}
@@ -226,7 +226,7 @@ func (g *pinotGaps) within(millis Expr) Expr {
 
 func intConst(x int64) Expr { return &Const{Value: column.IntValue(schema.Int64, x)} }
 
-// orDefault puts Pinot's default value of the type in the place of NULL.
+// orDefault replaces NULL with the zero value of the type.
 func orDefault(e Expr) Expr {
 	t := e.Type()
 	v := column.Value{Type: t}
@@ -236,7 +236,7 @@ func orDefault(e Expr) Expr {
 	return orElse(e, &Const{Value: v})
 }
 
-// orElse puts another value in the place of NULL.
+// orElse returns an expression that yields e, or other if e is NULL.
 func orElse(e, other Expr) Expr {
 	return &Case{Whens: []When{{Cond: &IsNull{Arg: e}, Then: other}}, Else: e, Typ: e.Type()}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Pinot groups by the elements of a multi-value column: a row counts once for each. Here servers
-// group by whole lists, and the broker gives the states of such a group to each of its elements
-// before it merges them. So no rows travel, and each list is taken apart once.
+// Pinot groups a multi-value column by element, so a row counts once per element. Here, servers
+// group by whole lists, and the broker unnests the partial groups before it merges them. No raw
+// rows are sent, and each distinct list is unnested once.
 
-// elementName is the function that stands for an element of a list that is grouped by. It is
-// never computed, and volatile so that nothing moves it.
+// elementName names the marker function for an element of a grouped multi-value column. It is never
+// evaluated, and is volatile so that no rule moves it.
 const elementName = "element of"
 
 func elementOf(list Expr) Expr {
@@ -31,8 +31,8 @@ func elementOf(list Expr) Expr {
 
 func isElement(e Expr) bool { c, ok := e.(*Call); return ok && c.Fn.Name == elementName }
 
-// arrayToMV is ARRAYTOMV(x), by which Pinot's second engine is told to treat an array as its first
-// treats all: conditions are about the elements anyway, and so are groups by it.
+// arrayToMV binds ARRAYTOMV(x), which makes Pinot's multi-stage engine group an array by element.
+// Predicates apply to elements regardless.
 func (x *exprBinder) arrayToMV(n *pg.Node) (Expr, error) {
 	e, err := x.plainExpr(n)
 	if err == nil && x.sel != nil && e.Type().List {
@@ -41,7 +41,7 @@ func (x *exprBinder) arrayToMV(n *pg.Node) (Expr, error) {
 	return e, err
 }
 
-// asGrouped returns the element in the place of a list whose elements are grouped by.
+// asGrouped replaces a multi-value column that is grouped by element with the element marker.
 func (x *exprBinder) asGrouped(e Expr) Expr {
 	if x.sel == nil || x.inAgg || !slices.ContainsFunc(x.sel.elements, func(l Expr) bool { return equal(l, e) }) {
 		return e
@@ -49,8 +49,8 @@ func (x *exprBinder) asGrouped(e Expr) Expr {
 	return elementOf(e)
 }
 
-// groupByElements binds the select list and GROUP BY once more if lists are grouped by, which
-// then stand for an element. DISTINCT is such a grouping too.
+// groupByElements rebinds the select list and GROUP BY if multi-value columns are group keys, so
+// that they denote elements. DISTINCT counts as grouping.
 func (sb *selectBinder) groupByElements() error {
 	if !sb.pinot() {
 		return nil
@@ -85,7 +85,8 @@ func (sb *selectBinder) groupByElements() error {
 	return sb.group()
 }
 
-// aggregateElements groups by keys of which some are elements; out are the columns of the result.
+// aggregateElements plans an aggregation in which some keys are elements of multi-value columns.
+// out describes the result.
 func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []OutCol) (Node, error) {
 	lists, cols := slices.Clone(keys), append(slices.Clone(out[:len(keys)]), states(calls)...)
 	for i, k := range keys {
@@ -107,7 +108,7 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 			partial, calls, grouped = leaf, leaf.Aggs, leaf.GroupBy
 		}
 	}
-	for i, k := range keys { // one after the other, which gives all combinations
+	for i, k := range keys { // unnesting in sequence yields the cross product
 		if !isElement(k) {
 			continue
 		}
@@ -116,7 +117,7 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 		if err != nil {
 			return nil, err
 		}
-		if _, with, ok := filledList(grouped[i]); ok { // else it is filled already, if at all
+		if _, with, ok := filledList(grouped[i]); ok { // otherwise any default has already been applied
 			apart.Exprs[i] = unlessEmpty(apart.Exprs[i], with)
 		}
 		apart.Exprs[i], apart.Out[i].Type = &Call{Fn: unnest, Args: []Expr{apart.Exprs[i]}, Typ: k.Type()}, k.Type()
@@ -125,8 +126,8 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 	return &MergeAgg{Input: partial, Groups: len(keys), Aggs: calls, Wanted: wantAll(), Out: out}, nil
 }
 
-// partialAggs returns the aggregations of the operator that makes the states which another gives,
-// which has their parameters once they are known; others if it is none.
+// partialAggs returns the aggregate calls that produce the states in the output of n, or others if
+// it finds none. Only those calls get their parameters bound.
 func partialAggs(n Node, others []AggCall) []AggCall {
 	switch n := n.(type) {
 	case *Leaf:

@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Pinot stores a default value where a record has none; we store NULL. With PinotRules.Defaults
-// a leaf reads each column as CASE WHEN c IS NULL THEN default ELSE c END: a filled column. That
-// costs nothing where it changes nothing: conditions are turned into such on the column itself,
-// which indexes and pruning know, and a server takes the CASE away if its segments have no NULL there.
+// Pinot stores a default for a missing value, whereas Alluvium stores NULL. With
+// PinotRules.Defaults, a leaf reads each column as a defaulted column: CASE WHEN c IS NULL THEN
+// default ELSE c END. This is usually free. Predicates are rewritten to use the bare column, so
+// that indexes and pruning apply, and a server removes the CASE if its segments have no NULLs.
 
 // pinotDefault returns what Pinot stores for a missing value of a field; ok is false for types that
 // Pinot does not have.
@@ -40,8 +40,8 @@ func pinotDefault(ctx *fn.Context, cfg *schema.TableConfig, f *schema.Field) (v 
 	return v, true
 }
 
-// neutralValue is what an aggregated metric has before any record has contributed to it. Since it changes no sum, least
-// or greatest value, these are the same before and after rows are combined.
+// neutralValue returns the identity of an ingestion aggregate, so that sum, min and max are the
+// same before and after rows are rolled up.
 func neutralValue(ctx *fn.Context, t schema.Type, combine string) (column.Value, bool) {
 	v, ok := typeDefault(ctx, t, combine != "sum")
 	switch {
@@ -54,7 +54,8 @@ func neutralValue(ctx *fn.Context, t schema.Type, combine string) (column.Value,
 	return v, ok && (combine == "sum" || t.ID != schema.TypeNumeric)
 }
 
-// declaredDefault reads a defaultNullValue as a value of the type of another, which stands for it if it is none.
+// declaredDefault parses a defaultNullValue as the type of other. It returns other if the text is
+// invalid.
 func declaredDefault(ctx *fn.Context, text string, other column.Value) column.Value {
 	t := other.Type
 	if millis, err := strconv.ParseInt(text, 10, 64); err == nil && t == schema.Timestamp {
@@ -70,7 +71,8 @@ func declaredDefault(ctx *fn.Context, text string, other column.Value) column.Va
 	return v
 }
 
-// typeDefault is the default of a type: for numbers the least, or else zero.
+// typeDefault returns Pinot's default for a type. For integers and floats it is the minimum if
+// least is set, and zero otherwise.
 func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool) {
 	v := column.Value{Type: t}
 	switch t.ID {
@@ -96,7 +98,8 @@ func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool
 	return v, true
 }
 
-// read returns a column of a stored table as a leaf reads it, at a place among its columns.
+// scanColumn returns the expression by which a leaf reads column col from index place of Leaf.Cols,
+// with Pinot's default if required.
 func (r *relation) read(ctx *fn.Context, col, place int) Expr {
 	c := &r.cols[col]
 	ref := &ColRef{Index: place, Name: c.name, Typ: c.typ}
@@ -110,8 +113,8 @@ func (r *relation) read(ctx *fn.Context, col, place int) Expr {
 	return ref
 }
 
-// asStored returns a column with its NULLs, for IS NULL and COALESCE: Pinot knows where values
-// were missing, whatever the query's options, if the table's config says that it shall.
+// asStored returns a column without its default, for IS NULL and COALESCE. If the table config
+// enables null vectors, Pinot uses them regardless of the query options.
 func (x *exprBinder) asStored(e Expr) Expr {
 	v, ok := e.(*colVar)
 	if !ok || !v.rel.filled || v.rel.cols[v.col].pseudo != "" || !keepsNulls(v.rel.table.Table) {
@@ -132,7 +135,7 @@ func keepsNulls(t *schema.Table) bool {
 	return t.Schema.ColumnNulls || c != nil && (c.Indexing.KeepNulls || c.Stream != nil && c.Stream.Writable)
 }
 
-// storedOfKey reports whether a column is one with its NULLs, which is grouped by without them.
+// storedOfKey reports whether v is the undefaulted variant of a group key.
 func (g *groupCheck) storedOfKey(v *colVar) bool {
 	c := &v.rel.cols[v.col]
 	return c.stored && slices.ContainsFunc(g.body.groupBy, func(x Expr) bool {
@@ -141,7 +144,7 @@ func (g *groupCheck) storedOfKey(v *colVar) bool {
 	})
 }
 
-// filledColumn recognises a filled column.
+// defaultedColumn matches CASE WHEN column IS NULL THEN constant ELSE column END.
 func filledColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
 	c, ok := e.(*Case)
 	if !ok || len(c.Whens) != 1 {
@@ -153,7 +156,7 @@ func filledColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
 	return ref, with, isTest && isConst && isRef && !test.Negated && c.Typ == ref.Typ && equal(test.Arg, ref)
 }
 
-// bareColumn recognises a column, filled or not.
+// bareColumn matches a column reference, with or without a default.
 func bareColumn(e Expr) (*ColRef, bool) {
 	if ref, _, ok := filledColumn(e); ok {
 		return ref, true
@@ -164,7 +167,7 @@ func bareColumn(e Expr) (*ColRef, bool) {
 
 func isFilled(e Expr) bool { _, _, ok := filledColumn(e); return ok }
 
-// unfilled takes the defaults away from the columns for which free holds.
+// stripDefaults removes the defaults of the columns for which free returns true.
 func unfilled(e Expr, free func(col int) bool) Expr {
 	return rewrite(e, func(x Expr) Expr {
 		if ref, _, ok := filledColumn(x); ok && free(ref.Index) {
@@ -176,8 +179,8 @@ func unfilled(e Expr, free func(col int) bool) Expr {
 
 func anyColumn(int) bool { return true }
 
-// plainConditions turns the conditions of a leaf on filled columns into such on the columns. One
-// that the filter lets no NULL of pass needs no default elsewhere either.
+// stripFilterDefaults rewrites a leaf's predicates on defaulted columns to use the bare columns. If
+// the filter rejects a column's NULLs, the default is removed from the whole leaf.
 func (z *normalizer) plainConditions(l *Leaf) {
 	if l.Filter == nil || z.dialect != fn.Pinot || !contains(l.Filter, isFilled) {
 		return
@@ -199,8 +202,8 @@ func (z *normalizer) plainConditions(l *Leaf) {
 	l.Filter = z.onlyTrueOrNil(foldLogic(parts, false))
 }
 
-// plainCondition returns a condition without filled columns that is true for the same rows, of
-// those that have no NULL in the sifted columns or fail this one; e if there is none.
+// stripPredicateDefaults returns an equivalent predicate over bare columns, or e if there is none.
+// sifted lists the columns whose NULLs the filter rejects.
 func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 	ref, passes, ok := z.passesNull(e)
 	if !ok {
@@ -234,7 +237,8 @@ func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 	return foldLogic([]Expr{plain, &IsNull{Arg: ref, Negated: true}}, false)
 }
 
-// passesNull tells of a condition on one column whether it is true where that is NULL.
+// passesNull reports whether a single-column predicate is true when the column is NULL. ok is false
+// if that cannot be determined.
 func (z *normalizer) passesNull(e Expr) (ref *ColRef, passes, ok bool) {
 	single := true
 	atNull := rewrite(e, func(x Expr) Expr {
@@ -255,8 +259,8 @@ func (z *normalizer) passesNull(e Expr) (ref *ColRef, passes, ok bool) {
 	return ref, !v.Null && v.I != 0, err == nil
 }
 
-// WithoutNulls returns the leaf as it may run over rows that have no NULL in the columns of its
-// table for which free holds; the leaf itself if that makes no difference.
+// WithoutNulls simplifies the leaf for segments that have no NULLs in the columns for which free
+// returns true. It returns l if nothing changes.
 func (l *Leaf) WithoutNulls(free func(c *LeafCol) bool) *Leaf {
 	known := make([]int8, len(l.Cols))
 	isFree := func(col int) bool {

@@ -10,25 +10,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// PinotRules are the options of Pinot's queries that change what a statement means. They
-// count in Pinot's dialect alone.
+// PinotRules are the Pinot query options that change the meaning of a statement. They apply only in
+// Pinot's dialect.
 type PinotRules struct {
-	// Defaults puts the default value of a column in the place of NULL, as Pinot does without
-	// enableNullHandling. It is not for statements that write what they read.
+	// Defaults reads NULL as the column's default value, as Pinot does without enableNullHandling.
+	// It must not be set for statements that write what they read.
 	Defaults bool
-	// Multistage is useMultistageEngine: there is no default LIMIT, and whole numbers stay
-	// whole in arithmetic. A query that only that engine can run needs no telling.
+	// Multistage is useMultistageEngine: there is no default LIMIT, and integer arithmetic stays
+	// integral. It is implied for queries that only that engine supports.
 	Multistage bool
 }
 
-// singleStage reports whether the rules of Pinot's first engine hold.
+// singleStage reports whether the semantics of Pinot's single-stage engine apply.
 func (b *binder) singleStage() bool { return b.pinot() && !b.opt.Pinot.Multistage }
 
-// showsDefaults reports whether default values stand for NULL.
+// showsDefaults reports whether NULLs are read as default values.
 func (b *binder) showsDefaults() bool { return b.pinot() && b.opt.Pinot.Defaults }
 
-// needsStages reports whether Pinot's first engine cannot run a query: it has joins, subqueries
-// other than those around GAPFILL, set operations or window functions.
+// needsMultistage reports whether a query needs Pinot's multi-stage engine: it has joins, set
+// operations, window functions, or subqueries other than those around GAPFILL.
 func needsStages(s *pg.SelectStmt) bool {
 	if s.Larg != nil || s.WithClause != nil || len(s.FromClause) > 1 || stagedExpr(s.WhereClause) || slices.ContainsFunc(s.TargetList, stagedExpr) {
 		return true
@@ -64,7 +64,7 @@ func fillsGaps(s *pg.SelectStmt) bool {
 	return len(s.GetFromClause()) == 1 && fillsGaps(s.FromClause[0].GetRangeSubselect().GetSubquery().GetSelectStmt())
 }
 
-// virtualColumns are Pinot's columns that every table has, with ours that they are.
+// virtualColumns maps Pinot's virtual columns to pseudocolumns.
 var virtualColumns = map[string]struct {
 	name, pseudo string
 	typ          schema.Type
@@ -74,8 +74,8 @@ var virtualColumns = map[string]struct {
 	"partitionid": {"$partitionId", "_partition", schema.Text},
 }
 
-// virtualName returns the name of a column that begins with $, without that; "" for another.
-// The parser has seen an underscore in the place of one that was not quoted.
+// virtualName returns the name of a $column without the $, or "" for other columns. In an unquoted
+// name, the $ was replaced with an underscore before parsing.
 func (b *binder) virtualName(c *pg.ColumnRef) string {
 	if column, g, ok := b.truncatedName(c); ok {
 		return strings.ToLower(column + "$" + g.String())
@@ -93,11 +93,11 @@ func (b *binder) truncatedName(c *pg.ColumnRef) (column string, g schema.Granula
 	if !b.pinot() || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
 		return "", 0, false
 	}
-	ids := b.idents(c) // as it was written
+	ids := b.idents(c) // original case
 	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
 }
 
-// virtualColumn binds $segmentName and its like; nil for other names.
+// virtualColumn binds a Pinot virtual column such as $segmentName. It returns nil for other names.
 func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (Expr, error) {
 	name, loc := x.virtualName(c), int(c.Location)
 	if column, g, ok := x.truncatedName(c); ok {
@@ -125,8 +125,8 @@ func stringNode(s string) *pg.Node {
 	return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}}
 }
 
-// pinotAlias returns the output column that a name means before any column of the tables, nil
-// if there is none: in HAVING and ORDER BY, one that aggregates.
+// pinotAlias returns the aggregate output with the given alias, or nil. In Pinot's HAVING and ORDER
+// BY, such an alias takes precedence over table columns.
 func (x *exprBinder) pinotAlias(id identifier, loc int) Expr {
 	if !x.outputs || !x.pinot() {
 		return nil

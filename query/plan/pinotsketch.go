@@ -9,14 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// quotedExpr has bind read an expression that an argument holds as a text.
+// quotedExpr parses a string argument as an expression and passes it to bind.
 func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (Expr, error)) (e Expr, err error) {
 	text := arg.GetAConst().GetSval().GetSval()
 	stmts, err := sql.Parse("SELECT "+text, true)
 	if err != nil || len(stmts) != 1 || len(stmts[0].Node.GetSelectStmt().GetTargetList()) != 1 || stmts[0].Node.GetSelectStmt().FromClause != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(nodeLoc(arg))
 	}
-	if !ReadsOnly("SELECT " + text) { // who asked that of the statement saw a constant here
+	if !ReadsOnly("SELECT " + text) { // the statement's read-only check saw only a string
 		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(nodeLoc(arg))
 	}
 	rules := x.opt.Pinot

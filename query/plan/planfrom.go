@@ -2,23 +2,23 @@ package plan
 
 import "slices"
 
-// joiner plans an inner product of items with conditions on it.
+// joiner plans an inner join of any number of FROM items.
 type joiner struct {
 	p     *planner
 	outer *outerLink
 	items []fromItem
-	rels  []relSet // of each item
+	rels  []relSet // relations of each item
 	deps  []relSet // siblings that an item refers to laterally
 	local relSet   // all relations of the group
 
-	own     [][]Expr // conditions on one item
-	joins   []Expr   // conditions on several
-	tops    []Expr   // conditions on none
+	own     [][]Expr // single-item predicates, by item
+	joins   []Expr   // predicates on several items
+	tops    []Expr   // predicates on no item
 	semis   []*semi
 	classes []*equality
 }
 
-// group plans items of FROM and the conditions on them.
+// planFrom plans a list of FROM items and their predicates.
 func (p *planner) group(items []fromItem, where []Expr, outer *outerLink) (Node, *layout, error) {
 	items, where = flatten(items, where, p.rules)
 	if p.rules.enabled(ruleFactorOr) {
@@ -40,9 +40,8 @@ func (p *planner) group(items []fromItem, where []Expr, outer *outerLink) (Node,
 	return j.plan()
 }
 
-// flatten merges inner joins and nested groups into one list of items and one
-// of conditions, turning outer joins into inner ones where a condition refuses
-// the rows that they would add.
+// flatten merges inner joins and nested groups into one list of items and one list of predicates.
+// It first reduces outer joins under NULL-rejecting predicates.
 func flatten(items []fromItem, where []Expr, rules ruleConfig) ([]fromItem, []Expr) {
 	var out []fromItem
 	conds := slices.Clone(where)
@@ -77,12 +76,12 @@ func (j joinItem) flattens() bool {
 	return j.kind == JoinInner && j.plain() && !slices.ContainsFunc(j.on, hasVolatile)
 }
 
-// reduceJoin returns the kind that a join has under conditions.
+// reduceJoin returns the kind to which the predicates above an outer join reduce it.
 func reduceJoin(j *joinItem, conds []Expr) JoinKind {
 	if j.whole {
 		return j.kind
 	}
-	left, right := false, false // the side's missing rows are refused
+	left, right := false, false // a predicate rejects the NULL-extended rows of that side
 	l, r := relsOf(j.left), relsOf(j.right)
 	for _, c := range conds {
 		left = left || refusesNulls(c, l)
@@ -99,8 +98,7 @@ func reduceJoin(j *joinItem, conds []Expr) JoinKind {
 	return j.kind
 }
 
-// refusesNulls reports whether a condition is not true wherever all columns of
-// the relations are NULL.
+// rejectsNulls reports whether c cannot be true when all columns of rels are NULL.
 func refusesNulls(c Expr, rels relSet) bool {
 	switch c := c.(type) {
 	case *IsNull:
@@ -115,8 +113,7 @@ func refusesNulls(c Expr, rels relSet) bool {
 	return nullFrom(c, rels)
 }
 
-// nullFrom reports whether an expression is NULL wherever all columns of the
-// relations are.
+// isStrictIn reports whether e is NULL whenever all columns of rels are NULL.
 func nullFrom(e Expr, rels relSet) bool {
 	switch e := e.(type) {
 	case *colVar:
@@ -136,7 +133,7 @@ func nullFrom(e Expr, rels relSet) bool {
 	return false
 }
 
-// place puts a condition where it belongs.
+// place classifies a predicate by the items that it references.
 func (j *joiner) place(c Expr) {
 	if s, ok := semiJoin(c, j.local, j.p.rules); ok {
 		j.semis = append(j.semis, &s)
@@ -177,8 +174,8 @@ func (j *joiner) plan() (Node, *layout, error) {
 	return n, l, err
 }
 
-// ordered tells that items are joined as they are written: there is nothing to choose,
-// one refers to others, or none is a table or a relation that finds rows.
+// keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
+// items, one is lateral, or all are virtual tables without lookups.
 func (j *joiner) ordered() bool {
 	if len(j.items) < 2 || len(j.items) > maxOrdered || !j.p.rules.enabled(ruleReorderJoins) {
 		return true
@@ -216,8 +213,7 @@ func (j *joiner) inOrder() (Node, *layout, error) {
 	return n, l, nil
 }
 
-// pick chooses the next item: in the order of FROM, but one that a condition
-// connects with what is there before one that none does.
+// pick chooses the next item in FROM order, preferring one that avoids a cross join.
 func (j *joiner) pick(left []int, have relSet) int {
 	fallback := -1
 	used := make([]relSet, len(j.joins))
@@ -244,7 +240,7 @@ func (j *joiner) pick(left []int, have relSet) int {
 	return max(fallback, 0)
 }
 
-// add joins item i with what is there.
+// add joins item i to the plan built so far.
 func (j *joiner) add(n Node, l *layout, i int, have relSet, first bool) (Node, *layout, error) {
 	outer := j.outer
 	lateral := len(j.deps[i]) > 0
@@ -289,7 +285,7 @@ func (j *Join) keysToResidual() {
 	}
 }
 
-// join makes a join of two inputs under conditions.
+// join builds a Join and splits its predicates into keys and a residual.
 func (p *planner) join(kind JoinKind, ln Node, ll *layout, lrels relSet, rn Node, rl *layout, rrels relSet, conds []Expr) (*Join, *layout, error) {
 	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
 	// The right input of a lateral join is one level deeper, but its keys belong to the join. Like all
@@ -329,7 +325,8 @@ func (p *planner) join(kind JoinKind, ln Node, ll *layout, lrels relSet, rn Node
 	return out, both, nil
 }
 
-// keys takes an equality apart into the key of each side.
+// equiJoinKeys matches a hashable equality between two sets of relations and returns the operand of
+// each.
 func keys(c Expr, lrels, rrels relSet) (l, r Expr, ok bool) {
 	eq, isCall := c.(*Call)
 	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {

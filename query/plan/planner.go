@@ -14,17 +14,17 @@ type planner struct {
 	dialect fn.Dialect
 	uses    useCounts
 	est     *estimator
-	fused   bool // a leaf joins
-	// ctes remembers where common table expressions are defined.
+	fused   bool // some leaf has joins
+	// ctes holds the planning state of each CTE.
 	ctes       map[*cteDef]*outerLink
 	subqueries map[subqueryKey]*Subquery
-	keys       []*CTE // by which sides of joins are narrowed
+	keys       []*CTE // key sources of semi-join reductions
 	rules      ruleConfig
-	// eager tells that a subquery runs though its value may not be asked for.
+	// eager is true if a subquery is precomputed although its value may not be needed.
 	eager bool
 }
 
-// query plans a query whose surroundings are outer (nil for none).
+// query plans a query. outer links to the enclosing row, or is nil.
 func (p *planner) query(q *query, outer *outerLink) (Node, error) {
 	for _, c := range q.ctes {
 		c.node = nil
@@ -161,8 +161,7 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 	return p.output(n, l, q, b, outer)
 }
 
-// distinctAsGroups makes SELECT DISTINCT over one table a grouping, which
-// servers do.
+// distinctAsGroups turns SELECT DISTINCT over table scans into GROUP BY, which servers can run.
 func (p *planner) distinctAsGroups(n Node, q *query, b *selectBody) {
 	const allowed = clauseDistinct | clauseWith | clauseOrderBy | clauseLimit | clauseOffset | clauseBarrier
 	if !b.unique || !p.rules.enabled(ruleDistinctToGroup) || !q.only(allowed) || !fusable(n) && unionLeaves(n, p.rules) == nil {
@@ -226,7 +225,7 @@ func (b *selectBody) aggregates() []*aggExpr {
 	return out
 }
 
-// eachOutput calls f for what is computed after grouping.
+// eachOutput calls f for the expressions of the select list, ORDER BY, DISTINCT ON and QUALIFY.
 func (b *selectBody) eachOutput(f func(Expr)) {
 	for _, t := range b.targets {
 		f(t.expr)
@@ -240,7 +239,7 @@ func (b *selectBody) eachOutput(f func(Expr)) {
 	}
 }
 
-// aggregate groups: on the servers where everything can be computed there.
+// aggregate plans an aggregation, with partial aggregation in the leaves where possible.
 func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, error) {
 	aggs := b.aggregates()
 	exprs := slices.Clone(b.groupBy)
@@ -395,9 +394,8 @@ func (p *planner) windows(n Node, l *layout, b *selectBody) (Node, *layout, erro
 	return w, newLayout(exprs, l.outer), nil
 }
 
-// output adds the select list, DISTINCT, ORDER BY and LIMIT. Sort expressions
-// that are no output are computed in extra columns, which are dropped at the
-// end.
+// output plans the select list, DISTINCT, ORDER BY and LIMIT. Sort keys that are not outputs get
+// extra columns, which are dropped at the end.
 func (p *planner) output(n Node, l *layout, q *query, b *selectBody, outer *outerLink) (Node, error) {
 	o := outputs{b: b}
 	for _, t := range b.targets {
@@ -437,7 +435,7 @@ func (p *planner) output(n Node, l *layout, q *query, b *selectBody, outer *oute
 	return dropColumns(n, len(b.targets)), nil
 }
 
-// outputs collects the expressions of a select list and of what sorts it.
+// outputs collects the expressions of a select list and its sort keys.
 type outputs struct {
 	b     *selectBody
 	exprs []Expr
@@ -456,7 +454,7 @@ func (o *outputs) ref(e Expr) Expr {
 	return &ColRef{Index: i, Name: o.out[i].Name, Typ: e.Type()}
 }
 
-// origins names the table columns behind output columns.
+// origins records the source table column of each output column.
 func (o *outputs) origins() {
 	for i, e := range o.exprs {
 		if g, ok := e.(*groupRef); ok {
@@ -469,8 +467,8 @@ func (o *outputs) origins() {
 	}
 }
 
-// project computes expressions: in the leaf where it can, not at all where
-// they are the columns as they are.
+// project adds a projection. It is pushed into leaves if possible, and omitted if it is the
+// identity.
 func (p *planner) project(n Node, exprs []Expr, out []OutCol) Node {
 	if fused := p.inLeaves(n, func(l *Leaf) *Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
 		return fused
@@ -499,7 +497,7 @@ func (p *planner) leafProject(leaf *Leaf, exprs []Expr, out []OutCol) *Leaf {
 	return &l
 }
 
-// isIdentity reports whether expressions are the columns as they are.
+// isIdentity reports whether exprs select all columns in order.
 func isIdentity(exprs []Expr, cols []OutCol) bool {
 	if len(exprs) != len(cols) {
 		return false
@@ -512,8 +510,8 @@ func isIdentity(exprs []Expr, cols []OutCol) bool {
 	return true
 }
 
-// renameColumns gives the output of an operator, which nothing else refers to
-// yet, other names; false if it has no output of its own.
+// renameColumns replaces the output columns of an unshared operator. It reports false if the
+// operator does not support that.
 func renameColumns(n Node, out []OutCol) bool {
 	switch n := n.(type) {
 	case *MergeAgg:

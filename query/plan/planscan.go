@@ -36,7 +36,7 @@ func (p *planner) scan(r *relation, where []Expr, outer *outerLink) (Node, *layo
 	return n, l, err
 }
 
-// layout is that of all columns in order.
+// relationLayout returns the layout with all columns of r in order.
 func (r *relation) layout(outer *outerLink) *layout {
 	exprs := make([]Expr, len(r.cols))
 	for i := range r.cols {
@@ -45,9 +45,8 @@ func (r *relation) layout(outer *outerLink) *layout {
 	return newLayout(exprs, outer)
 }
 
-// scanTable makes a leaf over the columns that are used. Conditions that
-// servers can check become its filter; a column that only they use is not
-// returned.
+// scanTable builds a leaf over the referenced columns, and pushes down the predicates that servers
+// can evaluate. Columns that only those predicates use are not returned.
 func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, *layout, error) {
 	leaf := &Leaf{Table: r.table.Table, Offline: r.table.Offline, TableOID: r.table.OID, AsOf: r.asOf, Sample: r.sample, Limit: -1, Temporal: r.temporal.clone(), shielded: r.shielded, rules: p.rules}
 	if err := p.lowerTimes(leaf.Temporal, outer); err != nil {
@@ -59,7 +58,7 @@ func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, 
 			continue
 		}
 		c, place := r.leafCol(i), -1
-		if r.cols[i].stored || r.restricted { // it may have a twin
+		if r.cols[i].stored || r.restricted { // a variant of the column may already be read
 			place = slices.Index(leaf.Cols, c)
 		}
 		if place < 0 {
@@ -116,7 +115,7 @@ func (r *relation) leafCol(i int) LeafCol {
 	}
 	switch c.pseudo {
 	case "":
-	case "_sys_from_at", "_sys_to_at": // servers tell the times of commits from their numbers by the type
+	case "_sys_from_at", "_sys_to_at": // the column type selects commit timestamps instead of commit numbers
 		return LeafCol{Name: c.pseudo, Type: c.typ, Pseudo: strings.TrimSuffix(c.pseudo, "_at")}
 	default:
 		return LeafCol{Name: c.pseudo, Type: c.typ, Pseudo: c.pseudo}
@@ -166,8 +165,7 @@ func (p *planner) scanFunction(r *relation, outer *outerLink) (Node, error) {
 	return &FunctionScan{Call: &Call{Fn: r.call.Fn, Args: args, Typ: r.call.Typ}, Ordinality: r.ordinal, Out: out}, nil
 }
 
-// scanCTE reads a common table expression, which is planned where it is first
-// read, in the surroundings in which it is defined.
+// scanCTE plans a CTE reference. The CTE is planned on first use, in the scope of its definition.
 func (p *planner) scanCTE(r *relation, outer *outerLink) (Node, error) {
 	c := r.cte
 	if c.node == nil {
@@ -202,8 +200,7 @@ func (p *planner) planCTE(c *cteDef) error {
 	defined := p.ctes[c]
 	c.node = &CTE{Name: c.name, Recursive: c.recursive, All: c.all, Out: outCols(c.cols)}
 	c.node.original = c.node
-	// A probe in the place of the surroundings tells whether the CTE refers
-	// to them.
+	// A separate link reveals whether the CTE is correlated.
 	var probe *outerLink
 	if defined != nil {
 		probe = &outerLink{layout: defined.layout}

@@ -6,23 +6,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// semi is a condition EXISTS (…) or x IN (…) that can be answered by a semi
-// join: the subquery's own items, the conditions that connect it with the
-// query around it, and the rest.
+// semiJoinSpec is an EXISTS or IN predicate in the form of a semi or anti join. Conds are the join
+// predicates, and Inner the subquery's uncorrelated predicates.
 type semi struct {
 	kind  JoinKind   // JoinSemi or JoinAnti
-	items []fromItem // of the subquery, flattened
-	rels  relSet     // of the subquery
+	items []fromItem // the subquery's flattened FROM items
+	rels  relSet     // the subquery's relations
 	conds []Expr
 	inner []Expr
-	// nullAware tells that the condition is NOT IN.
+	// nullAware is true for NOT IN.
 	nullAware bool
 
 	node   Node // once it is planned
 	layout *layout
 }
 
-// semiJoin recognises a condition that is a semi join with the relations of
+// matchSemiJoin matches a predicate that can become a semi or anti join with the relations in
 // local.
 func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
 	s := semi{kind: JoinSemi}
@@ -55,8 +54,8 @@ func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
 	return s, s.keyed(local)
 }
 
-// keeps reports whether a semi or anti join keeps the rows for which a subquery is true:
-// EXISTS, IN and their opposites, as which = ANY and <> ALL may be written.
+// accepts reports whether the subquery is [NOT] EXISTS or [NOT] IN, including = ANY and <> ALL, and
+// sets the join kind accordingly.
 func (s *semi) keeps(sub *subExpr) bool {
 	switch sub.kind {
 	case SubqueryExists:
@@ -72,8 +71,8 @@ func (s *semi) keeps(sub *subExpr) bool {
 	return false
 }
 
-// plainBody returns the body of a query that only filters a product, apart from the order and the
-// duplicates of its rows. It returns nil for any other query.
+// plainBody returns the body of a select-project-join query, which may have ORDER BY and DISTINCT.
+// It returns nil for any other query.
 func plainBody(q *query) *selectBody {
 	b := q.selectWith(clauseOrderBy | clauseDistinct)
 	if b == nil || len(b.from.items) == 0 {
@@ -87,8 +86,8 @@ func plainBody(q *query) *selectBody {
 	return b
 }
 
-// split separates the conditions that refer to the query around; false if
-// something else does.
+// split separates correlated from local predicates. It reports false if the correlation cannot
+// become a join predicate.
 func (s *semi) split(b *selectBody, local relSet, rules ruleConfig) bool {
 	items, where := flatten(b.from.items, b.from.where, rules)
 	s.items = items
@@ -128,7 +127,7 @@ func (j *joiner) planSemi(s *semi) (err error) {
 	return err
 }
 
-// semi joins the subquery of a condition.
+// semi adds a semi or anti join on top of n.
 func (j *joiner) semi(n Node, l *layout, s *semi) (Node, *layout, error) {
 	if err := j.planSemi(s); err != nil {
 		return nil, nil, err
@@ -142,11 +141,12 @@ func (j *joiner) semi(n Node, l *layout, s *semi) (Node, *layout, error) {
 	return n, l, nil
 }
 
-// fewPartners is the share of an item's rows up to which a semi join is done early.
+// earlySemiRatio is the largest ratio of subquery rows to item rows at which a semi join runs
+// before the other joins.
 const fewPartners = 0.2
 
-// semisOfItems joins the subqueries that leave few rows of an item with it, before it is
-// joined with others. Those that remain are joined last, when there are fewer rows.
+// pushSemiJoins applies selective semi joins directly to their item. The others run after all
+// joins, when fewer rows remain.
 func (j *joiner) semisOfItems(parts []planned) error {
 	var late []*semi
 	for _, s := range j.semis {
@@ -167,7 +167,7 @@ func (j *joiner) semisOfItems(parts []planned) error {
 	return nil
 }
 
-// among returns the only item whose columns a semi join compares, -1 for several.
+// semiJoinItem returns the only item that a semi join references, or -1.
 func (j *joiner) among(s *semi) int {
 	used := relSet{}
 	for _, c := range s.conds {

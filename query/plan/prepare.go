@@ -44,7 +44,7 @@ func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) 
 	return b.plan(q)
 }
 
-// finish settles what is still open once the whole statement is bound.
+// finish resolves the remaining unknown types and applies the default LIMIT.
 func (b *binder) finish(q *query) error {
 	if err := b.settleQuery(q, -1); err != nil {
 		return err

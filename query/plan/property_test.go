@@ -145,7 +145,7 @@ func truth(t *testing.T, e Expr, row []column.Value) column.Value {
 	return v
 }
 
-// rangesOf computes what is known of the columns of some rows.
+// rangesOf computes the column ranges of some rows.
 func rangesOf(cols []LeafCol, rows [][]column.Value) RangeFunc {
 	return func(c *LeafCol) Range {
 		i := int(c.ID - 1)

@@ -5,16 +5,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// query is a bound query: a SELECT, VALUES or set operation with what stands
-// around it. It is changed in place while it is rewritten, then planned.
+// query is a bound SELECT, VALUES or set operation, with its WITH, ORDER BY and LIMIT clauses.
+// Rewrites modify it in place.
 type query struct {
 	body          body
 	cols          []queryCol
 	order         []setKey // of a set operation or VALUES; a SELECT has its own
 	limit, offset Expr
 	ctes          []*cteDef
-	// barrier tells that it has a policy, before which nothing must happen that can fail; fenced
-	// that no operator must be moved into its plan either. See shield.go.
+	// barrier marks a security barrier, into which only leakproof predicates may be pushed. Fenced
+	// also keeps physical operators out. See package rls.
 	barrier, fenced bool
 }
 
@@ -33,7 +33,7 @@ type setKey struct {
 	desc, nullsFirst bool
 }
 
-// body is the inner part of a query.
+// body is a selectBody, a valuesBody or a setBody.
 type body interface{ isBody() }
 
 // selectBody is a SELECT.
@@ -43,14 +43,14 @@ type selectBody struct {
 	groupBy []Expr
 	sets    [][]int // grouping sets over groupBy, nil for plain grouping
 	having  Expr
-	qualify Expr // of the rows that window functions gave
+	qualify Expr // filter after the window functions
 	targets []target
 	unique  bool   // DISTINCT
 	on      []Expr // DISTINCT ON
 	order   []SortKey
-	gaps    *gapFill // buckets without rows are given, too
+	gaps    *gapFill // time_bucket_gapfill, or nil
 	filled  *pinotGaps
-	lends   *lender // subqueries have aggregations of this SELECT; nil: none
+	lends   *lender // set if subqueries contain aggregates of this SELECT
 }
 
 // target is an output expression.
@@ -78,13 +78,13 @@ func (*setBody) isBody()    {}
 type cteDef struct {
 	name         string
 	cols         []queryCol
-	query        *query // the base of a recursive one
+	query        *query // for a recursive CTE, the non-recursive term
 	step         *query
 	recursive    bool
 	all          bool
 	materialized bool // MATERIALIZED was written
 	refs         int
-	periodScans  int        // its share of binder.periodScans
+	periodScans  int        // its temporal scans that are not AS OF one valid time
 	node         *CTE       // once planned
 	link         *outerLink // the surroundings in which it was planned
 	inStep       bool       // step is being planned
@@ -96,7 +96,7 @@ type fromItem interface{ isFrom() }
 // relItem is one relation.
 type relItem struct{ rel *relation }
 
-// joinItem is a join that is written as one.
+// joinItem is an explicit JOIN.
 type joinItem struct {
 	kind        JoinKind
 	left, right fromItem
@@ -104,10 +104,10 @@ type joinItem struct {
 	asof        bool           // ASOF JOIN; kind is JoinInner or JoinLeft
 	sequenced   bool           // SEQUENCED JOIN, likewise
 	tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
-	whole       bool           // a LEFT JOIN that must not become an inner one: conditions look at all rows of its left side
+	whole       bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
 }
 
-// fromGroup is an inner product of items with conditions on it.
+// fromGroup is the cross product of its items, filtered by predicates.
 type fromGroup struct {
 	items []fromItem
 	where []Expr

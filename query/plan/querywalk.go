@@ -15,7 +15,7 @@ func eachRelation(it fromItem, f func(*relation)) {
 	}
 }
 
-// fromSlots calls f for the expressions that stand in FROM itself.
+// fromSlots calls f with a pointer to each expression in a FROM item, excluding derived tables.
 func fromSlots(it fromItem, f func(*Expr)) {
 	switch it := it.(type) {
 	case *relItem:
@@ -40,8 +40,7 @@ func slotList(list []Expr, f func(*Expr)) {
 	}
 }
 
-// slots calls f for the expressions of a query itself, without those of
-// queries inside it.
+// eachSlot calls f with a pointer to each expression of the query, excluding nested queries.
 func (q *query) slots(f func(*Expr)) {
 	opt := func(e *Expr) {
 		if *e != nil {
@@ -73,8 +72,7 @@ func (q *query) slots(f func(*Expr)) {
 	}
 }
 
-// inner calls f for the queries directly inside a query, other than those in
-// expressions.
+// eachNested calls f for the derived tables, set operands and CTEs directly inside the query.
 func (q *query) inner(f func(*query)) {
 	switch b := q.body.(type) {
 	case *setBody:
@@ -102,7 +100,7 @@ func eachQueryExpr(q *query, f func(Expr)) {
 	q.inner(func(c *query) { eachQueryExpr(c, f) })
 }
 
-// walkDeep is walk that enters subqueries.
+// walkDeep calls f for every node of e, including those in subqueries.
 func walkDeep(e Expr, f func(Expr)) {
 	walk(e, func(x Expr) bool {
 		f(x)
@@ -159,7 +157,7 @@ func (s relSet) containsAll(o relSet) bool {
 	return true
 }
 
-// within tells that each relation is in a or b.
+// within reports whether s is a subset of the union of a and b.
 func (s relSet) within(a, b relSet) bool {
 	for r := range s {
 		if !a[r] && !b[r] {

@@ -10,20 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// changing are functions that change more than their session, by their calledName.
+// sideEffectFunctions lists, by calledName, the functions with effects outside their session.
 var changing = []string{
 	"nextval", "setval", "pgnotify", "pgcancelbackend", "pgterminatebackend",
 	"pgadvisorylock", "pgadvisorylockshared", "pgadvisoryxactlock", "pgadvisoryxactlockshared",
 	"pgtryadvisorylock", "pgtryadvisorylockshared", "pgtryadvisoryxactlock", "pgtryadvisoryxactlockshared",
 }
 
-// calledName is the name of a function as Pinot's dialect reads it, to which any text can switch.
+// calledName returns the function name in Pinot's canonical form, because any query text can switch
+// to that dialect.
 func calledName(f *pg.FuncCall) string {
 	return fn.PinotName(f.Funcname[len(f.Funcname)-1].GetString_().GetSval())
 }
 
-// ReadsOnly tells whether statements change nothing but their own session, so that they
-// may be run again when their answer was lost. A text that is no SQL changes nothing.
+// ReadsOnly reports whether statements change nothing outside their session, so that they can be
+// retried after a lost response. It is true for text that does not parse.
 func ReadsOnly(text string) bool {
 	statements, err := sql.Parse(text, true)
 	return err != nil || StatementsReadOnly(statements)

@@ -21,24 +21,24 @@ type relation struct {
 	cte     *cteDef
 	call    *Call // a function; cols are its columns, and the ordinality
 	ordinal bool
-	// scalar tells that call returns one value, not rows.
+	// scalar is true if the function is not set-returning.
 	scalar bool
 
-	// fields maps the fields of a stored table to cols, which hold only what
-	// the statement names: a table may have thousands of columns.
+	// fields maps the field indexes of a stored table to columns. Columns are added on first
+	// reference, because a table can have thousands.
 	fields map[int]int
 	sample *Sample // of a stored table
 	asOf   string  // the snapshot that a stored table is read as of, "" for none
-	// temporal is of a temporal table, nil for others.
+	// temporal is set only for a temporal table.
 	temporal *Temporal
 	// readsTemporal is true if the relation reads a temporal table at more than one valid time.
 	readsTemporal bool
-	// events tells that the rows of a temporal table are read as they were written.
+	// events is true if a temporal table is read as its raw event log.
 	events bool
-	// filled tells that the columns of a stored table are read with defaults in the place of NULL.
+	// defaulted is true if NULLs are read as Pinot's default values.
 	filled bool
-	// restricted tells that a Guard keeps something of it from the statement, shielded that these are rows, target
-	// that the statement writes to it.
+	// restricted is true if a Guard restricts the relation, hasPolicy if it hides rows, and Target
+	// if the statement writes to it.
 	restricted, shielded, target bool
 	// rowType is the type of the relation's rows if that has a name, else the zero Type.
 	rowType schema.Type
@@ -52,14 +52,13 @@ type relCol struct {
 	// a virtual one; -1 with pseudo set for a pseudo column.
 	source int
 	pseudo string
-	// tableOID and attNum are what a client may learn of the column's origin.
+	// tableOID and attNum are the column's origin, as reported to clients.
 	tableOID uint32
 	attNum   int16
-	// record describes a column that is a row of several values; they are the
-	// relation's columns from first on.
+	// record is set for a composite column, whose fields are hidden columns.
 	record *recordInfo
 	hidden bool // not part of * and not found by name
-	stored bool // with its NULLs, though the relation is filled
+	stored bool // read without Pinot's default
 	own    bool // for references at OwnLocation
 }
 
@@ -76,7 +75,7 @@ var pseudoColumns = map[string]schema.Type{
 	"_segment":   schema.Text,
 	"_partition": schema.Int32,
 	"_seq":       schema.Int64,
-	"_row":       schema.Int64, // _seq, and for rows of batch loads their number in the segment
+	"_row":       schema.Int64, // _seq, or the position in the segment for batch-loaded rows
 }
 
 func newTableRelation(r *Relation, name string) *relation {
@@ -102,8 +101,7 @@ func newTableRelation(r *Relation, name string) *relation {
 	return rel
 }
 
-// know restricts a relation to columns of its table, under other names. One that is gone
-// is not found.
+// restrictColumns limits a relation to the given columns and names. Dropped columns are skipped.
 func (r *relation) know(columns []KnownColumn) {
 	for _, c := range columns {
 		if i := r.table.Table.Schema.IndexID(c.ID); i >= 0 {
@@ -156,7 +154,7 @@ func (r *relation) visible() []int {
 	return out
 }
 
-// match is the quality of a name's match.
+// matchKind is the quality of a name match.
 type match uint8
 
 const (
@@ -194,8 +192,8 @@ func (r *relation) find(id sql.Ident) (int, match) {
 	return 0, noMatch
 }
 
-// findName looks for a name among n: exact (lower case for an unquoted one)
-// first, then, unquoted, the only one that differs by case.
+// findName searches n names. It prefers an exact match, after lowercasing an unquoted identifier.
+// An unquoted identifier also matches case-insensitively.
 func findName(n int, at func(int) (name string, ok bool), id sql.Ident) (int, match) {
 	want := id.Name
 	if !id.Quoted {
@@ -256,7 +254,7 @@ func (r *relation) rename(names []string) error {
 		r.cols[vis[i]].name = n
 	}
 	if r.fields != nil {
-		// Names no longer follow the schema: from here on the columns decide.
+		// The names now differ from the schema, so lookups must use the column list.
 		r.fields = nil
 	}
 	return nil

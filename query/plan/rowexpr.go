@@ -14,17 +14,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// RowExpr is an expression about the values of one row that belongs to no table yet, such as a record of a
-// stream. Its value follows from these alone: not from the time, from chance or from tables.
+// RowExpr is a deterministic expression over a row that is not in a table yet, such as a stream
+// record. It cannot read the clock or any table.
 type RowExpr struct {
-	// Names are those of the values that it uses. A name with points in it, quoted or not, is one name.
+	// Names lists the referenced fields. A dotted name, quoted or not, is a single name.
 	Names   []sql.Ident
 	dialect fn.Dialect
 	stmt    *sql.Statement
-	root    *pg.Node // with parameter i+1 in the place of name i
+	root    *pg.Node // Names[i] is replaced with parameter $(i+1)
 }
 
-// ParseRowExpr reads an expression.
+// ParseRowExpr parses a row-level expression.
 func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 	stmts, err := sql.Parse("SELECT ("+text+"\n)", d == fn.Pinot)
 	if err != nil {
@@ -70,7 +70,7 @@ func dottedName(parts []sql.Ident) sql.Ident {
 	return id
 }
 
-// number returns the number of a name, from 1 on.
+// number returns the one-based position of a name in Names, adding it if necessary.
 func (e *RowExpr) number(parts []sql.Ident) int {
 	id := dottedName(parts)
 	if !slices.Contains(e.Names, id) {
@@ -79,7 +79,7 @@ func (e *RowExpr) number(parts []sql.Ident) int {
 	return slices.Index(e.Names, id) + 1
 }
 
-// IsName tells whether the expression is nothing but its one name.
+// IsName reports whether the expression is a bare field reference.
 func (e *RowExpr) IsName() bool { return e.root.GetParamRef() != nil }
 
 func (e *RowExpr) binder(types []schema.Type) *exprBinder {
@@ -91,11 +91,11 @@ func (e *RowExpr) binder(types []schema.Type) *exprBinder {
 	return &exprBinder{binder: b, sc: &scope{}, clause: "a row-level expression"}
 }
 
-// looseTypes are tried in turn for a value that has no type and makes no sense as a text.
+// candidateTypes are tried in order for an untyped field that does not bind as text.
 var looseTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
 
-// Bind returns the expression over columns that are its Names. Of their types, those that are not set are
-// found by how they are used, and filled in. The result is converted to as, unless that is not set.
+// Bind returns the expression over columns that correspond to Names. Unset entries of types are
+// inferred and filled in. If as is set, the result is converted to it.
 func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out Expr, err error) {
 	defer contain(&err)
 	var loose []int
@@ -116,14 +116,14 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out Expr, err error
 // maxTries bounds the search for types.
 const maxTries = 1000
 
-// search tries other types for the loose values, for as few of them as it can.
+// search tries candidateTypes for the untyped fields, changing as few as possible.
 func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (found Expr) {
 	tries := 0
 	var try func(among []int, changes int) bool
 	try = func(among []int, changes int) bool {
 		if changes == 0 {
 			tries++
-			found, _ = e.bind(types, as) // the first fault is the one that is told
+			found, _ = e.bind(types, as) // the caller reports the original error
 			return found != nil
 		}
 		for k, i := range among {
@@ -158,8 +158,8 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (Expr, error) {
 	return x.settle(asValue(out), -1)
 }
 
-// typeBySiblings gives loose values the type of what they are compared or computed with. As texts they might
-// be taken as well, and 10 would be less than 9.
+// typeBySiblings infers the types of untyped fields from the other operands. They might also bind
+// as text, but then 10 would be less than 9.
 func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 	alike := func(numbers bool, nodes ...*pg.Node) {
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
@@ -191,8 +191,8 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 	})
 }
 
-// siblingType returns the type for the loose values among some operands, none if they stay as they are. With
-// numbers set they are numbers unless another operand says otherwise.
+// siblingType returns the type for the untyped fields among some operands, or the zero Type to
+// leave them unchanged. If numbers is set, the default is a float.
 func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
 	for _, n := range nodes {
 		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
@@ -205,7 +205,7 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 		switch t := other.Type(); {
 		case t.List:
 		case t.ID == schema.TypeNumeric && n.GetAConst() == nil, t == schema.Int64 && !numbers:
-			return schema.Numeric // a float would not tell large numbers apart
+			return schema.Numeric // a float would lose precision
 		case t.IsNumeric():
 			return schema.Float64
 		case t == schema.Bool || t.IsTime():
@@ -219,7 +219,7 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 	return schema.Type{}
 }
 
-// checkFixed refuses an expression whose value may be another one when it is computed again.
+// checkDeterministic rejects an expression whose value can differ between evaluations.
 func checkFixed(e Expr) (err error) {
 	walk(e, func(x Expr) bool {
 		c, ok := x.(*Call)

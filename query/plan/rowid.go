@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// rowID is ctid: a name for the row of its partition and its number, which it has as long
-// as it lives. Temporary tables number their rows themselves; relations without numbers
-// have no ctid.
+// rowID returns the ctid expression, a stable identifier made of the partition and the sequence
+// number. Temporary tables use their own row numbers. It returns nil for relations without row
+// numbers.
 func (r *relation) rowID(loc int) Expr {
 	var args []Expr
 	switch {
@@ -30,7 +30,7 @@ func (r *relation) rowID(loc int) Expr {
 	}
 	f, _, err := fn.Resolve(fn.RowIDName, exprTypes(args), fn.Postgres)
 	if err != nil {
-		panic("plan: " + err.Error()) // it takes these types
+		panic("plan: " + err.Error()) // the overload always exists
 	}
 	return &Call{Fn: f, Args: args, Typ: f.Ret}
 }
@@ -40,7 +40,7 @@ func isRowID(e Expr) bool {
 	return ok && c.Fn.Name == fn.RowIDName && len(c.Args) == 2
 }
 
-// rowWithID makes ctid = constant a condition on the partition and the number.
+// rowWithID rewrites ctid = constant to predicates on the partition and the sequence number.
 func (z *normalizer) rowWithID(e *Call, id int64) Expr {
 	partition, seq, ok := fn.RowOf(id)
 	if !ok {

@@ -8,12 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// A row is taken apart while a query is bound, where that is enough: to compare,
-// sort and group by its fields, or to select one. Where it has to be a value, as an
-// argument of a function or as a column of the result, it is the call of one that
-// puts its fields together.
+// The binder decomposes rows into fields for comparison, sorting, grouping and field selection.
+// Where a single value is needed, as for a function argument or a result column, the row becomes a
+// constructor call.
 
-// rowValue makes a row a value.
+// rowValue converts a row to a constructor call.
 func rowValue(r *recordExpr) Expr {
 	name, types := "row", []schema.Type{schema.Text.AsList()}
 	if r.nullable {
@@ -29,12 +28,12 @@ func rowValue(r *recordExpr) Expr {
 	args[0] = &Const{Value: column.Value{Type: types[0], List: names}}
 	f, _, err := fn.Resolve(name, types, fn.Postgres)
 	if err != nil {
-		panic("plan: " + err.Error()) // it takes any types
+		panic("plan: " + err.Error()) // the constructor accepts any types
 	}
 	return &Call{Fn: f, Args: args, Typ: r.Type()}
 }
 
-// settledField makes a field that is still untyped text.
+// typedField converts an untyped field to text.
 func settledField(e Expr) Expr {
 	if e.Type().ID != schema.TypeUnknown {
 		return e
@@ -47,7 +46,7 @@ func settledField(e Expr) Expr {
 	return &Cast{Arg: e, Typ: schema.Text}
 }
 
-// asValue returns e, as a value if it is a row.
+// asValue converts a row to a constructor call, and returns other expressions unchanged.
 func asValue(e Expr) Expr {
 	if r, ok := e.(*recordExpr); ok {
 		return rowValue(r)
@@ -63,8 +62,8 @@ func asValues(list []Expr) []Expr {
 	return out
 }
 
-// valueColumns makes the output columns of a query that are rows values, for those
-// who do not take them apart.
+// valueColumns converts the record columns of a query to single values and drops their hidden field
+// columns.
 func (q *query) valueColumns() {
 	body, ok := q.body.(*selectBody)
 	if !ok {
@@ -86,7 +85,7 @@ func (q *query) valueColumns() {
 	body.targets, q.cols = body.targets[:n], q.cols[:n]
 }
 
-// joinsOuter reports whether a FROM clause may put NULLs in the place of rows.
+// hasOuterJoin reports whether a FROM clause contains an outer join.
 func joinsOuter(from []*pg.Node) bool {
 	for _, n := range from {
 		j := n.GetJoinExpr()
@@ -100,8 +99,8 @@ func joinsOuter(from []*pg.Node) bool {
 	return false
 }
 
-// systemColumn returns a system column of a table: its object id, the place of a row, and
-// what says that all rows are visible to everybody.
+// systemColumn returns one of PostgreSQL's system columns, or nil. The transaction columns are
+// constants that describe a frozen row.
 func (r *relation) systemColumn(name string, loc int) Expr {
 	if r.table == nil {
 		return nil

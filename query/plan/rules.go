@@ -11,7 +11,7 @@ import (
 type Rules uint64
 
 // The rules, roughly in the order in which they run, with their preconditions. The clauses that a
-// rule accepts are listed next to its code; see clauses.
+// rule accepts are listed next to its code; see logical.Clauses.
 const (
 	// ruleInlineCTE replaces a reference to a CTE by its query. The CTE is referenced once, and is
 	// not recursive, MATERIALIZED or volatile.

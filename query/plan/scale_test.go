@@ -71,9 +71,8 @@ func rep(n int, f string) string {
 // list is rep with commas between.
 func list(n int, f string) string { return strings.TrimSuffix(rep(n, f+","), ",") }
 
-// TestPlanningGrowsWithTheStatement plans each kind of a long statement at two
-// sizes. What takes four times as long for four times the text grows linearly; what
-// compares everything with everything takes sixteen times.
+// TestPlanningGrowsWithTheStatement detects quadratic planning time: a statement four times as long
+// must take about four times as long, not sixteen.
 func TestPlanningGrowsWithTheStatement(t *testing.T) {
 	testutil.Slow(t)
 	for _, s := range scaleShapes {
@@ -131,7 +130,8 @@ func BenchmarkLongStatement(b *testing.B) {
 	f("mixed", count+strings.TrimSuffix(rep(120_000, "id+1<>%d AND "), " AND "))
 }
 
-// TestLongListsOfNumbers gives the same plan as short ones, whatever is compared.
+// TestLongListsOfNumbers checks that the parser's collapsed IN lists yield the same plans as
+// ordinary ones.
 func TestLongListsOfNumbers(t *testing.T) {
 	f := func(column, extra string) {
 		t.Helper()

@@ -5,26 +5,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// scope is what names mean at one level of a query.
+// scope holds the names that are visible at one query level.
 type scope struct {
 	parent *scope // the enclosing query
 	sel    *selectBinder
 	items  []*nsItem
 	ctes   []*cteDef
-	// pending are relations of this FROM that exist but may not be seen here;
-	// they make for a better error.
+	// pending holds FROM items that exist but are not visible here, for error messages.
 	pending []*nsItem
 }
 
-// nsItem is a name of FROM with its columns: a relation, or the result of a
-// join.
+// nsItem is a namespace entry: a relation or a join result, with its columns.
 type nsItem struct {
 	name   string
 	schema string // of a table, for qualified names
 	rel    *relation
 	cols   []nsCol // of a join; rel is nil
-	// relVisible tells that name.column works, colsVisible that the bare
-	// column does.
+	// relVisible allows qualified references, and colsVisible allows unqualified ones.
 	relVisible, colsVisible bool
 }
 
@@ -90,7 +87,7 @@ func (it *nsItem) names() []string {
 	return out
 }
 
-// item finds a name of FROM.
+// item finds a FROM item by name at this level.
 func (s *scope) item(schemaName string, id sql.Ident) (*nsItem, match) {
 	i, m := findName(len(s.items), func(i int) (string, bool) {
 		it := s.items[i]

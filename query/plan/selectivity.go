@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Shares of the rows that pass conditions of which nothing better is known.
+// Default selectivities, for predicates without usable statistics.
 const (
 	shareOfRange   = 1.0 / 3
 	shareOfLike    = 0.05 // a pattern that begins with a wildcard
@@ -16,7 +16,7 @@ const (
 	leastShare     = 1e-9
 )
 
-// filter applies a condition to a profile, which it may change.
+// filter applies a predicate to p, in place, and returns p.
 func (e *estimator) filter(p *profile, cond Expr) *profile {
 	if cond == nil {
 		return p
@@ -35,7 +35,7 @@ func (e *estimator) filter(p *profile, cond Expr) *profile {
 	return p
 }
 
-// narrowColumn tells the column that a condition is about of the values that remain.
+// restrictColumn updates the statistics of the column of a single-column predicate.
 func narrowColumn(p *profile, cond Expr, share float64) {
 	col := -1
 	walk(cond, func(x Expr) bool {
@@ -52,7 +52,7 @@ func narrowColumn(p *profile, cond Expr, share float64) {
 		return
 	}
 	c := &p.cols[col]
-	// keep, which follows, takes the rows for spread over all values that are left.
+	// The subsequent call of scale assumes that rows are spread evenly over the remaining values.
 	c.distinct = max(c.distinct*share, 1)
 	if lo, hi, ok := boundsOf(cond); ok && c.ranged {
 		c.lo, c.hi = max(c.lo, lo), min(c.hi, hi)
@@ -82,7 +82,7 @@ func boundsOf(cond Expr) (lo, hi float64, ok bool) {
 	return 0, 0, false
 }
 
-// share returns the share of the rows for which a condition is true.
+// selectivity estimates the fraction of rows that satisfy a predicate.
 func (e *estimator) share(p *profile, cond Expr) float64 {
 	return min(max(shareOf(p, cond), leastShare), 1)
 }
@@ -157,13 +157,13 @@ func shareOfCall(p *profile, c *Call) float64 {
 	return shareOfUnknown
 }
 
-// isExact tells that a pattern is a text in which no character means anything but itself.
+// isExact reports whether a pattern is a constant without metacharacters.
 func isExact(pattern Expr, special string) bool {
 	k, ok := pattern.(*Const)
 	return ok && !k.Value.Null && !bytes.ContainsAny(k.Value.B, special)
 }
 
-// shareOfRegex knows the form in which psql asks for a name: ^(name)$.
+// regexSelectivity treats ^(name)$, which psql uses to look up names, as an equality.
 func shareOfRegex(p *profile, c *Call) float64 {
 	k, ok := c.Args[1].(*Const)
 	if !ok {
@@ -187,8 +187,8 @@ func shareOfPattern(c *Call) float64 {
 	return shareOfLike
 }
 
-// shareOfBound takes the values between a column's bounds for evenly spread, and sums and counts
-// of groups for many small ones and few large ones.
+// boundSelectivity assumes a uniform distribution between a column's bounds, and an exponential one
+// for sums and counts.
 func shareOfBound(p *profile, c *Call) float64 {
 	ref, isCol := c.Args[0].(*ColRef)
 	k, isConst := c.Args[1].(*Const)

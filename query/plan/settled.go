@@ -4,9 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// settles reports whether servers can check a condition once its subqueries are
-// constants, as x > (SELECT avg(x) FROM t): they run before the leaf, which then sends
-// only the rows that pass.
+// canPrecompute reports whether servers can evaluate a predicate once its subqueries are replaced
+// with their results, as in x > (SELECT avg(x) FROM t). The subqueries then run before the leaf.
 func (p *planner) settles(c Expr) bool {
 	found, constant := false, true
 	e := rewrite(c, func(x Expr) Expr {
@@ -20,18 +19,17 @@ func (p *planner) settles(c Expr) bool {
 	return found && constant && leafSafe(e, p.dialect)
 }
 
-// replayedRows is up to how many rows a subquery keeps of a table that it reads for each
-// row around it (query/rel).
+// replayedRows is the number of rows that query/rel caches for a table that a correlated subquery
+// rereads.
 const replayedRows = 65_536
 
-// scansAnew tells that a table is better read again for each row around, with what that
-// row says as a constant, than once as a whole.
+// shouldParameterize reports whether a filtered rescan per outer row is preferable to one full
+// scan.
 func (p *planner) scansAnew(l *Leaf) bool {
 	return p.rules.enabled(ruleParameterizeScan) && p.est.table(l).rows > replayedRows
 }
 
-// isClosed reports whether a query refers to no row around it, also not by the common
-// table expressions that it reads.
+// isClosed reports whether a query, including the CTEs that it reads, has no outer references.
 func isClosed(q *query) bool {
 	inside := definedIn(q)
 	if !inside.holdsQuery(q) {

@@ -9,12 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Sums of one column plus different constants follow from one sum:
-// sum(a + c) = sum(a) + c * count(a). NULLs are as they were, since a + c is NULL
-// where a is, and without other rows sum(a) is NULL and so is the whole. What
-// could differ is an overflow, so the types must rule it out: a smallint plus an
-// integer of at most maxShift fits an integer, and the products of fewer than
-// 2^42 rows fit a bigint.
+// Sums of one column plus different constants can share one sum: sum(a + c) = sum(a) + c *
+// count(a). Both forms skip the same NULLs and are NULL for no rows. Only overflow could differ, so
+// the types must rule it out: a smallint plus at most maxShift fits an integer, and the products
+// for fewer than 2^42 rows fit a bigint.
 
 // maxShift bounds the constants.
 const maxShift = 1 << 20
@@ -31,11 +29,10 @@ const rewritableOutput = clauseWith | clauseOrderBy | clauseLimit | clauseOffset
 // shiftedSum is a sum of a column plus a constant.
 type shiftedSum struct {
 	col *colVar
-	add int64 // 0 for that of the column itself
+	add int64 // 0 for sum(a)
 }
 
-// shareSums has columns added up once whose sums are asked for with several
-// constants.
+// shareSums rewrites sum(a + c) to sum(a) + c * count(a) if several sums use the same column.
 func (b *selectBody) shareSums(d fn.Dialect) error {
 	sums := map[varKey]int{}
 	for _, a := range b.aggregates() {
@@ -71,7 +68,7 @@ func (b *selectBody) shareSums(d fn.Dialect) error {
 	return failed
 }
 
-// rewriteOutput replaces what is computed after grouping.
+// rewriteOutput applies f to all expressions above the aggregation, including HAVING.
 func (b *selectBody) rewriteOutput(f func(Expr) Expr) {
 	b.targets, b.order = slices.Clone(b.targets), slices.Clone(b.order)
 	for i := range b.targets {

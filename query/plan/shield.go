@@ -8,30 +8,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// An expression that fails for some values tells of them, by its message or by failing at all. So nothing that can fail may
-// meet a row that a policy leaves out, though servers choose the order of conditions, and ask dictionaries before rows.
-//
-//   - A plain policy compares columns with constants. It becomes a part of the leaf's filter, where each condition that can fail is put
-//     behind all that cannot: CASE WHEN these THEN that END. Joins, groups and outputs only meet rows that passed.
-//   - One that looks a column up in another table is made plain where the statement has conditions that can fail (shieldsets.go).
-//   - Any other one stays in a subquery that is a barrier: only conditions that cannot fail are moved into it. Where the statement has
-//     conditions that can, a fence keeps its joins out of the subquery's leaf as well. So does the query of a view with security_barrier.
-//
-// PostgreSQL calls what cannot fail leakproof.
-
 // neverFail are functions and operators that have a result for all arguments.
 var neverFail = map[string]bool{
 	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true, AnyPrefix + "=": true, AllPrefix + "<>": true,
 	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
 }
 
-// failByConstants are those that fail for all values of a column or for none, as their constant arguments are.
+// failByConstants lists the functions whose failure depends only on their constant arguments.
 var failByConstants = map[string]bool{
 	"~~": true, "!~~": true, "~~*": true, "!~~*": true, "~": true, "!~": true, "~*": true, "!~*": true,
 	"date_trunc": true, "date_part": true, "extract": true, "text_match": true,
 }
 
-// leakproof tells that an expression cannot fail. given decides about parts that the rules here do not know.
+// leakproof reports whether an expression cannot fail. given decides for the nodes that are not
+// known to be safe.
 func leakproof(e Expr, given func(Expr) bool) bool {
 	switch x := e.(type) {
 	case *Const, *Param, *ColRef, *colVar, *OuterRef, *And, *Or, *Not, *IsNull, *In, *Case:
@@ -47,14 +37,14 @@ func leakproof(e Expr, given func(Expr) bool) bool {
 		return given(e)
 	}
 	ok := true
-	eachChild(e, func(c Expr) { ok = leakproof(c, given) && ok }) // given is to see all
+	eachChild(e, func(c Expr) { ok = leakproof(c, given) && ok }) // no short circuit: given must see every node
 	return ok
 }
 
-// widening lists types each of which holds all values of those before it, if not exactly.
+// widening orders the numeric types by range. A cast to a later type may round, but cannot fail.
 var widening = []schema.Type{schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64}
 
-// widens tells that a cast has a result for all values.
+// widens reports whether a cast succeeds for all values.
 func widens(from, to schema.Type) bool {
 	if from.List || to.List {
 		return false
@@ -63,8 +53,9 @@ func widens(from, to schema.Type) bool {
 	return i >= 0 && (slices.Index(widening, to) > i || to == schema.Numeric) || from.IsText() && isText(to)
 }
 
-// constantAtBind is the argument of leakproof before a plan is bound: what is a constant then is computed ahead of
-// all rows, and fails the statement whatever they are.
+// evaluatedAhead is the binder's callback for rls.Leakproof. It accepts a per-execution constant
+// and queues it for evaluation before any row is read, so that a failure does not depend on the
+// data.
 func (b *binder) constantAtBind(e Expr) bool {
 	if !foldsAtBind(e) {
 		return false
@@ -73,8 +64,8 @@ func (b *binder) constantAtBind(e Expr) bool {
 	return true
 }
 
-// plainPolicy tells that the condition of a policy is sure to be in the filter of its leaf, and cannot fail there.
-// Columns that are equal to each other may be compared by the joins instead.
+// plainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
+// equality between columns is not, because it can become a join predicate.
 func (b *binder) plainPolicy(cond Expr) bool {
 	joinable := func(c Expr) bool {
 		call, ok := c.(*Call)
@@ -83,8 +74,8 @@ func (b *binder) plainPolicy(cond Expr) bool {
 	return leafSafe(cond, b.opt.Dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
 }
 
-// leakyConditions tells whether a statement has something that can fail beside what it computes of the rows
-// that it has found. Its constants are those of conditions that may pass a barrier.
+// leakyConditions reports whether the statement has a non-leakproof expression outside its final
+// outputs. It collects the constants of those expressions in b.passing.
 func (b *binder) leakyConditions(q *query) bool {
 	before := b.ahead
 	defer func() { b.passing, b.ahead = slices.Clone(b.ahead[len(before):]), before }()
@@ -122,8 +113,9 @@ func (b *binder) leakyConditions(q *query) bool {
 	return leaky
 }
 
-// lets tells that a condition on the relation of a barrier may be checked before the policy in it: it cannot fail, nor can
-// the masks that it asks about. Its constants are among those that are computed ahead, see leakyConditions.
+// passesBarrier reports whether a predicate on rel may be pushed into the barrier q. The predicate
+// and the masks that it reads must be leakproof. The binder has queued its constants for early
+// evaluation.
 func (q *query) lets(rel *relation, cond Expr) bool {
 	body, ok := q.body.(*selectBody)
 	return ok && leakproof(cond, foldsAtBind) && !contains(cond, func(e Expr) bool {
@@ -132,7 +124,7 @@ func (q *query) lets(rel *relation, cond Expr) bool {
 	})
 }
 
-// computeAhead fails if one of some constants does.
+// computeAhead evaluates constants and returns the first error.
 func (f *finisher) computeAhead(list []Expr) error {
 	for _, e := range list {
 		if _, err := evaluate(f.z.ctx, f.values(e), true); err != nil {
@@ -142,8 +134,8 @@ func (f *finisher) computeAhead(list []Expr) error {
 	return f.err
 }
 
-// shield puts the conditions of a leaf that can fail behind the others, among which the policy is, and keeps
-// all that can be slow from hidden values (shieldtime.go).
+// protectPolicy makes a leaf evaluate non-leakproof predicates only after the leakproof ones, which
+// include the policy. It also keeps slow expressions from seeing hidden values.
 func (f *finisher) shield(l *Leaf) {
 	var safe, leaky, last []Expr
 	filter := l.Filter
@@ -151,7 +143,7 @@ func (f *finisher) shield(l *Leaf) {
 	eachNodeExpr(l, f.forRows)
 	for _, c := range Conjuncts(filter) {
 		switch {
-		case soundSimilarity(c): // servers look among the rows that pass all else
+		case soundSimilarity(c): // servers search among the rows that pass all other predicates
 			last = append(last, c)
 		case leakproof(c, f.cannotFail):
 			safe = append(safe, f.forRows(c))
@@ -166,7 +158,7 @@ func (f *finisher) shield(l *Leaf) {
 	l.Filter = conjoin(slices.Concat(safe, leaky, last))
 }
 
-// soundSimilarity tells that a condition is a VECTOR_SIMILARITY with nothing wrong in its constants.
+// soundSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
 func soundSimilarity(e Expr) bool {
 	if !IsSimilarity(e) {
 		return false
@@ -175,8 +167,8 @@ func soundSimilarity(e Expr) bool {
 	return err == nil
 }
 
-// cannotFail is the argument of leakproof for a bound plan. Subqueries of a filter are constants before it is applied. A call
-// that can fail by its constants is tried with some value.
+// cannotFail is the callback for rls.Leakproof in a bound plan. Subqueries are constants by the
+// time the filter runs. A call in failByConstants is tested with a dummy value.
 func (f *finisher) cannotFail(e Expr) bool {
 	if _, ok := e.(*Subquery); ok {
 		return true
@@ -189,7 +181,7 @@ func (f *finisher) cannotFail(e Expr) bool {
 	for i, a := range call.Args {
 		k, constant := a.(*Const)
 		switch {
-		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`): // LIKE fails when it gets there
+		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`): // LIKE fails only if matching reaches the trailing escape
 			return false
 		case constant:
 		case i > 0 && a.Type().IsText(), a.Type().List, a.Type().ID == schema.TypeNumeric, !leakproof(a, f.cannotFail):

@@ -8,11 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The commonest policy that is not plain asks a table of members: tenant IN (SELECT …), or the same by EXISTS. As a semi join it
-// comes behind the leaf's filter, so that conditions which can fail have to wait for the broker. With its values fetched
-// first, tenant = ANY (ARRAY(SELECT …)), it is a plain policy.
+// The most common non-plain policy checks a membership table: tenant IN (SELECT …), or the
+// equivalent EXISTS. As a semi join it runs after the leaf's filter, which forces non-leakproof
+// predicates onto the broker. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed
+// array, it is a plain policy.
 
-// withSets returns the condition of a policy on rel with such subqueries as sets that are fetched before the leaf runs.
+// withSets rewrites the membership subqueries of a policy on rel to precomputed arrays.
 func withSets(cond Expr, rel *relation) Expr {
 	each := func(args []Expr) []Expr {
 		out := make([]Expr, len(args))
@@ -33,7 +34,8 @@ func withSets(cond Expr, rel *relation) Expr {
 	return cond
 }
 
-// asSet returns a condition that is true where a semi join by one column of rel finds a partner, nil for any other.
+// asSet rewrites a single-key semi join predicate on rel to = ANY (ARRAY(…)). It returns nil for
+// other predicates.
 func asSet(cond Expr, rel *relation) Expr {
 	local := relSet{rel: true}
 	s, ok := semiJoin(cond, local, ruleConfig{}) // policies do not depend on the enabled rules
@@ -62,7 +64,7 @@ func asSet(cond Expr, rel *relation) Expr {
 	return &Call{Fn: anyOf, Args: args, Typ: schema.Bool}
 }
 
-// setTypes are those of which servers look a set's values up.
+// setTypes are the key types for which asSet applies.
 var setTypes = []schema.TypeID{schema.TypeText, schema.TypeVarchar, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeUUID}
 
 // widened casts an expression to another type that holds all its values, and leaves it as it is otherwise.
@@ -73,7 +75,8 @@ func widened(e Expr, to schema.Type) Expr {
 	return &Cast{Arg: e, Typ: to}
 }
 
-// withoutSets returns a condition as servers get it, with constants for the sets.
+// withoutSets replaces precomputed arrays with placeholder constants, which is the form that
+// servers see.
 func withoutSets(cond Expr) Expr {
 	return rewrite(cond, func(e Expr) Expr {
 		if s, ok := e.(*subExpr); ok && s.fetched {

@@ -9,19 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Servers compute an expression of one column for all values of its dictionary, also for those of hidden rows. One that takes
-// seconds for chosen values, such as md5(repeat('x', CASE WHEN name LIKE 'A%' THEN 50000000 END)), would tell by the clock
-// whether they are there. So under a policy an expression that can make much work of a small value is computed for rows instead.
+// Timing side channels. Servers evaluate a single-column expression for every dictionary value,
+// including those of hidden rows. An expression that is slow for chosen values, such as
+// md5(repeat('x', CASE WHEN name LIKE 'A%' THEN 50000000 END)), would reveal whether they exist.
+// Under a policy, potentially expensive expressions are therefore evaluated per visible row.
 
 const (
-	// usualSize stands for the size of a column's values, which is not up to who asks.
+	// usualSize is the assumed size of a column value, which an attacker does not control.
 	usualSize = 32
-	// quickWork is the most that an expression may do for a hidden value, in steps of about a nanosecond.
+	// quickWork is the work allowed per hidden value, in steps of about a nanosecond.
 	quickWork = 1 << 20
 )
 
-// modest are the common functions whose results are at most twice as long as their arguments together. All that begin
-// like one of modestKinds are so too.
+// modest lists common functions whose result is at most twice as long as their arguments.
+// modestKinds lists name prefixes of such functions.
 var (
 	modest = strings.Fields(`+ - * / % abs round trunc floor ceil || concat coalesce nullif least greatest lower upper initcap
 		substr substring left right trim btrim ltrim rtrim split_part splitpart regexpextract -> ->> #> #>> md5 sha256 encode convert_to
@@ -29,10 +30,11 @@ var (
 	modestKinds = []string{"jsonextract", "jsonpath", subscriptName}
 )
 
-// replacing are those that can put one argument in the place of each byte of another.
+// replacing lists the functions that can substitute one argument for each byte of another.
 var replacing = []string{"replace", "regexp_replace", "regexpreplace"}
 
-// effort bounds what an expression does for one value: the size of its result, in bytes or elements, and its work.
+// workBound is an upper bound for one evaluation: the result size, in bytes or elements, and the
+// work.
 type effort struct{ size, work float64 }
 
 func effortOf(e Expr) effort {
@@ -72,12 +74,12 @@ func effortOf(e Expr) effort {
 	if t := e.Type(); t.Kind() != schema.KindBytes && t.Kind() != schema.KindList && t.ID != schema.TypeNumeric {
 		size = 1
 	}
-	// Patterns and distances take the product of the lengths.
+	// Pattern matching and edit distances cost the product of the lengths.
 	return effort{size, work + size + largest*max(second, 1)}
 }
 
-// forRows returns an expression that is not quick in a form that is only computed for rows that are wanted: what is volatile
-// is neither left to dictionaries, nor to the constants of a segment, nor to a star-tree.
+// forcePerRow makes a potentially slow expression volatile. Servers never evaluate volatile
+// expressions on dictionaries, segment constants or star-trees.
 func (f *finisher) forRows(e Expr) Expr {
 	if effortOf(e).work <= quickWork || contains(e, isVolatileCall) || contains(e, IsSimilarity) {
 		return e

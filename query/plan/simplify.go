@@ -9,10 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// simplify rewrites a bound query before it is planned: subqueries in FROM that
-// only rename, compute and filter are merged into the query around them,
-// conditions move into those that remain, and outputs that nothing reads are
-// dropped.
+// simplify inlines CTEs, pulls up subqueries, pushes predicates down and prunes unused columns, in
+// q and all nested queries.
 func simplify(ctx *fn.Context, q *query, rules ruleConfig) {
 	if b, ok := q.body.(*selectBody); ok {
 		b.from.where = slices.DeleteFunc(b.from.where, func(e Expr) bool { return isTrue(fold(ctx, e, false)) })
@@ -43,7 +41,7 @@ func simplify(ctx *fn.Context, q *query, rules ruleConfig) {
 	q.inner(func(c *query) { simplify(ctx, c, rules) })
 }
 
-// inlineCTEs makes subqueries of common table expressions that are used once.
+// inlineCTEs turns CTEs with a single reference into derived tables.
 func inlineCTEs(it fromItem) {
 	eachRelation(it, func(r *relation) {
 		if c := r.cte; c != nil && c.refs == 1 && !c.recursive && !c.materialized && !isVolatile(c.query) {
@@ -68,7 +66,7 @@ func pullUp(q *query, b *selectBody) bool {
 	return true
 }
 
-// puller finds subqueries to merge.
+// subqueryPuller holds the state of one pass of subquery pull-up.
 type puller struct {
 	parent *query
 	body   *selectBody // of parent
@@ -80,8 +78,8 @@ type puller struct {
 	full bool
 }
 
-// item returns what stands in the place of a part of FROM; nullable tells that
-// an outer join may make its columns NULL.
+// item returns the replacement for a FROM item. nullable is true on the nullable side of an outer
+// join.
 func (p *puller) item(it fromItem, nullable bool) fromItem {
 	switch it := it.(type) {
 	case *relItem:
@@ -217,7 +215,7 @@ func hasSubExpr(e Expr) bool {
 	return contains(e, func(x Expr) bool { _, ok := x.(*subExpr); return ok })
 }
 
-// unmergeable holds for expressions that must be computed where they are.
+// immovable reports whether the node e must be evaluated at the query level where it is written.
 func unmergeable(e Expr) bool {
 	switch e := e.(type) {
 	case *Call:
@@ -228,8 +226,8 @@ func unmergeable(e Expr) bool {
 	return false
 }
 
-// pushConditions moves conditions of WHERE into the subqueries that alone they
-// speak of.
+// pushPredicates pushes each WHERE predicate that references a single derived table into that
+// table.
 func pushConditions(b *selectBody) {
 	for _, it := range b.from.items {
 		r, ok := it.(*relItem)
@@ -357,7 +355,7 @@ func push(q *query, rel *relation, cond Expr) {
 	}
 }
 
-// pruneTargets empties the outputs of subqueries in FROM that nothing reads.
+// pruneTargets replaces the unused outputs of derived tables with NULL.
 func pruneTargets(q *query, b *selectBody) {
 	uses := countUses(q)
 	eachRelation(b.from, func(r *relation) {
@@ -395,8 +393,8 @@ func prune(q *query, unused func(int) bool) {
 	}
 }
 
-// dropTargets empties the select list of EXISTS (…), whose values do not
-// matter. Aggregations stay: they decide the number of rows.
+// simplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS subquery.
+// Aggregating queries are left alone, because aggregation determines the row count.
 func dropTargets(q *query) {
 	b := q.selectWith(clauseWith | clauseOrderBy | clauseLimit | clauseDistinct | clauseWindow | clauseQualify)
 	if b == nil {
@@ -445,16 +443,16 @@ func (u useCounts) count(r *relation, col int) int {
 	return 0
 }
 
-// drop takes back the references of an expression that was moved into a scan.
+// drop decrements the counts for an expression that was removed.
 func (u useCounts) drop(e Expr) {
 	walkDeep(e, func(x Expr) { u.add(x, -1) })
 }
 
-// hold counts the references of an expression that was added.
+// hold increments the counts for an expression that was added.
 func (u useCounts) hold(e Expr) { walkDeep(e, func(x Expr) { u.add(x, 1) }) }
 
-// release takes back the references of an expression to two sides that are joined by
-// it. What subqueries in it refer to beside that is theirs.
+// release decrements the counts for a planned predicate, but only for the relations in left and
+// right. Its subqueries still need their own columns.
 func (u useCounts) release(e Expr, left, right relSet) {
 	walkDeep(e, func(x Expr) {
 		if v, ok := x.(*colVar); ok && (left[v.rel] || right[v.rel]) {

@@ -6,13 +6,12 @@ import (
 	"slices"
 )
 
-// ErrSideTooLarge is wrapped by the errors of leaves whose build sides cannot be sent to
-// servers. The plan that WithoutLeafJoins returns has none.
+// ErrSideTooLarge is wrapped by the error of a leaf whose build side is too large to broadcast. The
+// caller can retry with distribute.WithoutLeafJoins.
 var ErrSideTooLarge = errors.New("the build side of a join exceeds the maximum message size")
 
-// WithoutLeafJoins returns a plan with the same answer whose leaves join nothing: what
-// they would join, and do after that, is done at the broker. Servers of older releases
-// can run it. root is bound and stays as it is.
+// WithoutLeafJoins returns an equivalent plan in which the broker runs all joins and the work above
+// them. root must be bound, and is not modified.
 func WithoutLeafJoins(root Node) Node {
 	joins := false
 	eachLeaf(root, map[*CTE]bool{}, func(l *Leaf) { joins = joins || len(l.Joins) > 0 })
@@ -23,7 +22,7 @@ func WithoutLeafJoins(root Node) Node {
 	return s.node(root)
 }
 
-// joinTables returns the ids of the tables whose leaves join.
+// joinTables returns the sorted IDs of the tables whose leaves have joins.
 func (p *planner) joinTables(root Node) []uint32 {
 	if !p.fused {
 		return nil
@@ -41,12 +40,13 @@ func (p *planner) joinTables(root Node) []uint32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// eachLeaf calls f for the leaves below a node, also those of subqueries.
+// eachLeaf calls f for each leaf of a plan, including those in subqueries and CTEs. seen records
+// the visited CTEs.
 func eachLeaf(n Node, seen map[*CTE]bool, f func(*Leaf)) {
 	eachLeafIn(n, seen, false, func(l *Leaf, _ bool) { f(l) })
 }
 
-// eachLeafIn is eachLeaf that also tells which leaves may run several times.
+// eachLeafIn is like eachLeaf, and also reports whether each leaf can run more than once.
 func eachLeafIn(n Node, seen map[*CTE]bool, again bool, f func(l *Leaf, again bool)) {
 	if l, ok := n.(*Leaf); ok {
 		f(l, again)
@@ -68,12 +68,12 @@ func eachLeafIn(n Node, seen map[*CTE]bool, again bool, f func(l *Leaf, again bo
 	}
 }
 
-// joinSplitter copies a plan and takes joins out of its leaves. Common table expressions
-// and subqueries that occur several times stay one.
+// joinSplitter copies a plan and hoists joins out of its leaves. Shared CTEs and subqueries remain
+// shared.
 type joinSplitter struct {
 	ctes map[*CTE]*CTE
 	subs map[*Subquery]*Subquery
-	keep func(*Leaf) int // how many joins, from the first on, a leaf keeps
+	keep func(*Leaf) int // number of leading joins that stay in a leaf
 }
 
 func (s *joinSplitter) node(n Node) Node {
@@ -129,7 +129,7 @@ func (s *joinSplitter) cte(c *CTE) *CTE {
 	return &out
 }
 
-// rows returns what gives the rows of a leaf that joins.
+// rows returns the replacement for a non-aggregating leaf.
 func (s *joinSplitter) rows(l *Leaf) Node {
 	n, at := s.joined(l)
 	p := &Project{Input: n, Out: l.Out}
@@ -140,7 +140,7 @@ func (s *joinSplitter) rows(l *Leaf) Node {
 	return p
 }
 
-// groups returns what gives the groups of a leaf that joins.
+// groups returns the replacement for an aggregating leaf and its MergeAgg.
 func (s *joinSplitter) groups(m *MergeAgg, l *Leaf) Node {
 	n, at := s.joined(l)
 	a := &Aggregate{Input: n, GroupBy: slices.Clone(l.GroupBy), Aggs: copyAggs(l.Aggs), GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
@@ -149,7 +149,7 @@ func (s *joinSplitter) groups(m *MergeAgg, l *Leaf) Node {
 	return a
 }
 
-// joined returns what gives the joined rows of a leaf, and where its columns are then.
+// joined returns a plan for the joined rows of a leaf, and the new index of each leaf column.
 func (s *joinSplitter) joined(l *Leaf) (Node, []int) {
 	keep := s.keep(l)
 	bare, at := l.firstJoins(keep)
@@ -169,8 +169,8 @@ func (s *joinSplitter) joined(l *Leaf) (Node, []int) {
 	return f, at
 }
 
-// firstJoins returns the leaf that gives the rows after so many of its joins, and where
-// the columns that are read further on are among its outputs.
+// firstJoins returns a leaf with only the first keep joins, and the output index of each column
+// that is still needed.
 func (l *Leaf) firstJoins(keep int) (*Leaf, []int) {
 	out := &Leaf{Table: l.Table, Offline: l.Offline, TableOID: l.TableOID, AsOf: l.AsOf, Temporal: l.Temporal, Sample: l.Sample, Filter: l.Filter, Joins: slices.Clone(l.Joins[:keep]), Limit: -1}
 	read, place, at := l.readFrom(keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
@@ -200,7 +200,7 @@ func (l *Leaf) firstJoins(keep int) (*Leaf, []int) {
 	return out, at
 }
 
-// readFrom tells which columns of a leaf are read from one of its joins on.
+// columnsReadFrom reports which columns of a leaf are read by the given join or anything after it.
 func (l *Leaf) readFrom(join int) []bool {
 	rest := *l
 	rest.Filter, rest.Joins = nil, l.Joins[join:]
@@ -216,8 +216,8 @@ func (l *Leaf) readFrom(join int) []bool {
 	return read
 }
 
-// join returns join i of a leaf over the rows that its joins before give, and notes
-// where its columns are.
+// join converts join i of a leaf to a Join over left, and records the indexes of its build columns
+// in at.
 func (s *joinSplitter) join(l *Leaf, i int, left Node, at []int) Node {
 	lj := &l.Joins[i]
 	width := len(left.Columns())

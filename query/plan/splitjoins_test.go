@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// A plan without joins in leaves holds the same leaves, bare, and leaves the plan that
-// it was made of as it was.
+// WithoutLeafJoins removes all leaf joins, keeps the output columns, and does not modify its input.
 func TestWithoutLeafJoins(t *testing.T) {
 	c, s := tpchCatalog()
 	for _, text := range []string{

@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// userFunctions returns the functions of users that a call may mean, nil when it means one
-// that is built in.
+// userFunctions returns the user-defined candidates for a call, or nil if the name is built in.
 func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
 	c := x.opt.Catalog
 	if c == nil {
@@ -30,8 +29,8 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
 	return c.Functions(space, name)
 }
 
-// pickFunction returns the function whose parameters take some arguments, and these in the
-// order of its parameters: those with equal types first, then those that need no default.
+// pickFunction chooses an overload and returns the arguments in parameter order. It prefers exact
+// types, and then overloads that need no defaults.
 func pickFunction(list []*Function, args []Expr, names []string) (*Function, []Expr) {
 	for _, exact := range []bool{true, false} {
 		for _, whole := range []bool{true, false} {
@@ -48,8 +47,8 @@ func pickFunction(list []*Function, args []Expr, names []string) (*Function, []E
 	return nil, nil
 }
 
-// arrange puts arguments, of which some may be named, in the order of the parameters. Those
-// that are left to their defaults are nil. It returns nil if the function cannot be called so.
+// arrangeArgs puts positional and named arguments in parameter order, with nil for defaults. It
+// returns nil if they do not fit f.
 func (f *Function) arrange(args []Expr, names []string) []Expr {
 	if len(args) > len(f.Args) {
 		return nil
@@ -146,7 +145,7 @@ func (x *exprBinder) defaultArg(f *Function, i int) (out Expr, err error) {
 	return out, err
 }
 
-// argScope is where the names of parameters mean arguments.
+// argScope returns the scope that resolves parameter names to arguments.
 func (f *Function) argScope(args []Expr) *scope {
 	it := &nsItem{name: f.Name, relVisible: true, colsVisible: true}
 	for i, a := range f.Args {
@@ -157,7 +156,7 @@ func (f *Function) argScope(args []Expr) *scope {
 	return &scope{items: []*nsItem{it}}
 }
 
-// inline binds the call of a function that is a query with one value.
+// inline expands a call of a scalar SQL function.
 func (x *exprBinder) inline(list []*Function, call *pg.FuncCall) (Expr, error) {
 	f, args, err := x.functionArgs(list, call)
 	if err != nil {
@@ -216,7 +215,7 @@ func loneExpr(s *pg.SelectStmt) *pg.Node {
 	return e
 }
 
-// userRelation makes the call of a function of users in FROM a relation.
+// userRelation expands a SQL function in FROM to a derived table.
 func (x *exprBinder) userRelation(list []*Function, call *pg.FuncCall) (*relation, error) {
 	f, args, err := x.functionArgs(list, call)
 	if err != nil {

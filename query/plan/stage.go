@@ -7,12 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Stage is what a server computes of rows that others send: the operators between a Gather
-// or Redistribute and the next ones below it.
+// Stage is the part of a plan between two exchanges. A server runs it over rows that other servers
+// send.
 type Stage struct {
-	// ID names this server's part of it in the whole cluster, and forever.
+	// ID identifies this server's instance of the stage. It is unique in the cluster and never
+	// reused.
 	ID string
-	// Root is the first operator. The Redistribute nodes at its ends have no input.
+	// Root is the top operator. The Redistribute nodes at the bottom have no input.
 	Root Node
 	// Senders says for each port how many fragments send rows to it.
 	Senders []int
@@ -20,29 +21,28 @@ type Stage struct {
 
 // Send says where the rows of a fragment go.
 type Send struct {
-	// Port is that of the stage that they are for.
+	// Port is the input of the receiving stage.
 	Port int
-	// Keys are over the columns of the rows. Rows that agree in them go to the same
-	// receiver.
+	// Keys are the partitioning keys, over the fragment's output.
 	Keys []Expr
 	To   []Receiver
-	// Split, when not nil, says to whom a row goes by the value of one of the keys; else their
-	// hash does. All who send to a stage are told the same.
+	// Split, if set, selects range partitioning on one key instead of hash partitioning. All
+	// senders of a stage get the same Split.
 	Split *Split
-	// Near, when not nil, has each receiver get a copy of all rows that it wants, instead of a
-	// share; a nil one wants all.
+	// Filters, if set, selects a filtered broadcast: To[i] gets all rows that match Filters[i]. A
+	// nil entry matches every row.
 	Near []*Near
 }
 
-// Split divides the whole numbers among receivers: Owners[i] gets those from Bounds[i-1] on,
-// below Bounds[i], and Owners[0] the NULLs as well.
+// Split is a range partitioning of an integer key. Owners[i] receives [Bounds[i-1], Bounds[i]), and
+// Owners[0] also receives NULLs.
 type Split struct {
 	Key    int
-	Bounds []int64 // rising
+	Bounds []int64 // ascending
 	Owners []int
 }
 
-// Owner returns who gets a number.
+// Owner returns the index of the receiver for key x.
 func (s *Split) Owner(x int64) int {
 	i, found := slices.BinarySearch(s.Bounds, x)
 	if found {

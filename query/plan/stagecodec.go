@@ -26,8 +26,8 @@ func olderThan(version uint32, what string) error {
 	return fmt.Errorf("%w: %s require version %d or later", ErrFragment, what, version)
 }
 
-// node appends an operator of a stage behind its inputs. Names of columns are left out:
-// they are for people.
+// node appends an operator of a stage: its tag, its inputs, and then its fields. Column names are
+// omitted.
 func (w *encoder) node(n Node) {
 	switch n := n.(type) {
 	case *Redistribute:
@@ -71,7 +71,7 @@ func (w *encoder) node(n Node) {
 	}
 }
 
-// specs appends aggregations whose arguments were read before.
+// specs appends aggregates without their arguments, which merging does not need.
 func (w *encoder) specs(aggs []AggCall) {
 	bare := make([]AggCall, len(aggs))
 	for i := range aggs {
@@ -97,7 +97,7 @@ func (w *encoder) join(n *Join) {
 	}
 }
 
-// nothing stands for an operator that could not be decoded.
+// invalidNode is the placeholder that is returned after a decoding error.
 var nothing = &Values{}
 
 func (d *decoder) node() Node {
@@ -203,7 +203,7 @@ func (d *decoder) aggregate() Node {
 	return a
 }
 
-// states describes the columns of partial results.
+// stateColumns returns the columns that hold the partial states of aggs.
 func states(aggs []AggCall) (out []OutCol) {
 	for i := range aggs {
 		for _, t := range aggs[i].Spec.StateTypes() {

@@ -7,19 +7,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Statistics tell the planner of the rows of a table. They may be rough or old: a
-// plan is right whatever they say, they only make it fast.
+// Statistics describes the contents of a table. It may be approximate or stale: statistics affect
+// the speed of a plan, never its result.
 type Statistics interface {
 	// Rows is the number of rows, 0 when it is unknown.
 	Rows() float64
-	// Column tells of a column by its id; the zero value means that nothing is known.
+	// Column returns the statistics of a column by ID, or the zero value if there are none.
 	Column(id uint32) ColumnStatistics
 }
 
-// ColumnStatistics tell of the values of a column.
+// ColumnStatistics describes the values of a column.
 type ColumnStatistics struct {
 	Distinct float64 // number of distinct values, 0 unknown
-	Nulls    float64 // share of the rows that are NULL
+	Nulls    float64 // fraction of rows that are NULL
 	// Min and Max bound the values if HasRange is set.
 	HasRange bool
 	Min, Max column.Value
@@ -29,18 +29,17 @@ type ColumnStatistics struct {
 // are none.
 type StatisticsOf func(table uint32) Statistics
 
-// unknownRows is how many rows a table has of which nothing is known.
+// unknownRows is the assumed row count of a table without statistics.
 const unknownRows = 100_000
 
-// sizes are the rows of the tables whose statistics decided a plan, by the table's id.
+// tableSizes maps table IDs to the row counts that a plan was optimized for.
 type sizes map[uint32]float64
 
-// outgrown is how many times larger or smaller a table may get before its plans are
-// made anew.
+// staleFactor is the factor by which a table can grow or shrink before its plans are stale.
 const outgrown = 2
 
-// Outgrown reports whether the plan was made for tables that have much more or fewer
-// rows by now. A plan that no statistics could change never is.
+// Stale reports whether a table has grown or shrunk enough that the query should be re-planned. A
+// plan that does not depend on statistics is never stale.
 func (q *Query) Outgrown(of StatisticsOf) bool {
 	for id, was := range q.sizes {
 		now := tableRows(of, id)
@@ -60,8 +59,7 @@ func tableRows(of StatisticsOf, id uint32) float64 {
 	return unknownRows
 }
 
-// numberOf returns a value as a number that is ordered as the values are, so that
-// ranges can be compared by their length.
+// numberOf maps a value to a float in an order-preserving way, for interpolation within ranges.
 func numberOf(v column.Value) (x float64, ok bool) {
 	if v.Null {
 		return 0, false

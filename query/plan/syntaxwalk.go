@@ -31,8 +31,7 @@ func Params(n *pg.Node) (numbers []int) {
 	return numbers
 }
 
-// walkSyntax calls f for every message of a syntax tree, whose depth the
-// parser bounds.
+// walkSyntax calls f for every message of a syntax tree. The parser limits the recursion depth.
 func walkSyntax(m protoreflect.Message, f func(protoreflect.Message)) {
 	f(m)
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
@@ -79,12 +78,12 @@ func syntaxKey(dst []byte, m protoreflect.Message) []byte {
 	return dst
 }
 
-// isPosition tells the fields that say where in the text something stands.
+// isPosition reports whether a syntax node field holds a source position.
 func isPosition(field string) bool {
 	return strings.HasSuffix(field, "location") || strings.HasSuffix(field, "list_start") || strings.HasSuffix(field, "list_end")
 }
 
-// Unplaced returns a copy of a tree that says nowhere where in a text it stands.
+// WithoutPositions returns a copy of a tree with all source positions set to -1.
 func Unplaced(n *pg.Node) *pg.Node {
 	n = proto.Clone(n).(*pg.Node)
 	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
@@ -99,8 +98,8 @@ func Unplaced(n *pg.Node) *pg.Node {
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// Qualify returns a copy of an expression in which plain names that are in columns are those of a
-// relation. What subqueries name is theirs.
+// Qualify returns a copy of an expression in which the unqualified names that satisfy columns are
+// qualified with relation. Subqueries are left unchanged.
 func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.Node {
 	e = proto.Clone(e).(*pg.Node)
 	inner := map[*pg.ColumnRef]bool{}

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// TableNames returns the names of the tables that statements read, as the parser
-// folds them, sorted. Common table expressions are none.
+// TableNames returns the sorted, case-folded names of the tables that statements reference,
+// excluding CTEs.
 func TableNames(text string) ([]string, error) {
 	statements, err := sql.Parse(text, true)
 	if err != nil {

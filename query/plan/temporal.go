@@ -8,36 +8,37 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Temporal says which states of a temporal table a leaf reads. Its segments hold all that was ever
-// written; servers make of them what is true then (server/temporal.go), before anything else of
-// the leaf happens.
+// Temporal selects the states of a temporal table that a leaf reads. Segments store every event
+// ever written. Servers resolve the events to the selected states before they apply the rest of the
+// leaf.
 type Temporal struct {
-	// System are numbers of commits, Valid days or µs, as the type of valid time has them. They are
-	// set when the leaf is sent.
+	// System is in commit numbers. Valid is in days or microseconds, depending on the valid-time
+	// type. The broker sets both when it sends the leaf.
 	System, Valid TimeSpan
-	// Asked are the clauses of the statement, of which the broker makes the ranges; nil: those of the
-	// session, else the latest state, at all times. Servers are not told them.
+	// Clauses are the statement's time clauses, from which the broker computes the spans. Nil means
+	// the session's setting, or else the latest state over all valid time. They are not sent to
+	// servers.
 	Asked struct{ System, Valid *TimeClause }
-	// Known is the valid time that the table still knows, if there is any that it does not, and Base the first
-	// commit, of which a range of system time may begin. They are zero for a table that has forgotten nothing.
+	// Known is the retained range of valid time, and Base the first commit at which a system-time
+	// range can start. Both are zero if no history has expired.
 	Known TimeSpan
 	Base  uint64
-	// Past tells that a statement or its session has named System: what its own transaction has
-	// written is not in it. Servers are not told it.
+	// Past is true if the statement or the session specifies a system time, which excludes the
+	// transaction's own writes. It is not sent to servers.
 	Past bool
 }
 
-// TimeSpan is the moment From, or all moments from From up to To. If To is not 0, the moment From of
-// system time may leave out what the commit before To knows as well.
+// TimeSpan is the point From if AsOf is set, and otherwise the range from From to To. For a point
+// in system time, a nonzero To allows omitting rows that are the same at the commit before To.
 type TimeSpan struct {
 	AsOf     bool
 	From, To int64
-	// Forgotten asks of system time for the rows, as they were written, that nobody could ask for any more if the
-	// table forgot what it was before From, and what is true before the beginning of Valid.
+	// Forgotten selects the raw events that would become unreachable if system time before From,
+	// and valid time before the start of Temporal.Valid, expired.
 	Forgotten bool
-	// Of a range of system time: Shadowed asks also for what was never true, because the same commit said
-	// otherwise later on. Changes may leave out keys of which the first and the last state know the same, and
-	// tells no _sys_from of what was known before.
+	// For a system-time range, Shadowed includes versions that were overwritten within their own
+	// commit. Changes allows omitting keys that are the same in the first and last state, and
+	// returns a NULL _sys_from for versions that predate the range.
 	Shadowed, Changes bool
 	// PerCommit makes the rows of each commit in a range of system time equal to the result of a
 	// query as of that commit, including their valid time.
@@ -47,25 +48,25 @@ type TimeSpan struct {
 // Always is the range of all times.
 var Always = TimeSpan{From: math.MinInt64, To: math.MaxInt64}
 
-// TimeClause is a clause about one of the times of a table.
+// TimeClause is a bound FOR SYSTEM_TIME or FOR VALID_TIME clause.
 type TimeClause struct {
 	Kind     sql.TimeKind
-	From, To TimePoint // To only of ranges
-	Current  bool      // the columns are those of today
-	PerRow   bool      // of all of system time each row of another table wants one moment
+	From, To TimePoint // To is the end of a range
+	Current  bool      // WITH CURRENT SCHEMA
+	PerRow   bool      // AS OF a column of the other join input; the scan reads all system time
 }
 
-// TimePoint is a moment: a value of the kind that it tells, constant once parameters are bound.
+// TimePoint is a timestamp, version or tag. Expr is constant once parameters are bound.
 type TimePoint struct {
 	Kind sql.PointKind
 	Expr Expr
 }
 
-// temporalColumns are the pseudo columns of temporal tables, but for those of valid time, which
-// have its type.
+// temporalColumns are the pseudocolumns of temporal tables, except _valid_from and _valid_to, whose
+// type depends on the table.
 var temporalColumns = map[string]schema.Type{
-	"_sys_from": schema.Int64, "_sys_to": schema.Int64, // numbers of commits; _sys_to is NULL while nothing followed
-	"_sys_from_at": schema.TimestampTZ, "_sys_to_at": schema.TimestampTZ, // the times of these
+	"_sys_from": schema.Int64, "_sys_to": schema.Int64, // commit numbers; _sys_to is NULL for a current version
+	"_sys_from_at": schema.TimestampTZ, "_sys_to_at": schema.TimestampTZ, // commit timestamps
 	"_asserted_at": schema.TimestampTZ, "_commit": schema.Int64, "_op": schema.Int32,
 }
 
@@ -84,7 +85,7 @@ func pseudoColumn(t *schema.Table, name string) (schema.Type, bool) {
 	return typ, ok
 }
 
-// clone copies what binding changes.
+// clone returns a copy whose expressions can be replaced. It returns nil for nil.
 func (t *Temporal) clone() *Temporal {
 	if t == nil {
 		return nil
@@ -99,7 +100,7 @@ func (t *Temporal) clone() *Temporal {
 	return &out
 }
 
-// each calls f for the place of each expression.
+// eachSlot calls f with a pointer to each expression, including nil ones. t may be nil.
 func (t *Temporal) each(f func(*Expr)) {
 	if t == nil {
 		return
@@ -112,9 +113,9 @@ func (t *Temporal) each(f func(*Expr)) {
 	}
 }
 
-// ForPruning returns the leaf with those conditions alone by which segments can be left out. In a
-// temporal table these are conditions of the key: a row that does not fulfil another one may still
-// be what ends the time of one that does.
+// ForPruning returns the leaf with only the predicates that may prune segments. For a temporal
+// table, those are the predicates on the key: a row that fails another predicate can still
+// supersede a row that passes it.
 func (l *Leaf) ForPruning() *Leaf {
 	t := l.Table.Temporal()
 	if t == nil || l.Filter == nil {
@@ -137,8 +138,8 @@ func (l *Leaf) ForPruning() *Leaf {
 	return &out
 }
 
-// Demands tells whether the leaf reads only rows for which the filter of another one over the same table is
-// true, because it has the same conditions in the same words.
+// ImpliesFilterOf reports whether the filter of l textually contains every conjunct of the filter
+// of another leaf over the same table. It is false if that leaf has no filter.
 func (l *Leaf) Demands(of *Leaf) bool {
 	if of == nil || of.Filter == nil {
 		return false
@@ -174,7 +175,7 @@ func (c *TimeClause) String() string {
 	return "as of " + c.From.String()
 }
 
-// String is the moment as EXPLAIN shows it.
+// String formats the point for EXPLAIN.
 func (p TimePoint) String() string {
 	return [...]string{sql.PointTime: "", sql.PointVersion: "version ", sql.PointTag: "tag "}[p.Kind] + ExprString(p.Expr)
 }
@@ -182,9 +183,9 @@ func (p TimePoint) String() string {
 // temporalFragment is the first version in which leaves read temporal tables.
 const temporalFragment = 6
 
-// temporalMark begins the times of a leaf, changesMark to perCommitMark those that ask for
-// something else, and knownMark is added where a table has forgotten something. No share of a sample, which may
-// follow, has these bits.
+// Tags that start the optional temporal section of a leaf. knownMark is a flag for tables with
+// expired history. The tags must differ from the first byte of a sample, which can occur at the
+// same position.
 const (
 	temporalMark = 1 + iota
 	changesMark
@@ -194,7 +195,7 @@ const (
 	knownMark = 8
 )
 
-// temporal writes the times of a leaf that has some.
+// temporal appends the temporal section of a leaf, if it has one.
 func (w *encoder) temporal(t *Temporal) {
 	switch {
 	case t == nil:
@@ -254,7 +255,7 @@ func (d *decoder) temporal() *Temporal {
 	return t
 }
 
-// lowerTimes makes the expressions of clauses those of a plan.
+// lowerTimes lowers the expressions of the time clauses, in place.
 func (p *planner) lowerTimes(t *Temporal, outer *outerLink) (err error) {
 	t.each(func(e *Expr) {
 		if *e != nil && err == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestTemporalLeaf: what a temporal leaf reads travels with it, also beside a sample, and only
-// conditions of the key leave out segments.
+// TestTemporalLeaf checks that time spans survive encoding, with and without a sample, and that
+// only key predicates prune segments.
 func TestTemporalLeaf(t *testing.T) {
 	table := schema.NewTable(1, 1, "px", schema.Offline, &schema.Schema{Name: "px", Fields: []schema.Field{
 		{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Int32}, {ID: 3, Name: "vf", Type: schema.Date},

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// sequenced makes a join a SEQUENCED JOIN: rows are joined for the time in which both are true, which
-// the columns valid_from and valid_to tell. all are the names that the join has by itself.
+// sequenced binds a SEQUENCED JOIN, which matches rows with overlapping valid time. It adds the
+// intersection to the namespace all, as valid_from and valid_to.
 func (b *binder) sequenced(item *joinItem, all, left, right []*nsItem) ([]*nsItem, error) {
 	lf, lt, err := validTime(left)
 	if err != nil {
@@ -43,12 +43,13 @@ func (b *binder) sequenced(item *joinItem, all, left, right []*nsItem) ([]*nsIte
 	return append(withoutSequence(all), both), nil
 }
 
-// isSequence tells the columns that a SEQUENCED JOIN has of its own.
+// isSequence reports whether a namespace entry holds the period columns of a SEQUENCED JOIN.
 func isSequence(it *nsItem) bool {
 	return it.rel == nil && it.name == "" && len(it.cols) == 2 && it.cols[0].name == "valid_from" && it.cols[1].name == "valid_to"
 }
 
-// withoutSequence leaves out the columns of an inner SEQUENCED JOIN: those of the outer one say more.
+// withoutSequence removes the period columns of a nested SEQUENCED JOIN, which the outer join's
+// columns supersede.
 func withoutSequence(items []*nsItem) (out []*nsItem) {
 	for _, it := range items {
 		if !isSequence(it) {
@@ -58,7 +59,7 @@ func withoutSequence(items []*nsItem) (out []*nsItem) {
 	return out
 }
 
-// validTime returns when the rows of one side of a SEQUENCED JOIN are true.
+// validTime returns the valid-time period of one input of a SEQUENCED JOIN.
 func validTime(items []*nsItem) (from, to Expr, err error) {
 	if i := slices.IndexFunc(items, isSequence); i >= 0 {
 		return items[i].cols[0].expr, items[i].cols[1].expr, nil
@@ -80,8 +81,8 @@ func validTime(items []*nsItem) (from, to Expr, err error) {
 	return found.ref(f, -1), found.ref(t, -1), nil
 }
 
-// knownAt has a temporal table in a join read, for each row of the other side, as of a time that this
-// row tells: all that was ever known is read, and the join has the condition that it was known then.
+// bindPerRowTime binds FOR SYSTEM_TIME AS OF a column of the other join input. The scan reads all
+// versions, and join predicates select the version that was current at that time.
 func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 	if p.Kind == sql.PointTag {
 		return sqlerr.Unsupported("a tag name that varies by row").At(nodeLoc(p.Node))
@@ -135,15 +136,15 @@ func (r *relation) perRowSystemTime(col, loc int) Expr {
 	return r.ref(col, loc)
 }
 
-// mustRemember has each row of the other side fail that tells a time which a temporal table has forgotten, whether or not
-// anything is known of its key by now. All of these rows have to be looked at for that, also where the join drops some.
+// checkHorizon makes the query fail for any left row whose time is before the table's history
+// horizon. The check must also see the rows that have no match.
 func (b *binder) mustRemember(rel *relation, at Expr) error {
 	var commit uint64
 	var micros int64
 	if h := b.ctx.Session; h != nil {
 		commit, micros = h.KnownSince(rel.table.Table.ID)
 	}
-	b.moving = true // the horizon of the table
+	b.moving = true // the plan depends on the current horizon
 	since := column.IntValue(schema.Int64, int64(commit))
 	rel.temporal.Asked.System.To = TimePoint{Kind: sql.PointVersion, Expr: &Const{Value: since}}
 	if commit == 0 {
@@ -161,10 +162,12 @@ func (b *binder) mustRemember(rel *relation, at Expr) error {
 	return nil
 }
 
-// demanded is what a join demands of each row of its left side, and what tells that the row has a partner.
+// horizonCheck holds the check for each left row of a join, and the predicate that the row has a
+// match.
 type demanded struct{ known, partner Expr }
 
-// of returns the join, which looks at all rows of its left side if something is demanded of them.
+// apply adds the check above a join. An inner join becomes a filtered left join, so that the check
+// sees all left rows. d may be nil.
 func (d *demanded) of(item *joinItem) fromItem {
 	if d == nil {
 		return item
@@ -176,7 +179,8 @@ func (d *demanded) of(item *joinItem) fromItem {
 	return all
 }
 
-// perRow returns the moment of a table that is another one for each row beside it, nil where it is not.
+// perRowTime returns the point of FOR SYSTEM_TIME AS OF if it references a column, and nil
+// otherwise.
 func perRow(t *sql.Times) *sql.TimePoint {
 	if t == nil || t.System == nil || t.System.Kind != sql.TimeAsOf || !hasColumn(t.System.From.Node) {
 		return nil
@@ -193,12 +197,12 @@ func hasColumn(n *pg.Node) (found bool) {
 	return found
 }
 
-// nearestWithin adds to the conditions of an ASOF JOIN that what is chosen of a temporal table is still true,
-// and that it is no farther away than TOLERANCE allows.
+// addAsofBounds adds the implicit predicates of an ASOF JOIN: a temporal match must still be valid,
+// and the match must be within TOLERANCE.
 func (b *binder) nearestWithin(item *joinItem) error {
 	left, at, op, err := item.nearest()
 	if left == nil || err != nil {
-		return err // the planner refuses one without an inequality
+		return err // the physical planner rejects a missing inequality
 	}
 	right := bare(at)
 	far, err := b.toleranceOf(item, right)
@@ -227,13 +231,14 @@ func (b *binder) nearestWithin(item *joinItem) error {
 	to, _ := begins.rel.pseudo("_valid_to")
 	end := begins.rel.ref(to, -1)
 	if far == nil {
-		// Of one key, and as of one commit, one row at most is true then: any join finds it.
+		// For one key and one commit, at most one row is valid at a time, so an ordinary join
+		// suffices.
 		asked := begins.rel.temporal.Asked.System
 		known := asked == nil || asked.Kind == sql.TimeAsOf || len(b.known) > 0
 		item.asof = len(relsOf(item.right)) > 1 || !known || !tellsApart(at) || !begins.rel.keyed(item.on)
 		return add("<", left, end)
 	}
-	if begins.rel.table.Table.Temporal().Forward { // what is true until the next one was said of one moment
+	if begins.rel.table.Table.Temporal().Forward { // a row is valid until the next one, so the tolerance counts from its start
 		if err := add("<", left, end); err != nil {
 			return err
 		}
@@ -248,12 +253,13 @@ func (b *binder) nearestWithin(item *joinItem) error {
 	return add(op, left, last)
 }
 
-// beginsAt tells that a column has the beginning of the valid time of a temporal table.
+// isValidFrom reports whether a column is the start of a temporal table's valid time.
 func (r *relation) beginsAt(col int) bool {
 	return r.temporal != nil && (r.cols[col].pseudo == "_valid_from" || r.cols[col].source >= 0 && r.table.Table.Schema.Fields[r.cols[col].source].Name == r.table.Table.Temporal().ValidFrom)
 }
 
-// keyed tells that conditions give each column of the key of a temporal table a value.
+// bindsWholeKey reports whether the predicates equate every key column of a temporal table with an
+// outside value.
 func (r *relation) keyed(conds []Expr) bool {
 	for _, name := range r.table.Table.Temporal().Key {
 		if !slices.ContainsFunc(conds, func(c Expr) bool {
@@ -266,18 +272,19 @@ func (r *relation) keyed(conds []Expr) bool {
 	return true
 }
 
-// isKey tells that an expression has another value for each one of a column.
+// isKeyColumn reports whether e is the named column of r, possibly under injective casts.
 func (r *relation) isKey(e Expr, name string) bool {
 	v, ok := bare(e).(*colVar)
 	return ok && tellsApart(e) && v.rel == r && r.cols[v.col].source >= 0 && r.table.Table.Schema.Fields[r.cols[v.col].source].Name == name
 }
 
-// in tells that an expression has a column of the relation.
+// referencedIn reports whether e references a column of r.
 func (r *relation) in(e Expr) bool {
 	return contains(e, func(x Expr) bool { v, ok := x.(*colVar); return ok && v.rel == r })
 }
 
-// nearest returns the sides of the inequality by which an ASOF JOIN chooses, as left op right; nil for none.
+// asofInequality returns the inequality of an ASOF JOIN as left op right. left is nil if there is
+// none.
 func (j *joinItem) nearest() (left, right Expr, op string, err error) {
 	l, r := relsOf(j.left), relsOf(j.right)
 	all := l.union(r)
@@ -306,7 +313,7 @@ func (j *joinItem) nearest() (left, right Expr, op string, err error) {
 	return left, right, op, nil
 }
 
-// bare returns an expression without casts around it.
+// stripCasts removes all casts around an expression.
 func bare(e Expr) Expr {
 	if c, ok := e.(*Cast); ok {
 		return bare(c.Arg)
@@ -314,7 +321,7 @@ func bare(e Expr) Expr {
 	return e
 }
 
-// tellsApart tells that the casts around an expression make different values of different ones.
+// castsAreInjective reports whether the casts around an expression keep distinct values distinct.
 func tellsApart(e Expr) bool {
 	c, ok := e.(*Cast)
 	if !ok {
@@ -324,7 +331,8 @@ func tellsApart(e Expr) bool {
 	return tellsApart(c.Arg) && (schema.Widens(from, c.Typ) || from.ID == schema.TypeDate && c.Typ.IsTime())
 }
 
-// toleranceOf returns the TOLERANCE of a join, whose right side is chosen by an expression; nil for none.
+// toleranceOf binds the TOLERANCE of an ASOF JOIN, or returns nil. right is the right operand of
+// the inequality.
 func (b *binder) toleranceOf(item *joinItem, right Expr) (Expr, error) {
 	if item.tolerance == nil {
 		return nil, nil

@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// tableNumbers are statistics of a test: rows, and by column the distinct values and,
-// for those with a range, the bounds.
+// tableStats implements plan.Statistics with fixed numbers.
 type tableNumbers struct {
 	rows float64
 	cols map[uint32]ColumnStatistics
@@ -34,7 +33,7 @@ func tpchCatalog() (*testCatalog, StatisticsOf) {
 			if t.IsInteger() {
 				s.HasRange, s.Min, s.Max = true, column.IntValue(t, 0), column.IntValue(t, int64(math.Abs(s.Distinct)))
 			}
-			s.Distinct = max(s.Distinct, 0) // of columns without a dictionary only the bounds are known
+			s.Distinct = max(s.Distinct, 0) // a negative count means that only the bounds are known
 			if t.ID == dateType.ID {
 				s.HasRange, s.Min, s.Max = true, column.IntValue(t, 8035), column.IntValue(t, 10561) // 1992 to 1998
 			}

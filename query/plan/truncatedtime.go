@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TruncatedTime recognises date_trunc(unit, column) in UTC, which segments can hold as a
-// column.
+// TruncatedTime matches date_trunc(unit, column) in UTC, which a timestamp index can precompute.
 func TruncatedTime(ctx *fn.Context, e Expr) (ref *ColRef, unit schema.Granularity, ok bool) {
 	call, ok := e.(*Call)
 	if !ok || call.Fn.Name != "date_trunc" && call.Fn.Name != "datetrunc" || len(call.Args) < 2 || len(call.Args) > 3 {
@@ -22,8 +21,8 @@ func TruncatedTime(ctx *fn.Context, e Expr) (ref *ColRef, unit schema.Granularit
 	return ref, unit, true
 }
 
-// truncatesInUTC reports whether a call works in UTC: it names it, or it works
-// in the session's zone and that is UTC, or it knows no zones.
+// truncatesInUTC reports whether a call uses UTC, explicitly or through the session, or involves no
+// time zone.
 func truncatesInUTC(ctx *fn.Context, call *Call) bool {
 	switch {
 	case len(call.Args) == 3:

@@ -9,10 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// uncast rewrites (column)::wider op constant to column op narrower constant,
-// so that indexes and statistics of the column apply. It returns nil where the
-// two would differ. A constant that no value of the column equals moves to its
-// neighbour: int_column >= 2.5 is int_column >= 3.
+// unwrapCast rewrites column::wider op constant to column op constant, so that indexes and
+// statistics apply. It returns nil if the result could differ. An unrepresentable constant is
+// rounded down: int_column >= 2.5 becomes int_column > 2.
 func (z *normalizer) uncast(e *Call, c *Cast, k column.Value) Expr {
 	if !z.rules.enabled(ruleUnwrapCast) {
 		return nil
@@ -26,7 +25,7 @@ func (z *normalizer) uncast(e *Call, c *Cast, k column.Value) Expr {
 		return nil
 	}
 	if c.Arg.Type().IsScaled() {
-		// Comparisons are defined over numeric; equality needs none.
+		// Operators exist only for unscaled numeric, but an IN list needs no operator.
 		if !exact || op != "=" && op != "<>" {
 			return nil
 		}
@@ -62,10 +61,9 @@ func preservesValues(from, to schema.Type) bool {
 	return false
 }
 
-// uncastZone rewrites (timestamp or date)::timestamptz op constant. In UTC the
-// constant's local time stands for it. In other zones clocks that are set back
-// make the conversion ambiguous: the comparison stays, and one that follows
-// from it with a day's margin is added for indexes and statistics.
+// unwrapZoneCast rewrites (timestamp or date)::timestamptz op constant. In UTC, it compares with
+// the constant's local time. In other zones, daylight saving makes that ambiguous, so it keeps the
+// comparison and adds an implied one with a day's margin for indexes and statistics.
 func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
 	local, err := fn.CastValue(z.ctx, k, schema.Timestamp)
 	if err != nil || !z.stable || local.I == math.MinInt64 || local.I == math.MaxInt64 {
@@ -116,8 +114,7 @@ func isUTC(zone string) bool {
 	return false
 }
 
-// uncastIn does the same for a list; values that the column cannot have are
-// left out.
+// unwrapCastIn is unwrapCast for an IN list. It drops the values that the column cannot represent.
 func (z *normalizer) uncastIn(e *In, c *Cast) Expr {
 	t := c.Arg.Type()
 	if !z.rules.enabled(ruleUnwrapCast) || !preservesValues(t, c.Typ) {
@@ -165,7 +162,7 @@ func narrowInt(k column.Value, t schema.Type) (v column.Value, exact, ok bool) {
 	case k.Type.IsInteger():
 		i, exact = k.I, true
 	case k.Type.ID == schema.TypeFloat64:
-		// Beyond 2^53 a float stands for several whole numbers.
+		// Beyond 2^53, several integers map to the same float.
 		if math.IsNaN(k.F) || math.Abs(k.F) >= 1<<53 {
 			return v, false, false
 		}
@@ -191,7 +188,7 @@ func narrowInt(k column.Value, t schema.Type) (v column.Value, exact, ok bool) {
 	return column.IntValue(t, i), exact, true
 }
 
-// floorDecimal returns the whole number at or below d.
+// floorDecimal returns the largest integer that is at most d.
 func floorDecimal(d column.Decimal) (i int64, exact, ok bool) {
 	if d.IsSpecial() {
 		return 0, false, false
@@ -212,7 +209,7 @@ func floorDecimal(d column.Decimal) (i int64, exact, ok bool) {
 	return i, false, true
 }
 
-// narrowScaled returns a numeric as a value of a scaled type, if it is one.
+// narrowScaled converts a numeric to a scaled type.
 func narrowScaled(d column.Decimal, t schema.Type) (v column.Value, exact, ok bool) {
 	if d.IsSpecial() {
 		return v, false, false

@@ -2,11 +2,11 @@ package plan
 
 import "slices"
 
-// What is asked of a UNION ALL of tables is moved into their leaves, as it would be for one table:
-// servers then send groups, or their first rows, in the place of all rows.
+// Work above a UNION ALL of tables is pushed into each leaf, as for a single table. Servers then
+// send partial groups or top rows instead of all rows.
 
-// unionLeaves returns the leaves whose rows an operator gives one after the other, each of which can take more
-// work; nil if it is anything else.
+// unionLeaves returns the branches of a UNION ALL if all are plain scans with the same column
+// types, and nil otherwise.
 func unionLeaves(n Node, rules ruleConfig) []*Leaf {
 	u, ok := n.(*SetOp)
 	if !ok || u.Kind != SetUnion || !u.All || !rules.enabled(rulePushIntoUnion) {
@@ -26,8 +26,8 @@ func unionLeaves(n Node, rules ruleConfig) []*Leaf {
 	return out
 }
 
-// inLeaves returns what f makes of an operator that is a leaf of plain rows, or the UNION ALL of what it makes of
-// each of such leaves. It is nil for other operators, and if f gives nil.
+// inLeaves applies f to a plain scan, or to each branch of a UNION ALL of plain scans. It returns
+// nil for other operators, or if f returns nil.
 func (p *planner) inLeaves(n Node, f func(*Leaf) *Leaf) Node {
 	leaves := unionLeaves(n, p.rules)
 	if fusable(n) {

@@ -6,22 +6,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// unnest makes joins of correlated subqueries. A subquery that is connected with the
-// query around it by equalities becomes a relation grouped by its side of them, joined
-// once, in place of a plan that runs for each row:
+// decorrelator turns correlated subqueries into joins (Kim, 1982; Ganski and Wong, 1987). A
+// subquery that is correlated by equalities becomes a derived table grouped by the inner keys:
 //
 //	SELECT … FROM o WHERE o.x > (SELECT avg(i.y) FROM i WHERE i.k = o.k)
 //	SELECT … FROM o LEFT JOIN (SELECT i.k, avg(i.y) FROM i GROUP BY i.k) d ON d.k = o.k WHERE o.x > d.avg
 //
-// The relation has one row for a key, so that no row of the query is lost or repeated;
-// where the condition refuses NULL the planner makes the join an inner one. What the
-// subquery computes from its aggregations stays where the subquery stood.
+// The derived table has one row per key, so the left join neither drops nor duplicates rows.
+// Expressions over the subquery's aggregates stay where the subquery was.
 //
-// Expressions may then be computed for rows that no row around would have asked for. If
-// one fails, the statement is planned again without this (Options.KeepSubqueries), so
-// that an error is reported only where it has to be.
+// The new plan evaluates expressions for keys that no outer row has. If it fails, the session
+// re-plans with Options.KeepSubqueries, so that no spurious error is reported.
 //
-// EXISTS and IN that are conditions of WHERE are left to plansemi.go.
+// EXISTS and IN at the top level of WHERE become semi joins in package physical instead.
 type unnester struct {
 	dialect    fn.Dialect
 	statistics StatisticsOf
@@ -30,16 +27,15 @@ type unnester struct {
 	changed    bool
 }
 
-// unnest rewrites a query and all queries inside it, and reports whether it changed
-// any.
+// decorrelate applies decorrelation and eager aggregation to q and all nested queries. It reports
+// whether anything changed.
 func unnest(q *query, d fn.Dialect, s StatisticsOf, rules ruleConfig) bool {
 	u := unnester{dialect: d, statistics: s, rules: rules, seen: map[*query]bool{}}
 	u.query(q)
 	return u.changed
 }
 
-// query goes from the inside out: a subquery whose own subqueries are joins can become
-// one too.
+// query works bottom-up, because decorrelating inner subqueries can enable outer ones.
 func (u *unnester) query(q *query) {
 	if u.seen[q] {
 		return
@@ -89,7 +85,7 @@ type subJoins struct {
 	joins []subJoin
 }
 
-// replacedSub is a subquery with what stands for it.
+// replacedSub is a subquery and its replacement.
 type replacedSub struct {
 	sub *subExpr
 	by  Expr
@@ -101,8 +97,8 @@ type subJoin struct {
 	on  []Expr
 }
 
-// rewrite replaces what is computed for each row of FROM. Subqueries in what is
-// computed from groups stay.
+// rewrite decorrelates the subqueries that are evaluated per input row. Subqueries above the
+// aggregation remain.
 func (j *subJoins) rewrite() {
 	b := j.body
 	for i, c := range b.from.where {
@@ -133,8 +129,7 @@ func (j *subJoins) expr(e Expr) Expr {
 	})
 }
 
-// grouped replaces the subqueries of an expression over groups where they are parts of
-// aggregations or of what is grouped by.
+// grouped decorrelates the subqueries inside the aggregates and group keys of e.
 func (j *subJoins) grouped(e Expr, groups []Expr) Expr {
 	return rewrite(e, func(x Expr) Expr {
 		for i, g := range j.body.groupBy {
@@ -155,7 +150,7 @@ var decorrelationRules = map[SubqueryKind]Rules{
 	SubqueryAny: ruleDecorrelateQuantified, SubqueryAll: ruleDecorrelateQuantified,
 }
 
-// subquery returns what stands for a subquery, itself if it stays.
+// subquery returns the replacement for s, or s if it cannot be decorrelated.
 func (j *subJoins) subquery(s *subExpr) Expr {
 	if s.fetched || !j.rules.enabled(decorrelationRules[s.kind]) || isVolatile(s.query) || !readsStored(s.query) {
 		return s
@@ -180,8 +175,8 @@ func (j *subJoins) subquery(s *subExpr) Expr {
 	return by
 }
 
-// readsStored reports whether a query reads a stored table. Those of the catalog are
-// small, and not worth a join.
+// readsStored reports whether a query reads a stored table or a CTE. Catalog tables are too small
+// to benefit from a join.
 func readsStored(q *query) bool {
 	for r := range definedIn(q) {
 		if r.table != nil && r.table.Table != nil || r.cte != nil {
@@ -197,8 +192,8 @@ func (j *subJoins) connects(c *correlation) bool {
 	return len(c.loose) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.used(k.out)) > 0 })
 }
 
-// derive adds a relation to the joins: the subquery grouped by its keys, with more
-// outputs. It returns the relation and the first of these outputs.
+// derive joins the subquery, grouped by its keys and with extra outputs. It returns the derived
+// table and the index of the first extra output.
 func (j *subJoins) derive(c *correlation, outputs []Expr) (*relation, int) {
 	rel, on, first := c.grouped(outputs)
 	j.add(subJoin{rel, on})
@@ -210,8 +205,8 @@ func (j *subJoins) add(s subJoin) {
 	j.changed = true
 }
 
-// grouped makes a relation of a subquery: its keys, of which each is there once, and
-// aggregations from column first on. on are the conditions that join it.
+// grouped builds a derived table that groups the subquery by its keys. The outputs start at column
+// first, and on holds the join predicates.
 func (c *correlation) grouped(outputs []Expr) (rel *relation, on []Expr, first int) {
 	b := &selectBody{from: &fromGroup{items: c.items, where: c.own}, grouped: true}
 	q := &query{body: b}
@@ -235,7 +230,7 @@ func (c *correlation) grouped(outputs []Expr) (rel *relation, on []Expr, first i
 	return rel, on, len(b.groupBy)
 }
 
-// install puts the joins around FROM. Conditions that do not need them stay inside.
+// install adds the joins above FROM. Predicates that do not reference them stay below.
 func (j *subJoins) install() {
 	b := j.body
 	added := relSet{}

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// condition replaces the subqueries of a condition of WHERE. One that is EXISTS or IN
-// itself stays, in a form that becomes a semi join (plansemi.go).
+// condition decorrelates the subqueries of a WHERE conjunct. A top-level EXISTS or IN is only
+// prepared to become a semi join.
 func (j *subJoins) condition(c Expr) Expr {
 	e := c
 	if n, ok := c.(*Not); ok {
@@ -27,9 +27,9 @@ func (j *subJoins) condition(c Expr) Expr {
 	return j.expr(c)
 }
 
-// simplify makes the query of EXISTS or IN one that only filters a relation, which is
-// what it was before. Where that groups, the keys by which it is connected with the
-// query around are grouped by too.
+// wrapSubquery moves the query of EXISTS or IN into a derived table, which leaves a
+// select-project-join query. If the query aggregates, its correlation keys are added to the group
+// key.
 func (j *subJoins) simplify(s *subExpr) {
 	if !j.rules.enabled(ruleWrapSubquery) || plainBody(s.query) != nil || !readsStored(s.query) {
 		return
@@ -84,9 +84,9 @@ func filterOf(rel *relation, where []Expr) *query {
 	}
 }
 
-// groupExists simplifies EXISTS (SELECT … WHERE k = outer.k AND x <> outer.x): there is
-// such a row if the least or the greatest x of a key is one. So a row has to be compared
-// with one of each key only.
+// groupExists rewrites EXISTS (SELECT … WHERE k = outer.k AND x <> outer.x), or another
+// inequality. Such a row exists exactly if min(x) or max(x) of the key qualifies, so each outer row
+// needs only one match.
 func (j *subJoins) groupExists(s *subExpr) {
 	b := plainBody(s.query)
 	if b == nil || !readsStored(s.query) {
@@ -105,11 +105,11 @@ func (j *subJoins) groupExists(s *subExpr) {
 	j.changed = true
 }
 
-// extremes answer whether any value of a group compares so with a value outside: by
-// the least, the greatest, or both.
+// extremes evaluates "any value of the group op outer value" from the group's minimum, maximum, or
+// both.
 type extremes struct {
 	cmp  *Call
-	in   int // the argument of cmp that is of the group
+	in   int // index of the inner operand of cmp
 	aggs []Expr
 }
 
@@ -157,7 +157,7 @@ func (x *extremes) condition(rel *relation, first int) Expr {
 	return foldLogic(parts, true)
 }
 
-// ofAll compares with the least or greatest value of all rows, which are found once.
+// ofAll compares with the minimum or maximum of all rows, as uncorrelated subqueries.
 func (x *extremes) ofAll(c *correlation) Expr {
 	var parts []Expr
 	for _, a := range x.aggs {
@@ -170,8 +170,8 @@ func (x *extremes) ofAll(c *correlation) Expr {
 	return isTrueExpr(foldLogic(parts, true))
 }
 
-// exists replaces EXISTS (SELECT … WHERE k = outer.k) that is part of a larger
-// expression: whether the keys of the subquery have that of the row.
+// exists decorrelates an EXISTS that is nested in an expression, as a left join with the subquery's
+// distinct keys.
 func (j *subJoins) exists(s *subExpr) Expr {
 	j.simplify(s)
 	b := plainBody(s.query)
@@ -204,10 +204,10 @@ func isTrueExpr(e Expr) Expr {
 	return &Case{Whens: []When{{Cond: e, Then: boolConst(true)}}, Else: boolConst(false), Typ: schema.Bool}
 }
 
-// quantified replaces x op ANY (SELECT y … WHERE k = outer.k), and ALL, which is the
-// opposite of ANY with the opposite operator.
+// quantified decorrelates x op ANY (SELECT y … WHERE k = outer.k). ALL becomes NOT ANY with the
+// negated operator.
 func (j *subJoins) quantified(s *subExpr) Expr {
-	if definedIn(s.query).holdsQuery(s.query) { // runs once
+	if definedIn(s.query).holdsQuery(s.query) { // uncorrelated, so it runs once
 		return s
 	}
 	j.simplify(s)
@@ -276,9 +276,8 @@ func countsOf(y Expr, d fn.Dialect) ([]Expr, error) {
 	return []Expr{rows, values}, err
 }
 
-// anyOf is x op ANY of a group, where found tells that the operator holds for one of its
-// rows, of which there are so many (NULL if there is no such group), and hasNull that some
-// are NULL.
+// anyOf builds the three-valued result of x op ANY (group). found is true if a row matches, rows is
+// NULL if the group is empty, and hasNull is true if the group contains NULL.
 func anyOf(found, x, rows, hasNull Expr) Expr {
 	unknown := &Const{Value: column.NullValue(schema.Bool)}
 	return &Case{Typ: schema.Bool, Else: boolConst(false), Whens: []When{

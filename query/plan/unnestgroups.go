@@ -1,8 +1,7 @@
 package plan
 
-// overGroups divides a SELECT that groups and has correlated subqueries over its groups,
-// in HAVING or the select list: the groups become a relation, over which the subqueries
-// can be joined as over any other.
+// splitAggregation moves the aggregation of a SELECT into a derived table, so that correlated
+// subqueries in HAVING and the select list can be decorrelated.
 func (u *unnester) overGroups(b *selectBody) {
 	if !b.grouped || !b.asksOfGroups() {
 		return
@@ -46,7 +45,7 @@ func (u *unnester) overGroups(b *selectBody) {
 			switch x := x.(type) {
 			case *aggExpr:
 				return rel.ref(len(groups.groupBy)+aggAt.find(aggs, x), -1)
-			case *subExpr: // its own aggregations may look the same
+			case *subExpr: // replace only outer references: the subquery's own aggregates may look the same
 				substitute(x.query, column)
 			}
 			return x
@@ -57,7 +56,7 @@ func (u *unnester) overGroups(b *selectBody) {
 	u.changed = true
 }
 
-// asksOfGroups reports whether a subquery over the groups of a SELECT refers to them.
+// hasSubqueryOverGroups reports whether a correlated subquery occurs above the aggregation.
 func (b *selectBody) asksOfGroups() bool {
 	local := relsOf(b.from)
 	found := false

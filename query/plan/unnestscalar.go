@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// scalar replaces (SELECT … WHERE k = outer.k) as a value.
+// scalar decorrelates a scalar subquery.
 func (j *subJoins) scalar(s *subExpr) Expr {
 	q := s.query
 	b := q.selectWith(clauseGrouping | clauseOrderBy | clauseDistinct | clauseLimit)
@@ -36,8 +36,8 @@ func isOne(e Expr) bool {
 	return ok && n == 1
 }
 
-// aggregated replaces (SELECT f(sum(x), …) …): the aggregations are joined, and what is
-// made of them stays.
+// aggregated decorrelates (SELECT f(sum(x), …) …). The aggregates are joined, and f stays in
+// the outer query.
 func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
 	result := b.targets[0].expr
 	aggs := b.aggregates()
@@ -64,7 +64,7 @@ func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
 	})
 }
 
-// outsideAggs reports whether f holds for a part of e that is in no aggregation.
+// outsideAggs reports whether f is true for a node of e that is not inside an aggregate.
 func outsideAggs(e Expr, f func(Expr) bool) bool {
 	found := false
 	walk(e, func(x Expr) bool {
@@ -75,7 +75,7 @@ func outsideAggs(e Expr, f func(Expr) bool) bool {
 	return found
 }
 
-// emptyResult is what an aggregation gives for no rows.
+// emptyResult returns the result of an aggregate over no rows.
 func emptyResult(s *agg.Spec) (column.Value, error) {
 	acc := s.New()
 	acc.Grow(1)
@@ -86,8 +86,8 @@ func emptyResult(s *agg.Spec) (column.Value, error) {
 	return out.Value(0), nil
 }
 
-// orEmpty is the value of a joined group, or what no rows give. A group never has NULL
-// where no rows give a value.
+// orEmpty substitutes the empty-input result if no group matched, which avoids the COUNT bug. An
+// aggregate that is non-NULL for no rows is never NULL for a group.
 func orEmpty(v Expr, empty column.Value) Expr {
 	if empty.Null {
 		return v
@@ -95,8 +95,8 @@ func orEmpty(v Expr, empty column.Value) Expr {
 	return coalesceOf([]Expr{v, &Const{Value: empty}}, v.Type())
 }
 
-// lookedUp replaces (SELECT x …), which is an error where there are several rows: a
-// group has one value and the number of its rows.
+// singleRow decorrelates (SELECT x …). It joins one value and the row count per key, and fails at
+// run time if a used key has several rows.
 func (j *subJoins) lookedUp(s *subExpr, b *selectBody, c *correlation) Expr {
 	x := b.targets[0].expr
 	if !c.inside.holds(x) || contains(x, computedInPlace) {
@@ -123,8 +123,7 @@ func countRows(d fn.Dialect) (Expr, error) {
 	return &aggExpr{call: AggCall{Spec: spec}, typ: spec.ResultType(), loc: -1}, nil
 }
 
-// first replaces (SELECT x … ORDER BY y LIMIT 1): the relation to join is DISTINCT ON
-// the keys.
+// first decorrelates (SELECT x … ORDER BY y LIMIT 1), using DISTINCT ON the keys.
 func (j *subJoins) first(s *subExpr, b *selectBody, c *correlation) Expr {
 	x := b.targets[0].expr
 	if !c.inside.holds(x) || contains(x, computedInPlace) {
@@ -180,8 +179,8 @@ func (j *subJoins) array(s *subExpr) Expr {
 	return orEmpty(rel.ref(first, -1), column.Value{Type: s.typ, List: column.New(s.typ.Elem(), 0)})
 }
 
-// onlyName is the function that is its second argument, the value of so many rows as the
-// first says, which may be one at most.
+// singleValueName names the intrinsic (count, value), which returns value and fails if count
+// exceeds 1.
 const onlyName = "only value"
 
 func onlyFunc(t schema.Type) *fn.Func {

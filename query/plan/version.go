@@ -5,22 +5,19 @@ import (
 	"strconv"
 )
 
-// Versions of fragments. While a cluster is upgraded, brokers and servers of
-// two releases work together: a server registers with the newest version that
-// it reads, and a broker writes that one for it.
+// The supported fragment versions. During a rolling upgrade, each server registers the newest
+// version that it reads, and brokers encode for that version.
 //
-// What is added to a fragment, or to the answer, raises newestFragment; it is
-// written and read from that version on, and encoding it for an older one is an
-// error when the answer would be another. A new expression gets a new tag, an
-// aggregation with another state a new id: servers that lack them refuse the
-// fragment. oldestFragment rises when no release in use writes it any more.
+// Any addition to a fragment or its response increments newestFragment. Encoding it for an older
+// version must fail if omitting it would change the result. A new expression gets a new tag and a
+// changed aggregate state gets a new ID, so that older servers reject them. Raise oldestFragment
+// once no supported release writes it.
 const (
 	oldestFragment = 2
 	newestFragment = 9
 )
 
-// joinFragment is the first version in which leaves join, and know which rows of each
-// partition are needed.
+// joinFragment is the first version with leaf joins and per-partition top-N.
 const joinFragment = 5
 
 // exchangeFragment is the first version in which servers send rows to each other.
@@ -32,7 +29,7 @@ const sampleFragment = 6
 // sidesFragment is the first version in which servers send each other build sides.
 const sidesFragment = 7
 
-// horizonFragment is the first version in which leaves say what temporal tables have forgotten.
+// horizonFragment is the first version with the history horizon of temporal tables.
 const horizonFragment = 8
 
 // perCommitFragment is the first version that supports TimeSpan.PerCommit.
@@ -42,16 +39,13 @@ const perCommitFragment = 9
 // contents. An older server would send such a key to a different receiver.
 const structuredKeyFragment = 9
 
-// ServersSendSides reports whether servers that read a version of fragments can send each other
-// the rows that leaves are joined with.
+// ServersSendSides reports whether a version supports sending build sides between servers.
 func ServersSendSides(version uint32) bool { return version >= sidesFragment }
 
-// ServersExchange reports whether servers that read a version of fragments can run what
-// is below a Gather.
+// ServersExchange reports whether a version supports exchanges.
 func ServersExchange(version uint32) bool { return version >= exchangeFragment }
 
-// LeavesJoin reports whether servers that read a version of fragments can run leaves
-// with joins.
+// LeavesJoin reports whether a version supports leaf joins.
 func LeavesJoin(version uint32) bool { return version >= joinFragment }
 
 // knownCap lowers FragmentVersion, so that tests can build an older release:
@@ -68,11 +62,11 @@ func knownFragment() uint32 {
 	return newestFragment
 }
 
-// CommonFragment returns the version in which to write to a server that
-// registered with a version, 0 for one that told none.
+// CommonFragment returns the version to use for a server, given the version that it registered, or
+// 0 if it registered none.
 func CommonFragment(server uint32) uint32 {
 	if server == 0 {
-		server = 2 // the last one before servers told theirs
+		server = 2 // the last version before servers registered one
 	}
 	return min(server, FragmentVersion)
 }

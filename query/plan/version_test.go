@@ -14,9 +14,9 @@ import (
 
 var rewriteFragments = flag.Bool("rewrite-fragments", false, "record the fragments of the newest version")
 
-// TestRecordedFragments reads the fragments that each version wrote. When it
-// fails for the newest one, what is written has changed: raise newestFragment,
-// write the change from there on, and record the new version's.
+// TestRecordedFragments round-trips the recorded fragments of every version. A failure for the
+// newest version means that the encoding changed: add a version, gate the change on it, and record
+// its fragments.
 func TestRecordedFragments(t *testing.T) {
 	files, err := filepath.Glob("testdata/fragments-v*.hex")
 	if err != nil || len(files) != newestFragment-oldestFragment+1 && !*rewriteFragments {

@@ -15,26 +15,23 @@ import (
 type View struct {
 	Schema, Name string
 	OID          uint32
-	// Stmt is the SELECT; names in it mean what they meant when the view was made, which
-	// Catalog knows.
+	// Stmt is the view's query. Catalog resolves its names as of the view's creation.
 	Stmt    *sql.Statement
 	Catalog Catalog
-	// Names are those of the columns, whatever the query calls them.
+	// Names overrides the column names of the query.
 	Names []string
-	// Barrier tells that nothing which can fail may meet the rows that it leaves out, Invoker that it reads with the
-	// privileges of who asks.
+	// Barrier and Invoker are the options security_barrier and security_invoker.
 	Barrier, Invoker bool
 }
 
-// Function is a function whose body is a query. A call of it is planned as that query,
-// with the arguments in the places of the parameters.
+// Function is a user-defined SQL function. The binder inlines its body.
 type Function struct {
 	Schema, Name string
 	OID          uint32
 	Args         []FunctionArg
 	Returns      schema.Type
-	// Set tells that it returns rows: as many as the query, of Cols, or of one column
-	// named after the function where there are none.
+	// Set is true for a set-returning function. Its columns are Cols or, if Cols is empty, one
+	// column named after the function.
 	Set     bool
 	Cols    []OutCol
 	Stmt    *sql.Statement
@@ -43,17 +40,17 @@ type Function struct {
 
 // FunctionArg is a parameter of a Function.
 type FunctionArg struct {
-	Name string // "" for one that is only known by its number
+	Name string // "" for an unnamed parameter
 	Type schema.Type
-	// Default is SELECT and what the parameter is in calls without it; nil where calls need it.
+	// Default is "SELECT default_value", or nil for a required parameter.
 	Default *sql.Statement
 }
 
-// maxNested bounds how deep views and functions may be made of others.
+// maxNested limits the nesting depth of views and functions.
 const maxNested = 64
 
-// within binds a query that stands in a text of its own, where names mean what a catalog
-// says. Positions in that text say nothing to who asks.
+// within binds a separately parsed statement, such as a view definition, against catalog c. Errors
+// are prefixed with what and lose their position, which would not refer to the client's query.
 func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(sel *pg.SelectStmt) error) error {
 	if b.nested++; b.nested > maxNested {
 		return sqlerr.New(sqlerr.StatementTooComplex, "%s expands to more than %d nested views and functions", what, maxNested)
@@ -62,7 +59,7 @@ func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(s
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
 	b.asOf = cmp.Or(stmt.SnapshotOf(-1), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
-	b.opt.Pinot.Multistage = true // it was written for the types of PostgreSQL
+	b.opt.Pinot.Multistage = true // definitions assume PostgreSQL's arithmetic
 	err := bind(stmt.Node.GetSelectStmt())
 	var e *sqlerr.Error
 	if errors.As(err, &e) {
@@ -73,8 +70,8 @@ func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(s
 	return err
 }
 
-// withinFunction is within for the body or a default of a function, which has the rights of who asks, also in a view.
-// The guard limits them to those of the function's owner.
+// withinFunction is within for the body or a default of a function. It runs with the caller's
+// privileges, even inside a view. The guard limits them to those of the function's owner.
 func (b *binder) withinFunction(f *Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard != nil {
 		if err := b.opt.Guard.Function(f, b.definitions); err != nil {
@@ -87,7 +84,7 @@ func (b *binder) withinFunction(f *Function, stmt *sql.Statement, bind func(sel 
 	return b.within(stmt, f.Catalog, "function "+f.Name, bind)
 }
 
-// view makes a view a relation.
+// view expands a view to a derived table.
 func (b *binder) view(v *View) (*relation, error) {
 	defer func(outer uint32) { b.inView = outer }(b.inView)
 	if b.inView = v.OID; v.Invoker {

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// walk calls f for e and, while f returns true, for what is below it. Plans of
-// subqueries are not entered.
+// walk calls f for each node of e in preorder, and skips the children of a node for which f returns
+// false. It does not enter subquery plans. e may be nil.
 func walk(e Expr, f func(Expr) bool) {
 	if e == nil || !f(e) {
 		return
@@ -25,7 +25,7 @@ func EachChild(e Expr, f func(Expr)) { eachChild(e, f) }
 // another expression, that one stands in and is not entered. e stays as it is.
 func Rewrite(e Expr, f func(Expr) Expr) Expr { return rewrite(e, f) }
 
-// eachChild calls f for the direct parts of e.
+// eachChild calls f for the direct children of e.
 func eachChild(e Expr, f func(Expr)) {
 	switch e := e.(type) {
 	case *Call:
@@ -88,7 +88,7 @@ func (c *AggCall) eachExpr(f func(Expr)) {
 	}
 }
 
-// contains reports whether f holds for a part of e.
+// contains reports whether f is true for any node of e.
 func contains(e Expr, f func(Expr) bool) bool {
 	found := false
 	walk(e, func(x Expr) bool {
@@ -98,9 +98,8 @@ func contains(e Expr, f func(Expr) bool) bool {
 	return found
 }
 
-// rewrite returns e with its parts replaced: f is called for every part, from
-// the outside in; where it returns another expression, that one stands in and
-// is not entered. Unchanged parts are shared with e.
+// rewrite applies f top-down. If f returns a different expression, that replaces the node and is
+// not visited. e is not modified, and unchanged subtrees are shared.
 func rewrite(e Expr, f func(Expr) Expr) Expr {
 	if e == nil {
 		return nil
@@ -111,8 +110,7 @@ func rewrite(e Expr, f func(Expr) Expr) Expr {
 	return rewriteChildren(e, func(c Expr) Expr { return rewrite(c, f) })
 }
 
-// rewriteUp is rewrite from the inside out: f sees parts whose own parts are
-// done.
+// rewriteUp applies f bottom-up: f sees each node after its children have been rewritten.
 func rewriteUp(e Expr, f func(Expr) Expr) Expr {
 	if e == nil {
 		return nil
@@ -120,8 +118,7 @@ func rewriteUp(e Expr, f func(Expr) Expr) Expr {
 	return f(rewriteChildren(e, func(c Expr) Expr { return rewriteUp(c, f) }))
 }
 
-// rewriteChildren returns e with f applied to its direct parts, e itself if
-// nothing changed.
+// rewriteChildren applies f to the direct children of e. It returns e if nothing changed.
 func rewriteChildren(e Expr, f func(Expr) Expr) Expr {
 	switch e := e.(type) {
 	case *Call:
@@ -258,7 +255,7 @@ func rewriteKeys(keys []SortKey, f func(Expr) Expr) ([]SortKey, bool) {
 	return out, true
 }
 
-// equal reports whether two expressions mean the same by their structure.
+// equal reports whether two expressions are structurally equal. A volatile call equals only itself.
 func equal(a, b Expr) bool {
 	if a == b {
 		return true
@@ -336,8 +333,8 @@ func equal(a, b Expr) bool {
 	return false
 }
 
-// sameFunc reports whether two functions are the same: those of builtin.go are made
-// anew for each call.
+// sameFunc compares functions. Intrinsics are instantiated per call, so they are compared by
+// signature.
 func sameFunc(a, b *fn.Func) bool {
 	return a == b || a.Name == b.Name && isBuiltin(a.Name) && a.Ret == b.Ret && slices.Equal(a.Args, b.Args)
 }

@@ -2,30 +2,29 @@ package plan
 
 import "github.com/alluviumdb/alluvium/query/fn"
 
-// Wanted says which finished groups the operators above a MergeAgg still need.
-// It is a permission: all groups may be given, and the operators above do all
-// of their work anyway. Expressions refer to the columns of the MergeAgg.
+// GroupPushdown is the HAVING and top-N pushdown into a MergeAgg. It is only a hint: extra groups
+// may be returned, because the operators above still filter, sort and limit. Expressions refer to
+// the output of the MergeAgg.
 type Wanted struct {
-	// Having, when not nil, is true for all that are needed.
+	// Having, if set, is true for every needed group.
 	Having Expr
-	// Limit, when not negative, is how many of those are needed: the first by
-	// OrderBy, any without it.
+	// Limit, if not negative, is the number of groups needed: the first by OrderBy, or any if
+	// OrderBy is empty.
 	OrderBy []SortKey
 	Limit   int64
 }
 
-// wantAll asks for all groups.
+// allGroups returns the GroupPushdown that keeps every group.
 func wantAll() Wanted { return Wanted{Limit: -1} }
 
-// wantHaving tells a MergeAgg below a filter what the filter keeps.
+// pushHaving pushes a filter into the MergeAgg below it.
 func wantHaving(f *Filter, d fn.Dialect) {
 	if m, ok := f.Input.(*MergeAgg); ok && m.GroupingSets == nil && leafSafe(f.Cond, d) {
 		m.Wanted.Having = f.Cond
 	}
 }
 
-// wantFirst tells a MergeAgg how many groups are needed in the order of keys,
-// which refer to the columns of n.
+// pushGroupTopN pushes a top-N into the MergeAgg at or below n. keys refer to the columns of n.
 func wantFirst(n Node, keys []SortKey, limit int64, d fn.Dialect) {
 	var m *MergeAgg
 	for m == nil {
@@ -77,7 +76,7 @@ func keysBelow(keys []SortKey, exprs []Expr) []SortKey {
 	return out
 }
 
-// AppendWanted appends the canonical form of what is wanted.
+// AppendPushdown appends the canonical encoding of x, for use as a cache key.
 func AppendWanted(dst []byte, x *Wanted) ([]byte, error) {
 	w := encoder{dst: dst}
 	w.wanted(x)
@@ -90,8 +89,7 @@ func (w *encoder) wanted(x *Wanted) {
 	w.varint(x.Limit)
 }
 
-// wanted reads what encoder.wanted wrote, over the columns that leaf l gives
-// when its groups are finished.
+// pushdown decodes a GroupPushdown over the finalized groups of l.
 func (d *decoder) wanted(l *Leaf) *Wanted {
 	d.cols = FinishedColumns(l)
 	return &Wanted{Having: d.optional(), OrderBy: d.keys(), Limit: d.varint()}

@@ -12,7 +12,7 @@ import (
 type Window struct {
 	Input Node
 	Calls []WindowCall
-	// Top, when not nil, tells that not all rows are needed.
+	// Top, if set, is a per-partition top-N hint.
 	Top *WindowTop
 	Out []OutCol
 }
@@ -21,7 +21,7 @@ type Window struct {
 // query/window knows.
 type WindowCall struct {
 	Func        string
-	Args        []Expr // of a function that is no aggregation
+	Args        []Expr // arguments of a non-aggregate function
 	IgnoreNulls bool
 	Agg         *AggCall
 	PartitionBy []Expr
@@ -43,17 +43,17 @@ type WindowFrame struct {
 // FrameBound is an end of a frame.
 type FrameBound struct {
 	Kind window.Bound
-	// Offset is how far away the end is; nil for ends without.
+	// Offset is the distance of PRECEDING or FOLLOWING, otherwise nil.
 	Offset Expr
-	// At is the value at which a frame of RANGE ends. It is nil for whole and
-	// floating point numbers, which are computed without overflow.
+	// At is the key value at a RANGE bound. It is nil for integers and floats, for which the
+	// executor computes the bound without overflow.
 	At Expr
 }
 
 // defaultFrame is RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
 var defaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
 
-// refs calls f for each place of an expression, also for empty ones.
+// eachSlot calls f with a pointer to each expression, including nil ones.
 func (c *WindowCall) refs(f func(*Expr)) {
 	list := func(l []Expr) {
 		for i := range l {

@@ -6,16 +6,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// WindowTop tells a Window that of each partition only the first rows are needed: those
-// whose result of a ranking function is at most Most. It is a permission.
+// WindowTop allows a Window to drop the rows for which the ranking function Calls[Call] exceeds
+// Most.
 type WindowTop struct {
 	Call int
 	Most int64
 }
 
-// LeafFirst says that of the rows with the same values of PartitionBy only the first by
-// OrderBy are needed; with Ties also those that are equal in it to the last of them. The
-// expressions are over the columns of the leaf.
+// PartitionTopN allows a leaf to return only the first Rows rows by OrderBy of each partition, plus
+// their peers if Ties is set. The expressions refer to Leaf.Cols.
 type LeafFirst struct {
 	PartitionBy []Expr
 	OrderBy     []SortKey
@@ -23,10 +22,10 @@ type LeafFirst struct {
 	Ties        bool
 }
 
-// mostFirsts is the number of rows of each partition up to which servers choose them.
+// maxPartitionTopN is the largest PartitionTopN.Rows.
 const mostFirsts = 1000
 
-// wantFirsts tells a leaf below a Window which rows the Window needs.
+// pushPartitionTopN pushes the top-N of a Window into the leaf below it.
 func (n *Window) wantFirsts(d fn.Dialect) {
 	leaf, ok := n.Input.(*Leaf)
 	c := &n.Calls[n.Top.Call]
@@ -50,9 +49,8 @@ func (n *Window) wantFirsts(d fn.Dialect) {
 	}
 }
 
-// wantRanks tells a Window below a filter which ranks the filter keeps, as in the usual
-// way to ask for the first rows of each group. That is right if the other functions of
-// the Window see nothing of the rows behind.
+// pushRankFilter pushes a filter such as rank <= n into the Window below it. This is correct only
+// if no function of the Window depends on later rows.
 func wantRanks(f *Filter, d fn.Dialect) {
 	for _, cond := range Conjuncts(f.Cond) {
 		ref, most, ok := rankBound(cond)
@@ -82,8 +80,8 @@ func wantRanks(f *Filter, d fn.Dialect) {
 	}
 }
 
-// keepsPartitions reports whether a condition on an expression takes whole partitions out
-// of all windows, or leaves them as they are.
+// keepsPartitions reports whether e is a partition key of every window, so that a predicate on e
+// removes only whole partitions.
 func (b *selectBody) keepsPartitions(e Expr) bool {
 	ok := true
 	b.eachOutput(func(out Expr) {
@@ -110,7 +108,7 @@ func (n *Window) onlyRanks() bool {
 	return true
 }
 
-// rankBound reads a condition that a column is at most a number.
+// rankBound matches a predicate that puts a constant upper bound on a column.
 func rankBound(e Expr) (ref *ColRef, most int64, ok bool) {
 	c, isCall := e.(*Call)
 	if !isCall || len(c.Args) != 2 {
@@ -134,7 +132,7 @@ func rankBound(e Expr) (ref *ColRef, most int64, ok bool) {
 	return nil, 0, false
 }
 
-// first writes which rows are needed of each partition; older servers give all.
+// first appends the per-partition top-N. Older versions omit it, and those servers return all rows.
 func (w *encoder) first(f *LeafFirst) {
 	if w.version < joinFragment {
 		return

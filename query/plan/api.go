@@ -85,7 +85,13 @@ func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
 // Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
 func Prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (q *Query, err error) {
 	defer contain(&err)
-	return prepare(ctx, stmt, opt)
+	ctx = foldContext(ctx)
+	ctx.Dialect = opt.Dialect
+	bound, err := bindStatement(ctx, stmt, opt)
+	if err != nil {
+		return nil, err
+	}
+	return optimize(ctx, bound, opt)
 }
 
 // Bind substitutes parameters and folds what is constant for one execution:
@@ -93,7 +99,14 @@ func Prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (q *Query, err e
 // of the types of ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n Node, err error) {
 	defer contain(&err)
-	return q.bind(ctx, params)
+	if len(params) != len(q.ParamTypes) {
+		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
+			len(params), len(q.ParamTypes))
+	}
+	if !q.dynamic {
+		return q.Root, nil
+	}
+	return bindPlan(ctx, q.Root, params, q.ahead, q.rules)
 }
 
 // recoverPanic, when deferred, converts a panic into an error. Planning calls functions on

@@ -124,7 +124,7 @@ func (x *exprBinder) subscript(e Expr, s *pg.A_Indices, loc int) (Expr, error) {
 		}
 		args = append(args, i)
 	}
-	f := builtin(name, exprTypes(args), x.opt.Dialect)
+	f := builtin(name, exprTypes(args), x.dialect)
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 

@@ -51,56 +51,56 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 
 // typeCall binds the function-style cast type(x). It applies to an untyped literal, and to an
 // argument that no function of that name accepts. It returns nil for other calls.
-func (x *exprBinder) typeCall(name string, args []Expr, loc int) (Expr, error) {
+func (tc *checker) typeCall(name string, args []Expr, loc int) (Expr, error) {
 	t, ok := fn.CalledType(name)
-	if !ok || len(args) != 1 || x.pinot() {
+	if !ok || len(args) != 1 || tc.pinot() {
 		return nil, nil
 	}
 	if from := asValue(args[0]).Type(); from.ID != schema.TypeUnknown {
-		if _, _, err := fn.Resolve(name, []schema.Type{from}, x.opt.Dialect); err == nil || !fn.CanCast(from, t, true) {
+		if _, _, err := fn.Resolve(name, []schema.Type{from}, tc.dialect); err == nil || !fn.CanCast(from, t, true) {
 			return nil, nil
 		}
 	}
-	return x.coerce(args[0], t, true, loc)
+	return tc.coerce(args[0], t, true, loc)
 }
 
 // variadicPrefix begins the names of functions that are called with VARIADIC.
 const variadicPrefix = "variadic "
 
 // variadic binds f(…, VARIADIC array).
-func (x *exprBinder) variadic(name string, args []Expr, loc int) (Expr, error) {
+func (tc *checker) variadic(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	for i := range args {
-		a, err := x.settle(args[i], loc)
+		a, err := tc.settle(args[i], loc)
 		if err != nil {
 			return nil, err
 		}
 		args[i] = a
 	}
 	args[len(args)-1] = oneDimension(args[len(args)-1])
-	f := builtin(variadicPrefix+name, exprTypes(args), x.opt.Dialect)
+	f := builtin(variadicPrefix+name, exprTypes(args), tc.dialect)
 	if f == nil {
 		if args[len(args)-1].Type().Kind() != schema.KindList {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "VARIADIC argument must be an array").At(loc)
 		}
-		return x.call(name, args, loc) // the function may accept the array itself
+		return tc.call(name, args, loc) // the function may accept the array itself
 	}
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 
 // overlaps binds (a, b) OVERLAPS (c, d), where b and d may be intervals.
-func (x *exprBinder) overlaps(args []Expr, loc int) (Expr, error) {
+func (tc *checker) overlaps(args []Expr, loc int) (Expr, error) {
 	for i := 1; i < len(args); i += 2 {
 		if args[i].Type().ID != schema.TypeInterval {
 			continue
 		}
-		sum, err := x.call("+", []Expr{args[i-1], args[i]}, loc)
+		sum, err := tc.call("+", []Expr{args[i-1], args[i]}, loc)
 		if err != nil {
 			return nil, err
 		}
 		args[i] = sum
 	}
-	return x.call("overlaps", args, loc)
+	return tc.call("overlaps", args, loc)
 }
 
 // rowsFrom binds ROWS FROM (f(…), g(…)).

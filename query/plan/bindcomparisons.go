@@ -21,7 +21,7 @@ func (b *binder) constantsAt(constant *pg.Node) *sql.Constants {
 }
 
 // comparisons binds left op c1 AND left op c2 AND …, or the same with OR.
-func (x *exprBinder) comparisons(op string, left Expr, c *sql.Constants, loc int) (Expr, error) {
+func (tc *checker) comparisons(op string, left Expr, c *sql.Constants, loc int) (Expr, error) {
 	t := left.Type()
 	oneOf := op == "=" && c.Or || op == "<>" && !c.Or
 	switch {
@@ -37,9 +37,9 @@ func (x *exprBinder) comparisons(op string, left Expr, c *sql.Constants, loc int
 			return in, nil
 		}
 	case t.IsNumeric() && op != "=" && op != "<>":
-		return x.binary(op, left, integerConst(strictest(op, c)), loc)
+		return tc.binary(op, left, integerConst(strictest(op, c)), loc)
 	}
-	return x.eachComparison(op, left, c, loc)
+	return tc.eachComparison(op, left, c, loc)
 }
 
 // decisiveBound returns the constant that decides a chain of < or > comparisons: the tightest bound
@@ -61,13 +61,13 @@ func integerConst(v int64) *Const {
 }
 
 // eachComparison binds one comparison for each distinct constant.
-func (x *exprBinder) eachComparison(op string, left Expr, c *sql.Constants, loc int) (Expr, error) {
+func (tc *checker) eachComparison(op string, left Expr, c *sql.Constants, loc int) (Expr, error) {
 	var parts []Expr
 	add := func(k *Const) error {
-		if err := x.goesOn(); err != nil {
+		if err := tc.goesOn(); err != nil {
 			return err
 		}
-		e, err := x.binary(op, left, k, loc)
+		e, err := tc.binary(op, left, k, loc)
 		parts = append(parts, e)
 		return err
 	}
@@ -88,7 +88,7 @@ func (x *exprBinder) eachComparison(op string, left Expr, c *sql.Constants, loc 
 		}
 		texts[v] = true
 		k := &Const{Value: column.BytesValue(schema.Unknown, []byte(v))}
-		x.literals[k] = loc
+		tc.literals[k] = loc
 		if err := add(k); err != nil {
 			return nil, err
 		}

@@ -175,14 +175,14 @@ func commonDimensions(list []Expr) (more uint8) {
 
 // coerceExactly is coerce for a value that shares a column with others. A cast keeps the dimensions
 // of an array, but all arrays of a column must have those of its type.
-func (b *binder) coerceExactly(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
+func (tc *checker) coerceExactly(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
 	if from := e.Type(); t.List && from.List && from.More != t.More {
 		if !hasAnyDimensions(e) {
 			return nil, at(fn.ErrMixedDimensions(), loc)
 		}
 		return &Cast{Arg: e, Typ: t}, nil
 	}
-	x, err := b.coerce(e, t, explicit, loc)
+	x, err := tc.coerce(e, t, explicit, loc)
 	if err == nil && t.List && x.Type().More != t.More {
 		return nil, at(fn.ErrMixedDimensions(), loc)
 	}

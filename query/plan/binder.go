@@ -3,7 +3,6 @@ package plan
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -14,36 +13,63 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SQLSTATEs that only the planner uses.
+// SQLSTATEs of the binder.
+const (
+	codeWindowing        = "42P20"
+	codeInvalidRecursion = "42P19"
+)
+
+// SQLSTATEs of the type checker.
 const (
 	codeArraySubscript     = "2202E"
-	codeWindowing          = "42P20"
 	codeCannotCoerce       = "42846"
-	codeInvalidRecursion   = "42P19"
 	codeAmbiguousParameter = "42P08"
 )
 
+// checker types the expressions of one statement. It is not safe for concurrent use. In its methods,
+// loc is the byte offset in the query text to report in errors, or -1.
+type checker struct {
+	// The binder overrides these fields while it binds a view, function or policy.
+	ctx        *fn.Context
+	dialect    fn.Dialect
+	pinotRules PinotRules
+	fixedZone  bool // timestamptz literals do not depend on the session's time zone
+
+	params []schema.Type // types of the parameters seen so far; TypeUnknown until inferred
+
+	declared  []schema.Type
+	authorize func(*Call) error
+	literals  map[*Const]int // source position of each untyped literal
+	sizes     map[Expr]int   // memoized node counts of large expressions
+	steps     int            // calls of CheckCanceled
+}
+
+// newChecker returns a Checker for the dialect and parameter types in opt. authorize is called for
+// each resolved function call, and can reject it.
+func newChecker(ctx *fn.Context, opt *Options, authorize func(*Call) error) *checker {
+	return &checker{
+		ctx: ctx, dialect: opt.Dialect, pinotRules: opt.Pinot, declared: opt.ParamTypes, authorize: authorize,
+		literals: map[*Const]int{}, sizes: map[Expr]int{},
+	}
+}
+
 // binder resolves the names in one statement and builds its logical query.
 type binder struct {
-	ctx    *fn.Context
-	opt    Options
-	stmt   *sql.Statement
-	params []schema.Type // TypeUnknown until inferred
-	// literals holds the source position of each untyped literal, for error messages.
-	literals    map[*Const]int
-	sizes       map[Expr]int // memoized node counts of large expressions
-	steps       int          // expressions bound so far
-	chained     int          // operator depth that the enclosing ADD and MULT calls expand to
-	repeats     int          // how often the enclosing aggregates bind the current expression; 0 means once
-	args        []Expr       // arguments of the SQL function being inlined, or nil
-	nested      int          // depth of enclosing views and functions
-	asOf        string       // default snapshot for tables without AS OF SNAPSHOT
-	past        bool         // some table is read as of a snapshot
-	known       []Expr       // predicates that a per-row FOR SYSTEM_TIME adds to the current join
-	demanded    *demanded    // check on the left rows of the current join, or nil
-	moving      bool         // the plan must not be cached
-	periodScans int          // counts the scans of temporal tables that are not AS OF one valid time
-	times       *times       // default time clauses for temporal tables, or nil
+	*checker
+	opt  Options // the current dialect and Pinot options are those of the Checker
+	stmt *sql.Statement
+
+	chained     int       // operator depth that the enclosing ADD and MULT calls expand to
+	repeats     int       // how often the enclosing aggregates bind the current expression; 0 means once
+	args        []Expr    // arguments of the SQL function being inlined, or nil
+	nested      int       // depth of enclosing views and functions
+	asOf        string    // default snapshot for tables without AS OF SNAPSHOT
+	past        bool      // some table is read as of a snapshot
+	known       []Expr    // predicates that a per-row FOR SYSTEM_TIME adds to the current join
+	demanded    *demanded // check on the left rows of the current join, or nil
+	moving      bool      // the plan must not be cached
+	periodScans int       // counts the scans of temporal tables that are not AS OF one valid time
+	times       *times    // default time clauses for temporal tables, or nil
 	guarded
 
 	nestedLocking bool // a subquery, CTE or view has a locking clause
@@ -51,16 +77,14 @@ type binder struct {
 
 // checkCanceled returns an error if the statement was canceled or timed out. It polls on every
 // 256th call.
-func (b *binder) goesOn() error {
-	if b.steps++; b.steps&0xff != 0 {
+func (tc *checker) goesOn() error {
+	if tc.steps++; tc.steps&0xff != 0 {
 		return nil
 	}
-	return b.ctx.Canceled()
+	return tc.ctx.Canceled()
 }
 
-func lower(s string) string { return strings.ToLower(s) }
-
-func (b *binder) pinot() bool { return b.opt.Dialect == fn.Pinot }
+func (tc *checker) pinot() bool { return tc.dialect == fn.Pinot }
 
 // errorAt sets the source position of a SQL error that has none.
 func at(err error, loc int) error {
@@ -88,23 +112,28 @@ func (b *binder) param(n int, loc int) (Expr, error) {
 		}
 		return b.args[n-1], nil
 	}
+	return b.statementParam(n, loc)
+}
+
+// statementParam returns a reference to the statement's parameter $n, with its declared or inferred type.
+func (tc *checker) statementParam(n, loc int) (Expr, error) {
 	const most = 65535
 	if n < 1 || n > most {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
 	}
-	for len(b.params) < n {
+	for len(tc.params) < n {
 		t := schema.Unknown
-		if i := len(b.params); i < len(b.opt.ParamTypes) && b.opt.ParamTypes[i].ID > schema.TypeUnknown {
-			t = b.opt.ParamTypes[i]
+		if i := len(tc.params); i < len(tc.declared) && tc.declared[i].ID > schema.TypeUnknown {
+			t = tc.declared[i]
 		}
-		b.params = append(b.params, t)
+		tc.params = append(tc.params, t)
 	}
-	return &Param{N: n, Typ: b.params[n-1]}, nil
+	return &Param{N: n, Typ: tc.params[n-1]}, nil
 }
 
 // coerce converts e to type t. It parses an untyped literal, infers the type of an untyped
 // parameter, and casts anything else. Unless explicit is set, only implicit casts are allowed.
-func (b *binder) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
+func (tc *checker) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
 	e = asValue(e)
 	from := e.Type()
 	if from.List && t.List && t.More == 0 {
@@ -116,15 +145,15 @@ func (b *binder) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, er
 	switch x := e.(type) {
 	case *Const:
 		if from.ID == schema.TypeUnknown && !from.List {
-			return b.readLiteral(x, t, loc)
+			return tc.readLiteral(x, t, loc)
 		}
 	case *Param:
 		if from.ID == schema.TypeUnknown {
-			return b.typeParam(x, t, loc)
+			return tc.typeParam(x, t, loc)
 		}
 	case *Array:
 		if t.List && explicit {
-			return b.coerceArray(x, t, loc)
+			return tc.coerceArray(x, t, loc)
 		}
 	}
 	if !fn.CanCast(from, t, explicit) {
@@ -137,10 +166,10 @@ func (b *binder) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, er
 }
 
 // coerceArray casts the elements of ARRAY[…].
-func (b *binder) coerceArray(a *Array, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) coerceArray(a *Array, t schema.Type, loc int) (Expr, error) {
 	out := &Array{Typ: t, Elems: make([]Expr, len(a.Elems))}
 	for i, e := range a.Elems {
-		x, err := b.coerce(e, t.Elem(), true, loc)
+		x, err := tc.coerce(e, t.Elem(), true, loc)
 		if err != nil {
 			return nil, err
 		}
@@ -151,7 +180,7 @@ func (b *binder) coerceArray(a *Array, t schema.Type, loc int) (Expr, error) {
 
 // parseLiteral parses an untyped literal as type t. A value that depends on the session or the
 // clock stays a cast, but malformed input is rejected immediately.
-func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 	if c.Value.Null {
 		return &Const{Value: column.NullValue(t)}, nil
 	}
@@ -161,14 +190,14 @@ func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 		return &Cast{Arg: &Const{Value: text}, Typ: t}, nil
 	}
 	t = fn.LiteralType(c.Value.B, t)
-	v, err := fn.ParseText(b.ctx, c.Value.B, t)
+	v, err := fn.ParseText(tc.ctx, c.Value.B, t)
 	if err != nil {
-		if l, ok := b.literals[c]; ok {
+		if l, ok := tc.literals[c]; ok {
 			loc = l
 		}
 		return nil, at(err, loc)
 	}
-	if t.ID == schema.TypeTimestampTZ && !b.inRule || hasClock(t) && relativeTime(c.Value.B) {
+	if t.ID == schema.TypeTimestampTZ && !tc.fixedZone || hasClock(t) && relativeTime(c.Value.B) {
 		return &Cast{Arg: &Const{Value: text}, Typ: t}, nil
 	}
 	v.Type = t
@@ -176,12 +205,12 @@ func (b *binder) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 }
 
 // inferParam infers the type of an untyped parameter from its use.
-func (b *binder) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
 	want := plainType(t)
-	known := b.params[p.N-1]
+	known := tc.params[p.N-1]
 	switch {
 	case known.ID == schema.TypeUnknown:
-		b.params[p.N-1] = want
+		tc.params[p.N-1] = want
 		known = want
 	case known != want && !fn.CanCast(known, want, false):
 		return nil, sqlerr.New(codeAmbiguousParameter, "inconsistent types deduced for parameter $%d", p.N).At(loc).
@@ -195,31 +224,31 @@ func (b *binder) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
 }
 
 // coerceBool converts a condition; clause names it in the error.
-func (b *binder) coerceBool(e Expr, clause string, loc int) (Expr, error) {
+func (tc *checker) coerceBool(e Expr, clause string, loc int) (Expr, error) {
 	t := e.Type()
 	if t == schema.Bool {
 		return e, nil
 	}
 	if t.ID == schema.TypeUnknown {
-		return b.coerce(e, schema.Bool, false, loc)
+		return tc.coerce(e, schema.Bool, false, loc)
 	}
 	return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of %s must be type boolean, not type %s", clause, plainType(t)).At(loc)
 }
 
 // resolveUnknown converts an expression that is still untyped to text.
-func (b *binder) settle(e Expr, loc int) (Expr, error) {
+func (tc *checker) settle(e Expr, loc int) (Expr, error) {
 	if e.Type().ID == schema.TypeUnknown {
-		return b.coerce(e, schema.Text, false, loc)
+		return tc.coerce(e, schema.Text, false, loc)
 	}
 	return e, nil
 }
 
 // commonType converts expressions to one type; what names the construct.
-func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Expr, schema.Type, error) {
+func (tc *checker) commonType(list []Expr, what string, locs func(int) int) ([]Expr, schema.Type, error) {
 	list = asValues(list)
 	t, ok := fn.CommonType(exprTypes(list))
-	if !ok && b.pinot() {
-		list = b.pinotCommon(list)
+	if !ok && tc.pinot() {
+		list = tc.pinotCommon(list)
 		t, ok = fn.CommonType(exprTypes(list))
 	}
 	if !ok && differInDimensions(exprTypes(list)) {
@@ -237,7 +266,7 @@ func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Exp
 			out[i] = e // same representation
 			continue
 		}
-		x, err := b.coerceExactly(e, t, false, locs(i))
+		x, err := tc.coerceExactly(e, t, false, locs(i))
 		if err != nil {
 			return nil, t, err
 		}
@@ -271,16 +300,16 @@ func mismatch(list []Expr, what string, locs func(int) int) error {
 }
 
 // call resolves a function or operator and converts its arguments.
-func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
+func (tc *checker) call(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
-	f, castTo, err := fn.Resolve(name, exprTypes(args), b.opt.Dialect)
+	f, castTo, err := fn.Resolve(name, exprTypes(args), tc.dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}
 	out := make([]Expr, len(args))
 	types := make([]schema.Type, len(args))
 	for i, a := range args {
-		x, err := b.convertArg(a, castTo[i], loc)
+		x, err := tc.convertArg(a, castTo[i], loc)
 		if err != nil {
 			return nil, err
 		}
@@ -294,21 +323,21 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 			}
 			typed := slices.Clone(args)
 			typed[i] = x
-			return b.call(name, typed, loc)
+			return tc.call(name, typed, loc)
 		}
 		out[i], types[i] = x, x.Type()
 	}
 	call := &Call{Fn: f, Args: out, Typ: f.ResultType(types)}
-	return call, b.allowCall(call)
+	return call, tc.authorize(call)
 }
 
 // convertArg converts an argument to the parameter type of an already resolved overload.
-func (b *binder) convertArg(a Expr, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) convertArg(a Expr, t schema.Type, loc int) (Expr, error) {
 	if a.Type() == t {
 		return a, nil
 	}
 	if a.Type().ID == schema.TypeUnknown {
-		return b.coerce(a, t, false, loc)
+		return tc.coerce(a, t, false, loc)
 	}
 	return &Cast{Arg: a, Typ: t}, nil
 }
@@ -376,4 +405,10 @@ func names(list []*pg.Node) []string {
 		}
 	}
 	return out
+}
+
+func newBinder(ctx *fn.Context, stmt *sql.Statement, opt Options) *binder {
+	b := &binder{opt: opt, stmt: stmt}
+	b.checker = newChecker(ctx, &opt, b.allowCall)
+	return b
 }

@@ -137,7 +137,7 @@ func (x *exprBinder) exprs(list []*pg.Node) ([]Expr, error) {
 	return out, nil
 }
 
-func (x *exprBinder) constant(c *pg.A_Const) (Expr, error) {
+func (tc *checker) constant(c *pg.A_Const) (Expr, error) {
 	if c.Isnull {
 		return &Const{Value: column.NullValue(schema.Unknown)}, nil
 	}
@@ -145,21 +145,21 @@ func (x *exprBinder) constant(c *pg.A_Const) (Expr, error) {
 	case *pg.A_Const_Ival:
 		return &Const{Value: column.IntValue(schema.Int32, int64(v.Ival.GetIval()))}, nil
 	case *pg.A_Const_Fval:
-		return x.number(v.Fval.Fval, int(c.Location))
+		return tc.number(v.Fval.Fval, int(c.Location))
 	case *pg.A_Const_Boolval:
 		return &Const{Value: column.BoolValue(v.Boolval.GetBoolval())}, nil
 	case *pg.A_Const_Sval:
 		lit := &Const{Value: column.BytesValue(schema.Unknown, []byte(v.Sval.GetSval()))}
-		x.literals[lit] = int(c.Location)
+		tc.literals[lit] = int(c.Location)
 		return lit, nil
 	}
-	v, err := fn.ParseText(x.ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
+	v, err := fn.ParseText(tc.ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
 	return &Const{Value: v}, at(err, int(c.Location))
 }
 
 // number parses a numeric literal that does not fit int4. The type is int8 if it fits, otherwise
 // numeric, or double precision in Pinot's dialect.
-func (x *exprBinder) number(text string, loc int) (Expr, error) {
+func (tc *checker) number(text string, loc int) (Expr, error) {
 	if i, err := strconv.ParseInt(text, 0, 64); err == nil && !strings.ContainsAny(text, ".eE_") {
 		if i == math.MinInt32 { // fits int4 only together with its sign
 			return &Const{Value: column.IntValue(schema.Int32, i)}, nil
@@ -167,7 +167,7 @@ func (x *exprBinder) number(text string, loc int) (Expr, error) {
 		return &Const{Value: column.IntValue(schema.Int64, i)}, nil
 	}
 	text = strings.ReplaceAll(text, "_", "")
-	if x.pinot() {
+	if tc.pinot() {
 		f, err := strconv.ParseFloat(text, 64)
 		if err != nil {
 			return nil, sqlerr.New(sqlerr.NumericOutOfRange, "number %s is out of range", text).At(loc)
@@ -258,7 +258,7 @@ func (x *exprBinder) wholeRow(it *nsItem, loc int) Expr {
 func (x *exprBinder) qualifiedItem(ids []identifier, loc int) (*nsItem, error) {
 	schemaName := ""
 	if len(ids) > 1 {
-		schemaName = lower(ids[len(ids)-2].Name)
+		schemaName = strings.ToLower(ids[len(ids)-2].Name)
 	}
 	id := ids[len(ids)-1]
 	it, err := x.sc.lookupItem(schemaName, id, loc)
@@ -325,7 +325,7 @@ func (x *exprBinder) booleanTest(t *pg.BooleanTest) (Expr, error) {
 	}
 	yes, no := &Const{Value: column.BoolValue(true)}, &Const{Value: column.BoolValue(false)}
 	test := func(cond Expr, then, otherwise Expr) Expr {
-		return &Case{Whens: []When{{cond, then}}, Else: otherwise, Typ: schema.Bool}
+		return &Case{Whens: []When{{Cond: cond, Then: then}}, Else: otherwise, Typ: schema.Bool}
 	}
 	switch t.Booltesttype {
 	case pg.BoolTestType_IS_TRUE:

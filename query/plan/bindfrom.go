@@ -46,7 +46,7 @@ func (b *binder) fromItem(n *pg.Node, sc *scope) (fromItem, []*nsItem, error) {
 
 // singleItem wraps a relation as a FROM item and a namespace entry.
 func single(rel *relation, schemaName string) (fromItem, []*nsItem, error) {
-	return &relItem{rel}, []*nsItem{{name: rel.name, schema: schemaName, rel: rel, relVisible: true, colsVisible: true}}, nil
+	return &relItem{rel: rel}, []*nsItem{{name: rel.name, schema: schemaName, rel: rel, relVisible: true, colsVisible: true}}, nil
 }
 
 func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error) {
@@ -68,7 +68,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error
 	if len(ids) > 1 {
 		schemaName = ids[len(ids)-2].Name
 		if !ids[len(ids)-2].Quoted {
-			schemaName = lower(schemaName)
+			schemaName = strings.ToLower(schemaName)
 		}
 	}
 	found, err := b.opt.Catalog.Relation(b.ctx, schemaName, id.Name, id.Quoted)
@@ -381,7 +381,7 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*Call, string, error) {
 	if name == "unnest" && len(args) > 1 {
 		lists := make([]*pg.Node, len(f.Args))
 		for i, a := range f.Args {
-			one := syntax{f.Location}.call(name, a)
+			one := syntax{loc: f.Location}.call(name, a)
 			lists[i] = &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: []*pg.Node{one}}}}
 		}
 		return x.rowsFrom(lists)
@@ -575,7 +575,7 @@ func (b *binder) joinUsing(item *joinItem, using []string, left, right []*nsItem
 	var leftUsed, rightUsed []string
 	for i, written := range using {
 		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
-		id := identifier{Name: written, Quoted: !b.pinot() && written != lower(written)}
+		id := identifier{Name: written, Quoted: !b.pinot() && written != strings.ToLower(written)}
 		if j.IsNatural {
 			id.Quoted = true
 		}
@@ -642,12 +642,12 @@ func usingColumn(items []*nsItem, id identifier, side string) (Expr, string, err
 
 // mergedColumn returns the value of a USING column: that of the preserved side, or the COALESCE of
 // both sides for a FULL join.
-func (b *binder) mergedColumn(kind JoinKind, l, r Expr) (Expr, error) {
+func (tc *checker) mergedColumn(kind JoinKind, l, r Expr) (Expr, error) {
 	switch kind {
 	case JoinRight:
 		return r, nil
 	case JoinFull:
-		list, t, err := b.commonType([]Expr{l, r}, "JOIN/USING", func(int) int { return -1 })
+		list, t, err := tc.commonType([]Expr{l, r}, "JOIN/USING", func(int) int { return -1 })
 		if err != nil {
 			return nil, err
 		}

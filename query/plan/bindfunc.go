@@ -23,7 +23,7 @@ func (x *exprBinder) funcName(f *pg.FuncCall) (string, error) {
 	if len(parts) > 1 && parts[0] != "pg_catalog" && parts[0] != "information_schema" {
 		return "", sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", strings.Join(parts, ".")).At(int(f.Location))
 	}
-	return lower(name), nil
+	return strings.ToLower(name), nil
 }
 
 func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
@@ -119,7 +119,7 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	case len(f.AggOrder) > 0:
 		what = "ORDER BY specified"
 	}
-	if !fn.Exists(name, x.opt.Dialect) {
+	if !fn.Exists(name, x.dialect) {
 		if err := fn.UnsupportedName(name); err != nil {
 			return at(err, int(f.Location))
 		}
@@ -185,7 +185,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*AggCall, schema.Type
 			return nil, schema.Type{}, err
 		}
 	}
-	spec, castTo, err := agg.Resolve(name, exprTypes(args), distinct, x.opt.Dialect)
+	spec, castTo, err := agg.Resolve(name, exprTypes(args), distinct, x.dialect)
 	if err != nil {
 		return nil, schema.Type{}, at(err, loc)
 	}
@@ -341,9 +341,9 @@ func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (
 }
 
 // orderedKeys applies orderKey to each sort key, in place.
-func (x *exprBinder) orderedKeys(keys []SortKey) []SortKey {
+func (tc *checker) orderedKeys(keys []SortKey) []SortKey {
 	for i := range keys {
-		keys[i].Expr = x.ordered(keys[i].Expr)
+		keys[i].Expr = tc.ordered(keys[i].Expr)
 	}
 	return keys
 }

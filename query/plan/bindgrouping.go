@@ -18,17 +18,16 @@ const maxGroupingArgs = 31
 
 // groupingExpr is a GROUPING(…) call. The binder replaces it once GROUP BY is bound.
 type groupingExpr struct {
+	childless
 	args []Expr
 	loc  int
 }
 
 // setNumber is the number of the grouping set that a row belongs to.
-type setNumber struct{}
+type setNumber struct{ childless }
 
 func (*groupingExpr) Type() schema.Type { return schema.Int32 }
-func (*groupingExpr) expr()             {}
 func (setNumber) Type() schema.Type     { return schema.Int32 }
-func (setNumber) expr()                 {}
 
 // grouping binds GROUPING(…).
 func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {

@@ -27,7 +27,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, hasColumnRef) {
 		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
 	}
-	s := syntax{f.Location}
+	s := syntax{loc: f.Location}
 	before, equal := s.places(f)
 	if f.AggFilter != nil {
 		before, equal = s.and(f.AggFilter, before), s.and(f.AggFilter, equal)

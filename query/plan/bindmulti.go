@@ -18,33 +18,33 @@ const ofPrefix = AnyPrefix + "of "
 
 // comparesElements reports whether an operator between list and single applies to the elements of
 // list.
-func (x *exprBinder) aboutElements(list, single Expr) bool {
-	return x.opt.Dialect == fn.Pinot && list.Type().Kind() == schema.KindList && single.Type().Kind() != schema.KindList
+func (tc *checker) aboutElements(list, single Expr) bool {
+	return tc.dialect == fn.Pinot && list.Type().Kind() == schema.KindList && single.Type().Kind() != schema.KindList
 }
 
 // multiValue binds an operator between a multi-value column and a single value;
 // nil for any other operator.
-func (x *exprBinder) multiValue(name string, left, right Expr, loc int) (Expr, error) {
+func (tc *checker) multiValue(name string, left, right Expr, loc int) (Expr, error) {
 	list, single, op := left, right, mirrored[name]
-	if !x.aboutElements(list, single) {
+	if !tc.aboutElements(list, single) {
 		list, single, op = right, left, name
-		if !x.aboutElements(list, single) || mirrored[name] == "" {
+		if !tc.aboutElements(list, single) || mirrored[name] == "" {
 			return nil, nil
 		}
 	}
 	switch {
 	case name == "<>":
-		e, err := x.quantified(AnyPrefix, "=", single, list, loc)
+		e, err := tc.quantified(AnyPrefix, "=", single, list, loc)
 		if err != nil {
 			return nil, err
 		}
 		return &Not{Arg: e}, nil
 	case op != "":
-		return x.quantified(AnyPrefix, op, single, list, loc)
+		return tc.quantified(AnyPrefix, op, single, list, loc)
 	case name == "~~" || name == "~~*" || name == "~" || name == "~*":
-		return x.ofElements(name, list, single, loc)
+		return tc.ofElements(name, list, single, loc)
 	case name == "!~~" || name == "!~~*" || name == "!~" || name == "!~*":
-		e, err := x.ofElements(name[1:], list, single, loc)
+		e, err := tc.ofElements(name[1:], list, single, loc)
 		if err != nil {
 			return nil, err
 		}
@@ -54,16 +54,16 @@ func (x *exprBinder) multiValue(name string, left, right Expr, loc int) (Expr, e
 }
 
 // anyElement binds the predicate that "element op single" holds for any element of list.
-func (x *exprBinder) ofElements(op string, list, single Expr, loc int) (Expr, error) {
-	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, x.opt.Dialect)
+func (tc *checker) ofElements(op string, list, single Expr, loc int) (Expr, error) {
+	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, tc.dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}
-	if single, err = x.convertArg(single, castTo[1], loc); err != nil {
+	if single, err = tc.convertArg(single, castTo[1], loc); err != nil {
 		return nil, err
 	}
 	if list.Type().Elem() != castTo[0] {
-		if list, err = x.coerce(list, castTo[0].AsList(), true, loc); err != nil {
+		if list, err = tc.coerce(list, castTo[0].AsList(), true, loc); err != nil {
 			return nil, err
 		}
 	}
@@ -72,17 +72,17 @@ func (x *exprBinder) ofElements(op string, list, single Expr, loc int) (Expr, er
 }
 
 // elementsIn binds mv [NOT] IN (list) for a multi-value column.
-func (x *exprBinder) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
+func (tc *checker) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
 	elem := mv.Type().Elem()
 	values := &Array{Typ: elem.AsList()}
 	for _, e := range list {
-		c, err := x.coerce(e, elem, false, loc)
+		c, err := tc.coerce(e, elem, false, loc)
 		if err != nil {
-			return x.elementsEqual(mv, list, negated, loc)
+			return tc.elementsEqual(mv, list, negated, loc)
 		}
 		values.Elems = append(values.Elems, c)
 	}
-	e, err := x.call("&&", []Expr{mv, foldOne(x.ctx, values, false)}, loc)
+	e, err := tc.call("&&", []Expr{mv, foldOne(tc.ctx, values, false)}, loc)
 	if err == nil && negated {
 		e = &Not{Arg: e}
 	}
@@ -91,13 +91,13 @@ func (x *exprBinder) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Ex
 
 // elementsEqual is the fallback of elementsIn for values that do not convert to the element type,
 // such as 1.5 for integers.
-func (x *exprBinder) elementsEqual(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
-	if err := x.repeat(mv, len(list), loc); err != nil {
+func (tc *checker) elementsEqual(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
+	if err := tc.repeat(mv, len(list), loc); err != nil {
 		return nil, err
 	}
 	parts := make([]Expr, len(list))
 	for i, v := range list {
-		e, err := x.quantified(AnyPrefix, "=", v, mv, loc)
+		e, err := tc.quantified(AnyPrefix, "=", v, mv, loc)
 		if err != nil {
 			return nil, err
 		}
@@ -111,18 +111,18 @@ func (x *exprBinder) elementsEqual(mv Expr, list []Expr, negated bool, loc int) 
 }
 
 // elementBetween binds mv BETWEEN lo AND hi. The same element must satisfy both bounds.
-func (x *exprBinder) elementBetween(mv, lo, hi Expr, loc int) (Expr, error) {
+func (tc *checker) elementBetween(mv, lo, hi Expr, loc int) (Expr, error) {
 	elem := mv.Type().Elem()
 	if t, ok := fn.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
 		mv, elem = &Cast{Arg: mv, Typ: t.AsList()}, t
 	}
 	for _, bound := range []*Expr{&lo, &hi} {
-		e, err := x.coerce(*bound, elem, false, loc)
+		e, err := tc.coerce(*bound, elem, false, loc)
 		if err != nil {
 			return nil, err
 		}
 		*bound = e
 	}
 	args := []Expr{mv, lo, hi}
-	return &Call{Fn: builtin(betweenName, exprTypes(args), x.opt.Dialect), Args: args, Typ: schema.Bool}, nil
+	return &Call{Fn: builtin(betweenName, exprTypes(args), tc.dialect), Args: args, Typ: schema.Bool}, nil
 }

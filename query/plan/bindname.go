@@ -269,7 +269,7 @@ func (b *binder) sameNames(ids []sql.Ident, parts []string) bool {
 	for i, id := range ids {
 		name := id.Name
 		if !id.Quoted {
-			name = lower(name)
+			name = strings.ToLower(name)
 		}
 		if !strings.HasPrefix(name, parts[i]) && !strings.EqualFold(name, parts[i]) {
 			return false

@@ -71,31 +71,31 @@ func (x *exprBinder) operator(e *pg.A_Expr) (Expr, error) {
 
 // prefix binds a prefix operator. It folds a constant operand, so that a negative number is a
 // literal.
-func (x *exprBinder) prefix(name string, arg Expr, loc int) (Expr, error) {
-	e, err := x.call(name, []Expr{arg}, loc)
+func (tc *checker) prefix(name string, arg Expr, loc int) (Expr, error) {
+	e, err := tc.call(name, []Expr{arg}, loc)
 	if err != nil {
 		return nil, err
 	}
 	if _, isConst := arg.(*Const); isConst {
-		return foldOne(x.ctx, e, false), nil
+		return foldOne(tc.ctx, e, false), nil
 	}
 	return e, nil
 }
 
 // binary binds left op right; rows are compared field by field.
-func (x *exprBinder) binary(name string, left, right Expr, loc int) (Expr, error) {
+func (tc *checker) binary(name string, left, right Expr, loc int) (Expr, error) {
 	l, lok := left.(*recordExpr)
 	r, rok := right.(*recordExpr)
 	if lok && rok {
-		return x.compareRows(name, l, r, loc)
+		return tc.compareRows(name, l, r, loc)
 	}
-	if x.pinot() && !lok && !rok {
+	if tc.pinot() && !lok && !rok {
 		var err error
-		if left, right, err = x.pinotOperands(name, left, right, loc); err != nil {
+		if left, right, err = tc.pinotOperands(name, left, right, loc); err != nil {
 			return nil, err
 		}
 	}
-	if e, err := x.multiValue(name, left, right, loc); e != nil || err != nil {
+	if e, err := tc.multiValue(name, left, right, loc); e != nil || err != nil {
 		return e, err
 	}
 	if (name == "@>" || name == "<@" || name == "&&") && left.Type().List && right.Type().List {
@@ -104,9 +104,9 @@ func (x *exprBinder) binary(name string, left, right Expr, loc int) (Expr, error
 	if text, ok := wholePattern(name, left, right); ok {
 		name, right = "=", &Const{Value: column.TextValue(text)}
 	}
-	e, err := x.call(name, []Expr{left, right}, loc)
+	e, err := tc.call(name, []Expr{left, right}, loc)
 	if c, ok := e.(*Call); ok && comparesJSON(c) {
-		return x.call(name, []Expr{x.ordered(c.Args[0]), x.ordered(c.Args[1])}, loc)
+		return tc.call(name, []Expr{tc.ordered(c.Args[0]), tc.ordered(c.Args[1])}, loc)
 	}
 	return e, err
 }
@@ -131,29 +131,29 @@ func comparesJSON(c *Call) bool {
 
 // orderKey returns an expression whose stored form sorts in the order of e. That is e itself,
 // except for jsonb.
-func (x *exprBinder) ordered(e Expr) Expr {
+func (tc *checker) ordered(e Expr) Expr {
 	if e.Type() != schema.JSONB {
 		return e
 	}
-	key, err := x.call("jsonb_order_key", []Expr{e}, -1)
+	key, err := tc.call("jsonb_order_key", []Expr{e}, -1)
 	if err != nil {
 		panic(err) // the function is built in
 	}
 	return key
 }
 
-func (x *exprBinder) compareRows(name string, l, r *recordExpr, loc int) (Expr, error) {
+func (tc *checker) compareRows(name string, l, r *recordExpr, loc int) (Expr, error) {
 	if len(l.fields) != len(r.fields) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
 	}
-	if err := x.repeat(l, len(l.fields), loc); err != nil {
+	if err := tc.repeat(l, len(l.fields), loc); err != nil {
 		return nil, err
 	}
 	switch name {
 	case "=", "<>":
 		parts := make([]Expr, len(l.fields))
 		for i := range parts {
-			p, err := x.binary(name, l.fields[i], r.fields[i], loc)
+			p, err := tc.binary(name, l.fields[i], r.fields[i], loc)
 			if err != nil {
 				return nil, err
 			}
@@ -163,26 +163,26 @@ func (x *exprBinder) compareRows(name string, l, r *recordExpr, loc int) (Expr, 
 	case "<", "<=", ">", ">=":
 		var operands sharedOperands
 		l, r = operands.share(l).(*recordExpr), operands.share(r).(*recordExpr)
-		out, err := x.orderRows(name, l.fields, r.fields, loc)
+		out, err := tc.orderRows(name, l.fields, r.fields, loc)
 		return operands.bind(out), err
 	}
 	return nil, sqlerr.Unsupported("operator " + name + " between rows").At(loc)
 }
 
 // orderRows is a lexicographic comparison: a < b OR a = b AND (rest).
-func (x *exprBinder) orderRows(name string, l, r []Expr, loc int) (Expr, error) {
+func (tc *checker) orderRows(name string, l, r []Expr, loc int) (Expr, error) {
 	if len(l) == 1 {
-		return x.binary(name, l[0], r[0], loc)
+		return tc.binary(name, l[0], r[0], loc)
 	}
-	strict, err := x.binary(name[:1], l[0], r[0], loc)
+	strict, err := tc.binary(name[:1], l[0], r[0], loc)
 	if err != nil {
 		return nil, err
 	}
-	same, err := x.binary("=", l[0], r[0], loc)
+	same, err := tc.binary("=", l[0], r[0], loc)
 	if err != nil {
 		return nil, err
 	}
-	rest, err := x.orderRows(name, l[1:], r[1:], loc)
+	rest, err := tc.orderRows(name, l[1:], r[1:], loc)
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 // least two. The items and left resolve to a common type, as in PostgreSQL, where real IN (0.1,
 // 0.2) compares reals but real = 0.1 compares doubles. It returns the remaining items and the
 // comparison, if any.
-func (x *exprBinder) inArray(left Expr, list []Expr, nodes []*pg.Node, negated bool) (rest []Expr, restNodes []*pg.Node, parts []Expr, err error) {
+func (tc *checker) inArray(left Expr, list []Expr, nodes []*pg.Node, negated bool) (rest []Expr, restNodes []*pg.Node, parts []Expr, err error) {
 	values, types := []Expr{}, []schema.Type{left.Type()}
 	var at []int
 	for i, e := range list {
@@ -259,17 +259,17 @@ func (x *exprBinder) inArray(left Expr, list []Expr, nodes []*pg.Node, negated b
 	}
 	array := &Array{Typ: t.AsList()}
 	for i, e := range values {
-		c, err := x.coerce(e, t, false, nodeLoc(nodes[at[i]]))
+		c, err := tc.coerce(e, t, false, nodeLoc(nodes[at[i]]))
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		array.Elems = append(array.Elems, foldOne(x.ctx, c, false))
+		array.Elems = append(array.Elems, foldOne(tc.ctx, c, false))
 	}
 	prefix, op := AnyPrefix, "="
 	if negated {
 		prefix, op = AllPrefix, "<>"
 	}
-	e, err := x.quantified(prefix, op, left, foldOne(x.ctx, array, false), nodeLoc(nodes[at[0]]))
+	e, err := tc.quantified(prefix, op, left, foldOne(tc.ctx, array, false), nodeLoc(nodes[at[0]]))
 	return rest, restNodes, []Expr{e}, err
 }
 
@@ -284,7 +284,7 @@ func isVariable(e Expr) bool {
 
 // constantIn builds an In node if all items are constants that have, or parse as, the type of left.
 // Otherwise it returns nil.
-func (x *exprBinder) constantIn(left Expr, list []Expr, negated bool) Expr {
+func (tc *checker) constantIn(left Expr, list []Expr, negated bool) Expr {
 	t := left.Type()
 	if orderClass(t) == 0 {
 		return nil
@@ -299,7 +299,7 @@ func (x *exprBinder) constantIn(left Expr, list []Expr, negated bool) Expr {
 		switch {
 		case v.Null:
 		case v.Type.ID == schema.TypeUnknown:
-			lit, err := x.readLiteral(c, plainLiteral(t), -1)
+			lit, err := tc.readLiteral(c, plainLiteral(t), -1)
 			k, isConst := lit.(*Const)
 			if err != nil || !isConst {
 				return nil
@@ -392,21 +392,21 @@ func (x *exprBinder) between(e *pg.A_Expr) (Expr, error) {
 }
 
 // quantified binds left op ANY (array) or left op ALL (array).
-func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) (Expr, error) {
+func (tc *checker) quantified(prefix, name string, left, right Expr, loc int) (Expr, error) {
 	left = asValue(left)
-	right, err := x.asArray(left.Type(), right, loc)
+	right, err := tc.asArray(left.Type(), right, loc)
 	if err != nil {
 		return nil, err
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, x.opt.Dialect)
+	f, castTo, err := fn.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, tc.dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}
-	if left, err = x.convertArg(left, castTo[0], loc); err != nil {
+	if left, err = tc.convertArg(left, castTo[0], loc); err != nil {
 		return nil, err
 	}
 	if right.Type().Elem() != castTo[1] {
-		if right, err = x.coerce(right, castTo[1].AsList(), true, loc); err != nil {
+		if right, err = tc.coerce(right, castTo[1].AsList(), true, loc); err != nil {
 			return nil, err
 		}
 	}
@@ -414,7 +414,7 @@ func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) 
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean").At(loc)
 	}
 	args := []Expr{left, right}
-	q := builtin(prefix+name, exprTypes(args), x.opt.Dialect)
+	q := builtin(prefix+name, exprTypes(args), tc.dialect)
 	if q == nil {
 		return nil, sqlerr.Unsupported("operator " + name + " with ANY or ALL over " + right.Type().String()).At(loc)
 	}
@@ -423,7 +423,7 @@ func (x *exprBinder) quantified(prefix, name string, left, right Expr, loc int) 
 
 // asArray converts the right operand of ANY or ALL to a one-dimensional array. An untyped operand
 // gets left as its element type.
-func (x *exprBinder) asArray(left schema.Type, right Expr, loc int) (Expr, error) {
+func (tc *checker) asArray(left schema.Type, right Expr, loc int) (Expr, error) {
 	t := right.Type()
 	switch {
 	case t.ID == schema.TypeUnknown && !t.List:
@@ -431,7 +431,7 @@ func (x *exprBinder) asArray(left schema.Type, right Expr, loc int) (Expr, error
 		if left.ID == schema.TypeUnknown {
 			elem = schema.Text
 		}
-		return x.coerce(right, elem.AsList(), false, loc)
+		return tc.coerce(right, elem.AsList(), false, loc)
 	case t.Kind() != schema.KindList:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(loc)
 	}
@@ -439,12 +439,12 @@ func (x *exprBinder) asArray(left schema.Type, right Expr, loc int) (Expr, error
 }
 
 // distinctFrom binds IS [NOT] DISTINCT FROM.
-func (x *exprBinder) distinct(left, right Expr, negated bool, loc int) (Expr, error) {
+func (tc *checker) distinct(left, right Expr, negated bool, loc int) (Expr, error) {
 	if l, ok := left.(*recordExpr); ok {
 		if r, ok := right.(*recordExpr); ok && len(l.fields) == len(r.fields) {
 			parts := make([]Expr, len(l.fields))
 			for i := range parts {
-				p, err := x.distinct(l.fields[i], r.fields[i], negated, loc)
+				p, err := tc.distinct(l.fields[i], r.fields[i], negated, loc)
 				if err != nil {
 					return nil, err
 				}
@@ -453,9 +453,9 @@ func (x *exprBinder) distinct(left, right Expr, negated bool, loc int) (Expr, er
 			return foldLogic(parts, negated), nil
 		}
 	}
-	cmp, err := x.binary("=", left, right, loc)
+	cmp, err := tc.binary("=", left, right, loc)
 	if err == nil {
-		err = x.repeat(cmp, 4, loc)
+		err = tc.repeat(cmp, 4, loc)
 	}
 	if err != nil {
 		return nil, err
@@ -470,7 +470,7 @@ func (x *exprBinder) distinct(left, right Expr, negated bool, loc int) (Expr, er
 		same = &Not{Arg: cmp}
 	}
 	return &Case{Typ: schema.Bool, Else: same, Whens: []When{
-		{Cond: &IsNull{Arg: l}, Then: &Case{Typ: schema.Bool, Whens: []When{{&IsNull{Arg: r}, differ(false)}}, Else: differ(true)}},
+		{Cond: &IsNull{Arg: l}, Then: &Case{Typ: schema.Bool, Whens: []When{{Cond: &IsNull{Arg: r}, Then: differ(false)}}, Else: differ(true)}},
 		{Cond: &IsNull{Arg: r}, Then: differ(true)},
 	}}, nil
 }
@@ -482,10 +482,10 @@ func keepsLeft(l, r schema.Type) bool {
 		l.ID == schema.TypeName && r.IsText()
 }
 
-func (x *exprBinder) nullIf(left, right Expr, loc int) (Expr, error) {
-	cmp, err := x.call("=", []Expr{left, right}, loc)
+func (tc *checker) nullIf(left, right Expr, loc int) (Expr, error) {
+	cmp, err := tc.call("=", []Expr{left, right}, loc)
 	if err == nil {
-		err = x.repeat(cmp, 2, loc)
+		err = tc.repeat(cmp, 2, loc)
 	}
 	if err != nil {
 		return nil, err
@@ -494,7 +494,7 @@ func (x *exprBinder) nullIf(left, right Expr, loc int) (Expr, error) {
 		left = cmp.(*Call).Args[0]
 	}
 	t := left.Type()
-	return &Case{Typ: t, Whens: []When{{cmp, &Const{Value: column.NullValue(t)}}}, Else: left}, nil
+	return &Case{Typ: t, Whens: []When{{Cond: cmp, Then: &Const{Value: column.NullValue(t)}}}, Else: left}, nil
 }
 
 // subLink binds a subquery in an expression.
@@ -557,7 +557,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr
 	if len(cols) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery has too many columns").At(loc)
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{arg.Type(), cols[0].typ}, x.opt.Dialect)
+	f, castTo, err := fn.Resolve(name, []schema.Type{arg.Type(), cols[0].typ}, x.dialect)
 	if err != nil {
 		return nil, at(err, loc)
 	}

@@ -34,7 +34,7 @@ func (x *exprBinder) comparedRows(r *recordExpr, name string, q *query, loc int)
 		return nil, err
 	}
 	rel := newQueryRelation("", q)
-	c := &comparedRows{body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel}}}}, r: r, row: &recordExpr{}}
+	c := &comparedRows{body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: rel}}}}, r: r, row: &recordExpr{}}
 	for i := range r.fields {
 		c.row.fields = append(c.row.fields, rel.ref(i, loc))
 	}

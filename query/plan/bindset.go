@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -149,7 +150,7 @@ func (b *binder) values(s *pg.SelectStmt, sc *scope) (*query, error) {
 		if err != nil {
 			return nil, err
 		}
-		q.cols = append(q.cols, queryCol{name: "column" + itoa(i+1), typ: t})
+		q.cols = append(q.cols, queryCol{name: "column" + strconv.Itoa(i+1), typ: t})
 	}
 	return q, b.setOrder(q, s)
 }
@@ -175,7 +176,7 @@ func (x *exprBinder) valuesColumn(body *valuesBody, s *pg.SelectStmt, i int) (sc
 }
 
 // resolveUnknownColumns converts the output columns that are still untyped to text.
-func (b *binder) settleQuery(q *query, loc int) error {
+func (tc *checker) settleQuery(q *query, loc int) error {
 	types := make([]schema.Type, len(q.cols))
 	unknown := false
 	for i, c := range q.cols {
@@ -187,12 +188,12 @@ func (b *binder) settleQuery(q *query, loc int) error {
 	if !unknown {
 		return nil
 	}
-	return b.castColumns(q, types, loc)
+	return tc.castColumns(q, types, loc)
 }
 
 // castColumns converts the output columns of a query. It converts the expressions in place where
 // possible, so that untyped literals are parsed as the target type.
-func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
+func (tc *checker) castColumns(q *query, types []schema.Type, loc int) error {
 	if slices.EqualFunc(q.cols[:len(types)], types, func(c queryCol, t schema.Type) bool { return c.typ == t }) {
 		return nil
 	}
@@ -204,7 +205,7 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 				literals[i] = t
 			}
 		}
-		if err := b.castColumns(q, literals, loc); err != nil {
+		if err := tc.castColumns(q, literals, loc); err != nil {
 			return err
 		}
 		inner := *q
@@ -212,11 +213,11 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	}
 	switch body := q.body.(type) {
 	case *selectBody:
-		return b.castTargets(q, body, types, loc)
+		return tc.castTargets(q, body, types, loc)
 	case *valuesBody:
 		for _, row := range body.rows {
 			for i, t := range types {
-				e, err := b.coerceExactly(row[i], t, true, loc)
+				e, err := tc.coerceExactly(row[i], t, true, loc)
 				if err != nil {
 					return err
 				}
@@ -224,10 +225,10 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 			}
 		}
 	case *setBody:
-		if err := b.castColumns(body.left, types, loc); err != nil {
+		if err := tc.castColumns(body.left, types, loc); err != nil {
 			return err
 		}
-		if err := b.castColumns(body.right, types, loc); err != nil {
+		if err := tc.castColumns(body.right, types, loc); err != nil {
 			return err
 		}
 	}
@@ -274,7 +275,7 @@ func (q *query) castsSetCall(types []schema.Type) bool {
 
 // selectFrom returns SELECT * FROM rel, where rel has the given columns.
 func selectFrom(rel *relation, cols []queryCol) *query {
-	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel}}}}
+	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: rel}}}}
 	for i, c := range cols {
 		v := &colVar{rel: rel, col: i, typ: c.typ, loc: -1}
 		body.targets = append(body.targets, target{name: c.name, expr: v, hidden: c.hidden})
@@ -283,13 +284,13 @@ func selectFrom(rel *relation, cols []queryCol) *query {
 }
 
 // castTargets converts the targets of a SELECT.
-func (b *binder) castTargets(q *query, body *selectBody, types []schema.Type, loc int) error {
+func (tc *checker) castTargets(q *query, body *selectBody, types []schema.Type, loc int) error {
 	for i, t := range types {
 		old := body.targets[i].expr
 		if q.cols[i].record != nil || old.Type() == t {
 			continue
 		}
-		e, err := b.coerceExactly(old, t, true, loc)
+		e, err := tc.coerceExactly(old, t, true, loc)
 		if err != nil {
 			return err
 		}
@@ -417,7 +418,7 @@ func ctesOf(inner, sc *scope) []*cteDef {
 }
 
 // matchStep converts the recursive term of a CTE to the column types of the non-recursive term.
-func (b *binder) matchStep(def *cteDef, loc int) error {
+func (tc *checker) matchStep(def *cteDef, loc int) error {
 	cols := def.step.visibleCols()
 	if len(cols) != len(def.cols) {
 		return sqlerr.New(sqlerr.SyntaxError, "each UNION query must have the same number of columns").At(loc)
@@ -431,5 +432,5 @@ func (b *binder) matchStep(def *cteDef, loc int) error {
 				WithHint("Cast the output of the non-recursive term to the correct type.")
 		}
 	}
-	return b.castColumns(def.step, types, loc)
+	return tc.castColumns(def.step, types, loc)
 }

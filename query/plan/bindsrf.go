@@ -48,7 +48,7 @@ func (sb *selectBinder) settleSets() error {
 		}
 	}
 	for _, r := range sb.setRels {
-		sb.body.from.items = append(sb.body.from.items, &relItem{r})
+		sb.body.from.items = append(sb.body.from.items, &relItem{rel: r})
 	}
 	return sb.checkSets()
 }
@@ -131,7 +131,7 @@ func (sb *selectBinder) groupedSets() error {
 		return sqlerr.Unsupported("GROUP BY with multiple set-returning functions")
 	}
 	rel := newFunctionRelation(calls[0].Fn.Name, calls[0], false)
-	sb.body.from.items = append(sb.body.from.items, &relItem{rel})
+	sb.body.from.items = append(sb.body.from.items, &relItem{rel: rel})
 	now := rel.ref(0, -1)
 	sb.replace(calls[0], now)
 	f := func(e Expr) Expr {

@@ -33,7 +33,7 @@ func (b *binder) withTies(q *query) error {
 			return err
 		}
 	}
-	rank := &windowExpr{WindowCall{Func: "rank", Typ: schema.Int64, OrderBy: slices.Clone(body.order), Frame: defaultFrame}}
+	rank := &windowExpr{WindowCall: WindowCall{Func: "rank", Typ: schema.Int64, OrderBy: slices.Clone(body.order), Frame: defaultFrame}}
 	within, err := b.call("<=", []Expr{rank, last}, -1)
 	if err != nil {
 		return err

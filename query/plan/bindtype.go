@@ -14,7 +14,7 @@ import (
 )
 
 // typeName resolves a type name of a cast.
-func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
+func (tc *checker) typeName(tn *pg.TypeName) (schema.Type, error) {
 	loc := int(tn.Location)
 	parts := names(tn.Names)
 	if len(parts) == 0 || tn.PctType || tn.Setof {
@@ -30,7 +30,7 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	if name == "char" {
 		name = `"char"`
 	}
-	mods, err := b.typeModifiers(tn, name)
+	mods, err := tc.typeModifiers(tn, name)
 	if err != nil {
 		return schema.Type{}, err
 	}
@@ -38,7 +38,7 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 		return schema.Type{}, err
 	}
 	t, ok := fn.ParseTypeName(name + mods)
-	if !ok && b.pinot() {
+	if !ok && tc.pinot() {
 		t, ok = pinotTypes[name]
 	}
 	if _, named := fn.NamedType(name); !ok && named {
@@ -84,7 +84,7 @@ var pinotTypes = map[string]schema.Type{
 }
 
 // typeModifiers returns "(p,s)" for the types where modifiers matter.
-func (b *binder) typeModifiers(tn *pg.TypeName, name string) (string, error) {
+func (tc *checker) typeModifiers(tn *pg.TypeName, name string) (string, error) {
 	if len(tn.Typmods) == 0 || name == "interval" {
 		return "", nil
 	}
@@ -140,6 +140,6 @@ func timePrecision(tn *pg.TypeName) (digits int32, function string) {
 
 // TypeOf resolves a type name outside of a query, for example a parameter type of PREPARE.
 func TypeOf(tn *pg.TypeName, dialect fn.Dialect) (schema.Type, error) {
-	b := binder{opt: Options{Dialect: dialect}}
-	return b.typeName(tn)
+	tc := checker{dialect: dialect}
+	return tc.typeName(tn)
 }

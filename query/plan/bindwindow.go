@@ -113,7 +113,7 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (Expr, error) {
 	in := *x
 	in.inWindow, in.windows, in.sets, in.outputs = true, false, false, false
 	in.clause = "a window function"
-	w := &windowExpr{WindowCall{Func: name}}
+	w := &windowExpr{WindowCall: WindowCall{Func: name}}
 	w.IgnoreNulls = x.stmt.Extensions[int(f.Over.Location)].Kind == sql.ExtIgnoreNulls
 	bind := in.windowFunc
 	switch {
@@ -150,7 +150,7 @@ func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
 
 // noWindowFunc returns the error for OVER on a scalar or unknown function.
 func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
-	if !fn.Exists(name, x.opt.Dialect) {
+	if !fn.Exists(name, x.dialect) {
 		return x.notAggregate(f, name)
 	}
 	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
@@ -336,11 +336,11 @@ func (x *exprBinder) frameOffset(n *pg.Node, clause string) (Expr, error) {
 }
 
 // countOffset converts the offset of a ROWS or GROUPS frame.
-func (x *exprBinder) countOffset(e Expr, clause string, loc int) (Expr, error) {
+func (tc *checker) countOffset(e Expr, clause string, loc int) (Expr, error) {
 	if t := e.Type(); t.ID != schema.TypeUnknown && !t.IsInteger() {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, plainType(t)).At(loc)
 	}
-	return x.coerce(e, schema.Int64, false, loc)
+	return tc.coerce(e, schema.Int64, false, loc)
 }
 
 // rangeTypes are the types in which offsets are added to sort keys.
@@ -359,7 +359,7 @@ var rangeTypes = map[schema.TypeID]struct{ key, offset schema.Type }{
 }
 
 // rangeOffset binds the offset of a RANGE frame.
-func (x *exprBinder) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, offset Expr, loc int) error {
+func (tc *checker) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, offset Expr, loc int) error {
 	const unsupported = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
 	key := order.Expr.Type()
 	types, ok := rangeTypes[key.ID]
@@ -371,10 +371,10 @@ func (x *exprBinder) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, o
 			WithHint("Cast the offset value to an appropriate type.")
 	}
 	var err error
-	if b.Offset, err = x.coerce(offset, types.offset, false, loc); err != nil {
+	if b.Offset, err = tc.coerce(offset, types.offset, false, loc); err != nil {
 		return err
 	}
-	if f.Key, err = x.coerce(order.Expr, types.key, true, loc); err != nil {
+	if f.Key, err = tc.coerce(order.Expr, types.key, true, loc); err != nil {
 		return err
 	}
 	if types.key == schema.Int64 || types.key == schema.Float64 {
@@ -384,6 +384,6 @@ func (x *exprBinder) rangeOffset(f *WindowFrame, b *FrameBound, order SortKey, o
 	if (b.Kind == window.Preceding) != order.Desc {
 		op = "-"
 	}
-	b.At, err = x.call(op, []Expr{f.Key, b.Offset}, loc)
+	b.At, err = tc.call(op, []Expr{f.Key, b.Offset}, loc)
 	return err
 }

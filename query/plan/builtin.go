@@ -34,10 +34,6 @@ func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if f := builtinOfElements(name, args, d); f != nil {
 		return f
 	}
-	if strings.HasPrefix(name, keepPrefix) && len(args) == 1 {
-		f, _ := keepFunc(name, args[0]) // the binder has reported what is wrong with it
-		return f
-	}
 	if of, ok := strings.CutPrefix(name, variadicPrefix); ok {
 		f := fn.Spread(of, args, d)
 		if f != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -383,7 +384,7 @@ func (d *decoder) call() Expr {
 	if d.err != nil {
 		return nullExpr
 	}
-	f, err := resolveExact(name, exprTypes(args), d.dialect)
+	f, err := d.resolve(name, exprTypes(args))
 	if err != nil {
 		d.fail("function %s: %v", name, err)
 		return nullExpr
@@ -495,4 +496,15 @@ func exprTypes(list []Expr) []schema.Type {
 		out[i] = e.Type()
 	}
 	return out
+}
+
+// resolve finds the function of a decoded call. The name of FILTERMV contains SQL, which only the
+// binder can compile.
+func (d *decoder) resolve(name string, args []schema.Type) (*fn.Func, error) {
+	if strings.HasPrefix(name, keepPrefix) && len(args) == 1 {
+		if f, err := keepFunc(name, args[0]); err == nil {
+			return f, nil
+		}
+	}
+	return resolveExact(name, args, d.dialect)
 }

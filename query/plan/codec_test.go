@@ -83,11 +83,10 @@ func TestFragmentRoundTrip(t *testing.T) {
 		if (f.Wanted == nil) != (g.Wanted == nil) {
 			t.Errorf("%s: wanted %v, not %v", text, g.Wanted, f.Wanted)
 		} else if f.Wanted != nil {
-			var got, want details
-			got.wanted(g.Wanted)
-			want.wanted(f.Wanted)
-			if len(got.lines) != len(want.lines) || got.lines == nil && strings.Contains(text, "having") {
-				t.Errorf("%s: wanted %q, not %q", text, got.lines, want.lines)
+			got := ExplainTree(&MergeAgg{Input: g.Leaf, Wanted: *g.Wanted}, ExplainOptions{}).Details
+			want := ExplainTree(&MergeAgg{Input: f.Leaf, Wanted: *f.Wanted}, ExplainOptions{}).Details
+			if len(got) != len(want) || got == nil && strings.Contains(text, "having") {
+				t.Errorf("%s: got pushdown %q, want %q", text, got, want)
 			}
 		}
 		if got, want := Explain(g.Leaf, ExplainOptions{}), Explain(onServer(f.Leaf), ExplainOptions{}); !equalLines(got, want) {

@@ -30,6 +30,11 @@ type pricer struct {
 	known map[Node]Cost
 }
 
+// newCoster returns a Coster for finished plans.
+func newCoster(stats StatisticsOf) *pricer {
+	return &pricer{est: newEstimator(stats, nil), known: map[Node]Cost{}}
+}
+
 // cost returns the cost of an operator, including its inputs.
 func (p *pricer) cost(n Node) Cost {
 	if c, ok := p.known[n]; ok {

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -12,16 +13,16 @@ func stagesOf(root Node) (out []*Fragment) {
 	var add func(n Node, by *Redistribute)
 	add = func(n Node, by *Redistribute) {
 		id++
-		f := &Fragment{Stage: &Stage{ID: "stage " + itoa(id), Root: n}}
+		f := &Fragment{Stage: &Stage{ID: "stage " + strconv.Itoa(id), Root: n}}
 		if by != nil {
-			f.Send = &Send{Port: by.Port, Keys: by.Keys, To: []Receiver{{"server", "stage 1"}, {"other", "stage 2"}}}
+			f.Send = &Send{Port: by.Port, Keys: by.Keys, To: []Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}}}
 			f.Send.Split = &Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
 		}
 		out = append(out, f)
 		for _, p := range Ports(n) {
 			f.Stage.Senders = append(f.Stage.Senders, 2)
 			if l, ok := p.Input.(*Leaf); ok {
-				out = append(out, &Fragment{Leaf: l, Segments: []string{"s"}, Send: &Send{Port: p.Port, Keys: p.Keys, To: []Receiver{{"server", "stage 1"}}}})
+				out = append(out, &Fragment{Leaf: l, Segments: []string{"s"}, Send: &Send{Port: p.Port, Keys: p.Keys, To: []Receiver{{Instance: "server", Stage: "stage 1"}}}})
 			} else {
 				add(p.Input, p)
 			}

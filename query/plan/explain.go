@@ -49,7 +49,7 @@ type Explained struct {
 func ExplainTree(root Node, opt ExplainOptions) *Explained {
 	p := explainer{opt: opt, seen: map[*CTE]bool{}}
 	if opt.Statistics != nil {
-		p.price = &pricer{est: newEstimator(opt.Statistics, nil), known: map[Node]Cost{}}
+		p.price = newCoster(opt.Statistics)
 	}
 	return p.node(root, "")
 }

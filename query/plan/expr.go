@@ -12,7 +12,20 @@ import (
 type Expr interface {
 	// Type is the type of the value.
 	Type() schema.Type
-	expr()
+}
+
+// LogicalExpr is an expression that exists only during planning. Package logical implements it, so
+// that the walks of this package cover those expressions too. The methods take no callbacks, because
+// an interface call would make the closures of every walk escape to the heap.
+type LogicalExpr interface {
+	Expr
+	// Children returns the operands, which the caller must not modify. outer is true if an enclosing
+	// query evaluates them. Rewrites visit such operands, but read-only walks do not.
+	Children() (children []Expr, outer bool)
+	// WithChildren returns a copy with other operands. It is called only if there are operands.
+	WithChildren(children []Expr) Expr
+	// Equal reports whether other is structurally equal.
+	Equal(other Expr) bool
 }
 
 // ColRef is column Index of the operator's input. In a Leaf, it indexes Leaf.Cols.
@@ -195,20 +208,3 @@ func (e *Let) Type() schema.Type { return e.Body.Type() }
 
 // Type implements Expr.
 func (e *Variable) Type() schema.Type { return e.Typ }
-
-func (*Let) expr()      {}
-func (*Variable) expr() {}
-func (*ColRef) expr()   {}
-func (*Const) expr()    {}
-func (*Param) expr()    {}
-func (*Call) expr()     {}
-func (*Cast) expr()     {}
-func (*And) expr()      {}
-func (*Or) expr()       {}
-func (*Not) expr()      {}
-func (*IsNull) expr()   {}
-func (*In) expr()       {}
-func (*Case) expr()     {}
-func (*Array) expr()    {}
-func (*OuterRef) expr() {}
-func (*Subquery) expr() {}

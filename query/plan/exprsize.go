@@ -7,8 +7,8 @@ import "github.com/alluviumdb/alluvium/internal/sqlerr"
 const maxExprSize = 200_000
 
 // checkRepeat returns an error if that many copies of e would exceed maxExprSize.
-func (b *binder) repeat(e Expr, times, loc int) error {
-	if b.size(e) > maxExprSize/max(times, 1) {
+func (tc *checker) repeat(e Expr, times, loc int) error {
+	if tc.size(e) > maxExprSize/max(times, 1) {
 		return sqlerr.New(sqlerr.StatementTooComplex, "expression is too complex").At(loc)
 	}
 	return nil
@@ -16,24 +16,24 @@ func (b *binder) repeat(e Expr, times, loc int) error {
 
 // size counts the nodes of an expression, with shared subtrees counted at every occurrence.
 // Memoization keeps the time linear.
-func (b *binder) size(e Expr) int {
-	if n, ok := b.sizes[e]; ok {
+func (tc *checker) size(e Expr) int {
+	if n, ok := tc.sizes[e]; ok {
 		return n
 	}
 	n := 1
-	eachChild(e, func(c Expr) { n += b.size(c) })
+	eachChild(e, func(c Expr) { n += tc.size(c) })
 	if r, ok := e.(*recordExpr); ok {
 		for _, f := range r.fields {
-			n += b.size(f)
+			n += tc.size(f)
 		}
 	}
 	if s, ok := e.(*subExpr); ok {
-		s.query.slots(func(e *Expr) { n += b.size(*e) })
-		s.query.inner(func(q *query) { q.slots(func(e *Expr) { n += b.size(*e) }) })
+		s.query.slots(func(e *Expr) { n += tc.size(*e) })
+		s.query.inner(func(q *query) { q.slots(func(e *Expr) { n += tc.size(*e) }) })
 	}
 	n = min(n, maxExprSize+1)
 	if n > 8 {
-		b.sizes[e] = n
+		tc.sizes[e] = n
 	}
 	return n
 }

@@ -26,8 +26,6 @@ func printExpr(b *strings.Builder, e Expr) {
 		b.WriteString("NULL")
 	case *ColRef:
 		b.WriteString(quoteName(e.Name, e.Index))
-	case *colVar:
-		b.WriteString(e.rel.cols[e.col].name)
 	case *OuterRef:
 		fmt.Fprintf(b, "outer%d.#%d", e.Depth, e.Index)
 	case *Const:
@@ -70,6 +68,8 @@ func printExpr(b *strings.Builder, e Expr) {
 		b.WriteString("value")
 	case *Subquery:
 		printSubquery(b, e)
+	case fmt.Stringer: // a column of a logical query
+		b.WriteString(e.String())
 	default:
 		fmt.Fprintf(b, "%T", e)
 	}

@@ -24,19 +24,20 @@ type finisher struct {
 	err    error
 }
 
-func (q *Query) bind(ctx *fn.Context, params []column.Value) (Node, error) {
-	if len(params) != len(q.ParamTypes) {
-		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
-			len(params), len(q.ParamTypes))
-	}
-	if !q.dynamic {
-		return q.Root, nil
-	}
-	f := finisher{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: q.rules}, params: params, bound: true}
-	if err := f.computeAhead(q.ahead); err != nil {
+// finalizePlan returns a copy of root that is simplified as far as is valid for every execution.
+func finalizePlan(ctx *fn.Context, root Node, rules ruleConfig) (Node, error) {
+	f := finisher{z: normalizer{ctx: ctx, dialect: ctx.Dialect, rules: rules}}
+	return f.node(root)
+}
+
+// bindPlan returns a copy of root for one execution, with parameters and stable functions replaced by
+// their values. It first evaluates the constants in ahead, and fails if one of them does.
+func bindPlan(ctx *fn.Context, root Node, params []column.Value, ahead []Expr, rules ruleConfig) (Node, error) {
+	f := finisher{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: rules}, params: params, bound: true}
+	if err := f.computeAhead(ahead); err != nil {
 		return nil, err
 	}
-	return f.node(q.Root)
+	return f.node(root)
 }
 
 func (f *finisher) expr(e Expr) Expr {

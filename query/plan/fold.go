@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -184,7 +185,7 @@ func zoneCast(from, to schema.Type) bool {
 func relativeTime(b []byte) bool {
 	notLetter := func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }
 	for _, w := range bytes.FieldsFunc(b, notLetter) {
-		switch lower(string(w)) {
+		switch strings.ToLower(string(w)) {
 		case "now", "today", "tomorrow", "yesterday":
 			return true
 		}

@@ -153,7 +153,7 @@ func (x *exprBinder) fill(f *pg.FuncCall, name string) (Expr, error) {
 	if len(args) != 1 {
 		return nil, undefinedWindowFunc(name, args).At(loc)
 	}
-	w := &windowExpr{WindowCall{Func: "last_value", IgnoreNulls: true}}
+	w := &windowExpr{WindowCall: WindowCall{Func: "last_value", IgnoreNulls: true}}
 	w.Frame = WindowFrame{Mode: window.RowsMode, End: FrameBound{Kind: window.CurrentRow}}
 	if name == "interpolate" {
 		w.WindowCall = WindowCall{Func: name, Frame: defaultFrame}

@@ -45,7 +45,7 @@ func (u *unnester) groupEarly(b *selectBody) {
 		return
 	}
 	rel, on := u.grouped(b, &c, parts)
-	b.from = &fromGroup{items: []fromItem{&joinItem{kind: JoinLeft, left: j.left, right: &relItem{rel}, on: on}}, where: b.from.where}
+	b.from = &fromGroup{items: []fromItem{&joinItem{kind: JoinLeft, left: j.left, right: &relItem{rel: rel}, on: on}}, where: b.from.where}
 }
 
 // preAggregate computes the partial aggregates in a derived table grouped by the join keys, and
@@ -133,7 +133,7 @@ func (u *unnester) groupNarrow(b *selectBody) {
 		return
 	}
 	rel, on := u.grouped(b, &c, parts)
-	rest.items, rest.where = append(rest.items, &relItem{rel}), append(rest.where, on...)
+	rest.items, rest.where = append(rest.items, &relItem{rel: rel}), append(rest.where, on...)
 }
 
 // minStringKeys is the number of string group keys from which aggregateByJoinKey pays off.
@@ -179,8 +179,12 @@ func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 	if b.having != nil {
 		look(b.having)
 	}
-	each(b.groupBy, look)
-	each(b.from.where, look)
+	for _, e := range b.groupBy {
+		look(e)
+	}
+	for _, e := range b.from.where {
+		look(e)
+	}
 	return out, clean && len(out) > 0
 }
 

@@ -3,6 +3,7 @@ package plan
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -97,7 +98,6 @@ type guarded struct {
 	inView      uint32   // as Use.View
 	definitions []uint32 // as Use.Within
 	inPolicies  []uint32 // the tables whose policies are being bound
-	inRule      bool     // a policy or mask is being bound
 	restricted  []restricted
 	barriers    []*query // queries of security_barrier views
 	reads       []uint32
@@ -120,7 +120,7 @@ func (b *binder) allow(found *Relation, name *pg.RangeVar) (*Relation, *Restrict
 	if found.Table != nil {
 		b.storedReads++
 	}
-	x, err := b.opt.Guard.Relation(found, Use{name, b.inView, b.definitions})
+	x, err := b.opt.Guard.Relation(found, Use{Name: name, View: b.inView, Within: b.definitions})
 	if x != nil && x.Instead != nil {
 		found = x.Instead
 	}
@@ -139,7 +139,7 @@ func (b *binder) allowCall(call *Call) error {
 		return nil
 	}
 	if b.opt.Guard == nil {
-		b.unchecked = append(b.unchecked, SideEffect{call, slices.Clone(b.definitions)})
+		b.unchecked = append(b.unchecked, SideEffect{Call: call, Within: slices.Clone(b.definitions)})
 		return nil
 	}
 	return b.opt.Guard.SideEffect(call, b.definitions)
@@ -226,7 +226,7 @@ func (x restricted) checkColumns(uses useCounts) error {
 func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) error {
 	inner := x.item.rel
 	b.inPolicies = append(slices.Clip(x.around), inner.table.OID)
-	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{inner}}}}
+	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: inner}}}}
 	sub, places := &query{body: body}, map[int]int{}
 	for i, n := 0, len(inner.cols); i < n; i++ {
 		if uses.count(inner, i) == 0 {
@@ -331,13 +331,13 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 		row.cols = append(row.cols, nsCol{rule.Reads[id], rel.ref(rel.storedColumn(i), -1)})
 	}
 	ctx, asOf, times, view, reads := b.ctx, b.asOf, b.times, b.inView, b.storedReads
-	defer func() { b.ctx, b.asOf, b.times, b.inView, b.inRule = ctx, asOf, times, view, false }()
+	defer func() { b.ctx, b.asOf, b.times, b.inView, b.fixedZone = ctx, asOf, times, view, false }()
 	defer b.enter(rel.table.OID)()
 	plain := *ctx
 	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, fn.Styles{}, ""
-	b.ctx, b.asOf, b.times, b.inView, b.inRule = &plain, "", nil, 0, true
+	b.ctx, b.asOf, b.times, b.inView, b.fixedZone = &plain, "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
-		b.opt.Dialect, b.opt.Pinot, b.opt.SystemTime = fn.Postgres, PinotRules{}, nil
+		b.dialect, b.pinotRules, b.opt.SystemTime = fn.Postgres, PinotRules{}, nil
 		x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{row}}, clause: "policy expressions"}
 		out, err = bind(x, sel.TargetList[0].GetResTarget().GetVal())
 		return err
@@ -375,8 +375,18 @@ func PrepareRule(ctx *fn.Context, table *Relation, x *Restriction, masked uint32
 	defer contain(&err)
 	c := foldContext(ctx)
 	c.Dialect = fn.Postgres
-	b := &binder{ctx: c, opt: Options{Guard: guard}, stmt: &sql.Statement{}, literals: map[*Const]int{}, sizes: map[Expr]int{}}
-	item := &relItem{newTableRelation(table, table.name())}
+	bound, err := bindPolicy(c, table, x, masked, guard)
+	if err != nil {
+		return nil, err
+	}
+	return optimize(c, bound, Options{})
+}
+
+// bindPolicy binds a query that selects the policy predicate from a table or, if masked is a column
+// ID, that column's mask.
+func bindPolicy(ctx *fn.Context, table *Relation, x *Restriction, masked uint32, guard Guard) (_ *Result, err error) {
+	b := newBinder(ctx, &sql.Statement{}, Options{Guard: guard})
+	item := &relItem{rel: newTableRelation(table, table.name())}
 	var e Expr
 	if masked != 0 {
 		e, err = b.shown(restricted{item: item, Restriction: x}, item.rel.field(table.Table.Schema.IndexID(masked)))
@@ -391,7 +401,7 @@ func PrepareRule(ctx *fn.Context, table *Relation, x *Restriction, masked uint32
 	if err := b.applyRestrictions(bound); err != nil {
 		return nil, err
 	}
-	return b.plan(bound)
+	return b.result(bound), nil
 }
 
 // ReadRule parses a policy or mask expression over table t. simple is true if it has no subquery.
@@ -412,7 +422,7 @@ func ReadRule(text string, t *schema.Table) (rule *RowRule, simple bool, err err
 			err = sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n.Number)
 		case *pg.ColumnRef:
 			name := n.Fields[len(n.Fields)-1].GetString_().GetSval()
-			if i, _ := t.Schema.Lookup(name, name != lower(name)); i >= 0 {
+			if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
 				rule.Reads[t.Schema.Fields[i].ID] = t.Schema.Fields[i].Name
 			}
 		}

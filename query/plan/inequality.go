@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/alluviumdb/alluvium/query/fn"
+import (
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
 
 // Inequality is a condition Left Op Right between the two sides of a join: Op is >=, >,
 // <= or <, and each expression is over the columns of its side alone.
@@ -60,7 +63,7 @@ func sideOf(e Expr, shift int) int {
 		}
 		return true
 	})
-	if contains(e, unmergeable) {
+	if contains(e, isSetCall) || contains(e, isVolatileCall) {
 		return 0
 	}
 	return side
@@ -83,7 +86,7 @@ func (j *Join) keyConditions() ([]Expr, bool) {
 	shift := len(j.Left.Columns())
 	for i, l := range j.LeftKeys {
 		r := shifted(j.RightKeys[i], shift)
-		eq, _, err := fn.Resolve("=", []schemaType{l.Type(), r.Type()}, fn.Postgres)
+		eq, _, err := fn.Resolve("=", []schema.Type{l.Type(), r.Type()}, fn.Postgres)
 		if err != nil {
 			return nil, false
 		}

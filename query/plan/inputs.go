@@ -104,7 +104,7 @@ func (d *decoder) near(cols []OutCol) *Near {
 	}
 	n := &Near{Col: int(d.uint32())}
 	for range d.length(2) {
-		n.In = append(n.In, Interval{d.varint(), d.varint()})
+		n.In = append(n.In, Interval{Min: d.varint(), Max: d.varint()})
 	}
 	apart := slices.IsSortedFunc(n.In, func(a, b Interval) int {
 		if a.Min <= b.Max {

@@ -18,10 +18,10 @@ func sideFragments(t *testing.T) []*Fragment {
 	}
 	leaf := q.Root.(*MergeAgg).Input.(*Leaf)
 	from := leaf.Joins[0].Build.(*Leaf)
-	to := []Receiver{{"server", "q.0"}, {"other", "q.1"}}
+	to := []Receiver{{Instance: "server", Stage: "q.0"}, {Instance: "other", Stage: "q.1"}}
 	return []*Fragment{
 		{Leaf: leaf, Segments: []string{"s"}, Inputs: &Inputs{ID: "q.0", Sides: []Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
-		{Leaf: from, Segments: []string{"s"}, Send: &Send{To: to, Near: []*Near{nil, {In: []Interval{{-5, 7}, {9, 1 << 40}}}}}},
+		{Leaf: from, Segments: []string{"s"}, Send: &Send{To: to, Near: []*Near{nil, {In: []Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
 	}
 }
 
@@ -65,7 +65,7 @@ func TestInputsAreChecked(t *testing.T) {
 	f("the key is missing", func(gets, _ *Fragment) { gets.Inputs.Sides[0].Types = nil })
 	f("too few receivers", func(_, gives *Fragment) { gives.Send.To = gives.Send.To[:1] })
 	f("no such column", func(_, gives *Fragment) { gives.Send.Near[1].Col = 1 })
-	f("ranges in disorder", func(_, gives *Fragment) { gives.Send.Near[1].In = []Interval{{5, 9}, {9, 10}} })
+	f("ranges in disorder", func(_, gives *Fragment) { gives.Send.Near[1].In = []Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}} })
 }
 
 // TestSplitByRanges checks the filters of the two leaves.
@@ -76,7 +76,7 @@ func TestLeafApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	leaf := q.Root.(*MergeAgg).Input.(*Leaf)
-	own, common, err := leaf.Apart(leaf.GroupColumn(0), []Interval{{5, 5}, {10, 20}})
+	own, common, err := leaf.Apart(leaf.GroupColumn(0), []Interval{{Min: 5, Max: 5}, {Min: 10, Max: 20}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 // colVar is a column of a relation of the range table.
 type colVar struct {
+	childless
 	rel *relation
 	col int
 	typ schema.Type
@@ -40,22 +41,16 @@ type subExpr struct {
 	// syntax and scope identify the source of the subquery. Subqueries with the same syntax in the
 	// same scope are equal.
 	syntax *pg.SubLink
-	scope  *scope
+	scope  any
 	// fetched marks a policy's value set, which must become a constant in the leaf's filter; see
 	// package rls.
 	fetched bool
 }
 
-func (e *subExpr) equal(o *subExpr) bool {
-	if e.kind != o.kind || !equal(e.arg, o.arg) {
-		return false
-	}
-	return e.query == o.query || e.syntax != nil && o.syntax != nil && e.scope == o.scope && sameSyntax(e.syntax, o.syntax)
-}
-
 // groupRef references a group key of a query with grouping sets. It is NULL in the sets that omit
 // the key.
 type groupRef struct {
+	childless
 	body  *selectBody
 	index int
 	typ   schema.Type
@@ -64,6 +59,7 @@ type groupRef struct {
 // recordExpr is a row constructor, a whole-row reference or a composite function result. The binder
 // either decomposes it into fields or converts it with rowValue.
 type recordExpr struct {
+	childless
 	names  []string
 	fields []Expr
 	// nullable is true if an outer join can NULL-extend the row.
@@ -77,12 +73,6 @@ func (e *subExpr) Type() schema.Type    { return e.typ }
 func (e *recordExpr) Type() schema.Type { return recordType(e.typ) }
 
 func (e *groupRef) Type() schema.Type { return e.typ }
-
-func (*groupRef) expr()   {}
-func (*colVar) expr()     {}
-func (*aggExpr) expr()    {}
-func (*subExpr) expr()    {}
-func (*recordExpr) expr() {}
 
 // recordType returns row if it is set, and the anonymous record type otherwise.
 func recordType(row schema.Type) schema.Type {

@@ -31,8 +31,8 @@ func newLayout(exprs []Expr, outer *outerLink) *layout {
 	l := &layout{exprs: exprs, vars: make(map[varKey]int, len(exprs)), outer: outer}
 	for i, e := range exprs {
 		if v, ok := e.(*colVar); ok {
-			if _, dup := l.vars[varKey{v.rel, v.col}]; !dup {
-				l.vars[varKey{v.rel, v.col}] = i
+			if _, dup := l.vars[varKey{rel: v.rel, col: v.col}]; !dup {
+				l.vars[varKey{rel: v.rel, col: v.col}] = i
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func newLayout(exprs []Expr, outer *outerLink) *layout {
 // find returns the column that holds an expression, -1 for none.
 func (l *layout) find(e Expr) int {
 	if v, ok := e.(*colVar); ok {
-		if i, ok := l.vars[varKey{v.rel, v.col}]; ok {
+		if i, ok := l.vars[varKey{rel: v.rel, col: v.col}]; ok {
 			return i
 		}
 		return -1

@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+	"strconv"
+)
 
 // fuse pushes a join into the leaf on its left, if servers can run it. l is the join's layout. The
 // returned layout omits the columns that are no longer used.
@@ -69,7 +72,7 @@ func (p *planner) buildSide(j *Join) (Node, []int) {
 		}
 		keys[i] = len(exprs)
 		exprs = append(exprs, k)
-		out = append(out, OutCol{Name: "key" + itoa(i+1), Type: k.Type()})
+		out = append(out, OutCol{Name: "key" + strconv.Itoa(i+1), Type: k.Type()})
 	}
 	if len(exprs) == len(cols) {
 		return j.Right, keys

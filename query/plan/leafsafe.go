@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -32,6 +34,9 @@ func leafSafe(e Expr, d fn.Dialect) bool {
 
 // resolvable reports whether decoding a fragment would resolve the call to the same function.
 func findable(c *Call, d fn.Dialect) bool {
+	if strings.HasPrefix(c.Fn.Name, keepPrefix) {
+		return true // the decoder compiles the name just as the binder did
+	}
 	f, err := resolveExact(c.Fn.Name, exprTypes(c.Args), d)
 	if err != nil {
 		return false

@@ -3,18 +3,24 @@ package plan
 // nodeExprs returns the expressions of an operator, excluding those of its inputs.
 func nodeExprs(n Node) []Expr {
 	var out []Expr
-	eachNodeExpr(n, func(e Expr) Expr {
-		out = append(out, e)
-		return e
-	})
+	EachExpr(n, func(e Expr) { out = append(out, e) })
 	return out
 }
 
+// EachExpr calls f for each non-nil expression of an operator. It does not write to the operator,
+// so it is safe on a shared plan.
+func EachExpr(n Node, f func(Expr)) { eachExprSlot(n, func(e *Expr) { f(*e) }) }
+
 // replaceExprs replaces each non-nil expression e of an operator with f(e), in place.
-func eachNodeExpr(n Node, f func(Expr) Expr) {
+func eachNodeExpr(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *e = f(*e) }) }
+
+// eachExprSlot is the only list of the expression fields of operators. It omits the pushdown hints
+// and MergeAgg.Aggs, which are derived from other operators. Of a FunctionScan, it visits only the
+// arguments.
+func eachExprSlot(n Node, f func(*Expr)) {
 	one := func(e *Expr) {
 		if *e != nil {
-			*e = f(*e)
+			f(e)
 		}
 	}
 	list := func(l []Expr) {

@@ -23,7 +23,7 @@ func (z *normalizer) expr(e Expr) Expr {
 
 // NormalizeFilter brings the filter into the form that executors and pruning know, after constants
 // have replaced its subqueries and outer references.
-func (l *Leaf) NormalizeFilter(ctx *fn.Context) {
+func NormalizeFilter(ctx *fn.Context, l *Leaf) {
 	z := normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: l.rules}
 	l.Filter = z.onlyTrueOrNil(z.expr(l.Filter))
 }

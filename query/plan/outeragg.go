@@ -16,7 +16,6 @@ type outerAgg struct {
 type lender struct{ _ byte } // nonzero size keeps pointers distinct
 
 func (e *outerAgg) Type() schema.Type { return e.agg.typ }
-func (*outerAgg) expr()               {}
 
 // eachOuterAgg calls f for each aggregate in the subquery s that belongs to b.
 func (b *selectBody) lent(s *subExpr, f func(*aggExpr)) {

@@ -330,7 +330,7 @@ func pinotArgType(name string, t schema.Type) (to schema.Type, ok bool) {
 
 // pinotAggArgs selects the multi-value or stored-sketch variant of an aggregate, and converts
 // arguments that no overload accepts.
-func (x *exprBinder) pinotAggArgs(name string, args []Expr, distinct bool, loc int) (_ string, _ []Expr, _ bool, err error) {
+func (tc *checker) pinotAggArgs(name string, args []Expr, distinct bool, loc int) (_ string, _ []Expr, _ bool, err error) {
 	switch {
 	case len(args) == 1 && args[0].Type() == schema.Bytea: // Pinot treats BYTES as serialized sketches
 		name = cmp.Or(ofStoredSketches[name], name)
@@ -355,7 +355,7 @@ func (x *exprBinder) pinotAggArgs(name string, args []Expr, distinct bool, loc i
 	numbers := slices.Clone(args)
 	for i, a := range args {
 		if to, ok := pinotArgType(name, a.Type()); ok {
-			if numbers[i], err = x.pinotCast(a, to, loc); err != nil {
+			if numbers[i], err = tc.pinotCast(a, to, loc); err != nil {
 				return "", nil, false, err
 			}
 		}

@@ -159,21 +159,21 @@ func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error
 }
 
 // pinotFunction resolves a scalar function with Pinot's implicit conversions.
-func (x *exprBinder) pinotFunction(name string, args []Expr, loc int) (Expr, error) {
+func (tc *checker) pinotFunction(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	switch short := fn.PinotName(name); {
 	case short == "extract" && len(args) == 2 && fn.IsPinotField(constText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
 		name = "extractfield"
 	case (short == "regexplike" || short == "regexplikevar") && len(args) == 2:
 		if name = "regexp_like"; args[0].Type().List {
-			return x.binary("~", args[0], args[1], loc)
+			return tc.binary("~", args[0], args[1], loc)
 		}
 	}
-	args, err := x.pinotArgs(name, args, loc)
+	args, err := tc.pinotArgs(name, args, loc)
 	if err != nil {
 		return nil, err
 	}
-	return x.call(name, args, loc)
+	return tc.call(name, args, loc)
 }
 
 // divide binds DIVIDE(a, b), which unlike the operator never truncates integers.

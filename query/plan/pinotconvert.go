@@ -39,7 +39,7 @@ func isMillis(text string) bool {
 }
 
 // pinotCast converts an expression as Pinot's CAST does.
-func (b *binder) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
+func (tc *checker) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
 	e = asValue(e)
 	if text, ok := literalText(e); ok && (to == schema.Int32 || to == schema.Int64 || to == schema.Bytea && !strings.HasPrefix(text, `\x`) || isInstant(to) && isMillis(text)) {
 		e = &Const{Value: column.TextValue(text)}
@@ -49,23 +49,23 @@ func (b *binder) pinotCast(e Expr, to schema.Type, loc int) (Expr, error) {
 		to = to.AsList()
 	}
 	if from.List || to.List || isUntyped(e) || plainType(from) == to {
-		return b.coerce(e, to, true, loc)
+		return tc.coerce(e, to, true, loc)
 	}
 	var err error
 	for _, step := range conversionSteps(from, to) {
 		if t, isType := fn.ParseTypeName(step); isType {
-			e, err = b.coerce(e, t, true, loc)
+			e, err = tc.coerce(e, t, true, loc)
 		} else {
-			e, err = b.call(step, []Expr{e}, loc)
+			e, err = tc.call(step, []Expr{e}, loc)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	if to == schema.Bool && isNumber(e.Type()) {
-		return b.call("<>", []Expr{e, integerConst(0)}, loc)
+		return tc.call("<>", []Expr{e, integerConst(0)}, loc)
 	}
-	return b.coerce(e, to, true, loc)
+	return tc.coerce(e, to, true, loc)
 }
 
 // conversionSteps returns the functions and casts to apply first, so that a final PostgreSQL cast
@@ -103,14 +103,14 @@ func (b *binder) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
 }
 
 // pinotOperands converts the two sides of an operator as Pinot does.
-func (b *binder) pinotOperands(op string, left, right Expr, loc int) (l, r Expr, err error) {
+func (tc *checker) pinotOperands(op string, left, right Expr, loc int) (l, r Expr, err error) {
 	var lt, rt schema.Type
 	switch {
 	case mirrored[op] != "":
 		lt, rt = comparedAs(left, right), comparedAs(right, left)
 	case len(op) == 1 && strings.Contains("+-*/%", op):
-		lt, rt = b.computedAs(left, right), b.computedAs(right, left)
-		if op == "/" && b.singleStage() {
+		lt, rt = tc.computedAs(left, right), tc.computedAs(right, left)
+		if op == "/" && tc.singleStage() {
 			lt, rt = dividedAs(lt, rt), dividedAs(rt, lt)
 		}
 	case strings.Contains(op, "~") && isNumber(left.Type()):
@@ -118,22 +118,22 @@ func (b *binder) pinotOperands(op string, left, right Expr, loc int) (l, r Expr,
 	default:
 		return left, right, nil
 	}
-	if l, err = b.pinotOperand(left, lt, loc); err != nil {
+	if l, err = tc.pinotOperand(left, lt, loc); err != nil {
 		return nil, nil, err
 	}
-	r, err = b.pinotOperand(right, rt, loc)
+	r, err = tc.pinotOperand(right, rt, loc)
 	return l, r, err
 }
 
-func (b *binder) pinotOperand(e Expr, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) pinotOperand(e Expr, t schema.Type, loc int) (Expr, error) {
 	if e.Type() == t {
 		return e, nil
 	}
-	e, err := b.pinotCast(e, t, loc)
+	e, err := tc.pinotCast(e, t, loc)
 	if err != nil {
 		return nil, err
 	}
-	return fold(b.ctx, e, false), nil
+	return fold(tc.ctx, e, false), nil
 }
 
 // comparedAs returns the type in which e is compared with other or its elements. A constant takes
@@ -168,7 +168,7 @@ func comparedAs(e, other Expr) schema.Type {
 
 // computedAs returns the type of e in arithmetic with other. Pinot's single-stage engine uses
 // DOUBLE, except for decimals and between constants.
-func (b *binder) computedAs(e, other Expr) schema.Type {
+func (tc *checker) computedAs(e, other Expr) schema.Type {
 	t, o := e.Type(), other.Type()
 	counts := func(t schema.Type) bool {
 		return isNumber(t) || isInstant(t) || t == schema.Bool || !t.List && t.IsText()
@@ -178,9 +178,9 @@ func (b *binder) computedAs(e, other Expr) schema.Type {
 		return t
 	case o.ID == schema.TypeNumeric && !isInstant(t):
 		return schema.Numeric
-	case !b.singleStage() && isInstant(t) && isNumber(o):
+	case !tc.singleStage() && isInstant(t) && isNumber(o):
 		return schema.Int64
-	case !b.singleStage():
+	case !tc.singleStage():
 		return t
 	case foldsAtBind(e) && foldsAtBind(other) && (t.IsInteger() || isInstant(t)):
 		return schema.Int64
@@ -189,20 +189,20 @@ func (b *binder) computedAs(e, other Expr) schema.Type {
 }
 
 // pinotList converts the constants of IN or BETWEEN, in place, for comparison with left.
-func (b *binder) pinotList(left Expr, list []Expr, loc int) (err error) {
-	if !b.pinot() {
+func (tc *checker) pinotList(left Expr, list []Expr, loc int) (err error) {
+	if !tc.pinot() {
 		return nil
 	}
 	for i := 0; i < len(list) && err == nil; i++ {
 		if foldsAtBind(list[i]) {
-			list[i], err = b.pinotOperand(list[i], comparedAs(list[i], left), loc)
+			list[i], err = tc.pinotOperand(list[i], comparedAs(list[i], left), loc)
 		}
 	}
 	return err
 }
 
 // pinotArgs converts the arguments of a function to the closest overload.
-func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
+func (tc *checker) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
 	params, ok := fn.PinotParams(name, exprTypes(args))
 	if !ok {
 		return args, nil
@@ -210,7 +210,7 @@ func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
 	args = slices.Clone(args)
 	for i, t := range params {
 		var err error
-		if args[i], err = b.pinotOperand(args[i], t, loc); err != nil {
+		if args[i], err = tc.pinotOperand(args[i], t, loc); err != nil {
 			return nil, err
 		}
 	}
@@ -219,14 +219,14 @@ func (b *binder) pinotArgs(name string, args []Expr, loc int) ([]Expr, error) {
 
 // pinotCommon unifies branches, as of a CASE, that mix numbers with strings or timestamps. The
 // result is STRING if any branch is a string, otherwise LONG.
-func (b *binder) pinotCommon(list []Expr) []Expr {
+func (tc *checker) pinotCommon(list []Expr) []Expr {
 	out, to := slices.Clone(list), schema.Int64
 	if slices.ContainsFunc(list, func(e Expr) bool { return e.Type().IsText() && !isUntyped(e) }) {
 		to = schema.Text
 	}
 	for i, e := range list {
 		if t := e.Type(); isInstant(t) || to == schema.Text && isNumber(t) {
-			if converted, err := b.pinotCast(e, to, -1); err == nil {
+			if converted, err := tc.pinotCast(e, to, -1); err == nil {
 				out[i] = converted
 			}
 		}

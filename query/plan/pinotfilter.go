@@ -37,7 +37,7 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
 	}
 	ctx := foldContext(&fn.Context{Context: context.Background(), Dialect: fn.Pinot})
-	b := &binder{ctx: ctx, opt: Options{Catalog: EmptyCatalog{}, Dialect: fn.Pinot}, stmt: &sql.Statement{}, literals: map[*Const]int{}, sizes: map[Expr]int{}}
+	b := newBinder(ctx, &sql.Statement{}, Options{Catalog: EmptyCatalog{}, Dialect: fn.Pinot})
 	element := &nsItem{cols: []nsCol{{"v", &ColRef{Name: "v", Typ: list.Elem()}}}, colsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{element}}, clause: "filterMv"}
 	cond, err := x.quotedExpr(textNode(strings.TrimPrefix(name, keepPrefix), -1), func(n *pg.Node) (Expr, error) {

@@ -22,10 +22,10 @@ type PinotRules struct {
 }
 
 // singleStage reports whether the semantics of Pinot's single-stage engine apply.
-func (b *binder) singleStage() bool { return b.pinot() && !b.opt.Pinot.Multistage }
+func (tc *checker) singleStage() bool { return tc.pinot() && !tc.pinotRules.Multistage }
 
 // showsDefaults reports whether NULLs are read as default values.
-func (b *binder) showsDefaults() bool { return b.pinot() && b.opt.Pinot.Defaults }
+func (tc *checker) showsDefaults() bool { return tc.pinot() && tc.pinotRules.Defaults }
 
 // needsMultistage reports whether a query needs Pinot's multi-stage engine: it has joins, set
 // operations, window functions, or subqueries other than those around GAPFILL.

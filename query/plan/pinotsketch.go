@@ -19,9 +19,9 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (Expr, error
 	if !ReadsOnly("SELECT " + text) { // the statement's read-only check saw only a string
 		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(nodeLoc(arg))
 	}
-	rules := x.opt.Pinot
+	rules := x.pinotRules
 	err = x.within(&stmts[0], x.opt.Catalog, "'"+text+"'", func(sel *pg.SelectStmt) (err error) {
-		x.opt.Pinot = rules
+		x.pinotRules = rules
 		e, err = bind(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})

@@ -14,7 +14,7 @@ type joiner struct {
 	own     [][]Expr // single-item predicates, by item
 	joins   []Expr   // predicates on several items
 	tops    []Expr   // predicates on no item
-	semis   []*semi
+	semis   []*plannedSemi
 	classes []*equality
 }
 
@@ -136,7 +136,7 @@ func nullFrom(e Expr, rels relSet) bool {
 // place classifies a predicate by the items that it references.
 func (j *joiner) place(c Expr) {
 	if s, ok := semiJoin(c, j.local, j.p.rules); ok {
-		j.semis = append(j.semis, &s)
+		j.semis = append(j.semis, &plannedSemi{semi: s})
 		return
 	}
 	used := j.local.used(c)

@@ -2,11 +2,34 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
+
+// Plan is the output of physical planning.
+type Plan struct {
+	Root Node
+	// Sizes holds the row counts of the tables whose statistics were consulted.
+	Sizes sizes
+	// HasLeafJoins is true if a join was pushed into a leaf.
+	HasLeafJoins bool
+	// Speculative is true if a subquery is precomputed although its value may not be needed.
+	Speculative bool
+}
+
+// buildPlan converts a logical query, which it may modify, to operators in the dialect of ctx.
+func buildPlan(ctx *fn.Context, q *query, stats StatisticsOf, rules ruleConfig) (Plan, error) {
+	p := &planner{
+		ctx: ctx, dialect: ctx.Dialect, rules: rules, uses: countUses(q),
+		ctes: map[*cteDef]*cteState{}, subqueries: map[subqueryKey]*Subquery{},
+		est: newEstimator(stats, &normalizer{ctx: ctx, dialect: ctx.Dialect}),
+	}
+	root, err := p.query(q, nil)
+	return Plan{Root: root, Sizes: p.est.sizes, HasLeafJoins: p.fused, Speculative: p.eager}, err
+}
 
 // planner turns bound queries into operators.
 type planner struct {
@@ -16,7 +39,7 @@ type planner struct {
 	est     *estimator
 	fused   bool // some leaf has joins
 	// ctes holds the planning state of each CTE.
-	ctes       map[*cteDef]*outerLink
+	ctes       map[*cteDef]*cteState
 	subqueries map[subqueryKey]*Subquery
 	keys       []*CTE // key sources of semi-join reductions
 	rules      ruleConfig
@@ -27,8 +50,8 @@ type planner struct {
 // query plans a query. outer links to the enclosing row, or is nil.
 func (p *planner) query(q *query, outer *outerLink) (Node, error) {
 	for _, c := range q.ctes {
-		c.node = nil
-		p.ctes[c] = outer
+		state := p.cte(c)
+		state.node, state.defined = nil, outer
 	}
 	switch b := q.body.(type) {
 	case *selectBody:
@@ -233,7 +256,9 @@ func (b *selectBody) eachOutput(f func(Expr)) {
 	for _, k := range b.order {
 		f(k.Expr)
 	}
-	each(b.on, f)
+	for _, e := range b.on {
+		f(e)
+	}
 	if b.qualify != nil {
 		f(b.qualify)
 	}
@@ -292,7 +317,7 @@ func groupName(b *selectBody, g Expr, i int) string {
 			return t.name
 		}
 	}
-	return "key" + itoa(i+1)
+	return "key" + strconv.Itoa(i+1)
 }
 
 func (p *planner) lowerAgg(c *AggCall, l *layout) (AggCall, error) {
@@ -363,7 +388,7 @@ func (p *planner) windows(n Node, l *layout, b *selectBody) (Node, *layout, erro
 	b.eachOutput(func(e Expr) {
 		walk(e, func(x Expr) bool {
 			w, ok := x.(*windowExpr)
-			if ok && !slices.ContainsFunc(calls, w.equal) {
+			if ok && !slices.ContainsFunc(calls, func(o *windowExpr) bool { return w.Equal(o) }) {
 				calls = append(calls, w)
 			}
 			return !ok

@@ -7,9 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// schemaType is short for schema.Type.
-type schemaType = schema.Type
-
 // scan plans one relation and the conditions on it.
 func (p *planner) scan(r *relation, where []Expr, outer *outerLink) (Node, *layout, error) {
 	switch {
@@ -167,8 +164,8 @@ func (p *planner) scanFunction(r *relation, outer *outerLink) (Node, error) {
 
 // scanCTE plans a CTE reference. The CTE is planned on first use, in the scope of its definition.
 func (p *planner) scanCTE(r *relation, outer *outerLink) (Node, error) {
-	c := r.cte
-	if c.node == nil {
+	c, state := r.cte, p.cte(r.cte)
+	if state.node == nil {
 		if err := p.planCTE(c); err != nil {
 			return nil, err
 		}
@@ -177,8 +174,8 @@ func (p *planner) scanCTE(r *relation, outer *outerLink) (Node, error) {
 	for i, col := range r.cols {
 		out[i] = OutCol{Name: col.name, Type: col.typ}
 	}
-	s := &CTEScan{CTE: c.node, Out: out, Up: outer.depth() - p.ctes[c].depth(), WorkTable: c.inStep}
-	if c.link != nil && c.link.used {
+	s := &CTEScan{CTE: state.node, Out: out, Up: outer.depth() - state.defined.depth(), WorkTable: state.inStep}
+	if state.link != nil && state.link.used {
 		// The scan depends on the row that the CTE reads, through every subquery in between.
 		for o, i := outer, 0; i <= s.Up; o, i = o.layout.outer, i+1 {
 			o.used = true
@@ -197,28 +194,44 @@ func (o *outerLink) depth() int {
 }
 
 func (p *planner) planCTE(c *cteDef) error {
-	defined := p.ctes[c]
-	c.node = &CTE{Name: c.name, Recursive: c.recursive, All: c.all, Out: outCols(c.cols)}
-	c.node.original = c.node
+	state := p.cte(c)
+	defined := state.defined
+	state.node = &CTE{Name: c.name, Recursive: c.recursive, All: c.all, Out: outCols(c.cols)}
+	state.node.original = state.node
 	// A separate link reveals whether the CTE is correlated.
 	var probe *outerLink
 	if defined != nil {
 		probe = &outerLink{layout: defined.layout}
 	}
-	c.link = probe
+	state.link = probe
 	n, err := p.query(c.query, probe)
 	if err != nil {
 		return err
 	}
 	if !c.recursive {
-		c.node.Plan = n
+		state.node.Plan = n
 	} else {
-		c.node.Base, c.inStep = n, true
-		c.node.Step, err = p.query(c.step, probe)
-		if c.inStep = false; err != nil {
+		state.node.Base, state.inStep = n, true
+		state.node.Step, err = p.query(c.step, probe)
+		if state.inStep = false; err != nil {
 			return err
 		}
 	}
-	c.node.Correlated = probe != nil && probe.used
+	state.node.Correlated = probe != nil && probe.used
 	return nil
+}
+
+// cteState is the planner's state for one CTE.
+type cteState struct {
+	defined *outerLink // the outer row of the query that defines the CTE
+	node    *CTE       // nil until planned
+	link    *outerLink // the link with which it was planned
+	inStep  bool       // the recursive term is being planned
+}
+
+func (p *planner) cte(c *cteDef) *cteState {
+	if p.ctes[c] == nil {
+		p.ctes[c] = &cteState{}
+	}
+	return p.ctes[c]
 }

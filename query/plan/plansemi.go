@@ -16,7 +16,11 @@ type semi struct {
 	inner []Expr
 	// nullAware is true for NOT IN.
 	nullAware bool
+}
 
+// plannedSemi is a semi join with the plan of its subquery.
+type plannedSemi struct {
+	semi
 	node   Node // once it is planned
 	layout *layout
 }
@@ -120,7 +124,7 @@ func (s *semi) keyed(local relSet) bool {
 }
 
 // planSemi plans the subquery of a condition.
-func (j *joiner) planSemi(s *semi) (err error) {
+func (j *joiner) planSemi(s *plannedSemi) (err error) {
 	if s.node == nil {
 		s.node, s.layout, err = j.p.group(s.items, s.inner, j.outer)
 	}
@@ -128,7 +132,7 @@ func (j *joiner) planSemi(s *semi) (err error) {
 }
 
 // semi adds a semi or anti join on top of n.
-func (j *joiner) semi(n Node, l *layout, s *semi) (Node, *layout, error) {
+func (j *joiner) semi(n Node, l *layout, s *plannedSemi) (Node, *layout, error) {
 	if err := j.planSemi(s); err != nil {
 		return nil, nil, err
 	}
@@ -148,7 +152,7 @@ const fewPartners = 0.2
 // pushSemiJoins applies selective semi joins directly to their item. The others run after all
 // joins, when fewer rows remain.
 func (j *joiner) semisOfItems(parts []planned) error {
-	var late []*semi
+	var late []*plannedSemi
 	for _, s := range j.semis {
 		if err := j.planSemi(s); err != nil {
 			return err
@@ -168,7 +172,7 @@ func (j *joiner) semisOfItems(parts []planned) error {
 }
 
 // semiJoinItem returns the only item that a semi join references, or -1.
-func (j *joiner) among(s *semi) int {
+func (j *joiner) among(s *plannedSemi) int {
 	used := relSet{}
 	for _, c := range s.conds {
 		used = used.union(j.local.used(c))

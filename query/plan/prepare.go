@@ -10,7 +10,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) {
+// Result is a bound statement.
+type Result struct {
+	Query *query
+	// Ahead lists the constants that each execution must evaluate before it reads a row; see
+	// package rls.
+	Ahead []Expr
+
+	// The remaining fields are documented at compiler.Query.
+	ParamTypes                                     []schema.Type
+	Reads                                          []uint32
+	Unchecked                                      []SideEffect
+	Hides, PolicyReads, Uncacheable, NestedLocking bool
+}
+
+func (b *binder) result(q *query) *Result {
+	return &Result{
+		Query: q, Ahead: b.ahead, ParamTypes: b.params, Reads: b.reads, Unchecked: b.unchecked,
+		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.moving, NestedLocking: b.nestedLocking,
+	}
+}
+
+// bindStatement binds a query, or the query of an EXPLAIN, and applies row-level security. ctx is used
+// for constant folding and must have the dialect of opt.
+func bindStatement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, error) {
 	node := stmt.Node
 	if e := node.GetExplainStmt(); e != nil {
 		node = e.Query
@@ -19,12 +42,11 @@ func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) 
 	if sel == nil {
 		return nil, sqlerr.Unsupported("planning a statement other than a query").At(stmt.Offset)
 	}
-	c := foldContext(ctx)
-	c.Dialect = opt.Dialect
 	if opt.Dialect == fn.Pinot && (opt.Pinot.Multistage || needsStages(sel)) {
 		opt.Pinot.Multistage, opt.DefaultLimit = true, 0
 	}
-	b := &binder{ctx: c, opt: opt, stmt: stmt, literals: map[*Const]int{}, sizes: map[Expr]int{}, asOf: stmt.SnapshotOf(-1)}
+	b := newBinder(ctx, stmt, opt)
+	b.asOf = stmt.SnapshotOf(-1)
 	q, err := b.query(sel, nil)
 	if err != nil {
 		return nil, err
@@ -41,7 +63,7 @@ func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) 
 	if err := b.applyRestrictions(q); err != nil {
 		return nil, err
 	}
-	return b.plan(q)
+	return b.result(q), nil
 }
 
 // finish resolves the remaining unknown types and applies the default LIMIT.
@@ -61,38 +83,38 @@ func (b *binder) finish(q *query) error {
 	return nil
 }
 
-func (b *binder) plan(q *query) (*Query, error) {
-	rules := b.opt.rules()
-	simplify(b.ctx, q, rules)
-	unnested := unnest(q, b.opt.Dialect, b.opt.Statistics, rules)
-	if err := b.ctx.Canceled(); err != nil {
+// optimize runs the passes that follow binding.
+func optimize(ctx *fn.Context, b *Result, opt Options) (*Query, error) {
+	rules := opt.rules()
+	simplify(ctx, b.Query, rules)
+	unnested := unnest(b.Query, opt.Dialect, opt.Statistics, rules)
+	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	p := &planner{
-		ctx: b.ctx, dialect: b.opt.Dialect, uses: countUses(q), ctes: map[*cteDef]*outerLink{}, subqueries: map[subqueryKey]*Subquery{},
-		rules: rules,
-		est:   newEstimator(b.opt.Statistics, &normalizer{ctx: b.ctx, dialect: b.opt.Dialect}),
-	}
-	root, err := p.query(q, nil)
+	p, err := buildPlan(ctx, b.Query, opt.Statistics, rules)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.ctx.Canceled(); err != nil {
+	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	f := finisher{z: normalizer{ctx: b.ctx, dialect: b.opt.Dialect, rules: rules}}
-	if root, err = f.node(root); err != nil {
+	root, err := finalizePlan(ctx, p.Root, rules)
+	if err != nil {
 		return nil, err
 	}
-	exchanges, asked := exchanges(root, b.opt)
-	maps.Copy(p.est.sizes, asked)
-	return &Query{
-		Root: root, Columns: root.Columns(), ParamTypes: b.params,
-		Reads: b.reads, Hides: b.hides, PolicyReads: b.policyReads, Unchecked: b.unchecked, ahead: b.ahead,
-		dynamic: b.hides || isDynamic(root, map[*CTE]bool{}), joins: p.joinTables(root), sizes: p.est.sizes, rules: rules,
-		Unnested: unnested || p.eager, Exchanges: exchanges, Repeated: repeated(root), Moving: b.moving, Written: readsWritten(root),
-		NestedLocking: b.nestedLocking,
-	}, nil
+	exchanges, consulted := exchanges(root, opt)
+	maps.Copy(p.Sizes, consulted)
+	q := &Query{
+		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
+		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
+		dynamic: b.Hides || isDynamic(root, map[*CTE]bool{}), sizes: p.Sizes, rules: rules,
+		Unnested: unnested || p.Speculative, Exchanges: exchanges, Repeated: repeated(root), Moving: b.Uncacheable, Written: readsWritten(root),
+		NestedLocking: b.NestedLocking,
+	}
+	if p.HasLeafJoins {
+		q.joins = joinTables(root)
+	}
+	return q, nil
 }
 
 // isDynamic reports whether a plan has parameters, or expressions that are

@@ -84,10 +84,7 @@ type cteDef struct {
 	all          bool
 	materialized bool // MATERIALIZED was written
 	refs         int
-	periodScans  int        // its temporal scans that are not AS OF one valid time
-	node         *CTE       // once planned
-	link         *outerLink // the surroundings in which it was planned
-	inStep       bool       // step is being planned
+	periodScans  int // its temporal scans that are not AS OF one valid time
 }
 
 // fromItem is a part of FROM.

@@ -55,7 +55,7 @@ var takesUnit = map[string]bool{"timestampadd": true, "timestampdiff": true, "da
 
 // unitArgument returns the argument of a call that may be a bare unit such as DAY, or nil.
 func unitArgument(f *pg.FuncCall) *pg.Node {
-	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(lower(strings.Join(names(f.Funcname), "")), "_", "")] {
+	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(strings.ToLower(strings.Join(names(f.Funcname), "")), "_", "")] {
 		return f.Args[0]
 	}
 	return nil
@@ -83,8 +83,8 @@ func (e *RowExpr) number(parts []sql.Ident) int {
 func (e *RowExpr) IsName() bool { return e.root.GetParamRef() != nil }
 
 func (e *RowExpr) binder(types []schema.Type) *exprBinder {
-	b := &binder{ctx: &fn.Context{Context: context.Background(), Dialect: e.dialect}, opt: Options{Catalog: OneTable{}, Dialect: e.dialect},
-		stmt: e.stmt, literals: map[*Const]int{}, sizes: map[Expr]int{}, args: []Expr{}}
+	b := newBinder(&fn.Context{Context: context.Background(), Dialect: e.dialect}, e.stmt, Options{Catalog: OneTable{}, Dialect: e.dialect})
+	b.args = []Expr{}
 	for i, t := range types {
 		b.args = append(b.args, &ColRef{Index: i, Name: e.Names[i].Name, Typ: t})
 	}

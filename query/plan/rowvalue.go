@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -105,7 +107,7 @@ func (r *relation) systemColumn(name string, loc int) Expr {
 	if r.table == nil {
 		return nil
 	}
-	switch lower(name) {
+	switch strings.ToLower(name) {
 	case "ctid":
 		return r.rowID(loc)
 	case "tableoid":
@@ -113,7 +115,7 @@ func (r *relation) systemColumn(name string, loc int) Expr {
 	case "xmin", "xmax":
 		const frozen = 2
 		x := int64(frozen)
-		if lower(name) == "xmax" {
+		if strings.ToLower(name) == "xmax" {
 			x = 0
 		}
 		return &Const{Value: column.IntValue(schema.Type{ID: schema.TypeXID}, x)}

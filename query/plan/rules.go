@@ -186,7 +186,7 @@ const allRulesName = "all"
 func ParseRules(list string) (Rules, error) {
 	var set Rules
 	for name := range strings.SplitSeq(list, ",") {
-		name = lower(strings.TrimSpace(name))
+		name = strings.ToLower(strings.TrimSpace(name))
 		named := rulesNamed(name)
 		if named == 0 && name != "" {
 			return 0, sqlerr.New(sqlerr.InvalidParameter, "unrecognized planner rule %q", name).
@@ -235,7 +235,7 @@ func (c ruleConfig) enabled(rule Rules) bool { return c.disabled&rule == 0 }
 
 func (o *Options) rules() ruleConfig {
 	if o.KeepSubqueries {
-		return ruleConfig{o.DisabledRules | speculativeRules}
+		return ruleConfig{disabled: o.DisabledRules | speculativeRules}
 	}
-	return ruleConfig{o.DisabledRules}
+	return ruleConfig{disabled: o.DisabledRules}
 }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -163,7 +165,7 @@ func (s *scope) lookupCTE(name string) *cteDef {
 func (s *scope) undefinedColumn(id sql.Ident, loc int) error {
 	name := id.Name
 	if !id.Quoted {
-		name = lower(name)
+		name = strings.ToLower(name)
 	}
 	e := sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name).At(loc)
 	var names []string
@@ -182,7 +184,7 @@ func (s *scope) undefinedColumn(id sql.Ident, loc int) error {
 func undefinedIn(it *nsItem, id sql.Ident, loc int) error {
 	name := id.Name
 	if !id.Quoted {
-		name = lower(name)
+		name = strings.ToLower(name)
 	}
 	e := sqlerr.New(sqlerr.UndefinedColumn, "column %s.%s does not exist", it.name, name).At(loc)
 	if near, ok := sqlerr.Nearest(id.Name, it.names()); ok {

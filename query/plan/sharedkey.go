@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -40,7 +41,7 @@ func (sb *selectBinder) needsSharing(n *pg.Node) (found bool) {
 		case *pg.SubLink:
 			found = true
 		case *pg.FuncCall:
-			name := lower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
+			name := strings.ToLower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
 			found = found || len(sb.exprs("GROUP BY").userFunctions(call)) > 0 ||
 				slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
 		}

@@ -37,7 +37,7 @@ func (b *selectBody) shareSums(d fn.Dialect) error {
 	sums := map[varKey]int{}
 	for _, a := range b.aggregates() {
 		if s, ok := a.shiftedSum(); ok {
-			sums[varKey{s.col.rel, s.col.col}]++
+			sums[varKey{rel: s.col.rel, col: s.col.col}]++
 		}
 	}
 	var failed error
@@ -48,7 +48,7 @@ func (b *selectBody) shareSums(d fn.Dialect) error {
 				return x
 			}
 			s, ok := a.shiftedSum()
-			if !ok || s.add == 0 || sums[varKey{s.col.rel, s.col.col}] < 2 {
+			if !ok || s.add == 0 || sums[varKey{rel: s.col.rel, col: s.col.col}] < 2 {
 				return x
 			}
 			out, err := s.fromColumn(a.loc, d)

@@ -71,7 +71,7 @@ func (b *binder) plainPolicy(cond Expr) bool {
 		call, ok := c.(*Call)
 		return ok && call.Fn.Name == "=" && !foldsAtBind(call.Args[0]) && !foldsAtBind(call.Args[1])
 	}
-	return leafSafe(cond, b.opt.Dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
+	return leafSafe(cond, b.dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
 }
 
 // leakyConditions reports whether the statement has a non-leakproof expression outside its final

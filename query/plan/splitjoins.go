@@ -23,10 +23,7 @@ func WithoutLeafJoins(root Node) Node {
 }
 
 // joinTables returns the sorted IDs of the tables whose leaves have joins.
-func (p *planner) joinTables(root Node) []uint32 {
-	if !p.fused {
-		return nil
-	}
+func joinTables(root Node) []uint32 {
 	ids := map[uint32]bool{}
 	eachLeaf(root, map[*CTE]bool{}, func(l *Leaf) {
 		if len(l.Joins) == 0 {

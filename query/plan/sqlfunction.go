@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -23,7 +24,7 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
 	name, space := parts[len(parts)-1], ""
 	if len(parts) > 1 {
 		space = parts[len(parts)-2]
-	} else if low := lower(name); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	} else if low := strings.ToLower(name); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return nil
 	}
 	return c.Functions(space, name)
@@ -205,7 +206,7 @@ func loneExpr(s *pg.SelectStmt) *pg.Node {
 		case *pg.A_Star:
 			plain = false
 		case *pg.FuncCall:
-			name := lower(n.Funcname[len(n.Funcname)-1].GetString_().GetSval())
+			name := strings.ToLower(n.Funcname[len(n.Funcname)-1].GetString_().GetSval())
 			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Set })
 		}
 	})

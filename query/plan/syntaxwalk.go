@@ -96,8 +96,6 @@ func Unplaced(n *pg.Node) *pg.Node {
 	return n
 }
 
-func itoa(n int) string { return strconv.Itoa(n) }
-
 // Qualify returns a copy of an expression in which the unqualified names that satisfy columns are
 // qualified with relation. Subqueries are left unchanged.
 func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.Node {

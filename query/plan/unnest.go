@@ -156,7 +156,7 @@ func (j *subJoins) subquery(s *subExpr) Expr {
 		return s
 	}
 	for _, d := range j.done {
-		if d.sub.equal(s) {
+		if d.sub.Equal(s) {
 			return d.by
 		}
 	}
@@ -248,7 +248,7 @@ func (j *subJoins) install() {
 	}
 	it := fromItem(inner)
 	for _, s := range j.joins {
-		it = &joinItem{kind: JoinLeft, left: it, right: &relItem{s.rel}, on: s.on}
+		it = &joinItem{kind: JoinLeft, left: it, right: &relItem{rel: s.rel}, on: s.on}
 	}
 	b.from = &fromGroup{items: []fromItem{it}, where: rest}
 }

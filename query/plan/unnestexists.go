@@ -79,7 +79,7 @@ func (j *subJoins) simplify(s *subExpr) {
 func filterOf(rel *relation, where []Expr) *query {
 	c := rel.cols[0]
 	return &query{
-		body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel}}, where: where}, targets: []target{{name: c.name, expr: rel.ref(0, -1)}}},
+		body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: rel}}, where: where}, targets: []target{{name: c.name, expr: rel.ref(0, -1)}}},
 		cols: []queryCol{{name: c.name, typ: c.typ}},
 	}
 }

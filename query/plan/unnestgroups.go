@@ -51,7 +51,7 @@ func (u *unnester) overGroups(b *selectBody) {
 			return x
 		})
 	})
-	b.from = &fromGroup{items: []fromItem{&relItem{rel}}, where: Conjuncts(b.having)}
+	b.from = &fromGroup{items: []fromItem{&relItem{rel: rel}}, where: Conjuncts(b.having)}
 	b.grouped, b.groupBy, b.having = false, nil, nil
 	u.changed = true
 }

@@ -57,9 +57,11 @@ func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(s
 	}
 	old, opt, args, asOf := b.stmt, b.opt, b.args, b.asOf
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
+	dialect, rules := b.dialect, b.pinotRules
+	defer func() { b.dialect, b.pinotRules = dialect, rules }()
 	b.asOf = cmp.Or(stmt.SnapshotOf(-1), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
-	b.opt.Pinot.Multistage = true // definitions assume PostgreSQL's arithmetic
+	b.pinotRules.Multistage = true // definitions assume PostgreSQL's arithmetic
 	err := bind(stmt.Node.GetSelectStmt())
 	var e *sqlerr.Error
 	if errors.As(err, &e) {

@@ -59,14 +59,11 @@ func eachChild(e Expr, f func(Expr)) {
 		if e.Arg != nil {
 			f(e.Arg)
 		}
-	case *subExpr:
-		if e.arg != nil {
-			f(e.arg)
+	case *ColRef, *Const: // the common leaves skip the interface check
+	case LogicalExpr:
+		if children, outer := e.Children(); !outer {
+			each(children, f)
 		}
-	case *aggExpr:
-		e.call.eachExpr(f)
-	case *windowExpr:
-		e.EachExpr(f)
 	}
 }
 
@@ -167,24 +164,12 @@ func rewriteChildren(e Expr, f func(Expr) Expr) Expr {
 				return &c
 			}
 		}
-	case *subExpr:
-		if e.arg != nil {
-			if a := f(e.arg); a != e.arg {
-				c := *e
-				c.arg = a
-				return &c
-			}
+	case *ColRef, *Const: // the common leaves skip the interface check
+	case LogicalExpr:
+		children, _ := e.Children()
+		if children, changed := rewriteList(children, f); changed {
+			return e.WithChildren(children)
 		}
-	case *aggExpr:
-		if c, changed := rewriteAgg(&e.call, f); changed {
-			return &aggExpr{call: c, typ: e.typ, loc: e.loc}
-		}
-	case *outerAgg: // it is none of what eachChild shows: it belongs to another query
-		if c, changed := rewriteAgg(&e.agg.call, f); changed {
-			return &outerAgg{of: e.of, agg: &aggExpr{call: c, typ: e.agg.typ, loc: e.agg.loc}}
-		}
-	case *windowExpr:
-		return e.rewrite(f)
 	}
 	return e
 }
@@ -267,9 +252,6 @@ func equal(a, b Expr) bool {
 	case *ColRef:
 		b, ok := b.(*ColRef)
 		return ok && a.Index == b.Index
-	case *colVar:
-		b, ok := b.(*colVar)
-		return ok && a.rel == b.rel && a.col == b.col
 	case *OuterRef:
 		b, ok := b.(*OuterRef)
 		return ok && a.Depth == b.Depth && a.Index == b.Index
@@ -309,26 +291,8 @@ func equal(a, b Expr) bool {
 	case *Let:
 		b, ok := b.(*Let)
 		return ok && a.Var == b.Var && equal(a.Value, b.Value) && equal(a.Body, b.Body)
-	case *groupingExpr:
-		b, ok := b.(*groupingExpr)
-		return ok && equalLists(a.args, b.args)
-	case setNumber:
-		return a == b
-	case *groupRef:
-		b, ok := b.(*groupRef)
-		return ok && a.body == b.body && a.index == b.index
-	case *subExpr:
-		b, ok := b.(*subExpr)
-		return ok && a.equal(b)
-	case *aggExpr:
-		b, ok := b.(*aggExpr)
-		return ok && equalAgg(&a.call, &b.call)
-	case *outerAgg:
-		b, ok := b.(*outerAgg)
-		return ok && a.of == b.of && equal(a.agg, b.agg)
-	case *windowExpr:
-		b, ok := b.(*windowExpr)
-		return ok && a.equal(b)
+	case LogicalExpr:
+		return a.Equal(b)
 	}
 	return false
 }

@@ -121,23 +121,15 @@ func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
 // windowExpr is a window function, to be computed by an operator below.
 type windowExpr struct{ WindowCall }
 
-func (*windowExpr) expr() {}
-
 // Type implements Expr.
 func (e *windowExpr) Type() schema.Type { return e.Typ }
 
-func (e *windowExpr) rewrite(f func(Expr) Expr) Expr {
-	if c, changed := e.rewritten(f); changed {
-		return &windowExpr{c}
-	}
-	return e
-}
-
-func (e *windowExpr) equal(o *windowExpr) bool {
-	if e.Func != o.Func || e.IgnoreNulls != o.IgnoreNulls || (e.Agg == nil) != (o.Agg == nil) || e.Agg != nil && !equalAgg(e.Agg, o.Agg) {
+// SameCall reports whether two calls compute the same function over the same window.
+func (c *WindowCall) SameCall(o *WindowCall) bool {
+	if c.Func != o.Func || c.IgnoreNulls != o.IgnoreNulls || (c.Agg == nil) != (o.Agg == nil) || c.Agg != nil && !equalAgg(c.Agg, o.Agg) {
 		return false
 	}
-	return equalLists(e.Args, o.Args) && equalLists(e.PartitionBy, o.PartitionBy) && equalKeys(e.OrderBy, o.OrderBy) && e.Frame.equal(&o.Frame)
+	return equalLists(c.Args, o.Args) && c.SameOrder(o) && c.Frame.equal(&o.Frame)
 }
 
 func (f *WindowFrame) equal(o *WindowFrame) bool {

@@ -98,7 +98,7 @@ func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	out := mapLeaf(n, settle)
 	out.Of = n
 	if failed == nil {
-		out.NormalizeFilter(h.q.ctx)
+		plan.NormalizeFilter(h.q.ctx, out)
 	}
 	return out, failed
 }

@@ -144,7 +144,7 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 				return err
 			}
 		}
-		st, err = s.engine.RunLeaf(fctx, leaf, seen, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Wanted}, put)
+		st, err = s.engine.RunLeaf(fctx, leaf, seen, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Wanted: f.Pushdown}, put)
 		return err
 	}))
 	st.AnswerBytes = handed

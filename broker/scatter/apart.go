@@ -149,7 +149,7 @@ func (l *leafRun) runApart(ctx *fn.Context, st *clusterview.State, parts []routi
 // divide leaves the groups that several servers have to another leaf, which is returned with its
 // parts.
 func (l *leafRun) divide(a *division) (*leafRun, []routing.Assignment, error) {
-	own, common, err := l.leaf.Apart(a.col, a.shared)
+	own, common, err := l.leaf.SplitByRanges(a.col, a.shared)
 	if err != nil || len(a.shared) == 0 {
 		return nil, nil, err
 	}

@@ -68,7 +68,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 				for name, s := range g.servers {
 					s.execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 						what := name + " merges"
-						if f.Wanted != nil {
+						if f.Pushdown != nil {
 							what = name + " finishes"
 						}
 						if f.Leaf.Filter != nil {
@@ -82,7 +82,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 				}
 				finished := 0
 				r := g.sc.NewRunner(session.LeafOptions{})
-				err := r.RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(_ *column.Batch, done bool) error {
+				err := r.RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.GroupPushdown{Limit: 5}, func(_ *column.Batch, done bool) error {
 					if done {
 						finished++
 					}
@@ -128,7 +128,7 @@ func TestServerShortOfMemoryGivesParts(t *testing.T) {
 		g.seal("s1", "a", 1, 50_000)
 		g.seal("s2", "b", 50_001, 90_000)
 		g.servers["b"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-			if f.Wanted != nil {
+			if f.Pushdown != nil {
 				time.Sleep(time.Millisecond) // a has answered
 				return stats.Leaf{}, sqlerr.New(sqlerr.OutOfMemory, "out of memory")
 			}
@@ -137,7 +137,7 @@ func TestServerShortOfMemoryGivesParts(t *testing.T) {
 		leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 			Aggregate: true, GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64, Name: "k"}}, Limit: -1}
 		got := map[string]bool{}
-		err := g.sc.NewRunner(session.LeafOptions{}).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(b *column.Batch, done bool) error {
+		err := g.sc.NewRunner(session.LeafOptions{}).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.GroupPushdown{Limit: 5}, func(b *column.Batch, done bool) error {
 			got[string(b.Cols[0].Bytes(0))] = done
 			return nil
 		})

@@ -26,7 +26,7 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 		return leaf, nil
 	}
 	t := *leaf.Temporal
-	if c := t.Asked.System; c != nil && c.PerRow {
+	if c := t.Clauses.System; c != nil && c.PerRow {
 		// The rows of the other side are held against the horizon of when the statement began (plan, mustRemember).
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
 			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
@@ -61,7 +61,7 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 func knownAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, asked *plan.TimeSpan) (plan.TimeSpan, error) {
 	known := plan.Always
 	if !asked.AsOf {
-		if _, kept := api.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Asked.System.Current && uint64(asked.From) < h.Commit {
+		if _, kept := api.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
 			// What DIFF compares with a state that a tag keeps. What happened between it and the horizon is forgotten. Where
 			// the changes stand for the states, the table has forgotten them just now.
 			asked.From = min(int64(h.Commit), asked.To-1)
@@ -113,7 +113,7 @@ func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horiz
 		}
 		if hold.Where != "" {
 			cond, err := plan.FilteredLeafOf(ctx, leaf.Table, hold.Where)
-			if err != nil || cond == nil || !leaf.Demands(cond) {
+			if err != nil || cond == nil || !leaf.ImpliesFilterOf(cond) {
 				continue
 			}
 		}

@@ -30,7 +30,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if b == nil {
 		return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 	}
-	return leaf.Halves(b.Time)
+	return leaf.SplitHybrid(b.Time)
 }
 
 // halvesOf returns what a leaf runs as with the time boundary of a snapshot.
@@ -44,7 +44,7 @@ func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf
 	}
 	switch {
 	case at != nil && at.Boundary != nil:
-		return leaf.Halves(*at.Boundary)
+		return leaf.SplitHybrid(*at.Boundary)
 	case at != nil && at.ID == leaf.Offline.ID:
 		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil
 	}
@@ -60,12 +60,12 @@ func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if err != nil {
 		return []string{err.Error()}
 	}
-	return plan.DescribeHalves(halves)
+	return plan.DescribeHybrid(halves)
 }
 
 // runHalves runs the halves of a leaf together. Whoever merges the partial results of
 // servers merges theirs as well.
-func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	halves, err := r.halves(leaf)
 	if err != nil {
 		return err

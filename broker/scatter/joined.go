@@ -39,7 +39,7 @@ func (r *runner) NoteSides(done func(n plan.Node, s rel.Stats)) { r.done = done 
 
 // runJoined runs a leaf with build sides that servers send each other. Where one could not hold all
 // groups to finish them, all begin anew without that, as leafRun.part does for one server.
-func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	given := false
 	err := r.joined(ctx, leaf, want, func(b *column.Batch, finished bool) error {
 		given = true
@@ -51,7 +51,7 @@ func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	return r.joined(ctx, leaf, nil, emit)
 }
 
-func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return r.together(ctx, withSides(nil, leaf), func(run *gatherRun) error {
 		run.done, run.emit = r.done, emit
 		if err := run.leaf(ctx, leaf, want, nil); err != nil || len(run.servers) > 0 {

@@ -28,7 +28,7 @@ import (
 type leafRun struct {
 	r     *runner
 	leaf  *plan.Leaf
-	want  *plan.Wanted // nil: no finished groups are asked for
+	want  *plan.GroupPushdown // nil: no finished groups are asked for
 	emit  func(b *column.Batch, finished bool) error
 	until time.Time    // the end of patience
 	held  atomic.Int64 // bytes that the outlets of all parts hold back
@@ -148,7 +148,7 @@ func takingRows(route *routing.Route) *routing.Route {
 }
 
 // parts runs the parts of a route. want is not nil when each of them has all rows of its groups.
-func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, tried ...string) error {
+func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	return abreast(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
 }
 
@@ -182,7 +182,7 @@ func (l *leafRun) empty() error {
 // part runs one server's share, again if need be; tried names the instances
 // that were asked for these segments in vain. want is not nil when the share has all rows of
 // its groups.
-func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.Wanted, tried ...string) error {
+func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	for {
 		a := l.ask(ctx, st, &p, want, tried)
 		if a.tight { // a server that does not finish its groups need not have them all at once
@@ -312,9 +312,9 @@ func (l *leafRun) mayHold() int64 {
 	return heldRows
 }
 
-func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted) *plan.Fragment {
+func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown) *plan.Fragment {
 	f := l.r.surroundings(ctx, st)
-	f.Leaf, f.Segments, f.Consuming, f.Wanted = l.leaf, p.Segments, p.Consuming, want
+	f.Leaf, f.Segments, f.Consuming, f.Pushdown = l.leaf, p.Segments, p.Consuming, want
 	f.Fence.Index, f.Fence.Dead, f.Snapshot = l.src.index, l.src.dead, l.src.cut
 	f.EncodeSides = l.encoder(p)
 	own := l.own()

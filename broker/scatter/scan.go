@@ -16,8 +16,8 @@ type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
 	parts []routing.Assignment
-	want  *plan.Wanted // as for leafRun.parts
-	to    *target      // nil: the broker
+	want  *plan.GroupPushdown // as for leafRun.parts
+	to    *target             // nil: the broker
 	// inputs are the build sides that other servers send, by port; id names this scan's.
 	inputs []plan.Input
 	id     string
@@ -37,7 +37,7 @@ type target struct {
 }
 
 // leaf routes a leaf, and those whose rows it is joined with.
-func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *target) error {
+func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdown, to *target) error {
 	halves, err := x.r.halves(of)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *
 
 // scan routes a leaf over one table, which becomes two if servers finish most groups and share
 // some.
-func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted) ([]*scan, error) {
+func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown) ([]*scan, error) {
 	run := &leafRun{r: x.r, leaf: leaf, want: want}
 	route, err := run.route(ctx, x.st)
 	if err != nil {
@@ -156,7 +156,7 @@ func (t *target) send() *plan.Send {
 			join := &s.run.leaf.Joins[s.inputs[t.port].Join]
 			for i := range s.parts {
 				t.sides.To = append(t.sides.To, plan.Receiver{Instance: s.parts[i].Instance, Stage: s.inputsOf(i)})
-				t.sides.Near = append(t.sides.Near, s.run.near(&s.parts[i], join))
+				t.sides.Filters = append(t.sides.Filters, s.run.near(&s.parts[i], join))
 			}
 		}
 	})
@@ -167,10 +167,10 @@ func (t *target) send() *plan.Send {
 func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
 
 // near says which rows of a build side the segments of a part may have partners for, nil for all.
-func (l *leafRun) near(p *routing.Assignment, j *plan.LeafJoin) *plan.Near {
+func (l *leafRun) near(p *routing.Assignment, j *plan.LeafJoin) *plan.RangeFilter {
 	for k, in := range l.spansOfKeys(p, j) {
 		if in != nil && wholeNumbers(j.From.Out[j.BuildKeys[k]].Type) {
-			return &plan.Near{Col: j.BuildKeys[k], In: in}
+			return &plan.RangeFilter{Col: j.BuildKeys[k], In: in}
 		}
 	}
 	return nil

@@ -241,12 +241,12 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 }
 
 // RunGroups implements rel.Leaves: a server that has all rows of groups finishes them.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return r.run(ctx, leaf, want, emit)
 }
 
 // run runs a leaf; one over a hybrid table runs as its halves.
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if sidesSent(leaf) {
 		return r.runJoined(ctx, leaf, want, emit)
 	}
@@ -258,7 +258,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit f
 
 // runTable routes a leaf over one table, anew as long as nothing of its answer was
 // given and patience lasts. It is of, or a half of that.
-func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if err := r.admit(leaf.Table); err != nil {
 		return err
 	}

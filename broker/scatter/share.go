@@ -33,7 +33,7 @@ type attempts struct {
 // ask asks a server for its part. When that takes longer than usual, or the server
 // does not even answer pings, other replicas are asked for it too, and the first whole
 // answer counts.
-func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, tried []string) attempts {
+func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, tried []string) attempts {
 	o := &outlet{l: l}
 	if !p.Spare {
 		return l.one(ctx, st, p, want, o)
@@ -77,7 +77,7 @@ func (l *leafRun) kind(p *routing.Assignment) peers.Kind {
 }
 
 // one makes one attempt on one server.
-func (l *leafRun) one(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *outlet) attempts {
+func (l *leafRun) one(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, o *outlet) attempts {
 	err, again := l.try(ctx, st, p, want, o)
 	if err == nil {
 		err = o.finish()
@@ -93,7 +93,7 @@ func (l *leafRun) one(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 
 // second asks other replicas for a part that a server still has, as soon as there is
 // reason to.
-func (l *leafRun) second(ctx *fn.Context, p *routing.Assignment, want *plan.Wanted, tried []string, r *race, patience time.Duration) {
+func (l *leafRun) second(ctx *fn.Context, p *routing.Assignment, want *plan.GroupPushdown, tried []string, r *race, patience time.Duration) {
 	fctx, cancel := within(ctx)
 	defer cancel()
 	if !r.watch(cancel) {
@@ -157,7 +157,7 @@ func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 }
 
 // all makes one attempt on several servers together.
-func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, o *outlet) (err error, again bool) {
+func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, o *outlet) (err error, again bool) {
 	if len(parts) == 1 {
 		return l.try(ctx, st, &parts[0], want, o)
 	}
@@ -182,7 +182,7 @@ func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.As
 }
 
 // try asks a server once.
-func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *outlet) (err error, again bool) {
+func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, o *outlet) (err error, again bool) {
 	l.begin(p.Instance)
 	defer l.end(p.Instance)
 	peer := l.r.s.fleet.Peer(p.Instance)

@@ -63,7 +63,7 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 	if err != nil {
 		return nil, nil, err
 	}
-	switch system := cmp.Or(leaf.Temporal.Asked.System, r.opt.SystemTime); {
+	switch system := cmp.Or(leaf.Temporal.Clauses.System, r.opt.SystemTime); {
 	case snap != nil:
 		at, err := tableOf(snap, m.st, leaf.Table)
 		if err != nil {
@@ -90,7 +90,7 @@ func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
 		r.commit = max(r.commit, m.now)
 		r.mu.Unlock()
 	}
-	asked := leaf.Temporal.Asked
+	asked := leaf.Temporal.Clauses
 	if asked.System == nil {
 		asked.System = r.opt.SystemTime
 	}
@@ -113,7 +113,7 @@ func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
 			return nil, err
 		}
 	}
-	t.Asked.System = asked.System
+	t.Clauses.System = asked.System
 	if sys := t.System; t.Past && (sys.AsOf || sys.Changes) {
 		first := sys.From
 		if sys.Changes {

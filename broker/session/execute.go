@@ -152,8 +152,8 @@ func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params [
 // since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
 // result: they must stay.
 func (s *Session) replan(ctx context.Context, p *Prepared) error {
-	moved := p.past != s.settings.known().past || p.query.Moving && !p.storedAt.IsZero()
-	if p.catalog == s.version() && !moved && !p.query.Outgrown(s.eng.cfg.Statistics) {
+	moved := p.past != s.settings.known().past || p.query.Uncacheable && !p.storedAt.IsZero()
+	if p.catalog == s.version() && !moved && !p.query.Stale(s.eng.cfg.Statistics) {
 		return nil
 	}
 	next := &Prepared{stmt: p.stmt, given: p.ParamTypes}

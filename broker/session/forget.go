@@ -201,7 +201,7 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 			}
 		}
 		words = append(words, plan.ExprString(leaf.Filter))
-		foreign = foreign || plan.AsSessionSays(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
+		foreign = foreign || plan.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
 	}
 	switch {
 	case words[0] != words[1]:

@@ -237,7 +237,7 @@ func readExpression(text string) (*pg.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.Unplaced(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
+	return plan.WithoutPositions(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
 }
 
 // readColumnExpression is readExpression for an expression over the columns of a table. Names in a

@@ -229,7 +229,7 @@ func (s *Session) planQuery(ctx context.Context, p *Prepared, stmt *Statement) e
 
 func (s *Session) planCached(ctx context.Context, p *Prepared, stmt *Statement, key planKey) error {
 	p.catalog, p.past = key.catalog, key.past
-	if q := s.eng.plans.get(key); q != nil && !q.Outgrown(s.eng.cfg.Statistics) {
+	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
 		p.query = q
 	} else {
@@ -238,7 +238,7 @@ func (s *Session) planCached(ctx context.Context, p *Prepared, stmt *Statement, 
 		if err != nil {
 			return err
 		}
-		if s.own.catalog == nil && !q.Moving { // else nobody asks for it again, and it may hold rows
+		if s.own.catalog == nil && !q.Uncacheable { // else nobody asks for it again, and it may hold rows
 			putPlan(s.eng.plans, key, q)
 		}
 		p.query = q

@@ -171,7 +171,7 @@ func (r *rules) readGenerated(ctx context.Context, s *Session, t *schema.Table, 
 	if err == nil {
 		err = mayStore(f, x.expr.Type(), -1)
 	}
-	if err == nil && plan.AsSessionSays(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
+	if err == nil && plan.DependsOnSession(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
 		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("The expression depends on session settings, such as the time zone.")
 	}
 	if err != nil {

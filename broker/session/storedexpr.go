@@ -89,7 +89,7 @@ func (s *Session) bindUniqueIndexes(ctx context.Context, t *ddl.Table, old *sche
 				return err
 			case x.mutable != "":
 				return ddl.MutableIndex(x.mutable)
-			case plan.AsSessionSays(x.expr):
+			case plan.DependsOnSession(x.expr):
 				return ddl.MutableIndex(text)
 			}
 		}

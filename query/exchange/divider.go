@@ -34,7 +34,7 @@ type Divider struct {
 	ctx   *fn.Context
 	keys  []*eval.Program
 	split *plan.Split
-	near  []*plan.Near
+	near  []*plan.RangeFilter
 	to    []receiver
 	left  int // receivers that want rows
 
@@ -54,7 +54,7 @@ func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error)
 	if err != nil {
 		return nil, err
 	}
-	d := &Divider{ctx: ctx, keys: keys, split: send.Split, near: send.Near, left: len(to)}
+	d := &Divider{ctx: ctx, keys: keys, split: send.Split, near: send.Filters, left: len(to)}
 	for _, o := range to {
 		d.to = append(d.to, receiver{out: o})
 	}

@@ -35,7 +35,7 @@ func TestSidesAreCopied(t *testing.T) {
 	<-ready
 	<-ready
 	for from := range int64(2) {
-		send := &plan.Send{Near: []*plan.Near{nil, {In: []plan.Interval{{Min: -5, Max: 2}, {Min: 900, Max: 1100}}}}}
+		send := &plan.Send{Filters: []*plan.RangeFilter{nil, {In: []plan.Interval{{Min: -5, Max: 2}, {Min: 900, Max: 1100}}}}}
 		var to []Outlet
 		for _, id := range ids {
 			o, err := h.Way(ctx, id, 0, "sender")

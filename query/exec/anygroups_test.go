@@ -24,7 +24,7 @@ func TestAnyGroups(t *testing.T) {
 			}
 			all := merged(t, eager(), leaf, segs)
 			for _, limit := range []int64{1, 10, 300} {
-				got := finished(t, eager(), leaf, segs, &plan.Wanted{Limit: limit})
+				got := finished(t, eager(), leaf, segs, &plan.GroupPushdown{Limit: limit})
 				what := fmt.Sprintf("seed %d keys %v limit %d", seed, keys, limit)
 				if len(got) < min(int(limit), len(all)) {
 					t.Errorf("%s: %d groups of %d", what, len(got), len(all))

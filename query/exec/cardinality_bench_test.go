@@ -80,8 +80,8 @@ func BenchmarkManyNames(b *testing.B) {
 	count := &plan.Leaf{Cols: cols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{distinct}}
 	sum := aggOf(b, "sum", amount)
 	top := &plan.Leaf{Cols: cols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{name}, Aggs: []plan.AggCall{sum}}
-	best := &plan.Wanted{Limit: 10, OrderBy: []plan.SortKey{{Expr: &plan.ColRef{Index: 1, Typ: sum.Spec.ResultType()}, Desc: true}}}
-	f := func(what string, leaf *plan.Leaf, want *plan.Wanted, domainBytes int64, again bool) {
+	best := &plan.GroupPushdown{Limit: 10, OrderBy: []plan.SortKey{{Expr: &plan.ColRef{Index: 1, Typ: sum.Spec.ResultType()}, Desc: true}}}
+	f := func(what string, leaf *plan.Leaf, want *plan.GroupPushdown, domainBytes int64, again bool) {
 		b.Run(what, func(b *testing.B) {
 			var peak int64
 			e := New(Config{Workers: 1, CacheBytes: domainBytes, NoResults: true})
@@ -106,7 +106,7 @@ func BenchmarkManyNames(b *testing.B) {
 			b.ReportMetric(float64(peak>>20), "peak-MB")
 		})
 	}
-	all := &plan.Wanted{Limit: -1}
+	all := &plan.GroupPushdown{Limit: -1}
 	for _, c := range []struct {
 		name  string
 		bytes int64

@@ -37,10 +37,10 @@ func TestDividedGroups(t *testing.T) {
 			compareNear(t, what, merged(t, soon, leaf, segs), want)
 
 			count := &plan.ColRef{Index: len(keys), Typ: schema.Int64}
-			having := &plan.Wanted{Limit: -1, Having: call(compareFunc(">", schema.Int64), count, konst(column.IntValue(schema.Int64, 1)))}
+			having := &plan.GroupPushdown{Limit: -1, Having: call(compareFunc(">", schema.Int64), count, konst(column.IntValue(schema.Int64, 1)))}
 			compareNear(t, what+" having", finished(t, soon, leaf, segs, having), finished(t, never, leaf, segs, having))
 
-			first := &plan.Wanted{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
+			first := &plan.GroupPushdown{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
 			got, expected := firstCounts(t, finished(t, soon, leaf, segs, first), len(keys), 7), firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
 			if !slices.Equal(got, expected) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, expected)
@@ -101,7 +101,7 @@ func TestCountOfValues(t *testing.T) {
 		want   string
 	}{{nil, "75000"}, {call(compareFunc("<", schema.Int64), manyA, konst(column.IntValue(schema.Int64, 1_000_003*100))), "100"}} {
 		leaf.Filter = filter.filter
-		for _, want := range []*plan.Wanted{{Limit: -1}, {Limit: 1}} {
+		for _, want := range []*plan.GroupPushdown{{Limit: -1}, {Limit: 1}} {
 			if got := finished(t, e, leaf, segs, want); len(got) != 1 || !strings.Contains(got[0], filter.want) {
 				t.Errorf("%d distinct values: %v, want %s", len(got), got, filter.want)
 			}

@@ -56,7 +56,7 @@ type Options struct {
 	// Wanted, when not nil, tells that the segments are all that an aggregating
 	// leaf reads: its groups are finished, and what is wanted of them is
 	// emitted.
-	Wanted *plan.Wanted
+	Wanted *plan.GroupPushdown
 }
 
 // Engine runs leaves. It is safe for concurrent use; all leaves share one

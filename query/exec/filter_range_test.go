@@ -93,7 +93,7 @@ func TestRangeIndexAnswers(t *testing.T) {
 	short := func(x int64) column.Value { return column.IntValue(schema.Int32, x) }
 	f := func(filter plan.Expr, method string) {
 		t.Helper()
-		leaf, all := rangeLeaf(filter), &plan.Wanted{Limit: -1}
+		leaf, all := rangeLeaf(filter), &plan.GroupPushdown{Limit: -1}
 		leaf.Output, leaf.Aggregate = nil, true
 		leaf.Aggs = []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", rangeRef(0)), aggOf(t, "min", rangeRef(3)), aggOf(t, "max", rangeRef(3))}
 		want, _, err := runLeaf(t, eager(), leaf, []segment.Segment{without}, Options{Wanted: all})

@@ -28,7 +28,7 @@ func TestWantedGroups(t *testing.T) {
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)
-			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Wanted: &plan.Wanted{Limit: -1}})
+			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Wanted: &plan.GroupPushdown{Limit: -1}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -46,8 +46,8 @@ func TestWantedGroups(t *testing.T) {
 
 // randomWanted asks for the first groups by a column of all, sometimes of those
 // with more than one row.
-func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted {
-	w := &plan.Wanted{Limit: limit, OrderBy: []plan.SortKey{
+func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.GroupPushdown {
+	w := &plan.GroupPushdown{Limit: limit, OrderBy: []plan.SortKey{
 		{Expr: &plan.ColRef{Index: key, Typ: all.Cols[key].Type}, Desc: g.chance(0.5), NullsFirst: g.chance(0.5)}}}
 	if g.chance(0.5) {
 		count := &plan.ColRef{Index: 1, Typ: schema.Int64}
@@ -58,7 +58,7 @@ func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted 
 
 // checkWanted demands that got holds only groups that the condition is true
 // for, and the first of them.
-func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted, got []string) {
+func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.GroupPushdown, got []string) {
 	t.Helper()
 	var keep []uint32
 	for i := range all.N {
@@ -92,7 +92,7 @@ func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted
 func TestWantedWithoutKeys(t *testing.T) {
 	leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")}}
 	never := konst(column.BoolValue(false))
-	got := finished(t, New(Config{}), leaf, nil, &plan.Wanted{Having: never, Limit: 0})
+	got := finished(t, New(Config{}), leaf, nil, &plan.GroupPushdown{Having: never, Limit: 0})
 	if !slices.Equal(got, []string{"0"}) {
 		t.Errorf("got %v", got)
 	}

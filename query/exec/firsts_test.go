@@ -16,7 +16,7 @@ func TestFirstOfEachMetamorphic(t *testing.T) {
 	given, all := 0, 0
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
 		x := newJoined(t, uint64(seed)+9000)
-		f := &plan.LeafFirst{Rows: int64(1 + x.g.r.IntN(4)), Ties: x.g.chance(0.5)}
+		f := &plan.PartitionTopN{Rows: int64(1 + x.g.r.IntN(4)), Ties: x.g.chance(0.5)}
 		for range 1 + x.g.r.IntN(2) {
 			k := plan.SortKey{Expr: x.shift(x.g.key()), Desc: x.g.chance(0.5), NullsFirst: x.g.chance(0.5)}
 			f.OrderBy = append(f.OrderBy, k)
@@ -60,7 +60,7 @@ func TestFirstOfEachMetamorphic(t *testing.T) {
 
 // checkFirsts demands the first rows of each partition; sorted rows hold the keys, then
 // the partition.
-func checkFirsts(t *testing.T, name string, f *plan.LeafFirst, sorted [][]column.Value, got map[string]int) {
+func checkFirsts(t *testing.T, name string, f *plan.PartitionTopN, sorted [][]column.Value, got map[string]int) {
 	t.Helper()
 	type part struct {
 		key  []column.Value

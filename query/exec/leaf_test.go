@@ -175,7 +175,7 @@ func TestTopOfManyBlocks(t *testing.T) {
 }
 
 func TestMemoryLimit(t *testing.T) {
-	f := func(limit int64, wanted *plan.Wanted, want string) {
+	f := func(limit int64, wanted *plan.GroupPushdown, want string) {
 		t.Helper()
 		leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{refA}, Aggs: []plan.AggCall{aggOf(t, "min", refB)}}
 		_, _, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{bigSegment(50_000)}, Options{MemoryLimit: limit, Wanted: wanted})
@@ -183,7 +183,7 @@ func TestMemoryLimit(t *testing.T) {
 			t.Errorf("limit %d: %v", limit, err)
 		}
 	}
-	all := &plan.Wanted{Limit: -1}
+	all := &plan.GroupPushdown{Limit: -1}
 	f(0, all, "")
 	f(1<<30, all, "")
 	f(1<<20, all, "limit of 1 MB")

@@ -46,14 +46,14 @@ func distinctOf(c plan.AggCall) plan.AggCall {
 type hungryLeaf struct {
 	name string
 	leaf plan.Leaf
-	want *plan.Wanted
+	want *plan.GroupPushdown
 }
 
 func hungryLeaves(t testing.TB) []hungryLeaf {
-	all := &plan.Wanted{Limit: -1}
+	all := &plan.GroupPushdown{Limit: -1}
 	count := aggOf(t, "count")
 	separator := konst(column.TextValue(","))
-	agg := func(name string, want *plan.Wanted, groupBy []plan.Expr, aggs ...plan.AggCall) hungryLeaf {
+	agg := func(name string, want *plan.GroupPushdown, groupBy []plan.Expr, aggs ...plan.AggCall) hungryLeaf {
 		return hungryLeaf{name, plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: groupBy, Aggs: aggs}, want}
 	}
 	by := func(e ...plan.Expr) []plan.Expr { return e }

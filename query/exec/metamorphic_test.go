@@ -124,13 +124,13 @@ func mergedWith(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment
 	}
 	out := texts(batchRowsOf([]*column.Batch{b}))
 	slices.Sort(out)
-	compareNear(t, "finished groups", finished(t, e, leaf, segs, &plan.Wanted{Limit: -1}), out)
+	compareNear(t, "finished groups", finished(t, e, leaf, segs, &plan.GroupPushdown{Limit: -1}), out)
 	return out
 }
 
 // finished runs an aggregating leaf that finishes its groups and returns those
 // that it gives as text, sorted.
-func finished(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, want *plan.Wanted) []string {
+func finished(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, want *plan.GroupPushdown) []string {
 	t.Helper()
 	batches, _, err := runLeaf(t, e, leaf, segs, Options{Wanted: want})
 	if err != nil {

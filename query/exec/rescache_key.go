@@ -91,7 +91,7 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 	}
 	n := len(key)
 	if r.opt.Wanted != nil {
-		if key, err = plan.AppendWanted(key, r.opt.Wanted); err != nil {
+		if key, err = plan.AppendPushdown(key, r.opt.Wanted); err != nil {
 			return false
 		}
 	}
@@ -103,7 +103,7 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 
 // keepable reports whether what a leaf gives depends on its segments alone, and
 // is small by its nature.
-func keepable(l *plan.Leaf, want *plan.Wanted) bool {
+func keepable(l *plan.Leaf, want *plan.GroupPushdown) bool {
 	if l.Table == nil || len(l.Joins) > 0 || !l.Aggregate && (len(l.OrderBy) == 0 || l.Limit < 0 || l.Limit > maxTopN) {
 		return false
 	}

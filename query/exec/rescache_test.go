@@ -138,7 +138,7 @@ func TestResultCacheKeepsOnSecondSight(t *testing.T) {
 	g := newGen(1)
 	segs := sealedSegments(g, 3, 1000)
 	e, leaf := cachingEngine(0), countLeaf(t, 0)
-	all := &plan.Wanted{Limit: -1}
+	all := &plan.GroupPushdown{Limit: -1}
 	f := func(what string, segs []segment.Segment, opt Options, cached int64, entries int64) []string {
 		t.Helper()
 		opt.Trace = true
@@ -167,7 +167,7 @@ func TestResultCacheKeepsOnSecondSight(t *testing.T) {
 	for _, got := range [][]string{second, third, fourth} {
 		compareTexts(t, "repeated", got, first)
 	}
-	f("another question", segs[:2], Options{Wanted: &plan.Wanted{Limit: 3}}, 0, 3)
+	f("another question", segs[:2], Options{Wanted: &plan.GroupPushdown{Limit: 3}}, 0, 3)
 	f("one more segment", segs, Options{Wanted: all}, 2, 4)
 	f("the same", segs, Options{Wanted: all}, 3, 4)
 	off := Options{Wanted: all, Settings: map[string]string{"result_cache": "off"}}
@@ -183,7 +183,7 @@ func TestResultCacheSurvivesChange(t *testing.T) {
 	g := newGen(2)
 	segs := sealedSegments(g, 6, 700)
 	e, leaf := cachingEngine(0), countLeaf(t, 0)
-	opt := Options{Wanted: &plan.Wanted{Limit: -1}}
+	opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}}
 	askCache(t, e, leaf, segs[:3], opt)
 	askCache(t, e, leaf, segs[:3], opt)
 	for _, step := range [][]segment.Segment{segs[1:4], segs[2:5]} {
@@ -200,7 +200,7 @@ func TestResultCacheIsBounded(t *testing.T) {
 	g := newGen(3)
 	segs := sealedSegments(g, 2, 250)
 	e := cachingEngine(256 << 10)
-	opt := Options{Wanted: &plan.Wanted{Limit: -1}}
+	opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}}
 	for i := range int64(200) {
 		leaf := countLeaf(t, i-100)
 		askCache(t, e, leaf, segs, opt)
@@ -329,7 +329,7 @@ func TestResultCacheWindow(t *testing.T) {
 			call(compareFunc(">=", schema.Timestamp), ref(colTime), konst(column.IntValue(schema.Timestamp, 300+80*i))),
 			call(compareFunc("<=", schema.Timestamp), ref(colTime), konst(column.IntValue(schema.Timestamp, 2600+i))),
 		}}
-		opt := Options{Wanted: &plan.Wanted{Limit: -1}, Trace: true}
+		opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}, Trace: true}
 		want, _ := askCache(t, plain, leaf, segs, opt)
 		got, st := askCache(t, e, leaf, segs, opt)
 		compareTexts(t, fmt.Sprintf("window %d", i), got, want)
@@ -372,7 +372,7 @@ func TestResultCacheForgetsFailures(t *testing.T) {
 	want, _ := askCache(t, e, leaf, segs, Options{})
 	stop := fmt.Errorf("stop")
 	for range 2 {
-		_, err := e.RunLeaf(testContext(), leaf, segs, Options{Wanted: &plan.Wanted{Limit: -1}}, func(*column.Batch) error { return stop })
+		_, err := e.RunLeaf(testContext(), leaf, segs, Options{Wanted: &plan.GroupPushdown{Limit: -1}}, func(*column.Batch) error { return stop })
 		if err != stop {
 			t.Fatalf("error %v", err)
 		}
@@ -393,7 +393,7 @@ func TestResultCacheConcurrently(t *testing.T) {
 	want := map[[2]int][]string{}
 	for l := range 6 {
 		for n := 1; n <= len(segs); n++ {
-			want[[2]int{l, n}], _ = askCache(t, plain, countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.Wanted{Limit: -1}})
+			want[[2]int{l, n}], _ = askCache(t, plain, countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.GroupPushdown{Limit: -1}})
 		}
 	}
 	var wg sync.WaitGroup
@@ -403,7 +403,7 @@ func TestResultCacheConcurrently(t *testing.T) {
 			for range 60 {
 				l, n := r.IntN(6), 1+r.IntN(len(segs))
 				var batches []*column.Batch
-				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.Wanted{Limit: -1}}, func(b *column.Batch) error {
+				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.GroupPushdown{Limit: -1}}, func(b *column.Batch) error {
 					batches = append(batches, b)
 					return nil
 				})

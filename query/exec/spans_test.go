@@ -73,10 +73,10 @@ func TestSpansOfKeys(t *testing.T) {
 			compareNear(t, what, merged(t, spans, leaf, segs), merged(t, never, leaf, segs))
 
 			count := &plan.ColRef{Index: len(keys), Typ: schema.Int64}
-			having := &plan.Wanted{Limit: -1, Having: call(compareFunc(">", schema.Int64), count, konst(column.IntValue(schema.Int64, 1)))}
+			having := &plan.GroupPushdown{Limit: -1, Having: call(compareFunc(">", schema.Int64), count, konst(column.IntValue(schema.Int64, 1)))}
 			compareNear(t, what+" having", finished(t, spans, leaf, segs, having), finished(t, never, leaf, segs, having))
 
-			first := &plan.Wanted{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
+			first := &plan.GroupPushdown{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
 			got, want := firstCounts(t, finished(t, spans, leaf, segs, first), len(keys), 7), firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, want)

@@ -115,7 +115,7 @@ func (ssbCatalog) Relation(_ context.Context, _, name string, _ bool) (*plan.Rel
 func (ssbCatalog) RelationNames() []string { return nil }
 
 // leafOf plans a query and returns its leaf and what is wanted of its groups.
-func leafOf(text string) (*plan.Leaf, *plan.Wanted, error) {
+func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 	stmts, err := sql.Parse(text, false)
 	if err != nil {
 		return nil, nil, err
@@ -129,13 +129,13 @@ func leafOf(text string) (*plan.Leaf, *plan.Wanted, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	var want *plan.Wanted
+	var want *plan.GroupPushdown
 	for {
 		switch n := node.(type) {
 		case *plan.Leaf:
 			return n, want, nil
 		case *plan.MergeAgg:
-			want = &n.Wanted
+			want = &n.Pushdown
 		}
 		if len(node.Inputs()) != 1 {
 			return nil, nil, fmt.Errorf("no leaf below %T", node)
@@ -145,7 +145,7 @@ func leafOf(text string) (*plan.Leaf, *plan.Wanted, error) {
 }
 
 // runQuery runs a leaf to its finished groups or rows and returns their number.
-func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, segs []segment.Segment) (int, error) {
+func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, segs []segment.Segment) (int, error) {
 	rows := 0
 	_, err := e.RunLeaf(ctx, leaf, segs, Options{Wanted: want}, func(b *column.Batch) error {
 		rows += b.N

@@ -40,10 +40,10 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]Expr, error) {
 func constantAtBind(e Expr) bool {
 	return !contains(e, func(x Expr) bool {
 		switch x.(type) {
-		case *colVar, *ColRef, *OuterRef, *aggExpr, *outerAgg, *windowExpr, *subExpr, *Subquery, *recordExpr, *groupingExpr, *groupRef, setNumber:
+		case *columnVar, *ColRef, *OuterRef, *aggExpr, *outerAgg, *windowExpr, *subqueryExpr, *Subquery, *recordExpr, *groupingExpr, *groupRef, setNumber:
 			return true
 		}
-		return unmergeable(x)
+		return immovable(x)
 	})
 }
 
@@ -75,7 +75,7 @@ func constValues(list []Expr) (vals []column.Value, known bool) {
 
 // bindParams resolves the direct arguments of an operator's aggregates after parameter
 // substitution.
-func (f *finisher) bindParams(n Node) error {
+func (f *finalizer) bindParams(n Node) error {
 	switch n := n.(type) {
 	case *Leaf:
 		return bindAggParams(n.Aggs)

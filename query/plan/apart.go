@@ -13,21 +13,21 @@ func (l *Leaf) GroupColumn(i int) int { return l.ownColumn(l.GroupBy[i]) }
 // SplitByRanges splits the leaf for partition-wise aggregation. common reads the rows whose column
 // col is inside one of the ranges, and own reads the rest. col must be an integer column without
 // NULLs.
-func (l *Leaf) Apart(col int, ranges []Interval) (own, common *Leaf, err error) {
+func (l *Leaf) SplitByRanges(col int, ranges []Interval) (own, common *Leaf, err error) {
 	c := comparer{ref: &ColRef{Index: col, Name: l.Cols[col].Name, Typ: l.Cols[col].Type}}
 	rest, within := l.Filter, []Expr(nil)
 	for _, r := range ranges {
 		if r.Min == r.Max {
-			rest = also(rest, c.with("<>", r.Min))
+			rest = addConjunct(rest, c.with("<>", r.Min))
 			within = append(within, c.with("=", r.Min))
 			continue
 		}
-		rest = also(rest, &Or{Args: []Expr{c.with("<", r.Min), c.with(">", r.Max)}})
+		rest = addConjunct(rest, &Or{Args: []Expr{c.with("<", r.Min), c.with(">", r.Max)}})
 		within = append(within, &And{Args: []Expr{c.with(">=", r.Min), c.with("<=", r.Max)}})
 	}
 	a, b := *l, *l
 	a.Of, b.Of = l.Planned(), l.Planned()
-	a.Filter, b.Filter = rest, also(l.Filter, oneOf(within))
+	a.Filter, b.Filter = rest, addConjunct(l.Filter, oneOf(within))
 	return &a, &b, c.err
 }
 

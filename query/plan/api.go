@@ -59,7 +59,7 @@ type Query struct {
 
 	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
 	// horizon of a temporal table.
-	Moving bool
+	Uncacheable bool
 	// Written is true if the query reads a table that has no stream.
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
@@ -75,7 +75,7 @@ type Query struct {
 	ahead   []Expr   // constants that Bind evaluates before any row is read; see package rls
 	dynamic bool     // Bind has something to substitute or fold
 	joins   []uint32 // IDs of the tables that have leaf joins
-	sizes   sizes
+	sizes   tableSizes
 	rules   ruleConfig
 }
 
@@ -84,10 +84,10 @@ func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
 
 // Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
 func Prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (q *Query, err error) {
-	defer contain(&err)
+	defer recoverPanic(&err)
 	ctx = foldContext(ctx)
 	ctx.Dialect = opt.Dialect
-	bound, err := bindStatement(ctx, stmt, opt)
+	bound, err := Statement(ctx, stmt, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func Prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (q *Query, err e
 // the statement's time, the session. params must have a value per parameter,
 // of the types of ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n Node, err error) {
-	defer contain(&err)
+	defer recoverPanic(&err)
 	if len(params) != len(q.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
 			len(params), len(q.ParamTypes))
@@ -106,12 +106,12 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n Node, err error)
 	if !q.dynamic {
 		return q.Root, nil
 	}
-	return bindPlan(ctx, q.Root, params, q.ahead, q.rules)
+	return ForExecution(ctx, q.Root, params, q.ahead, q.rules)
 }
 
 // recoverPanic, when deferred, converts a panic into an error. Planning calls functions on
 // arbitrary constants, and it holds no shared state, so recovery is safe.
-func contain(err *error) {
+func recoverPanic(err *error) {
 	if r := recover(); r != nil {
 		*err = sqlerr.Panic(r)
 	}

@@ -4,7 +4,7 @@ import "slices"
 
 // rescannedTables returns the IDs of the tables that several leaves read, or that one leaf may read
 // repeatedly.
-func repeated(root Node) (out []uint32) {
+func rescannedTables(root Node) (out []uint32) {
 	var once []uint32
 	eachLeafIn(root, map[*CTE]bool{}, false, func(l *Leaf, again bool) {
 		ids := []uint32{l.Table.ID}
@@ -28,7 +28,7 @@ func (q *Query) ReadsTables() (reads bool) {
 }
 
 // readsStreamlessTable reports whether a plan reads a table that has no stream.
-func readsWritten(root Node) (yes bool) {
+func readsStreamlessTable(root Node) (yes bool) {
 	eachLeafIn(root, map[*CTE]bool{}, false, func(l *Leaf, _ bool) {
 		yes = yes || l.Table.Config == nil || l.Table.Config.Stream == nil
 	})

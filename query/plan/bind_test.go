@@ -13,7 +13,7 @@ import (
 func explainText(n Node) string { return strings.Join(Explain(n, ExplainOptions{}), "\n") }
 
 func TestBindSubstitutes(t *testing.T) {
-	q, err := prepareText(t, "select id from events where id in ($1, $2) and country = any($3) order by ts limit $4 offset $5", Options{})
+	q, err := prepareSQL(t, "select id from events where id in ($1, $2) and country = any($3) order by ts limit $4 offset $5", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestBindSubstitutes(t *testing.T) {
 		column.IntValue(schema.Int64, 1), column.IntValue(schema.Int64, 2),
 		{Type: schema.Text.AsList(), List: list}, column.IntValue(schema.Int64, 3), column.IntValue(schema.Int64, 4),
 	}
-	n, err := q.Bind(testContext(), params)
+	n, err := q.Bind(newContext(), params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,13 +41,13 @@ func TestBindSubstitutes(t *testing.T) {
 }
 
 func TestBindChecksParameters(t *testing.T) {
-	q, err := prepareText(t, "select id from events where id = $1 limit $2", Options{})
+	q, err := prepareSQL(t, "select id from events where id = $1 limit $2", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := func(code string, params ...column.Value) {
 		t.Helper()
-		_, err := q.Bind(testContext(), params)
+		_, err := q.Bind(newContext(), params)
 		if (err == nil) != (code == "") || err != nil && sqlerr.Code(err) != code {
 			t.Errorf("%v: %v", params, err)
 		}
@@ -65,7 +65,7 @@ func TestBindIsConcurrent(t *testing.T) {
 	const text = `with c as (select country, max(ts) m from events where ts > now() - $1::interval group by country)
 		select a.country, (select count(*) from users u where u.country = a.country and u.id > $2)
 		from c a join c b on a.country = b.country where a.m < $3 or exists (select 1 from users where id = $2) limit $4`
-	q, err := prepareText(t, text, Options{})
+	q, err := prepareSQL(t, text, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestBindIsConcurrent(t *testing.T) {
 					{Type: schema.Interval, Iv: column.Interval{Days: int32(i)}}, column.IntValue(schema.Int64, int64(g)),
 					column.IntValue(schema.Timestamp, int64(i)), column.IntValue(schema.Int64, int64(g+1)),
 				}
-				if _, err := q.Bind(testContext(), params); err != nil {
+				if _, err := q.Bind(newContext(), params); err != nil {
 					t.Error(err)
 				}
 			}
@@ -93,7 +93,7 @@ func TestBindIsConcurrent(t *testing.T) {
 func TestDeclaredParameterTypes(t *testing.T) {
 	f := func(text string, declared []schema.Type, want ...schema.Type) {
 		t.Helper()
-		q, err := prepareText(t, text, Options{ParamTypes: declared})
+		q, err := prepareSQL(t, text, Options{ParamTypes: declared})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
@@ -115,7 +115,7 @@ func TestDeclaredParameterTypes(t *testing.T) {
 }
 
 func TestResultOrigins(t *testing.T) {
-	q, err := prepareText(t, "select e.qty, x.n, qty + 1 from events e join (select id, name n from users) x on e.id = x.id", Options{})
+	q, err := prepareSQL(t, "select e.qty, x.n, qty + 1 from events e join (select id, name n from users) x on e.id = x.id", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestResultOrigins(t *testing.T) {
 func TestDefaultLimit(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
-		q, err := prepareText(t, text, Options{DefaultLimit: 10})
+		q, err := prepareSQL(t, text, Options{DefaultLimit: 10})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +150,7 @@ func TestNestedRepetitionIsBounded(t *testing.T) {
 	f := func(name, open, inner, end string, depth int, ok bool) {
 		t.Helper()
 		text := "select " + strings.Repeat(open, depth) + inner + strings.Repeat(end, depth) + " from events"
-		_, err := prepareText(t, text, Options{})
+		_, err := prepareSQL(t, text, Options{})
 		if ok && err != nil || !ok && sqlerr.Code(err) != sqlerr.StatementTooComplex {
 			t.Errorf("%s, %d deep: %v", name, depth, err)
 		}

@@ -83,7 +83,7 @@ func field(e Expr, name string, loc int) (Expr, error) {
 			name, e.Type()).At(loc)
 	}
 	i, m := findName(len(r.names), func(i int) (string, bool) { return r.names[i], true }, identifier{Name: name})
-	if m == noMatch || m == doubleMatch {
+	if m == noMatch || m == ambiguousMatch {
 		return nil, sqlerr.New(sqlerr.UndefinedColumn, "could not identify column %q in record data type", name).At(loc)
 	}
 	return atLocation(r.fields[i], loc), nil
@@ -124,7 +124,7 @@ func (x *exprBinder) subscript(e Expr, s *pg.A_Indices, loc int) (Expr, error) {
 		}
 		args = append(args, i)
 	}
-	f := builtin(name, exprTypes(args), x.dialect)
+	f := intrinsic(name, exprTypes(args), x.dialect)
 	return &Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }
 

@@ -71,14 +71,14 @@ const variadicPrefix = "variadic "
 func (tc *checker) variadic(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	for i := range args {
-		a, err := tc.settle(args[i], loc)
+		a, err := tc.resolveUnknown(args[i], loc)
 		if err != nil {
 			return nil, err
 		}
 		args[i] = a
 	}
-	args[len(args)-1] = oneDimension(args[len(args)-1])
-	f := builtin(variadicPrefix+name, exprTypes(args), tc.dialect)
+	args[len(args)-1] = flattenArray(args[len(args)-1])
+	f := intrinsic(variadicPrefix+name, exprTypes(args), tc.dialect)
 	if f == nil {
 		if args[len(args)-1].Type().Kind() != schema.KindList {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "VARIADIC argument must be an array").At(loc)

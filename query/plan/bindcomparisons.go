@@ -33,18 +33,18 @@ func (tc *checker) comparisons(op string, left Expr, c *sql.Constants, loc int) 
 		return newIn(left, values, !c.Or), nil
 	case len(c.Texts) > 0:
 	case oneOf:
-		if in := newIntegers(left, c.Integers, !c.Or); in != nil {
+		if in := newIntegerIn(left, c.Integers, !c.Or); in != nil {
 			return in, nil
 		}
 	case t.IsNumeric() && op != "=" && op != "<>":
-		return tc.binary(op, left, integerConst(strictest(op, c)), loc)
+		return tc.binary(op, left, integerConst(decisiveBound(op, c)), loc)
 	}
 	return tc.eachComparison(op, left, c, loc)
 }
 
 // decisiveBound returns the constant that decides a chain of < or > comparisons: the tightest bound
 // for AND and the loosest for OR.
-func strictest(op string, c *sql.Constants) int64 {
+func decisiveBound(op string, c *sql.Constants) int64 {
 	if (op[0] == '>') != c.Or {
 		return slices.Max(c.Integers)
 	}
@@ -64,7 +64,7 @@ func integerConst(v int64) *Const {
 func (tc *checker) eachComparison(op string, left Expr, c *sql.Constants, loc int) (Expr, error) {
 	var parts []Expr
 	add := func(k *Const) error {
-		if err := tc.goesOn(); err != nil {
+		if err := tc.checkCanceled(); err != nil {
 			return err
 		}
 		e, err := tc.binary(op, left, k, loc)
@@ -98,7 +98,7 @@ func (tc *checker) eachComparison(op string, left Expr, c *sql.Constants, loc in
 
 // comparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
 // nil if the tree is incomplete.
-func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
+func (b *binder) comparableSyntax(s *pg.SubLink) *pg.SubLink {
 	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
 	}

@@ -84,7 +84,7 @@ func slicesFunc(args []schema.Type) *fn.Func {
 				}
 				list := column.New(t.Elem(), 0)
 				if len(bounds)/2 <= int(t.More)+1 {
-					list = sliced(in[0].Value(i).List, bounds)
+					list = sliceDimensions(in[0].Value(i).List, bounds)
 				}
 				out.Append(column.Value{Type: t, List: list})
 			}
@@ -95,7 +95,7 @@ func slicesFunc(args []schema.Type) *fn.Func {
 
 // sliceDimensions slices the leading dimensions of l. bounds holds a lower and an upper bound for
 // each.
-func sliced(l *column.Vector, bounds []int) *column.Vector {
+func sliceDimensions(l *column.Vector, bounds []int) *column.Vector {
 	from, to := max(bounds[0]-1, 0), max(min(bounds[1], l.N), 0)
 	l = l.Slice(min(from, to), to)
 	if len(bounds) == 2 {
@@ -103,7 +103,7 @@ func sliced(l *column.Vector, bounds []int) *column.Vector {
 	}
 	out := column.New(l.Type, l.N)
 	for i := range l.N {
-		part := sliced(l.Value(i).List, bounds[2:])
+		part := sliceDimensions(l.Value(i).List, bounds[2:])
 		if part.N == 0 {
 			return column.New(l.Type, 0)
 		}
@@ -132,7 +132,7 @@ func flatFunc(array schema.Type) *fn.Func {
 }
 
 // flattenArray converts a multidimensional array to one dimension.
-func oneDimension(e Expr) Expr {
+func flattenArray(e Expr) Expr {
 	if e.Type().More == 0 {
 		return e
 	}
@@ -178,13 +178,13 @@ func commonDimensions(list []Expr) (more uint8) {
 func (tc *checker) coerceExactly(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
 	if from := e.Type(); t.List && from.List && from.More != t.More {
 		if !hasAnyDimensions(e) {
-			return nil, at(fn.ErrMixedDimensions(), loc)
+			return nil, errorAt(fn.ErrMixedDimensions(), loc)
 		}
 		return &Cast{Arg: e, Typ: t}, nil
 	}
 	x, err := tc.coerce(e, t, explicit, loc)
 	if err == nil && t.List && x.Type().More != t.More {
-		return nil, at(fn.ErrMixedDimensions(), loc)
+		return nil, errorAt(fn.ErrMixedDimensions(), loc)
 	}
 	return x, err
 }

@@ -44,9 +44,9 @@ type checker struct {
 	steps     int            // calls of CheckCanceled
 }
 
-// newChecker returns a Checker for the dialect and parameter types in opt. authorize is called for
+// New returns a Checker for the dialect and parameter types in opt. authorize is called for
 // each resolved function call, and can reject it.
-func newChecker(ctx *fn.Context, opt *Options, authorize func(*Call) error) *checker {
+func New(ctx *fn.Context, opt *Options, authorize func(*Call) error) *checker {
 	return &checker{
 		ctx: ctx, dialect: opt.Dialect, pinotRules: opt.Pinot, declared: opt.ParamTypes, authorize: authorize,
 		literals: map[*Const]int{}, sizes: map[Expr]int{},
@@ -59,25 +59,25 @@ type binder struct {
 	opt  Options // the current dialect and Pinot options are those of the Checker
 	stmt *sql.Statement
 
-	chained     int       // operator depth that the enclosing ADD and MULT calls expand to
-	repeats     int       // how often the enclosing aggregates bind the current expression; 0 means once
-	args        []Expr    // arguments of the SQL function being inlined, or nil
-	nested      int       // depth of enclosing views and functions
-	asOf        string    // default snapshot for tables without AS OF SNAPSHOT
-	past        bool      // some table is read as of a snapshot
-	known       []Expr    // predicates that a per-row FOR SYSTEM_TIME adds to the current join
-	demanded    *demanded // check on the left rows of the current join, or nil
-	moving      bool      // the plan must not be cached
-	periodScans int       // counts the scans of temporal tables that are not AS OF one valid time
-	times       *times    // default time clauses for temporal tables, or nil
-	guarded
+	chained        int           // operator depth that the enclosing ADD and MULT calls expand to
+	repeats        int           // how often the enclosing aggregates bind the current expression; 0 means once
+	args           []Expr        // arguments of the SQL function being inlined, or nil
+	nested         int           // depth of enclosing views and functions
+	asOf           string        // default snapshot for tables without AS OF SNAPSHOT
+	readsSnapshot  bool          // some table is read as of a snapshot
+	timePredicates []Expr        // predicates that a per-row FOR SYSTEM_TIME adds to the current join
+	horizonCheck   *horizonCheck // check on the left rows of the current join, or nil
+	uncacheable    bool          // the plan must not be cached
+	periodScans    int           // counts the scans of temporal tables that are not AS OF one valid time
+	times          *timeDefaults // default time clauses for temporal tables, or nil
+	securityState
 
 	nestedLocking bool // a subquery, CTE or view has a locking clause
 }
 
 // checkCanceled returns an error if the statement was canceled or timed out. It polls on every
 // 256th call.
-func (tc *checker) goesOn() error {
+func (tc *checker) checkCanceled() error {
 	if tc.steps++; tc.steps&0xff != 0 {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (tc *checker) goesOn() error {
 func (tc *checker) pinot() bool { return tc.dialect == fn.Pinot }
 
 // errorAt sets the source position of a SQL error that has none.
-func at(err error, loc int) error {
+func errorAt(err error, loc int) error {
 	var e *sqlerr.Error
 	if errors.As(err, &e) {
 		return e.At(loc)
@@ -145,11 +145,11 @@ func (tc *checker) coerce(e Expr, t schema.Type, explicit bool, loc int) (Expr, 
 	switch x := e.(type) {
 	case *Const:
 		if from.ID == schema.TypeUnknown && !from.List {
-			return tc.readLiteral(x, t, loc)
+			return tc.parseLiteral(x, t, loc)
 		}
 	case *Param:
 		if from.ID == schema.TypeUnknown {
-			return tc.typeParam(x, t, loc)
+			return tc.inferParam(x, t, loc)
 		}
 	case *Array:
 		if t.List && explicit {
@@ -180,7 +180,7 @@ func (tc *checker) coerceArray(a *Array, t schema.Type, loc int) (Expr, error) {
 
 // parseLiteral parses an untyped literal as type t. A value that depends on the session or the
 // clock stays a cast, but malformed input is rejected immediately.
-func (tc *checker) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) parseLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 	if c.Value.Null {
 		return &Const{Value: column.NullValue(t)}, nil
 	}
@@ -195,7 +195,7 @@ func (tc *checker) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 		if l, ok := tc.literals[c]; ok {
 			loc = l
 		}
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if t.ID == schema.TypeTimestampTZ && !tc.fixedZone || hasClock(t) && relativeTime(c.Value.B) {
 		return &Cast{Arg: &Const{Value: text}, Typ: t}, nil
@@ -205,7 +205,7 @@ func (tc *checker) readLiteral(c *Const, t schema.Type, loc int) (Expr, error) {
 }
 
 // inferParam infers the type of an untyped parameter from its use.
-func (tc *checker) typeParam(p *Param, t schema.Type, loc int) (Expr, error) {
+func (tc *checker) inferParam(p *Param, t schema.Type, loc int) (Expr, error) {
 	want := plainType(t)
 	known := tc.params[p.N-1]
 	switch {
@@ -236,7 +236,7 @@ func (tc *checker) coerceBool(e Expr, clause string, loc int) (Expr, error) {
 }
 
 // resolveUnknown converts an expression that is still untyped to text.
-func (tc *checker) settle(e Expr, loc int) (Expr, error) {
+func (tc *checker) resolveUnknown(e Expr, loc int) (Expr, error) {
 	if e.Type().ID == schema.TypeUnknown {
 		return tc.coerce(e, schema.Text, false, loc)
 	}
@@ -252,7 +252,7 @@ func (tc *checker) commonType(list []Expr, what string, locs func(int) int) ([]E
 		t, ok = fn.CommonType(exprTypes(list))
 	}
 	if !ok && differInDimensions(exprTypes(list)) {
-		return nil, t, at(fn.ErrMixedDimensions(), locs(0))
+		return nil, t, errorAt(fn.ErrMixedDimensions(), locs(0))
 	}
 	if !ok {
 		return nil, t, mismatch(list, what, locs)
@@ -304,7 +304,7 @@ func (tc *checker) call(name string, args []Expr, loc int) (Expr, error) {
 	args = asValues(args)
 	f, castTo, err := fn.Resolve(name, exprTypes(args), tc.dialect)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	out := make([]Expr, len(args))
 	types := make([]schema.Type, len(args))
@@ -397,7 +397,7 @@ func nodeLoc(n *pg.Node) int {
 }
 
 // nameParts returns the parts of a qualified name.
-func names(list []*pg.Node) []string {
+func nameParts(list []*pg.Node) []string {
 	out := make([]string, 0, len(list))
 	for _, n := range list {
 		if s := n.GetString_(); s != nil {
@@ -409,6 +409,6 @@ func names(list []*pg.Node) []string {
 
 func newBinder(ctx *fn.Context, stmt *sql.Statement, opt Options) *binder {
 	b := &binder{opt: opt, stmt: stmt}
-	b.checker = newChecker(ctx, &opt, b.allowCall)
+	b.checker = New(ctx, &opt, b.allowCall)
 	return b
 }

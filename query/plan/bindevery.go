@@ -28,8 +28,8 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (Expr, error) {
 	if nullable {
 		return nil, sqlerr.Unsupported("VALID_TIME EVERY with a temporal table on the nullable side of an outer join")
 	}
-	if v, ok := e.(*colVar); ok && v.rel.temporal != nil && v.rel.temporal.Asked.Valid == nil {
-		v.rel.temporal.Asked.Valid = &TimeClause{Kind: sql.TimeAll} // overrides SET VALID_TIME
+	if v, ok := e.(*columnVar); ok && v.rel.temporal != nil && v.rel.temporal.Clauses.Valid == nil {
+		v.rel.temporal.Clauses.Valid = &TimeClause{Kind: sql.TimeAll} // overrides SET VALID_TIME
 	}
 	return x.expr(cond)
 }

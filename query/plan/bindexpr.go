@@ -53,7 +53,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (Expr, error) {
 	if n == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
 	}
-	if err := x.goesOn(); err != nil {
+	if err := x.checkCanceled(); err != nil {
 		return nil, err
 	}
 	direct := x.direct
@@ -103,12 +103,12 @@ func (x *exprBinder) plainExpr(n *pg.Node) (Expr, error) {
 	case *pg.Node_SetToDefault:
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DEFAULT is not allowed in this context").At(int(v.SetToDefault.Location))
 	}
-	name, loc := x.construct(n)
+	name, loc := x.constructName(n)
 	return nil, sqlerr.Unsupported(name).At(loc)
 }
 
 // constructName names an unsupported syntax node by its first keyword, for error messages.
-func (b *binder) construct(n *pg.Node) (name string, loc int) {
+func (b *binder) constructName(n *pg.Node) (name string, loc int) {
 	m := n.ProtoReflect()
 	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
 	if f == nil {
@@ -154,7 +154,7 @@ func (tc *checker) constant(c *pg.A_Const) (Expr, error) {
 		return lit, nil
 	}
 	v, err := fn.ParseText(tc.ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
-	return &Const{Value: v}, at(err, int(c.Location))
+	return &Const{Value: v}, errorAt(err, int(c.Location))
 }
 
 // number parses a numeric literal that does not fit int4. The type is int8 if it fits, otherwise
@@ -208,7 +208,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (Expr, error) {
 	switch m {
 	case noMatch:
 		return nil, undefinedIn(it, id, loc)
-	case doubleMatch:
+	case ambiguousMatch:
 		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
 	}
 	return e, nil
@@ -242,7 +242,7 @@ func (x *exprBinder) wholeRow(it *nsItem, loc int) Expr {
 	if it.rel != nil && it.rel.call != nil && len(cols) == 1 {
 		return cols[0].expr
 	}
-	rec := &recordExpr{nullable: x.sel != nil && joinsOuter(x.sel.stmt.FromClause)}
+	rec := &recordExpr{nullable: x.sel != nil && hasOuterJoin(x.sel.stmt.FromClause)}
 	if it.rel != nil {
 		rec.typ = it.rel.rowType
 	}
@@ -314,7 +314,7 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (Expr, error) {
 		}
 		return foldLogic(args, false), nil
 	}
-	a, err = x.settle(a, nodeLoc(t.Arg))
+	a, err = x.resolveUnknown(a, nodeLoc(t.Arg))
 	return &IsNull{Arg: x.asStored(a), Negated: negated}, err
 }
 
@@ -367,7 +367,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (Expr, error) {
 		return x.array(a, t)
 	}
 	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
-		return x.readLiteral(&Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, nodeLoc(c.Arg))
+		return x.parseLiteral(&Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, nodeLoc(c.Arg))
 	}
 	a, err := x.expr(c.Arg)
 	if err != nil {
@@ -391,7 +391,7 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (Expr, error) {
 			return nil, err
 		}
 		arg = operands.share(arg)
-		if err := x.repeat(arg, len(c.Args), nodeLoc(c.Arg)); err != nil {
+		if err := x.checkRepeat(arg, len(c.Args), nodeLoc(c.Arg)); err != nil {
 			return nil, err
 		}
 	}
@@ -459,7 +459,7 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (Expr, error) {
 		return nil, err
 	}
 	for i, a := range args {
-		if err := x.repeat(a, 2, nodeLoc(c.Args[i])); err != nil {
+		if err := x.checkRepeat(a, 2, nodeLoc(c.Args[i])); err != nil {
 			return nil, err
 		}
 	}
@@ -509,7 +509,7 @@ func (x *exprBinder) collate(c *pg.CollateClause) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	parts := names(c.Collname)
+	parts := nameParts(c.Collname)
 	switch parts[len(parts)-1] {
 	case "default", "C", "POSIX", "ucs_basic", "C.UTF-8", "C.utf8":
 	default:

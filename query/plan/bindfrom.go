@@ -40,12 +40,12 @@ func (b *binder) fromItem(n *pg.Node, sc *scope) (fromItem, []*nsItem, error) {
 	case *pg.Node_RangeTableSample:
 		return b.tableSample(v.RangeTableSample, sc)
 	}
-	name, loc := b.construct(n)
+	name, loc := b.constructName(n)
 	return nil, nil, sqlerr.Unsupported(strings.TrimPrefix(name, "the expression ") + " in FROM").At(loc)
 }
 
 // singleItem wraps a relation as a FROM item and a namespace entry.
-func single(rel *relation, schemaName string) (fromItem, []*nsItem, error) {
+func singleItem(rel *relation, schemaName string) (fromItem, []*nsItem, error) {
 	return &relItem{rel: rel}, []*nsItem{{name: rel.name, schema: schemaName, rel: rel, relVisible: true, colsVisible: true}}, nil
 }
 
@@ -73,30 +73,30 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error
 	}
 	found, err := b.opt.Catalog.Relation(b.ctx, schemaName, id.Name, id.Quoted)
 	if err != nil {
-		return nil, nil, at(err, loc)
+		return nil, nil, errorAt(err, loc)
 	}
 	if found == nil || schemaName == "" && found.Virtual == nil && found.Schema == "" && !b.searchesPublic() {
 		return nil, nil, b.undefinedTable(r, id, schemaName)
 	}
 	found, restriction, err := b.allow(found, r)
 	if err != nil {
-		return nil, nil, at(err, loc)
+		return nil, nil, errorAt(err, loc)
 	}
 	if found.Refused != nil {
-		return nil, nil, at(found.Refused, loc)
+		return nil, nil, errorAt(found.Refused, loc)
 	}
 	rel, err := b.withTimes(found, loc, sc, func() (*relation, error) { return b.relationAt(found, loc) })
 	if err != nil {
-		return nil, nil, at(err, loc)
+		return nil, nil, errorAt(err, loc)
 	}
-	rel.filled = b.showsDefaults() && rel.table != nil && rel.table.Table != nil
+	rel.defaulted = b.showsDefaults() && rel.table != nil && rel.table.Table != nil
 	if found.RowType != 0 {
 		rel.rowType = schema.RowOf(found.RowType)
 	}
 	if r.Alias != nil {
 		rel.name = r.Alias.Aliasname
-		if err := rel.rename(names(r.Alias.Colnames)); err != nil {
-			return nil, nil, at(err, loc)
+		if err := rel.rename(nameParts(r.Alias.Colnames)); err != nil {
+			return nil, nil, errorAt(err, loc)
 		}
 		schemaName = ""
 	} else if schemaName == "" && found.Virtual != nil {
@@ -104,7 +104,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error
 	} else if schemaName == "" {
 		schemaName = found.Schema
 	}
-	item, ns, err := single(rel, schemaName)
+	item, ns, err := singleItem(rel, schemaName)
 	rel.target = r == b.stmt.Target
 	b.restrict(item, restriction)
 	return item, ns, err
@@ -120,20 +120,20 @@ func (b *binder) relationAt(found *Relation, loc int) (*relation, error) {
 	if found.View != nil {
 		return b.view(found.View)
 	}
-	found, err := b.then(found)
+	found, err := b.historicalSchema(found)
 	if err != nil {
 		return nil, err
 	}
-	rel := newTableRelation(found, found.name())
+	rel := newTableRelation(found, found.qualifier())
 	if found.Table != nil {
 		rel.asOf = b.asOf
 		if found.Table.Temporal() != nil {
 			rel.temporal = b.temporal()
 			rel.events = rel.temporal == nil
 		}
-		b.past = b.past || b.asOf != ""
+		b.readsSnapshot = b.readsSnapshot || b.asOf != ""
 	} else if own != "" {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot use AS OF SNAPSHOT on %q because it is not a table", found.name())
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot use AS OF SNAPSHOT on %q because it is not a table", found.qualifier())
 	}
 	return rel, nil
 }
@@ -143,7 +143,7 @@ func (b *binder) searchesPublic() bool {
 	return b.pinot() || b.opt.SearchPath == nil || slices.Contains(b.opt.SearchPath, "public")
 }
 
-func (r *Relation) name() string {
+func (r *Relation) qualifier() string {
 	if r.Name != "" {
 		return r.Name
 	}
@@ -198,9 +198,9 @@ func newQueryRelation(name string, q *query) *relation {
 	return rel
 }
 
-func (r *relation) addColumns(cols []queryCol) {
+func (r *relation) addColumns(cols []outputColumn) {
 	for _, c := range cols {
-		r.cols = append(r.cols, relCol{name: c.name, typ: c.typ, hidden: c.hidden, record: c.record})
+		r.cols = append(r.cols, relationColumn{name: c.name, typ: c.typ, hidden: c.hidden, record: c.record})
 	}
 }
 
@@ -211,11 +211,11 @@ func (b *binder) cteItem(c *cteDef, r *pg.RangeVar) (fromItem, []*nsItem, error)
 	rel.addColumns(c.cols)
 	if r.Alias != nil {
 		rel.name = r.Alias.Aliasname
-		if err := rel.rename(names(r.Alias.Colnames)); err != nil {
-			return nil, nil, at(err, int(r.Location))
+		if err := rel.rename(nameParts(r.Alias.Colnames)); err != nil {
+			return nil, nil, errorAt(err, int(r.Location))
 		}
 	}
-	return single(rel, "")
+	return singleItem(rel, "")
 }
 
 func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (fromItem, []*nsItem, error) {
@@ -232,17 +232,17 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (fromItem, []*n
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := b.settleQuery(q, -1); err != nil {
+	if err := b.resolveUnknownColumns(q, -1); err != nil {
 		return nil, nil, err
 	}
 	rel := newQueryRelation("", q)
 	if r.Alias != nil {
 		rel.name = r.Alias.Aliasname
-		if err := rel.rename(names(r.Alias.Colnames)); err != nil {
+		if err := rel.rename(nameParts(r.Alias.Colnames)); err != nil {
 			return nil, nil, err
 		}
 	}
-	return single(rel, "")
+	return singleItem(rel, "")
 }
 
 // newFunctionRelation makes a function a relation. A single result column is named after the
@@ -252,15 +252,15 @@ func newFunctionRelation(name string, c *Call, ordinality bool) *relation {
 	switch {
 	case len(c.Fn.SetCols) > 1:
 		for _, s := range c.Fn.SetCols {
-			rel.cols = append(rel.cols, relCol{name: s.Name, typ: s.Type})
+			rel.cols = append(rel.cols, relationColumn{name: s.Name, typ: s.Type})
 		}
 	case len(c.Fn.SetCols) == 1 && c.Fn.SetCols[0].Name != c.Fn.Name:
-		rel.cols = append(rel.cols, relCol{name: c.Fn.SetCols[0].Name, typ: c.Typ})
+		rel.cols = append(rel.cols, relationColumn{name: c.Fn.SetCols[0].Name, typ: c.Typ})
 	default:
-		rel.cols = append(rel.cols, relCol{name: name, typ: c.Typ})
+		rel.cols = append(rel.cols, relationColumn{name: name, typ: c.Typ})
 	}
 	if ordinality {
-		rel.cols = append(rel.cols, relCol{name: "ordinality", typ: schema.Int64})
+		rel.cols = append(rel.cols, relationColumn{name: "ordinality", typ: schema.Int64})
 	}
 	return rel
 }
@@ -279,7 +279,7 @@ var relationFunctions = map[string]string{
 // functionRelation returns the system view that a function in FROM stands for, nil if
 // it stands for none.
 func (b *binder) functionRelation(f *pg.FuncCall) (*relation, error) {
-	parts := names(f.GetFuncname())
+	parts := nameParts(f.GetFuncname())
 	if len(parts) == 0 || len(parts) > 1 && parts[0] != "pg_catalog" {
 		return nil, nil
 	}
@@ -299,23 +299,23 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (fromItem, []*nsI
 	if rel, err := b.functionRelation(r.Functions[0].GetList().GetItems()[0].GetFuncCall()); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.name = r.Alias.Aliasname
-			err = rel.rename(names(r.Alias.Colnames))
+			err = rel.rename(nameParts(r.Alias.Colnames))
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		return single(rel, "")
+		return singleItem(rel, "")
 	}
 	items := r.Functions[0].GetList().GetItems()
 	if rel, err := b.historyOf(items[0].GetFuncCall()); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.name = r.Alias.Aliasname
-			err = rel.rename(names(r.Alias.Colnames))
+			err = rel.rename(nameParts(r.Alias.Colnames))
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		return single(rel, "")
+		return singleItem(rel, "")
 	}
 	defs := r.Coldeflist
 	if len(items) > 1 {
@@ -330,9 +330,9 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (fromItem, []*nsI
 			}
 			if r.Alias != nil {
 				rel.name = r.Alias.Aliasname
-				err = rel.rename(names(r.Alias.Colnames))
+				err = rel.rename(nameParts(r.Alias.Colnames))
 			}
-			item, ns, _ := single(rel, "")
+			item, ns, _ := singleItem(rel, "")
 			return item, ns, err
 		}
 	}
@@ -349,7 +349,7 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (fromItem, []*nsI
 	}
 	var cols []string
 	if r.Alias != nil {
-		name, cols = r.Alias.Aliasname, names(r.Alias.Colnames)
+		name, cols = r.Alias.Aliasname, nameParts(r.Alias.Colnames)
 	}
 	rel := newFunctionRelation(name, call, r.Ordinality)
 	if len(defs) == 1 {
@@ -358,7 +358,7 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (fromItem, []*nsI
 	if err := rel.rename(cols); err != nil {
 		return nil, nil, err
 	}
-	return single(rel, "")
+	return singleItem(rel, "")
 }
 
 // tableFunction binds the call of a function in FROM.
@@ -381,12 +381,12 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*Call, string, error) {
 	if name == "unnest" && len(args) > 1 {
 		lists := make([]*pg.Node, len(f.Args))
 		for i, a := range f.Args {
-			one := syntax{loc: f.Location}.call(name, a)
+			one := nodeFactory{loc: f.Location}.call(name, a)
 			lists[i] = &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: []*pg.Node{one}}}}
 		}
 		return x.rowsFrom(lists)
 	}
-	e, err := x.populated(name, args, true, int(f.Location))
+	e, err := x.populateRecord(name, args, true, int(f.Location))
 	if e == nil && err == nil {
 		e, err = x.call(name, args, int(f.Location))
 	}
@@ -470,8 +470,8 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	demanded := b.demanded
-	b.demanded = nil
+	demanded := b.horizonCheck
+	b.horizonCheck = nil
 	item := &joinItem{kind: kind, left: left, right: right}
 	if err := b.extendJoin(item, j); err != nil {
 		return nil, nil, err
@@ -480,7 +480,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 	if err := addItems(&scope{}, all); err != nil {
 		return nil, nil, err
 	}
-	using := names(j.UsingClause)
+	using := nameParts(j.UsingClause)
 	if j.IsNatural {
 		using = naturalColumns(leftNames, rightNames)
 	}
@@ -498,7 +498,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 		}
 		item.on = Conjuncts(cond)
 	}
-	if n := b.joinWord(j).Match; n != nil {
+	if n := b.joinExtension(j).Match; n != nil {
 		x := exprBinder{binder: b, sc: &scope{parent: sc.parent, ctes: sc.ctes, items: all, pending: sc.items}, clause: "JOIN conditions"}
 		cond, err := x.condition(n.Node, "MATCH_CONDITION")
 		if err != nil {
@@ -507,11 +507,11 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 		item.on = append(Conjuncts(cond), item.on...) // the first inequality selects the nearest row
 	}
 	if item.asof {
-		if err := b.nearestWithin(item); err != nil {
+		if err := b.addAsofBounds(item); err != nil {
 			return nil, nil, err
 		}
 	}
-	item.on, b.known = append(item.on, b.known...), nil
+	item.on, b.timePredicates = append(item.on, b.timePredicates...), nil
 	if item.sequenced {
 		if all, err = b.sequenced(item, all, leftNames, rightNames); err != nil {
 			return nil, nil, err
@@ -523,7 +523,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 	if j.Alias != nil {
 		all, err = aliasJoin(j.Alias, all)
 	}
-	return demanded.of(item), all, err
+	return demanded.apply(item), all, err
 }
 
 // aliasJoin hides what is inside (a JOIN b) AS name.
@@ -534,7 +534,7 @@ func aliasJoin(a *pg.Alias, items []*nsItem) ([]*nsItem, error) {
 			j.cols = append(j.cols, it.columns(-1)...)
 		}
 	}
-	cols := names(a.Colnames)
+	cols := nameParts(a.Colnames)
 	if len(cols) > len(j.cols) {
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "table %q has %d columns available but %d columns specified",
 			a.Aliasname, len(j.cols), len(cols))
@@ -630,7 +630,7 @@ func usingColumn(items []*nsItem, id identifier, side string) (Expr, string, err
 	switch m {
 	case noMatch:
 		return nil, "", sqlerr.New(sqlerr.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", id.Name, side)
-	case doubleMatch:
+	case ambiguousMatch:
 		return nil, "", sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", id.Name, side)
 	}
 	cols := visibleColumns(items)

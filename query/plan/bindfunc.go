@@ -18,7 +18,7 @@ import (
 // funcName returns the name of a built-in function. It rejects schemas other than the system
 // schemas.
 func (x *exprBinder) funcName(f *pg.FuncCall) (string, error) {
-	parts := names(f.Funcname)
+	parts := nameParts(f.Funcname)
 	name := parts[len(parts)-1]
 	if len(parts) > 1 && parts[0] != "pg_catalog" && parts[0] != "information_schema" {
 		return "", sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", strings.Join(parts, ".")).At(int(f.Location))
@@ -53,7 +53,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 		}
 	}
 	if f.Over != nil {
-		return x.summed(f, name, x.windowCall)
+		return x.withSumFallback(f, name, x.windowCall)
 	}
 	if name == "gapfill" && x.pinot() {
 		return x.pinotGapFill(f)
@@ -62,7 +62,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 		return x.fill(f, name)
 	}
 	if agg.Exists(name) && !x.pinot() {
-		return x.summed(f, name, x.aggregate)
+		return x.withSumFallback(f, name, x.aggregate)
 	}
 	if window.Exists(name) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "window function %s requires an OVER clause", name).At(loc)
@@ -89,7 +89,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 	if e, err := x.typeCall(name, args, loc); e != nil || err != nil {
 		return e, err
 	}
-	if e, err := x.populated(name, args, false, loc); e != nil || err != nil {
+	if e, err := x.populateRecord(name, args, false, loc); e != nil || err != nil {
 		return e, err
 	}
 	call := x.call
@@ -121,7 +121,7 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	}
 	if !fn.Exists(name, x.dialect) {
 		if err := fn.UnsupportedName(name); err != nil {
-			return at(err, int(f.Location))
+			return errorAt(err, int(f.Location))
 		}
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))
 		if near, ok := sqlerr.Nearest(name, agg.Names()); ok {
@@ -161,7 +161,7 @@ func (x *exprBinder) aggregate(f *pg.FuncCall, name string) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.settleAggregate(&aggExpr{call: *call, typ: t, loc: loc})
+	return x.assignAggregate(&aggExpr{call: *call, typ: t, loc: loc})
 }
 
 // aggCall binds the arguments of a plain or windowed aggregate.
@@ -187,11 +187,11 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*AggCall, schema.Type
 	}
 	spec, castTo, err := agg.Resolve(name, exprTypes(args), distinct, x.dialect)
 	if err != nil {
-		return nil, schema.Type{}, at(err, loc)
+		return nil, schema.Type{}, errorAt(err, loc)
 	}
 	call := &AggCall{Spec: spec}
 	if err := call.setParams(params); err != nil {
-		return nil, schema.Type{}, at(err, loc)
+		return nil, schema.Type{}, errorAt(err, loc)
 	}
 	for i := range args {
 		if i >= len(castTo) {
@@ -229,7 +229,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*AggCall, schema.Type
 func isArgument(args []Expr, e Expr) bool {
 	return slices.ContainsFunc(args, func(a Expr) bool {
 		c, ok := a.(*Cast)
-		return equal(a, e) || ok && equal(c.Arg, e)
+		return SameExpr(a, e) || ok && SameExpr(c.Arg, e)
 	})
 }
 
@@ -306,7 +306,7 @@ func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (S
 	if err != nil {
 		return SortKey{}, err
 	}
-	if e, err = x.settle(e, nodeLoc(s.Node)); err != nil {
+	if e, err = x.resolveUnknown(e, nodeLoc(s.Node)); err != nil {
 		return SortKey{}, err
 	}
 	if _, ok := e.(*recordExpr); ok {
@@ -332,7 +332,7 @@ func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (
 	}
 	var keys []SortKey
 	for _, f := range recordFields(row) {
-		if f, err = x.settle(f, nodeLoc(s.Node)); err != nil {
+		if f, err = x.resolveUnknown(f, nodeLoc(s.Node)); err != nil {
 			return nil, err
 		}
 		keys = append(keys, SortKey{Expr: f, Desc: k.Desc, NullsFirst: k.Desc})
@@ -343,7 +343,7 @@ func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (Expr, error)) (
 // orderedKeys applies orderKey to each sort key, in place.
 func (tc *checker) orderedKeys(keys []SortKey) []SortKey {
 	for i := range keys {
-		keys[i].Expr = tc.ordered(keys[i].Expr)
+		keys[i].Expr = tc.orderKey(keys[i].Expr)
 	}
 	return keys
 }
@@ -353,7 +353,7 @@ func usedOperator(s *pg.SortBy) string {
 	if s.SortbyDir != pg.SortByDir_SORTBY_USING {
 		return ""
 	}
-	parts := names(s.UseOp)
+	parts := nameParts(s.UseOp)
 	return parts[len(parts)-1]
 }
 

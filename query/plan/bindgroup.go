@@ -33,11 +33,11 @@ func (sb *selectBinder) group() error {
 		}
 	}
 	if !plain {
-		sb.body.sets = sets
+		sb.body.groupingSets = sets
 	}
 	for i, target := range sb.groupTargets {
 		e := sb.body.groupBy[i]
-		if slices.ContainsFunc(sb.body.groupBy, func(other Expr) bool { return other != e && equal(other, e) }) {
+		if slices.ContainsFunc(sb.body.groupBy, func(other Expr) bool { return other != e && SameExpr(other, e) }) {
 			sb.body.targets[target].expr = &groupRef{body: sb.body, index: i, typ: e.Type()}
 		}
 	}
@@ -57,7 +57,7 @@ func (sb *selectBinder) targetGroupColumn(e Expr, loc int) (int, error) {
 	}
 	output := slices.IndexFunc(sb.body.targets, func(t target) bool { return t.expr == e })
 	if output < 0 {
-		output = slices.IndexFunc(sb.body.targets, func(t target) bool { return equal(t.expr, e) })
+		output = slices.IndexFunc(sb.body.targets, func(t target) bool { return SameExpr(t.expr, e) })
 	}
 	if output < 0 {
 		return sb.groupColumn(e, loc)
@@ -186,7 +186,7 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 
 // groupColumn returns the position of a group expression, which it adds if need be.
 func (sb *selectBinder) groupColumn(e Expr, loc int) (int, error) {
-	e, err := sb.settle(e, loc)
+	e, err := sb.resolveUnknown(e, loc)
 	if err != nil {
 		return 0, err
 	}
@@ -267,7 +267,7 @@ func (sb *selectBinder) groupName(n *pg.Node) (Expr, error) {
 	switch e, m := sb.sc.column(id, int(c.Location)); m {
 	case noMatch:
 		return sb.targetNamed(id, int(c.Location), "GROUP BY")
-	case doubleMatch:
+	case ambiguousMatch:
 		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(int(c.Location))
 	default:
 		return sb.exprs("GROUP BY").asGrouped(e), nil
@@ -290,7 +290,7 @@ func (sb *selectBinder) checkGrouping() error {
 	for _, k := range sb.body.order {
 		g.expr(k.Expr)
 	}
-	for _, e := range sb.body.on {
+	for _, e := range sb.body.distinctOn {
 		g.expr(e)
 	}
 	if g.err != nil {
@@ -311,37 +311,37 @@ func (g *groupCheck) expr(e Expr) {
 		return
 	}
 	for _, x := range g.body.groupBy {
-		if equal(x, e) {
+		if SameExpr(x, e) {
 			return
 		}
 	}
 	switch x := e.(type) {
 	case *aggExpr:
 		return
-	case *colVar:
+	case *columnVar:
 		g.column(x, "column \"%s.%s\" must appear in the GROUP BY clause or be used in an aggregate function")
 	case *recordExpr:
 		for _, f := range x.fields {
 			g.expr(f)
 		}
-	case *subExpr:
+	case *subqueryExpr:
 		eachQueryExpr(x.query, func(e Expr) {
-			if v, ok := e.(*colVar); ok && !g.grouped(v) {
+			if v, ok := e.(*columnVar); ok && !g.grouped(v) {
 				g.column(v, "subquery uses ungrouped column \"%s.%s\" from outer query")
 			}
 		})
 	}
-	eachChild(e, g.expr)
+	EachChild(e, g.expr)
 }
 
-func (g *groupCheck) grouped(v *colVar) bool {
-	return slices.ContainsFunc(g.body.groupBy, func(x Expr) bool { return equal(x, v) })
+func (g *groupCheck) grouped(v *columnVar) bool {
+	return slices.ContainsFunc(g.body.groupBy, func(x Expr) bool { return SameExpr(x, v) })
 }
 
-func (g *groupCheck) column(v *colVar, format string) {
+func (g *groupCheck) column(v *columnVar, format string) {
 	switch {
 	case !g.rels[v.rel] || g.err != nil:
-	case g.follows(v) || g.storedOfKey(v):
+	case g.functionallyDependent(v) || g.storedOfKey(v):
 		g.body.groupBy = append(g.body.groupBy, v)
 	default:
 		g.err = sqlerr.New(sqlerr.GroupingError, format, v.rel.name, v.rel.cols[v.col].name).At(v.loc)
@@ -350,8 +350,8 @@ func (g *groupCheck) column(v *colVar, format string) {
 
 // functionallyDependent reports whether the group keys include the primary key of the column's
 // table.
-func (g *groupCheck) follows(v *colVar) bool {
-	if g.body.sets != nil || v.rel.table == nil || v.rel.table.Table == nil || v.rel.temporal != nil || v.rel.events {
+func (g *groupCheck) functionallyDependent(v *columnVar) bool {
+	if g.body.groupingSets != nil || v.rel.table == nil || v.rel.table.Table == nil || v.rel.temporal != nil || v.rel.events {
 		return false
 	}
 	t := v.rel.table.Table
@@ -361,7 +361,7 @@ func (g *groupCheck) follows(v *colVar) bool {
 	for _, name := range t.Schema.PrimaryKey {
 		at := t.Schema.Index(name)
 		if !slices.ContainsFunc(g.body.groupBy, func(x Expr) bool {
-			k, ok := x.(*colVar)
+			k, ok := x.(*columnVar)
 			return ok && k.rel == v.rel && k.rel.cols[k.col].pseudo == "" && k.rel.cols[k.col].source == at
 		}) {
 			return false

@@ -44,7 +44,7 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(args, func(a Expr) bool { return x.home(a) == x.sel }) {
+	if !slices.ContainsFunc(args, func(a Expr) bool { return x.owningSelect(a) == x.sel }) {
 		return nil, sqlerr.Unsupported("GROUPING of an outer query's columns in a subquery").At(loc)
 	}
 	x.sel.hasGrouping = true
@@ -52,14 +52,14 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {
 }
 
 // expandGrouping replaces each GROUPING call with an expression over the grouping set number.
-func (sb *selectBinder) settleGrouping() error {
+func (sb *selectBinder) expandGrouping() error {
 	if !sb.hasGrouping {
 		return nil
 	}
 	b := sb.body
 	var failed error
 	settle := func(e Expr) Expr {
-		return rewrite(e, func(x Expr) Expr {
+		return Rewrite(e, func(x Expr) Expr {
 			g, ok := x.(*groupingExpr)
 			if !ok || failed != nil {
 				return x
@@ -77,7 +77,7 @@ func (sb *selectBinder) settleGrouping() error {
 	for i := range b.order {
 		b.order[i].Expr = settle(b.order[i].Expr)
 	}
-	b.on, _ = rewriteList(b.on, settle)
+	b.distinctOn, _ = rewriteList(b.distinctOn, settle)
 	if b.having != nil {
 		b.having = settle(b.having)
 	}
@@ -89,18 +89,18 @@ func (sb *selectBinder) settleGrouping() error {
 func (b *selectBody) groupingValue(g *groupingExpr) (Expr, error) {
 	at := make([]int, len(g.args))
 	for i, a := range g.args {
-		at[i] = slices.IndexFunc(b.groupBy, func(e Expr) bool { return equal(e, a) })
+		at[i] = slices.IndexFunc(b.groupBy, func(e Expr) bool { return SameExpr(e, a) })
 		if at[i] < 0 {
 			return nil, sqlerr.New(sqlerr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").At(g.loc)
 		}
 	}
 	number := func(n int64) *Const { return &Const{Value: column.IntValue(schema.Int32, n)} }
-	if b.sets == nil {
+	if b.groupingSets == nil {
 		return number(0), nil
 	}
 	sets := map[int64]*column.Vector{}
 	var values []int64
-	for i, set := range b.sets {
+	for i, set := range b.groupingSets {
 		v := int64(0)
 		for _, k := range at {
 			v <<= 1
@@ -130,7 +130,7 @@ func (b *selectBody) groupingValue(g *groupingExpr) (Expr, error) {
 // later.
 func (sb *selectBinder) groupRefs() error {
 	b := sb.body
-	if b.sets == nil {
+	if b.groupingSets == nil {
 		return nil
 	}
 	for i := range b.targets {
@@ -139,7 +139,7 @@ func (sb *selectBinder) groupRefs() error {
 	for i := range b.order {
 		b.order[i].Expr = b.overGroups(b.order[i].Expr)
 	}
-	b.on, _ = rewriteList(b.on, b.overGroups)
+	b.distinctOn, _ = rewriteList(b.distinctOn, b.overGroups)
 	if b.having != nil {
 		b.having = b.overGroups(b.having)
 	}
@@ -153,14 +153,14 @@ func (b *selectBody) overGroups(e Expr) Expr {
 		return e
 	}
 	for i, g := range b.groupBy {
-		if _, isConst := g.(*Const); e == g || !isConst && equal(e, g) {
+		if _, isConst := g.(*Const); e == g || !isConst && SameExpr(e, g) {
 			return &groupRef{body: b, index: i, typ: g.Type()}
 		}
 	}
-	if s, ok := e.(*subExpr); ok {
+	if s, ok := e.(*subqueryExpr); ok {
 		substitute(s.query, func(x Expr) Expr {
 			switch x := x.(type) {
-			case *colVar:
+			case *columnVar:
 				return b.overGroups(x)
 			case *outerAgg: // reads the input rows; returning a copy keeps substitute out of it
 				return &outerAgg{of: x.of, agg: x.agg}

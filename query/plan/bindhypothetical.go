@@ -27,8 +27,8 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, hasColumnRef) {
 		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
 	}
-	s := syntax{loc: f.Location}
-	before, equal := s.places(f)
+	s := nodeFactory{loc: f.Location}
+	before, equal := s.rankPredicates(f)
 	if f.AggFilter != nil {
 		before, equal = s.and(f.AggFilter, before), s.and(f.AggFilter, equal)
 	}
@@ -62,35 +62,37 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 }
 
 // nodeFactory builds syntax nodes that share one source position.
-type syntax struct{ loc int32 }
+type nodeFactory struct{ loc int32 }
 
-func (s syntax) name(n string) []*pg.Node {
+func (s nodeFactory) name(n string) []*pg.Node {
 	return []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: n}}}}
 }
 
-func (s syntax) op(name string, l, r *pg.Node) *pg.Node {
+func (s nodeFactory) op(name string, l, r *pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: s.name(name), Lexpr: l, Rexpr: r, Location: s.loc}}}
 }
 
-func (s syntax) call(name string, args ...*pg.Node) *pg.Node {
+func (s nodeFactory) call(name string, args ...*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: &pg.FuncCall{Funcname: s.name(name), Args: args, Location: s.loc}}}
 }
 
-func (s syntax) float(n *pg.Node) *pg.Node { return s.call("float8", n) }
+func (s nodeFactory) float(n *pg.Node) *pg.Node { return s.call("float8", n) }
 
-func (s syntax) number(n int32) *pg.Node {
+func (s nodeFactory) number(n int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: n}}, Location: s.loc}}}
 }
 
-func (s syntax) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
+func (s nodeFactory) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	if len(args) == 1 {
 		return args[0]
 	}
 	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: kind, Args: args, Location: s.loc}}}
 }
 
-func (s syntax) and(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_AND_EXPR, args...) }
-func (s syntax) or(args ...*pg.Node) *pg.Node  { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
+func (s nodeFactory) and(args ...*pg.Node) *pg.Node {
+	return s.logic(pg.BoolExprType_AND_EXPR, args...)
+}
+func (s nodeFactory) or(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
 
 func hasColumnRef(n *pg.Node) (found bool) {
 	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
@@ -100,13 +102,13 @@ func hasColumnRef(n *pg.Node) (found bool) {
 	return found
 }
 
-func (s syntax) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
+func (s nodeFactory) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
 }
 
 // rankPredicates returns the predicates that a row sorts before, and equal to, the direct arguments
 // of f.
-func (s syntax) places(f *pg.FuncCall) (before, equal *pg.Node) {
+func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
 	var alternatives, same []*pg.Node
 	for i, n := range f.AggOrder {
 		k := n.GetSortBy()

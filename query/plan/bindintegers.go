@@ -26,7 +26,7 @@ func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
 
 // newIntegerIn builds an IN list of integers. It returns nil unless left is an integer that can
 // equal one of the values.
-func newIntegers(left Expr, values []int64, negated bool) Expr {
+func newIntegerIn(left Expr, values []int64, negated bool) Expr {
 	t := left.Type()
 	if t != schema.Int16 && t != schema.Int32 && t != schema.Int64 {
 		return nil

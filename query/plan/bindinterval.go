@@ -31,7 +31,7 @@ type intervalQualifier struct {
 }
 
 func intervalQualifierOf(tn *pg.TypeName) intervalQualifier {
-	parts := names(tn.Names)
+	parts := nameParts(tn.Names)
 	if len(tn.Typmods) == 0 || len(parts) == 0 || parts[len(parts)-1] != "interval" {
 		return intervalQualifier{}
 	}

@@ -14,21 +14,21 @@ const betweenName = AnyPrefix + "between"
 
 // anyElementPrefix starts the name of a function (array, x) that tests "element op x" for any
 // element.
-const ofPrefix = AnyPrefix + "of "
+const anyElementPrefix = AnyPrefix + "of "
 
 // comparesElements reports whether an operator between list and single applies to the elements of
 // list.
-func (tc *checker) aboutElements(list, single Expr) bool {
+func (tc *checker) comparesElements(list, single Expr) bool {
 	return tc.dialect == fn.Pinot && list.Type().Kind() == schema.KindList && single.Type().Kind() != schema.KindList
 }
 
 // multiValue binds an operator between a multi-value column and a single value;
 // nil for any other operator.
 func (tc *checker) multiValue(name string, left, right Expr, loc int) (Expr, error) {
-	list, single, op := left, right, mirrored[name]
-	if !tc.aboutElements(list, single) {
+	list, single, op := left, right, commutedOperators[name]
+	if !tc.comparesElements(list, single) {
 		list, single, op = right, left, name
-		if !tc.aboutElements(list, single) || mirrored[name] == "" {
+		if !tc.comparesElements(list, single) || commutedOperators[name] == "" {
 			return nil, nil
 		}
 	}
@@ -42,9 +42,9 @@ func (tc *checker) multiValue(name string, left, right Expr, loc int) (Expr, err
 	case op != "":
 		return tc.quantified(AnyPrefix, op, single, list, loc)
 	case name == "~~" || name == "~~*" || name == "~" || name == "~*":
-		return tc.ofElements(name, list, single, loc)
+		return tc.anyElement(name, list, single, loc)
 	case name == "!~~" || name == "!~~*" || name == "!~" || name == "!~*":
-		e, err := tc.ofElements(name[1:], list, single, loc)
+		e, err := tc.anyElement(name[1:], list, single, loc)
 		if err != nil {
 			return nil, err
 		}
@@ -54,10 +54,10 @@ func (tc *checker) multiValue(name string, left, right Expr, loc int) (Expr, err
 }
 
 // anyElement binds the predicate that "element op single" holds for any element of list.
-func (tc *checker) ofElements(op string, list, single Expr, loc int) (Expr, error) {
+func (tc *checker) anyElement(op string, list, single Expr, loc int) (Expr, error) {
 	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, tc.dialect)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if single, err = tc.convertArg(single, castTo[1], loc); err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (tc *checker) ofElements(op string, list, single Expr, loc int) (Expr, erro
 		}
 	}
 	args := []Expr{list, single}
-	return &Call{Fn: ofElementsFunc(ofPrefix+op, f, exprTypes(args)), Args: args, Typ: schema.Bool}, nil
+	return &Call{Fn: anyElementFunc(anyElementPrefix+op, f, exprTypes(args)), Args: args, Typ: schema.Bool}, nil
 }
 
 // elementsIn binds mv [NOT] IN (list) for a multi-value column.
@@ -92,7 +92,7 @@ func (tc *checker) elementsIn(mv Expr, list []Expr, negated bool, loc int) (Expr
 // elementsEqual is the fallback of elementsIn for values that do not convert to the element type,
 // such as 1.5 for integers.
 func (tc *checker) elementsEqual(mv Expr, list []Expr, negated bool, loc int) (Expr, error) {
-	if err := tc.repeat(mv, len(list), loc); err != nil {
+	if err := tc.checkRepeat(mv, len(list), loc); err != nil {
 		return nil, err
 	}
 	parts := make([]Expr, len(list))
@@ -124,5 +124,5 @@ func (tc *checker) elementBetween(mv, lo, hi Expr, loc int) (Expr, error) {
 		*bound = e
 	}
 	args := []Expr{mv, lo, hi}
-	return &Call{Fn: builtin(betweenName, exprTypes(args), tc.dialect), Args: args, Typ: schema.Bool}, nil
+	return &Call{Fn: intrinsic(betweenName, exprTypes(args), tc.dialect), Args: args, Typ: schema.Bool}, nil
 }

@@ -37,7 +37,7 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 	}
 	switch x := n.Node.(type) {
 	case *pg.Node_ColumnRef:
-		if parts := names(x.ColumnRef.Fields); len(parts) > 0 {
+		if parts := nameParts(x.ColumnRef.Fields); len(parts) > 0 {
 			return parts[len(parts)-1], 2
 		}
 	case *pg.Node_AIndirection:
@@ -48,7 +48,7 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 		}
 		return b.figureName(x.AIndirection.Arg)
 	case *pg.Node_FuncCall:
-		parts := names(x.FuncCall.Funcname)
+		parts := nameParts(x.FuncCall.Funcname)
 		return parts[len(parts)-1], 2
 	case *pg.Node_GroupingFunc:
 		return "grouping", 2
@@ -60,7 +60,7 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 		if s, k := b.figureName(x.TypeCast.Arg); k > 1 {
 			return s, k
 		}
-		if parts := names(x.TypeCast.TypeName.Names); len(parts) > 0 {
+		if parts := nameParts(x.TypeCast.TypeName.Names); len(parts) > 0 {
 			return parts[len(parts)-1], 1
 		}
 	case *pg.Node_CollateClause:
@@ -160,7 +160,7 @@ func (b *binder) pinotName(n *pg.Node) (string, bool) {
 		if x.AExpr.Kind == pg.A_Expr_Kind_AEXPR_OP && x.AExpr.Lexpr != nil {
 			l, ok1 := b.pinotName(x.AExpr.Lexpr)
 			r, ok2 := b.pinotName(x.AExpr.Rexpr)
-			parts := names(x.AExpr.Name)
+			parts := nameParts(x.AExpr.Name)
 			if word := operatorWords[parts[len(parts)-1]]; word != "" && b.singleStage() {
 				return word + "(" + l + "," + r + ")", ok1 && ok2
 			}
@@ -208,7 +208,7 @@ func (b *binder) pinotCaseName(c *pg.CaseExpr) string {
 }
 
 func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
-	parts := names(f.Funcname)
+	parts := nameParts(f.Funcname)
 	if f.Over != nil || f.AggFilter != nil {
 		return "", false
 	}
@@ -245,7 +245,7 @@ func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
 
 // idents recovers the original case and quoting of a column reference from the query text.
 func (b *binder) idents(c *pg.ColumnRef) []sql.Ident {
-	parts := names(c.Fields)
+	parts := nameParts(c.Fields)
 	ids := b.stmt.Idents(int(c.Location))
 	if !b.sameNames(ids, parts) {
 		ids = make([]sql.Ident, len(parts))

@@ -23,7 +23,7 @@ type opInfo struct {
 // operator binds an operator expression of any kind.
 func (x *exprBinder) operator(e *pg.A_Expr) (Expr, error) {
 	loc := int(e.Location)
-	parts := names(e.Name)
+	parts := nameParts(e.Name)
 	name := parts[len(parts)-1]
 	if len(parts) > 1 && parts[0] != "pg_catalog" {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "operator does not exist: %s.%s", parts[0], name).At(loc)
@@ -57,7 +57,7 @@ func (x *exprBinder) operator(e *pg.A_Expr) (Expr, error) {
 		return x.quantified(AllPrefix, name, left, right, loc)
 	case pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
 		left, right = operands.share(x.asStored(left)), operands.share(x.asStored(right))
-		out, err := x.distinct(left, right, e.Kind == pg.A_Expr_Kind_AEXPR_DISTINCT, loc)
+		out, err := x.distinctFrom(left, right, e.Kind == pg.A_Expr_Kind_AEXPR_DISTINCT, loc)
 		return operands.bind(out), err
 	case pg.A_Expr_Kind_AEXPR_NULLIF:
 		out, err := x.nullIf(operands.share(left), right, loc)
@@ -99,14 +99,14 @@ func (tc *checker) binary(name string, left, right Expr, loc int) (Expr, error) 
 		return e, err
 	}
 	if (name == "@>" || name == "<@" || name == "&&") && left.Type().List && right.Type().List {
-		left, right = oneDimension(left), oneDimension(right)
+		left, right = flattenArray(left), flattenArray(right)
 	}
-	if text, ok := wholePattern(name, left, right); ok {
+	if text, ok := exactPattern(name, left, right); ok {
 		name, right = "=", &Const{Value: column.TextValue(text)}
 	}
 	e, err := tc.call(name, []Expr{left, right}, loc)
 	if c, ok := e.(*Call); ok && comparesJSON(c) {
-		return tc.call(name, []Expr{tc.ordered(c.Args[0]), tc.ordered(c.Args[1])}, loc)
+		return tc.call(name, []Expr{tc.orderKey(c.Args[0]), tc.orderKey(c.Args[1])}, loc)
 	}
 	return e, err
 }
@@ -131,7 +131,7 @@ func comparesJSON(c *Call) bool {
 
 // orderKey returns an expression whose stored form sorts in the order of e. That is e itself,
 // except for jsonb.
-func (tc *checker) ordered(e Expr) Expr {
+func (tc *checker) orderKey(e Expr) Expr {
 	if e.Type() != schema.JSONB {
 		return e
 	}
@@ -146,7 +146,7 @@ func (tc *checker) compareRows(name string, l, r *recordExpr, loc int) (Expr, er
 	if len(l.fields) != len(r.fields) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
 	}
-	if err := tc.repeat(l, len(l.fields), loc); err != nil {
+	if err := tc.checkRepeat(l, len(l.fields), loc); err != nil {
 		return nil, err
 	}
 	switch name {
@@ -198,7 +198,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 	}
 	nodes := e.Rexpr.GetList().GetItems()
 	if ext := x.integersAt(nodes); ext != nil {
-		if in := newIntegers(left, ext.Integers(), name == "<>"); in != nil {
+		if in := newIntegerIn(left, ext.Integers(), name == "<>"); in != nil {
 			return in, nil
 		}
 		nodes = integerNodes(ext)
@@ -211,7 +211,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 		return nil, err
 	}
 	negated := name == "<>"
-	if len(list) > 0 && x.aboutElements(left, list[0]) {
+	if len(list) > 0 && x.comparesElements(left, list[0]) {
 		return x.elementsIn(left, list, negated, int(e.Location))
 	}
 	var parts []Expr
@@ -223,7 +223,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (Expr, error) {
 			return nil, err
 		}
 	}
-	if err := x.repeat(left, len(list), nodeLoc(e.Lexpr)); err != nil {
+	if err := x.checkRepeat(left, len(list), nodeLoc(e.Lexpr)); err != nil {
 		return nil, err
 	}
 	for i, v := range list {
@@ -276,7 +276,7 @@ func (tc *checker) inArray(left Expr, list []Expr, nodes []*pg.Node, negated boo
 // isVariable reports whether the node e can vary from row to row.
 func isVariable(e Expr) bool {
 	switch e.(type) {
-	case *colVar, *subExpr, *aggExpr, *outerAgg, *windowExpr, *groupingExpr:
+	case *columnVar, *subqueryExpr, *aggExpr, *outerAgg, *windowExpr, *groupingExpr:
 		return true
 	}
 	return false
@@ -299,7 +299,7 @@ func (tc *checker) constantIn(left Expr, list []Expr, negated bool) Expr {
 		switch {
 		case v.Null:
 		case v.Type.ID == schema.TypeUnknown:
-			lit, err := tc.readLiteral(c, plainLiteral(t), -1)
+			lit, err := tc.parseLiteral(c, plainLiteral(t), -1)
 			k, isConst := lit.(*Const)
 			if err != nil || !isConst {
 				return nil
@@ -357,8 +357,8 @@ func (x *exprBinder) between(e *pg.A_Expr) (Expr, error) {
 		return nil, err
 	}
 	loc := int(e.Location)
-	multi := x.aboutElements(arg, bounds[0])
-	if err := x.repeat(arg, 4, loc); err != nil {
+	multi := x.comparesElements(arg, bounds[0])
+	if err := x.checkRepeat(arg, 4, loc); err != nil {
 		return nil, err
 	}
 	within := func(lo, hi Expr) (Expr, error) {
@@ -400,7 +400,7 @@ func (tc *checker) quantified(prefix, name string, left, right Expr, loc int) (E
 	}
 	f, castTo, err := fn.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, tc.dialect)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if left, err = tc.convertArg(left, castTo[0], loc); err != nil {
 		return nil, err
@@ -414,7 +414,7 @@ func (tc *checker) quantified(prefix, name string, left, right Expr, loc int) (E
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean").At(loc)
 	}
 	args := []Expr{left, right}
-	q := builtin(prefix+name, exprTypes(args), tc.dialect)
+	q := intrinsic(prefix+name, exprTypes(args), tc.dialect)
 	if q == nil {
 		return nil, sqlerr.Unsupported("operator " + name + " with ANY or ALL over " + right.Type().String()).At(loc)
 	}
@@ -435,16 +435,16 @@ func (tc *checker) asArray(left schema.Type, right Expr, loc int) (Expr, error) 
 	case t.Kind() != schema.KindList:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(loc)
 	}
-	return oneDimension(right), nil
+	return flattenArray(right), nil
 }
 
 // distinctFrom binds IS [NOT] DISTINCT FROM.
-func (tc *checker) distinct(left, right Expr, negated bool, loc int) (Expr, error) {
+func (tc *checker) distinctFrom(left, right Expr, negated bool, loc int) (Expr, error) {
 	if l, ok := left.(*recordExpr); ok {
 		if r, ok := right.(*recordExpr); ok && len(l.fields) == len(r.fields) {
 			parts := make([]Expr, len(l.fields))
 			for i := range parts {
-				p, err := tc.distinct(l.fields[i], r.fields[i], negated, loc)
+				p, err := tc.distinctFrom(l.fields[i], r.fields[i], negated, loc)
 				if err != nil {
 					return nil, err
 				}
@@ -455,7 +455,7 @@ func (tc *checker) distinct(left, right Expr, negated bool, loc int) (Expr, erro
 	}
 	cmp, err := tc.binary("=", left, right, loc)
 	if err == nil {
-		err = tc.repeat(cmp, 4, loc)
+		err = tc.checkRepeat(cmp, 4, loc)
 	}
 	if err != nil {
 		return nil, err
@@ -485,7 +485,7 @@ func keepsLeft(l, r schema.Type) bool {
 func (tc *checker) nullIf(left, right Expr, loc int) (Expr, error) {
 	cmp, err := tc.call("=", []Expr{left, right}, loc)
 	if err == nil {
-		err = tc.repeat(cmp, 2, loc)
+		err = tc.checkRepeat(cmp, 2, loc)
 	}
 	if err != nil {
 		return nil, err
@@ -500,14 +500,14 @@ func (tc *checker) nullIf(left, right Expr, loc int) (Expr, error) {
 // subLink binds a subquery in an expression.
 func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (Expr, error) {
 	loc := int(s.Location)
-	q, err := x.inner(s)
+	q, err := x.subLinkQuery(s)
 	if err != nil {
 		return nil, err
 	}
 	if s.SubLinkType == pg.SubLinkType_EXISTS_SUBLINK {
-		return &subExpr{kind: SubqueryExists, query: q, typ: schema.Bool, syntax: x.wholeSyntax(s), scope: x.sc}, nil
+		return &subqueryExpr{kind: SubqueryExists, query: q, typ: schema.Bool, syntax: x.comparableSyntax(s), scope: x.sc}, nil
 	}
-	if err := x.settleQuery(q, loc); err != nil {
+	if err := x.resolveUnknownColumns(q, loc); err != nil {
 		return nil, err
 	}
 	cols := q.visibleCols()
@@ -520,9 +520,9 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (Expr, error) {
 		cols = q.visibleCols()
 		if s.SubLinkType == pg.SubLinkType_ARRAY_SUBLINK {
 			t, err := arrayOf(cols[0].typ, loc)
-			return &subExpr{kind: SubqueryArray, query: q, typ: t, syntax: x.wholeSyntax(s), scope: x.sc}, err
+			return &subqueryExpr{kind: SubqueryArray, query: q, typ: t, syntax: x.comparableSyntax(s), scope: x.sc}, err
 		}
-		return &subExpr{kind: SubqueryScalar, query: q, typ: cols[0].typ, syntax: x.wholeSyntax(s), scope: x.sc}, nil
+		return &subqueryExpr{kind: SubqueryScalar, query: q, typ: cols[0].typ, syntax: x.comparableSyntax(s), scope: x.sc}, nil
 	case pg.SubLinkType_ANY_SUBLINK, pg.SubLinkType_ALL_SUBLINK:
 		return x.quantifiedQuery(s, q, direct)
 	}
@@ -530,7 +530,7 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (Expr, error) {
 }
 
 // subLinkQuery binds the query inside a subquery expression.
-func (x *exprBinder) inner(s *pg.SubLink) (*query, error) {
+func (x *exprBinder) subLinkQuery(s *pg.SubLink) (*query, error) {
 	sel := s.Subselect.GetSelectStmt()
 	if sel == nil {
 		return nil, sqlerr.Unsupported("this kind of subquery").At(int(s.Location))
@@ -559,7 +559,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr
 	}
 	f, castTo, err := fn.Resolve(name, []schema.Type{arg.Type(), cols[0].typ}, x.dialect)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if arg, err = x.convertArg(arg, castTo[0], loc); err != nil {
 		return nil, err
@@ -573,12 +573,12 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *query, direct bool) (Expr
 	if s.SubLinkType == pg.SubLinkType_ALL_SUBLINK {
 		kind = SubqueryAll
 	}
-	return &subExpr{kind: kind, query: q, arg: arg, op: &opInfo{fn: f, right: castTo[1]}, typ: schema.Bool, syntax: x.wholeSyntax(s), scope: x.sc}, nil
+	return &subqueryExpr{kind: kind, query: q, arg: arg, op: &opInfo{fn: f, right: castTo[1]}, typ: schema.Bool, syntax: x.comparableSyntax(s), scope: x.sc}, nil
 }
 
 // exactPattern returns the only string that a regular expression matches, if any. Clients look up
 // names with ^(name)$, and an equality can use an index.
-func wholePattern(op string, left, right Expr) (string, bool) {
+func exactPattern(op string, left, right Expr) (string, bool) {
 	c, ok := right.(*Const)
 	if t := left.Type(); op != "~" || !ok || c.Value.Null || !c.Value.Type.IsText() || !isText(t) && t != schema.Name {
 		return "", false

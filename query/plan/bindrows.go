@@ -46,15 +46,15 @@ func (x *exprBinder) comparedRows(r *recordExpr, name string, q *query, loc int)
 // asOuterValues prepares the fields of a row for evaluation inside the subquery that they are compared
 // with. Aggregates must still be computed by the query in which they are written.
 func (x *exprBinder) asOuterValues(fields []Expr, loc int) ([]Expr, error) {
-	immovable := func(e Expr) bool { _, isAgg := e.(*aggExpr); return !isAgg && unmergeable(e) && !isElement(e) }
+	immovable := func(e Expr) bool { _, isAgg := e.(*aggExpr); return !isAgg && immovable(e) && !isElement(e) }
 	out := make([]Expr, len(fields))
 	for i, f := range fields {
 		if contains(f, immovable) || hasVolatile(f) {
 			return nil, sqlerr.Unsupported("a volatile, set-returning, grouping or window function in a row that is compared with a subquery").At(loc)
 		}
-		out[i] = rewrite(f, func(e Expr) Expr {
+		out[i] = Rewrite(f, func(e Expr) Expr {
 			if a, ok := e.(*aggExpr); ok {
-				return x.sel.body.lend(a)
+				return x.sel.body.newOuterAgg(a)
 			}
 			return e
 		})
@@ -65,7 +65,7 @@ func (x *exprBinder) asOuterValues(fields []Expr, loc int) ([]Expr, error) {
 // output makes e the only column.
 func (c *comparedRows) output(e Expr) *query {
 	c.body.targets = []target{{name: "one", expr: e}}
-	c.query.cols = []queryCol{{name: "one", typ: e.Type()}}
+	c.query.cols = []outputColumn{{name: "one", typ: e.Type()}}
 	return c.query
 }
 
@@ -74,7 +74,7 @@ func (c *comparedRows) exist(where ...Expr) Expr {
 	for _, e := range where {
 		c.body.from.where = append(c.body.from.where, Conjuncts(e)...)
 	}
-	return &subExpr{kind: SubqueryExists, query: c.output(&Const{Value: column.IntValue(schema.Int32, 1)}), typ: schema.Bool}
+	return &subqueryExpr{kind: SubqueryExists, query: c.output(&Const{Value: column.IntValue(schema.Int32, 1)}), typ: schema.Bool}
 }
 
 // rowCompared binds (a, b) op (query), where the query returns at most one row.
@@ -84,9 +84,9 @@ func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (Exp
 	if err != nil {
 		return nil, err
 	}
-	q, err := x.inner(s)
+	q, err := x.subLinkQuery(s)
 	if err == nil {
-		err = x.settleQuery(q, loc)
+		err = x.resolveUnknownColumns(q, loc)
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (Exp
 	if err != nil {
 		return nil, err
 	}
-	return &subExpr{kind: SubqueryScalar, query: c.output(c.cmp), typ: schema.Bool}, nil
+	return &subqueryExpr{kind: SubqueryScalar, query: c.output(c.cmp), typ: schema.Bool}, nil
 }
 
 // rowQuantified binds (a, b) op ANY (query), including IN. ALL becomes NOT ANY with the negated
@@ -107,17 +107,17 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *recordExpr, name string, q 
 	}
 	all := s.SubLinkType == pg.SubLinkType_ALL_SUBLINK
 	if all {
-		if negated[name] == "" {
+		if negatedOperators[name] == "" {
 			return nil, sqlerr.Unsupported("operator " + name + " between rows").At(loc)
 		}
-		name = negated[name]
+		name = negatedOperators[name]
 	}
 	another := func() (*query, error) {
-		q, err := x.inner(s)
+		q, err := x.subLinkQuery(s)
 		if err != nil {
 			return nil, err
 		}
-		return q, x.settleQuery(q, loc)
+		return q, x.resolveUnknownColumns(q, loc)
 	}
 	var shared *cteDef
 	if isVolatile(q) { // every comparison must see the same rows
@@ -164,8 +164,8 @@ func withCTE(c *cteDef, e Expr) Expr {
 		return e
 	}
 	body := &selectBody{from: &fromGroup{}, targets: []target{{name: noName, expr: e}}}
-	q := &query{body: body, cols: []queryCol{{name: noName, typ: e.Type()}}, ctes: []*cteDef{c}}
-	return &subExpr{kind: SubqueryScalar, query: q, typ: e.Type()}
+	q := &query{body: body, cols: []outputColumn{{name: noName, typ: e.Type()}}, ctes: []*cteDef{c}}
+	return &subqueryExpr{kind: SubqueryScalar, query: q, typ: e.Type()}
 }
 
 // rowUnknown returns a predicate that is true if the comparison with some row is NULL. That
@@ -199,7 +199,7 @@ func anyNull(r *recordExpr) Expr {
 
 // operatorName is the operator of a comparison with a subquery; IN has none.
 func operatorName(s *pg.SubLink) string {
-	if parts := names(s.OperName); len(parts) > 0 {
+	if parts := nameParts(s.OperName); len(parts) > 0 {
 		return parts[len(parts)-1]
 	}
 	return "="

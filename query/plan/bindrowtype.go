@@ -22,7 +22,7 @@ type rowType struct {
 
 // rowTypeNamed returns the row type of the relation that tn names, or nil.
 func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
-	parts := names(tn.Names)
+	parts := nameParts(tn.Names)
 	if b.opt.Catalog == nil || len(parts) == 0 || len(tn.ArrayBounds)+len(tn.Typmods) > 0 || tn.PctType || tn.Setof {
 		return nil, nil
 	}
@@ -64,10 +64,10 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (Expr, error) {
 	if isRow {
 		out.nullable = row.nullable
 		if len(row.fields) != len(t.cols) {
-			return nil, sqlerr.New(codeCannotCoerce, "cannot cast type record to %s", strings.Join(names(c.TypeName.Names), ".")).At(loc).
+			return nil, sqlerr.New(codeCannotCoerce, "cannot cast type record to %s", strings.Join(nameParts(c.TypeName.Names), ".")).At(loc).
 				WithDetail("Input has %d columns, but the type has %d.", len(row.fields), len(t.cols))
 		}
-	} else if err := x.repeat(e, len(t.cols), loc); err != nil {
+	} else if err := x.checkRepeat(e, len(t.cols), loc); err != nil {
 		return nil, err
 	}
 	for i, col := range t.cols {
@@ -100,7 +100,7 @@ func int32Const(i int) Expr { return &Const{Value: column.IntValue(schema.Int32,
 // populateRecord binds json[b]_populate_record and json[b]_populate_recordset, whose result type is
 // the row type of the first argument. It returns nil for other calls. inFrom is true for a call in
 // FROM.
-func (x *exprBinder) populated(name string, args []Expr, inFrom bool, loc int) (Expr, error) {
+func (x *exprBinder) populateRecord(name string, args []Expr, inFrom bool, loc int) (Expr, error) {
 	kind, one := strings.CutSuffix(name, "_populate_record")
 	if !one {
 		kind, _ = strings.CutSuffix(name, "_populate_recordset")

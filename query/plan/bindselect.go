@@ -25,7 +25,7 @@ func (b *binder) query(s *pg.SelectStmt, outer *scope) (*query, error) {
 		}
 		ctes = sc.ctes
 	}
-	if err := refuseClauses(s); err != nil {
+	if err := rejectClauses(s); err != nil {
 		return nil, err
 	}
 	if len(s.LockingClause) > 0 && (b.nested > 0 || s != b.stmt.Node.GetSelectStmt()) {
@@ -39,12 +39,12 @@ func (b *binder) query(s *pg.SelectStmt, outer *scope) (*query, error) {
 	return q, b.limits(q, s, sc)
 }
 
-func refuseClauses(s *pg.SelectStmt) error {
+func rejectClauses(s *pg.SelectStmt) error {
 	switch {
 	case s.IntoClause != nil:
 		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
-	case len(s.LockingClause) > 0 && lockless(s) != "":
-		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockless(s))
+	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
+		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
 	case s.GroupDistinct:
 		return sqlerr.Unsupported("GROUP BY DISTINCT")
 	}
@@ -53,7 +53,7 @@ func refuseClauses(s *pg.SelectStmt) error {
 
 // lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
 // session implements locking clauses; they do not affect the plan.
-func lockless(s *pg.SelectStmt) string {
+func lockingConflict(s *pg.SelectStmt) string {
 	switch {
 	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
 		return "UNION/INTERSECT/EXCEPT"
@@ -108,7 +108,7 @@ func (x *exprBinder) rowCount(n *pg.Node) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if contains(e, func(e Expr) bool { _, ok := e.(*colVar); return ok }) {
+	if contains(e, func(e Expr) bool { _, ok := e.(*columnVar); return ok }) {
 		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(nodeLoc(n))
 	}
 	if e.Type() == schema.Int64 {
@@ -139,7 +139,7 @@ type selectBinder struct {
 	sc      *scope
 	stmt    *pg.SelectStmt
 	body    *selectBody
-	cols    []queryCol
+	cols    []outputColumn
 	nodes   []*pg.Node // syntax of each target; nil if it was expanded from *
 	windows map[string]*windowDef
 	setRels []*relation // set-returning functions of the select list
@@ -167,7 +167,7 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*query, error) {
 	sb.sc.sel = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
-		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.settleSets, sb.settleGrouping, sb.checkGrouping, sb.groupRefs,
+		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping, sb.checkGrouping, sb.groupRefs,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -247,7 +247,7 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e Expr) string {
 	if isElement(e) {
 		e = e.(*Call).Args[0]
 	}
-	if v, ok := e.(*colVar); ok && v.rel.cols[v.col].pseudo == "" && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
+	if v, ok := e.(*columnVar); ok && v.rel.cols[v.col].pseudo == "" && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
 		// The alias of a join or of a function can refer to a column by another name.
 		written, _ := sb.figureName(rt.Val)
 		if name := v.rel.cols[v.col].name; strings.EqualFold(name, written) {
@@ -259,7 +259,7 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e Expr) string {
 
 func (sb *selectBinder) addTarget(name string, e Expr, n *pg.Node) {
 	sb.body.targets = append(sb.body.targets, target{name: name, expr: e})
-	sb.cols = append(sb.cols, queryCol{name: name, typ: e.Type()})
+	sb.cols = append(sb.cols, outputColumn{name: name, typ: e.Type()})
 	sb.nodes = append(sb.nodes, n)
 }
 
@@ -332,7 +332,7 @@ func (sb *selectBinder) distinct() error {
 		return nil
 	}
 	if d[0].GetNode() == nil {
-		sb.body.unique = true
+		sb.body.distinct = true
 		return nil
 	}
 	for _, n := range d {
@@ -340,7 +340,7 @@ func (sb *selectBinder) distinct() error {
 		if err != nil {
 			return err
 		}
-		sb.body.on = append(sb.body.on, recordFields(e)...)
+		sb.body.distinctOn = append(sb.body.distinctOn, recordFields(e)...)
 	}
 	return nil
 }
@@ -353,11 +353,11 @@ func (sb *selectBinder) order() error {
 			return err
 		}
 		for _, k := range keys {
-			if sb.body.unique && !sb.isTarget(k.Expr) {
+			if sb.body.distinct && !sb.isTarget(k.Expr) {
 				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(nodeLoc(s.Node))
 			}
 		}
-		if !sb.body.unique && len(sb.body.on) == 0 {
+		if !sb.body.distinct && len(sb.body.distinctOn) == 0 {
 			keys = sb.exprs("ORDER BY").orderedKeys(keys)
 		}
 		sb.body.order = append(sb.body.order, keys...)
@@ -368,7 +368,7 @@ func (sb *selectBinder) order() error {
 // checkDistinctOn verifies that ORDER BY starts with the DISTINCT ON expressions, in any order.
 func (sb *selectBinder) checkDistinctOn() error {
 	for i, k := range sb.body.order {
-		if i < len(sb.body.on) && !slices.ContainsFunc(sb.body.on, func(e Expr) bool { return equal(e, k.Expr) }) {
+		if i < len(sb.body.distinctOn) && !slices.ContainsFunc(sb.body.distinctOn, func(e Expr) bool { return SameExpr(e, k.Expr) }) {
 			return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
 				At(nodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
 		}
@@ -377,7 +377,7 @@ func (sb *selectBinder) checkDistinctOn() error {
 }
 
 func (sb *selectBinder) isTarget(e Expr) bool {
-	return slices.ContainsFunc(sb.body.targets, func(t target) bool { return equal(t.expr, e) })
+	return slices.ContainsFunc(sb.body.targets, func(t target) bool { return SameExpr(t.expr, e) })
 }
 
 // outputExpr binds an item of ORDER BY or DISTINCT ON: the number or the name
@@ -401,7 +401,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (Expr, error) {
 	// A key that repeats an output means that output, not another call.
 	for i, output := range sb.nodes {
 		if output != nil && sb.sameExpr(output, n) {
-			return sb.settledTarget(i)
+			return sb.typedTarget(i)
 		}
 	}
 	return e, nil
@@ -420,13 +420,13 @@ func (sb *selectBinder) ordinal(n *pg.Node, clause string) (Expr, error) {
 	if i < 1 || i > len(sb.body.targets) {
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "%s position %d is not in select list", clause, i).At(int(c.Location))
 	}
-	return sb.settledTarget(i - 1)
+	return sb.typedTarget(i - 1)
 }
 
 // typedTarget returns target i, after converting it to text if it is untyped.
-func (sb *selectBinder) settledTarget(i int) (Expr, error) {
+func (sb *selectBinder) typedTarget(i int) (Expr, error) {
 	t := &sb.body.targets[i]
-	e, err := sb.settle(t.expr, -1)
+	e, err := sb.resolveUnknown(t.expr, -1)
 	if err == nil {
 		t.expr, sb.cols[i].typ = e, e.Type()
 	}
@@ -441,7 +441,7 @@ func (sb *selectBinder) targetNamed(id identifier, loc int, clause string) (Expr
 		if _, m := findName(1, func(int) (string, bool) { return sb.body.targets[i].name, true }, id); m == noMatch {
 			continue
 		}
-		if found >= 0 && !equal(sb.body.targets[found].expr, sb.body.targets[i].expr) {
+		if found >= 0 && !SameExpr(sb.body.targets[found].expr, sb.body.targets[i].expr) {
 			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "%s %q is ambiguous", clause, id.Name).At(loc)
 		}
 		if found < 0 {
@@ -451,7 +451,7 @@ func (sb *selectBinder) targetNamed(id identifier, loc int, clause string) (Expr
 	if found < 0 {
 		return nil, nil
 	}
-	return sb.settledTarget(found)
+	return sb.typedTarget(found)
 }
 
 // expandRecords adds a hidden output column for each field of a record column.
@@ -467,7 +467,7 @@ func (q *query) expandRecords(body *selectBody) {
 		for k, f := range r.fields {
 			f = asValue(f)
 			body.targets = append(body.targets, target{name: r.names[k], expr: f, hidden: true})
-			q.cols = append(q.cols, queryCol{name: r.names[k], typ: f.Type(), hidden: true})
+			q.cols = append(q.cols, outputColumn{name: r.names[k], typ: f.Type(), hidden: true})
 		}
 	}
 }

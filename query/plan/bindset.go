@@ -35,18 +35,18 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*query, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "each %s query must have the same number of columns", name).At(selectLoc(s.Rarg))
 	}
 	types := make([]schema.Type, len(l))
-	cols := make([]queryCol, len(l))
+	cols := make([]outputColumn, len(l))
 	for i := range l {
 		t, ok := fn.CommonType([]schema.Type{l[i].typ, r[i].typ})
 		if differInDimensions([]schema.Type{l[i].typ, r[i].typ}) {
-			return nil, at(fn.ErrMixedDimensions(), targetLoc(s.Rarg, i))
+			return nil, errorAt(fn.ErrMixedDimensions(), targetLoc(s.Rarg, i))
 		}
 		if !ok {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", name, plainType(l[i].typ), plainType(r[i].typ)).
 				At(targetLoc(s.Rarg, i))
 		}
 		types[i] = t
-		cols[i] = queryCol{name: l[i].name, typ: t}
+		cols[i] = outputColumn{name: l[i].name, typ: t}
 	}
 	for _, step := range castSteps(types) {
 		if err := b.castColumns(body.left, step, -1); err != nil {
@@ -123,7 +123,7 @@ func (b *binder) setColumn(q *query, n *pg.Node) (int, error) {
 	switch m {
 	case noMatch:
 		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", id.Name).At(nodeLoc(n))
-	case doubleMatch:
+	case ambiguousMatch:
 		return 0, sqlerr.New(sqlerr.AmbiguousColumn, "ORDER BY %q is ambiguous", id.Name).At(nodeLoc(n))
 	}
 	return i, nil
@@ -150,7 +150,7 @@ func (b *binder) values(s *pg.SelectStmt, sc *scope) (*query, error) {
 		if err != nil {
 			return nil, err
 		}
-		q.cols = append(q.cols, queryCol{name: "column" + strconv.Itoa(i+1), typ: t})
+		q.cols = append(q.cols, outputColumn{name: "column" + strconv.Itoa(i+1), typ: t})
 	}
 	return q, b.setOrder(q, s)
 }
@@ -176,7 +176,7 @@ func (x *exprBinder) valuesColumn(body *valuesBody, s *pg.SelectStmt, i int) (sc
 }
 
 // resolveUnknownColumns converts the output columns that are still untyped to text.
-func (tc *checker) settleQuery(q *query, loc int) error {
+func (tc *checker) resolveUnknownColumns(q *query, loc int) error {
 	types := make([]schema.Type, len(q.cols))
 	unknown := false
 	for i, c := range q.cols {
@@ -194,10 +194,10 @@ func (tc *checker) settleQuery(q *query, loc int) error {
 // castColumns converts the output columns of a query. It converts the expressions in place where
 // possible, so that untyped literals are parsed as the target type.
 func (tc *checker) castColumns(q *query, types []schema.Type, loc int) error {
-	if slices.EqualFunc(q.cols[:len(types)], types, func(c queryCol, t schema.Type) bool { return c.typ == t }) {
+	if slices.EqualFunc(q.cols[:len(types)], types, func(c outputColumn, t schema.Type) bool { return c.typ == t }) {
 		return nil
 	}
-	if q.comparesOutputs() && mergesValues(q.cols, types) || q.castsSetCall(types) {
+	if comparesOutputs(q) && mergesValues(q.cols, types) || castsSetCall(q, types) {
 		// The casts go into an outer query, but untyped literals must be converted where they stand.
 		literals := slices.Clone(types)
 		for i := range literals {
@@ -239,10 +239,10 @@ func (tc *checker) castColumns(q *query, types []schema.Type, loc int) error {
 }
 
 // comparesOutputs reports whether the query deduplicates, matches or sorts rows by its output columns.
-func (q *query) comparesOutputs() bool {
+func comparesOutputs(q *query) bool {
 	switch b := q.body.(type) {
 	case *selectBody:
-		return b.unique
+		return b.distinct
 	case *setBody:
 		return b.kind != SetUnion || !b.all || len(q.order) > 0
 	}
@@ -251,7 +251,7 @@ func (q *query) comparesOutputs() bool {
 
 // mergesValues reports whether converting the columns can make different values equal. Among the
 // implicit casts, those to a float can.
-func mergesValues(cols []queryCol, types []schema.Type) bool {
+func mergesValues(cols []outputColumn, types []schema.Type) bool {
 	for i, t := range types {
 		if from := cols[i].typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64) {
 			return true
@@ -262,7 +262,7 @@ func mergesValues(cols []queryCol, types []schema.Type) bool {
 
 // castsSetCall reports whether converting the columns would put a cast around a set-returning
 // function. A projection expands such a function only if it is a whole output.
-func (q *query) castsSetCall(types []schema.Type) bool {
+func castsSetCall(q *query, types []schema.Type) bool {
 	if b, ok := q.body.(*selectBody); ok {
 		for i, t := range types {
 			if t != q.cols[i].typ && isSetCall(b.targets[i].expr) {
@@ -274,10 +274,10 @@ func (q *query) castsSetCall(types []schema.Type) bool {
 }
 
 // selectFrom returns SELECT * FROM rel, where rel has the given columns.
-func selectFrom(rel *relation, cols []queryCol) *query {
+func selectFrom(rel *relation, cols []outputColumn) *query {
 	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: rel}}}}
 	for i, c := range cols {
-		v := &colVar{rel: rel, col: i, typ: c.typ, loc: -1}
+		v := &columnVar{rel: rel, col: i, typ: c.typ, loc: -1}
 		body.targets = append(body.targets, target{name: c.name, expr: v, hidden: c.hidden})
 	}
 	return &query{body: body, cols: slices.Clone(cols)}
@@ -296,9 +296,9 @@ func (tc *checker) castTargets(q *query, body *selectBody, types []schema.Type, 
 		}
 		body.targets[i].expr = e
 		q.cols[i].typ = t
-		if body.unique {
+		if body.distinct {
 			for k := range body.order {
-				if equal(body.order[k].Expr, old) {
+				if SameExpr(body.order[k].Expr, old) {
 					body.order[k].Expr = e
 				}
 			}
@@ -346,21 +346,21 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 	if err != nil {
 		return err
 	}
-	if err := b.settleQuery(q, loc); err != nil {
+	if err := b.resolveUnknownColumns(q, loc); err != nil {
 		return err
 	}
 	def.query = q
-	if err := def.setColumns(q, c); err != nil {
+	if err := setCTEColumns(def, q, c); err != nil {
 		return err
 	}
 	sc.ctes = append(sc.ctes, def)
 	return nil
 }
 
-// setColumns sets the columns of a CTE from its query and its column list.
-func (d *cteDef) setColumns(q *query, c *pg.CommonTableExpr) error {
+// setCTEColumns sets the columns of a CTE from its query and its column list.
+func setCTEColumns(d *cteDef, q *query, c *pg.CommonTableExpr) error {
 	d.cols = slices.Clone(q.cols)
-	list := names(c.Aliascolnames)
+	list := nameParts(c.Aliascolnames)
 	if len(list) > len(q.visibleCols()) {
 		return sqlerr.New(sqlerr.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
 			d.name, len(q.visibleCols()), len(list)).At(int(c.Location))
@@ -395,12 +395,12 @@ func (b *binder) recursiveCTE(def *cteDef, c *pg.CommonTableExpr, sel *pg.Select
 	if err != nil {
 		return err
 	}
-	if err := b.settleQuery(base, loc); err != nil {
+	if err := b.resolveUnknownColumns(base, loc); err != nil {
 		return err
 	}
 	base.ctes = append(slices.Clone(ctesOf(inner, sc)), base.ctes...)
 	def.query = base
-	if err := def.setColumns(base, c); err != nil {
+	if err := setCTEColumns(def, base, c); err != nil {
 		return err
 	}
 	sc.ctes = append(sc.ctes, def)

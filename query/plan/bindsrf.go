@@ -14,7 +14,7 @@ import (
 // share one relation.
 func (sb *selectBinder) setRelation(c *Call) *relation {
 	for _, r := range sb.setRels {
-		if equal(r.call, c) {
+		if SameExpr(r.call, c) {
 			return r
 		}
 	}
@@ -26,7 +26,7 @@ func (sb *selectBinder) setRelation(c *Call) *relation {
 // placeSetFunctions decides how the set-returning functions of the select list run. Several that
 // are whole output columns run in lockstep in the projection. In all other cases the functions are
 // joined laterally, which allows them anywhere in an expression.
-func (sb *selectBinder) settleSets() error {
+func (sb *selectBinder) placeSetFunctions() error {
 	if !sb.hasSets && len(sb.setRels) == 0 {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (sb *selectBinder) settleSets() error {
 	if n := len(calls) + len(sb.setRels); n > 1 && len(sb.setRels) > 0 || grouped && len(sb.setRels) > 0 {
 		return sqlerr.Unsupported("combining this set-returning function with aggregates or other set-returning functions in a select list")
 	}
-	if len(sb.body.on) > 0 && len(calls)+len(sb.setRels) > 0 && !sb.sortsBySet() {
+	if len(sb.body.distinctOn) > 0 && len(calls)+len(sb.setRels) > 0 && !sb.sortsBySet() {
 		// PostgreSQL would expand the functions after DISTINCT ON.
 		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
 	}
@@ -56,13 +56,13 @@ func (sb *selectBinder) settleSets() error {
 // hasInnerSet reports whether a set-returning function occurs below the root of e.
 func hasInnerSet(e Expr) bool {
 	found := false
-	eachChild(e, func(child Expr) { found = found || contains(child, isSetCall) })
+	EachChild(e, func(child Expr) { found = found || contains(child, isSetCall) })
 	return found
 }
 
 // sortKeyExprs returns the expressions of DISTINCT ON and ORDER BY.
 func (sb *selectBinder) sortKeyExprs() []Expr {
-	out := slices.Clone(sb.body.on)
+	out := slices.Clone(sb.body.distinctOn)
 	for _, k := range sb.body.order {
 		out = append(out, k.Expr)
 	}
@@ -73,7 +73,7 @@ func (sb *selectBinder) sortKeyExprs() []Expr {
 func (sb *selectBinder) sortsBySet() bool {
 	return slices.ContainsFunc(sb.sortKeyExprs(), func(key Expr) bool {
 		return contains(key, func(e Expr) bool {
-			v, ok := e.(*colVar)
+			v, ok := e.(*columnVar)
 			return isSetCall(e) || ok && slices.Contains(sb.setRels, v.rel)
 		})
 	})
@@ -83,7 +83,7 @@ func (sb *selectBinder) sortsBySet() bool {
 func (sb *selectBinder) innermostSets() []*Call {
 	var calls []*Call
 	collect := func(e Expr) bool {
-		if isSetCall(e) && !hasInnerSet(e) && !slices.ContainsFunc(calls, func(c *Call) bool { return equal(c, e) }) {
+		if isSetCall(e) && !hasInnerSet(e) && !slices.ContainsFunc(calls, func(c *Call) bool { return SameExpr(c, e) }) {
 			calls = append(calls, e.(*Call))
 		}
 		return true
@@ -117,7 +117,7 @@ func (sb *selectBinder) groupedSets() error {
 	for _, g := range sb.body.groupBy {
 		walk(g, func(e Expr) bool {
 			c, ok := e.(*Call)
-			if ok && c.Fn.Set && !slices.ContainsFunc(calls, func(o *Call) bool { return equal(o, c) }) {
+			if ok && c.Fn.Set && !slices.ContainsFunc(calls, func(o *Call) bool { return SameExpr(o, c) }) {
 				calls = append(calls, c)
 			}
 			return true
@@ -135,28 +135,28 @@ func (sb *selectBinder) groupedSets() error {
 	now := rel.ref(0, -1)
 	sb.replace(calls[0], now)
 	f := func(e Expr) Expr {
-		if equal(e, calls[0]) {
+		if SameExpr(e, calls[0]) {
 			return now
 		}
 		return e
 	}
-	sb.body.groupBy, _ = rewriteList(sb.body.groupBy, func(e Expr) Expr { return rewrite(e, f) })
+	sb.body.groupBy, _ = rewriteList(sb.body.groupBy, func(e Expr) Expr { return Rewrite(e, f) })
 	return nil
 }
 
 // replace substitutes an expression in the select list, ORDER BY and DISTINCT ON.
 func (sb *selectBinder) replace(old, now Expr) {
 	f := func(e Expr) Expr {
-		if equal(e, old) {
+		if SameExpr(e, old) {
 			return now
 		}
 		return e
 	}
 	for i := range sb.body.targets {
-		sb.body.targets[i].expr = rewrite(sb.body.targets[i].expr, f)
+		sb.body.targets[i].expr = Rewrite(sb.body.targets[i].expr, f)
 	}
-	sb.body.order, _ = rewriteKeys(sb.body.order, func(e Expr) Expr { return rewrite(e, f) })
-	sb.body.on, _ = rewriteList(sb.body.on, func(e Expr) Expr { return rewrite(e, f) })
+	sb.body.order, _ = rewriteKeys(sb.body.order, func(e Expr) Expr { return Rewrite(e, f) })
+	sb.body.distinctOn, _ = rewriteList(sb.body.distinctOn, func(e Expr) Expr { return Rewrite(e, f) })
 }
 
 // checkSets rejects a set-returning function that is nested in an output expression.
@@ -186,7 +186,7 @@ func callsSet(m protoreflect.Message) (found bool) {
 	case *pg.SelectStmt, *pg.A_Const, *pg.TypeName:
 		return false
 	case *pg.FuncCall:
-		parts := names(n.Funcname)
+		parts := nameParts(n.Funcname)
 		if fn.ReturnsSet(parts[len(parts)-1]) {
 			return true
 		}

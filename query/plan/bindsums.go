@@ -10,7 +10,7 @@ import (
 
 // withSumFallback binds an aggregate, and emulates two overloads that have no implementation:
 // avg(interval) as sum / count, and sum(money) through numeric.
-func (x *exprBinder) summed(f *pg.FuncCall, name string, bind func(*pg.FuncCall, string) (Expr, error)) (Expr, error) {
+func (x *exprBinder) withSumFallback(f *pg.FuncCall, name string, bind func(*pg.FuncCall, string) (Expr, error)) (Expr, error) {
 	e, err := bind(f, name)
 	if err == nil || name != "avg" && name != "sum" || len(f.Args) != 1 {
 		return e, err

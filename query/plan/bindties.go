@@ -15,7 +15,7 @@ func (b *binder) withTies(q *query) error {
 	switch {
 	case isSelect && len(body.order) == 0, !isSelect && len(q.order) == 0:
 		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
-	case !isSelect || body.unique || body.on != nil || body.sets != nil:
+	case !isSelect || body.distinct || body.distinctOn != nil || body.groupingSets != nil:
 		return sqlerr.Unsupported("WITH TIES with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
 	case q.limit == nil:
 		return nil

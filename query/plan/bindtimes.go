@@ -17,7 +17,7 @@ var errOldTemporal = sqlerr.New(sqlerr.FeatureNotSupported, "reading temporal ta
 
 // timeDefaults are the time clauses of an enclosing view reference. They apply to the temporal
 // tables that have none of their own.
-type times struct {
+type timeDefaults struct {
 	system, valid *TimeClause
 	used          bool // some table has used the clauses
 }
@@ -33,12 +33,12 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 	if found.Table.Temporal() != nil {
 		valid = found.Table.ValidType()
 	}
-	outer, t := b.times, &times{}
+	outer, t := b.times, &timeDefaults{}
 	if outer != nil {
 		t.system, t.valid = outer.system, outer.valid
 	}
 	var err error
-	row := perRow(own)
+	row := perRowTime(own)
 	switch {
 	case row != nil && found.Table.Temporal() == nil:
 		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table").At(own.At)
@@ -58,7 +58,7 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 	defer func() { b.times = outer }()
 	rel, err := bind()
 	if err == nil && row != nil {
-		err = b.knownAt(rel, *row, sc)
+		err = b.bindPerRowTime(rel, *row, sc)
 	}
 	if err == nil && !t.used {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", rel.name).At(own.At).
@@ -79,9 +79,9 @@ func (b *binder) temporal() *Temporal {
 		if b.times.system != nil && b.times.system.Kind == sql.TimeEvents {
 			return nil
 		}
-		out.Asked.System, out.Asked.Valid = b.times.system, b.times.valid
+		out.Clauses.System, out.Clauses.Valid = b.times.system, b.times.valid
 	}
-	if valid := out.Asked.Valid; valid == nil || valid.Kind != sql.TimeAsOf {
+	if valid := out.Clauses.Valid; valid == nil || valid.Kind != sql.TimeAsOf {
 		b.periodScans++
 	}
 	return out
@@ -124,7 +124,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*T
 // historicalSchema returns a temporal table with the columns that it had at the requested system
 // time. This works for literals and stable functions, but not for parameters. A view always sees
 // the columns that it was defined with.
-func (b *binder) then(found *Relation) (*Relation, error) {
+func (b *binder) historicalSchema(found *Relation) (*Relation, error) {
 	if found.Table.Temporal() == nil || b.nested > 0 || b.opt.TableAt == nil {
 		return found, nil
 	}
@@ -139,7 +139,7 @@ func (b *binder) then(found *Relation) (*Relation, error) {
 	if _, ok := at.Expr.(*Const); !ok {
 		return found, nil
 	}
-	b.moving = b.moving || contains(c.From.Expr, func(e Expr) bool {
+	b.uncacheable = b.uncacheable || contains(c.From.Expr, func(e Expr) bool {
 		call, ok := e.(*Call)
 		return ok && call.Fn.Volatility != fn.Immutable
 	})

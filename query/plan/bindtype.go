@@ -16,7 +16,7 @@ import (
 // typeName resolves a type name of a cast.
 func (tc *checker) typeName(tn *pg.TypeName) (schema.Type, error) {
 	loc := int(tn.Location)
-	parts := names(tn.Names)
+	parts := nameParts(tn.Names)
 	if len(parts) == 0 || tn.PctType || tn.Setof {
 		return schema.Type{}, sqlerr.Unsupported("this kind of type name").At(loc)
 	}
@@ -124,7 +124,7 @@ func checkNumericModifiers(name, mods string, loc int) error {
 // timePrecision returns the fractional digits of a type such as timestamp(3), and the function that
 // rounds to them. The function is "" for other types and for full precision.
 func timePrecision(tn *pg.TypeName) (digits int32, function string) {
-	parts := names(tn.Names)
+	parts := nameParts(tn.Names)
 	if len(parts) == 0 || len(tn.Typmods) != 1 || len(tn.ArrayBounds) > 0 {
 		return 0, ""
 	}

@@ -94,7 +94,7 @@ func (sb *selectBinder) qualify() error {
 	if ext.Kind != sql.ExtQualify {
 		return nil
 	}
-	if sb.body.sets != nil {
+	if sb.body.groupingSets != nil {
 		return sqlerr.Unsupported("QUALIFY with grouping sets").At(ext.Start)
 	}
 	x := sb.exprs("QUALIFY")
@@ -329,7 +329,7 @@ func (x *exprBinder) frameOffset(n *pg.Node, clause string) (Expr, error) {
 	}
 	own := map[*relation]bool{}
 	eachRelation(x.sel.body.from, func(r *relation) { own[r] = true })
-	if contains(e, func(e Expr) bool { v, ok := e.(*colVar); return ok && own[v.rel] }) {
+	if contains(e, func(e Expr) bool { v, ok := e.(*columnVar); return ok && own[v.rel] }) {
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", clause).At(nodeLoc(n))
 	}
 	return e, nil

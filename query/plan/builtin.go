@@ -24,14 +24,14 @@ const (
 	AllPrefix = "all "
 )
 
-func isBuiltin(name string) bool {
-	return name == subscriptName || name == sliceName || name == slicesName || name == flatName || strings.HasPrefix(name, variadicPrefix) || name == onlyName || name == elementName || strings.HasPrefix(name, keepPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
+func isIntrinsic(name string) bool {
+	return name == subscriptName || name == sliceName || name == slicesName || name == flatName || strings.HasPrefix(name, variadicPrefix) || name == singleValueName || name == elementName || strings.HasPrefix(name, filterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
 // intrinsic instantiates an intrinsic function for the argument types. It returns nil if there is
 // no match.
-func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
-	if f := builtinOfElements(name, args, d); f != nil {
+func intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
+	if f := multiValueIntrinsic(name, args, d); f != nil {
 		return f
 	}
 	if of, ok := strings.CutPrefix(name, variadicPrefix); ok {
@@ -56,8 +56,8 @@ func builtin(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if name == subscriptName && args[0].Kind() == schema.KindList && args[1] == schema.Int32 {
 		return subscriptFunc(args[0])
 	}
-	if name == onlyName && args[0] == schema.Int64 {
-		return onlyFunc(args[1])
+	if name == singleValueName && args[0] == schema.Int64 {
+		return singleValueFunc(args[1])
 	}
 	op, all := strings.CutPrefix(name, AllPrefix)
 	if !all {

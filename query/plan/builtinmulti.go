@@ -10,7 +10,7 @@ import (
 
 // multiValueIntrinsic instantiates a predicate over the elements of a Pinot multi-value column, or
 // returns nil.
-func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
+func multiValueIntrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if len(args) < 2 || args[0].Kind() != schema.KindList {
 		return nil
 	}
@@ -21,7 +21,7 @@ func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		}
 		return betweenFunc(args)
 	}
-	op, ok := strings.CutPrefix(name, ofPrefix)
+	op, ok := strings.CutPrefix(name, anyElementPrefix)
 	if !ok || len(args) != 2 {
 		return nil
 	}
@@ -30,12 +30,12 @@ func builtinOfElements(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}
-	return ofElementsFunc(name, f, args)
+	return anyElementFunc(name, f, args)
 }
 
 // anyElementFunc returns a function (array, x) that tests whether f(element, x) holds for any
 // element.
-func ofElementsFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
+func anyElementFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
 	return &fn.Func{
 		Name: name, Args: args, Ret: schema.Bool, NullCall: true,
 		Volatility: f.Volatility, NeedsSession: f.NeedsSession,

@@ -65,10 +65,10 @@ func (b *selectBody) clauses() clauses {
 	rest := *b
 	rest.from, rest.targets = nil, nil
 	c := take(&rest.grouped, clauseGrouping) | takeList(&rest.groupBy, clauseGrouping) |
-		takeList(&rest.sets, clauseGroupingSets) | take(&rest.having, clauseHaving) |
-		take(&rest.lends, clauseOuterAggregate) | take(&rest.gaps, clauseGapFill) |
-		take(&rest.filled, clausePinotGapFill) | take(&rest.qualify, clauseQualify) |
-		take(&rest.unique, clauseDistinct) | takeList(&rest.on, clauseDistinctOn) |
+		takeList(&rest.groupingSets, clauseGroupingSets) | take(&rest.having, clauseHaving) |
+		take(&rest.aggOwner, clauseOuterAggregate) | take(&rest.gaps, clauseGapFill) |
+		take(&rest.pinotGaps, clausePinotGapFill) | take(&rest.qualify, clauseQualify) |
+		take(&rest.distinct, clauseDistinct) | takeList(&rest.distinctOn, clauseDistinctOn) |
 		takeList(&rest.order, clauseOrderBy) | unknownIn(&rest)
 	b.eachOutput(func(e Expr) {
 		walk(e, func(x Expr) bool {

@@ -477,7 +477,7 @@ func (d *decoder) aggs() []AggCall {
 // resolveExact finds the function or intrinsic whose overload takes exactly these argument types,
 // without casts.
 func resolveExact(name string, args []schema.Type, d fn.Dialect) (*fn.Func, error) {
-	if f := builtin(name, args, d); f != nil {
+	if f := intrinsic(name, args, d); f != nil {
 		return f, nil
 	}
 	f, castTo, err := fn.Resolve(name, args, d)
@@ -501,8 +501,8 @@ func exprTypes(list []Expr) []schema.Type {
 // resolve finds the function of a decoded call. The name of FILTERMV contains SQL, which only the
 // binder can compile.
 func (d *decoder) resolve(name string, args []schema.Type) (*fn.Func, error) {
-	if strings.HasPrefix(name, keepPrefix) && len(args) == 1 {
-		if f, err := keepFunc(name, args[0]); err == nil {
+	if strings.HasPrefix(name, filterMVPrefix) && len(args) == 1 {
+		if f, err := filterMVFunc(name, args[0]); err == nil {
 			return f, nil
 		}
 	}

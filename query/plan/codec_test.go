@@ -13,11 +13,11 @@ import (
 // fragmentOf plans a statement and returns the fragment of its first leaf.
 func fragmentOf(t testing.TB, text string) *Fragment {
 	t.Helper()
-	q, err := prepareText(t, text, Options{})
+	q, err := prepareSQL(t, text, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	root, err := q.Bind(testContext(), nil)
+	root, err := q.Bind(newContext(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,15 +30,15 @@ func fragmentOf(t testing.TB, text string) *Fragment {
 	return &Fragment{
 		Leaf: leaf, Segments: []string{"s1", "s2"}, NowMicros: 17, Zone: "Europe/Berlin", User: "u",
 		Settings: map[string]string{"b": "2", "a": "1"}, Trace: true, MemoryLimit: 1 << 20, TimeoutMicros: 5,
-		Snapshot: []SnapshotMark{{Partition: 3, Seq: 99}}, Wanted: wantedOf(root),
+		Snapshot: []SnapshotMark{{Partition: 3, Seq: 99}}, Pushdown: pushdownOf(root),
 	}
 }
 
 // pushdownOf returns the pushdown of the plan's MergeAgg, or nil.
-func wantedOf(root Node) (w *Wanted) {
+func pushdownOf(root Node) (w *GroupPushdown) {
 	eachNode(root, func(n Node) {
 		if m, ok := n.(*MergeAgg); ok {
-			w = &m.Wanted
+			w = &m.Pushdown
 		}
 	})
 	return w
@@ -80,11 +80,11 @@ func TestFragmentRoundTrip(t *testing.T) {
 			g.Settings["a"] != "1" || !g.Trace || g.MemoryLimit != 1<<20 || g.TimeoutMicros != 5 || g.Snapshot[0].Seq != 99 {
 			t.Errorf("%s: %+v", text, g)
 		}
-		if (f.Wanted == nil) != (g.Wanted == nil) {
-			t.Errorf("%s: wanted %v, not %v", text, g.Wanted, f.Wanted)
-		} else if f.Wanted != nil {
-			got := ExplainTree(&MergeAgg{Input: g.Leaf, Wanted: *g.Wanted}, ExplainOptions{}).Details
-			want := ExplainTree(&MergeAgg{Input: f.Leaf, Wanted: *f.Wanted}, ExplainOptions{}).Details
+		if (f.Pushdown == nil) != (g.Pushdown == nil) {
+			t.Errorf("%s: wanted %v, not %v", text, g.Pushdown, f.Pushdown)
+		} else if f.Pushdown != nil {
+			got := ExplainTree(&MergeAgg{Input: g.Leaf, Pushdown: *g.Pushdown}, ExplainOptions{}).Details
+			want := ExplainTree(&MergeAgg{Input: f.Leaf, Pushdown: *f.Pushdown}, ExplainOptions{}).Details
 			if len(got) != len(want) || got == nil && strings.Contains(text, "having") {
 				t.Errorf("%s: got pushdown %q, want %q", text, got, want)
 			}
@@ -128,9 +128,9 @@ func equalLines(a, b []string) bool {
 	return true
 }
 
-func TestEncodeFragmentRefusesBrokerExpressions(t *testing.T) {
+func TestEncodeFragmentRejectsBrokerExpressions(t *testing.T) {
 	leaf := &Leaf{Table: &schema.Table{}, Limit: -1}
-	for _, e := range []Expr{&Param{N: 1, Typ: schema.Int64}, &OuterRef{Depth: 1}, &Subquery{}, &colVar{}} {
+	for _, e := range []Expr{&Param{N: 1, Typ: schema.Int64}, &OuterRef{Depth: 1}, &Subquery{}, &columnVar{}} {
 		leaf.Filter = e
 		if _, err := EncodeFragment(&Fragment{Leaf: leaf}); err == nil {
 			t.Errorf("%T was encoded", e)
@@ -195,21 +195,21 @@ func BenchmarkDecodeFragment(b *testing.B) {
 }
 
 func BenchmarkPrepare(b *testing.B) {
-	opt := Options{Catalog: newTestCatalog()}
+	opt := Options{Catalog: newCatalog()}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := prepareText(b, "select country, count(*), sum(price) from events where ts >= '2024-01-01' and ok group by country order by 2 desc limit 10", opt); err != nil {
+		if _, err := prepareSQL(b, "select country, count(*), sum(price) from events where ts >= '2024-01-01' and ok group by country order by 2 desc limit 10", opt); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
 func BenchmarkBind(b *testing.B) {
-	q, err := prepareText(b, "select id, product from events where id = $1 and ts >= $2 limit 10", Options{})
+	q, err := prepareSQL(b, "select id, product from events where id = $1 and ts >= $2 limit 10", Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
-	ctx := testContext()
+	ctx := newContext()
 	params := []column.Value{column.IntValue(schema.Int64, 5), column.IntValue(schema.Timestamp, 7)}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -3,7 +3,7 @@ package plan
 import "slices"
 
 // isCorrelated reports whether a plan references a row of an enclosing query.
-func refersOut(n Node) bool { return refersBeyond(n, 1) }
+func isCorrelated(n Node) bool { return refersBeyond(n, 1) }
 
 // refersBeyond reports whether n has an outer reference that reaches at least level queries up.
 func refersBeyond(n Node, level int) bool {

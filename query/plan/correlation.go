@@ -3,10 +3,10 @@ package plan
 // correlation is the FROM and WHERE of a subquery, with the predicates split into local and
 // correlated ones.
 type correlation struct {
-	items []fromItem
-	own   []Expr // uncorrelated predicates
-	keys  []keyPair
-	loose []Expr // correlated predicates other than keys
+	items    []fromItem
+	own      []Expr // uncorrelated predicates
+	keys     []keyPair
+	residual []Expr // correlated predicates other than keys
 	// inside holds all relations of the subquery.
 	inside relSet
 }
@@ -32,19 +32,19 @@ func (u *unnester) correlate(q *query, b *selectBody) (c correlation, ok bool) {
 	c.inside = definedIn(q)
 	items, where := flatten(b.from.items, b.from.where, u.rules)
 	for _, it := range items {
-		if !c.inside.holdsItem(it) {
+		if !c.inside.coversItem(it) {
 			return c, false
 		}
 	}
 	c.items = items
 	for _, w := range where {
 		switch k, isKey := c.key(w); {
-		case c.inside.holds(w):
+		case c.inside.covers(w):
 			c.own = append(c.own, w)
 		case isKey:
 			c.keys = append(c.keys, k)
 		default:
-			c.loose = append(c.loose, w)
+			c.residual = append(c.residual, w)
 		}
 	}
 	return c, true
@@ -65,7 +65,7 @@ func (c *correlation) key(e Expr) (k keyPair, ok bool) {
 func (c *correlation) sides(cmp *Call) (in, out Expr, ok bool) {
 	for i := range 2 {
 		in, out = cmp.Args[i], cmp.Args[1-i]
-		if c.inside.holds(in) && hasColumns(in) && c.inside.lacks(out) && !contains(in, computedInPlace) && !contains(out, computedInPlace) {
+		if c.inside.covers(in) && hasColumns(in) && c.inside.unusedBy(out) && !contains(in, computedInPlace) && !contains(out, computedInPlace) {
 			return in, out, true
 		}
 	}
@@ -74,12 +74,12 @@ func (c *correlation) sides(cmp *Call) (in, out Expr, ok bool) {
 
 // computedInPlace reports whether the node e cannot move into or out of a subquery.
 func computedInPlace(e Expr) bool {
-	_, sub := e.(*subExpr)
-	return sub || unmergeable(e)
+	_, sub := e.(*subqueryExpr)
+	return sub || immovable(e)
 }
 
 func hasColumns(e Expr) bool {
-	return contains(e, func(x Expr) bool { _, ok := x.(*colVar); return ok })
+	return contains(e, func(x Expr) bool { _, ok := x.(*columnVar); return ok })
 }
 
 // definedIn returns all relations in a query and the queries inside it.
@@ -90,10 +90,10 @@ func definedIn(q *query) relSet {
 		if b, ok := q.body.(*selectBody); ok {
 			eachRelation(b.from, func(r *relation) { s[r] = true })
 		}
-		q.inner(add)
-		q.slots(func(e *Expr) {
+		q.eachNested(add)
+		q.eachSlot(func(e *Expr) {
 			walk(*e, func(x Expr) bool {
-				if sub, ok := x.(*subExpr); ok {
+				if sub, ok := x.(*subqueryExpr); ok {
 					add(sub.query)
 				}
 				return true
@@ -105,26 +105,26 @@ func definedIn(q *query) relSet {
 }
 
 // covers reports whether e references only relations in s.
-func (s relSet) holds(e Expr) bool {
+func (s relSet) covers(e Expr) bool {
 	ok := true
-	walkDeep(e, func(x Expr) { ok = ok && !s.misses(x) })
+	walkDeep(e, func(x Expr) { ok = ok && !s.isForeign(x) })
 	return ok
 }
 
 // coversQuery is like covers for a query.
-func (s relSet) holdsQuery(q *query) bool {
+func (s relSet) coversQuery(q *query) bool {
 	ok := true
-	eachQueryExpr(q, func(x Expr) { ok = ok && !s.misses(x) })
+	eachQueryExpr(q, func(x Expr) { ok = ok && !s.isForeign(x) })
 	return ok
 }
 
 // coversItem is like covers for a FROM item.
-func (s relSet) holdsItem(it fromItem) bool {
+func (s relSet) coversItem(it fromItem) bool {
 	ok := true
-	fromSlots(it, func(e *Expr) { ok = ok && s.holds(*e) })
+	fromSlots(it, func(e *Expr) { ok = ok && s.covers(*e) })
 	eachRelation(it, func(r *relation) {
 		if r.query != nil {
-			ok = ok && s.holdsQuery(r.query)
+			ok = ok && s.coversQuery(r.query)
 		}
 	})
 	return ok
@@ -132,9 +132,9 @@ func (s relSet) holdsItem(it fromItem) bool {
 
 // isForeign reports whether e is a column of a relation outside s. Group references and outer
 // aggregates belong to a query, not to a relation, and always count as foreign.
-func (s relSet) misses(e Expr) bool {
+func (s relSet) isForeign(e Expr) bool {
 	switch e := e.(type) {
-	case *colVar:
+	case *columnVar:
 		return !s[e.rel]
 	case *groupRef, *outerAgg:
 		return true
@@ -143,4 +143,4 @@ func (s relSet) misses(e Expr) bool {
 }
 
 // unusedBy reports whether e references no relation in s.
-func (s relSet) lacks(e Expr) bool { return len(s.used(e)) == 0 }
+func (s relSet) unusedBy(e Expr) bool { return len(s.used(e)) == 0 }

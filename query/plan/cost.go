@@ -25,22 +25,22 @@ const (
 )
 
 // coster computes and memoizes operator costs from cardinality estimates.
-type pricer struct {
-	est   *estimator
-	known map[Node]Cost
+type coster struct {
+	est  *estimator
+	memo map[Node]Cost
 }
 
 // newCoster returns a Coster for finished plans.
-func newCoster(stats StatisticsOf) *pricer {
-	return &pricer{est: newEstimator(stats, nil), known: map[Node]Cost{}}
+func newCoster(stats StatisticsOf) *coster {
+	return &coster{est: newEstimator(stats, nil), memo: map[Node]Cost{}}
 }
 
 // cost returns the cost of an operator, including its inputs.
-func (p *pricer) cost(n Node) Cost {
-	if c, ok := p.known[n]; ok {
+func (p *coster) cost(n Node) Cost {
+	if c, ok := p.memo[n]; ok {
 		return c
 	}
-	c := Cost{Rows: math.Round(p.est.profile(n).rows), Width: widthOf(n.Columns())}
+	c := Cost{Rows: math.Round(p.est.cardinality(n).rows), Width: widthOf(n.Columns())}
 	if l, ok := n.(*Leaf); ok {
 		p.leaf(l, &c)
 	} else {
@@ -48,19 +48,19 @@ func (p *pricer) cost(n Node) Cost {
 	}
 	c.Total += c.Rows * rowPrice
 	c.Total = max(c.Total, c.Startup)
-	p.known[n] = c
+	p.memo[n] = c
 	return c
 }
 
-func (p *pricer) leaf(l *Leaf, c *Cost) {
+func (p *coster) leaf(l *Leaf, c *Cost) {
 	for i := range l.Joins {
 		if b := l.Joins[i].Build; b != nil {
 			c.Startup += p.cost(b).Total
 		}
 	}
-	scanned := tableRows(p.est.of, l.Table.ID)
+	scanned := tableRows(p.est.stats, l.Table.ID)
 	if l.Offline != nil {
-		scanned += tableRows(p.est.of, l.Offline.ID)
+		scanned += tableRows(p.est.stats, l.Offline.ID)
 	}
 	c.Startup += leafPrice
 	c.Total = c.Startup + scanned*valuePrice*float64(max(len(l.Cols), 1))
@@ -69,7 +69,7 @@ func (p *pricer) leaf(l *Leaf, c *Cost) {
 	}
 }
 
-func (p *pricer) operator(n Node, c *Cost) {
+func (p *coster) operator(n Node, c *Cost) {
 	rows, slowest := 0.0, 0.0
 	for _, in := range n.Inputs() {
 		x := p.cost(in)

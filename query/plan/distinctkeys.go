@@ -11,11 +11,11 @@ const (
 
 // distinctKeys deduplicates the right side of a semi or anti join if most of its keys repeat.
 func (p *planner) distinctKeys(j *Join) {
-	if j.Kind != JoinSemi && j.Kind != JoinAnti || j.Residual != nil || len(j.RightKeys) == 0 || !fusable(j.Right) {
+	if j.Kind != JoinSemi && j.Kind != JoinAnti || j.Residual != nil || len(j.RightKeys) == 0 || !isPlainScan(j.Right) {
 		return
 	}
-	in := p.est.profile(j.Right)
-	if in.rows < manySemiRows || groupsOf(in, j.RightKeys) > fewDistinct*in.rows {
+	in := p.est.cardinality(j.Right)
+	if in.rows < manySemiRows || groupCount(in, j.RightKeys) > fewDistinct*in.rows {
 		return
 	}
 	cols := j.Right.Columns()
@@ -32,7 +32,7 @@ func (p *planner) distinctKeys(j *Join) {
 		return
 	}
 	leaf.DropUnread()
-	j.Right = &MergeAgg{Input: leaf, Groups: len(out), Wanted: wantAll(), Out: out}
+	j.Right = &MergeAgg{Input: leaf, Groups: len(out), Pushdown: allGroups(), Out: out}
 	j.RightKeys = slices.Clone(j.RightKeys)
 	for i := range out {
 		j.RightKeys[i] = columnRef(j.Right, i)

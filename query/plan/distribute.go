@@ -20,8 +20,8 @@ type ExchangeOptions struct {
 // The number of join input rows, and of groups, from which an exchange is cheaper than sending
 // everything to the broker.
 const (
-	dividedRows   = 250_000
-	dividedGroups = 50_000
+	exchangeRows   = 250_000
+	exchangeGroups = 50_000
 )
 
 // The number and total size of partial groups up to which the broker merges them without an
@@ -50,35 +50,35 @@ func newDistributor(opt ExchangeOptions) *distributor {
 
 // needsExchanges reports whether Distribute would add an exchange, and returns the table sizes on
 // which that decision depends.
-func exchanges(root Node, opt Options) (bool, sizes) {
+func needsExchanges(root Node, opt Options) (bool, tableSizes) {
 	d := newDistributor(ExchangeOptions{Statistics: opt.Statistics, Dialect: opt.Dialect})
 	d.node(root)
 	return d.gathers > 0, d.est.sizes
 }
 
 // partitioned is a subplan that runs on several servers, each over one partition of the rows.
-type share struct {
+type partitioned struct {
 	node Node
 	// by lists the partitioning keys, as columns of node in hash order. Rows that are equal in all
 	// columns of one key are on the same server.
 	by [][]int
 	// after adds the operators that combine the gathered partitions. It is nil if concatenation
 	// suffices.
-	after func(Node) Node
-	pays  bool
+	after      func(Node) Node
+	worthwhile bool
 }
 
 // node returns the distributed plan for n.
 func (d *distributor) node(n Node) Node {
-	if s := d.share(n, nil); s != nil && (s.pays || d.opt.Always) {
+	if s := d.partition(n, nil); s != nil && (s.worthwhile || d.opt.Always) {
 		return d.gather(s)
 	}
-	return d.below(d.whole(n))
+	return d.distributeInputs(d.hoistLargeJoins(n))
 }
 
 // distributeInputs copies an operator and distributes its inputs.
-func (d *distributor) below(n Node) Node {
-	out := copyWhole(n)
+func (d *distributor) distributeInputs(n Node) Node {
+	out := copyWithHints(n)
 	if s, ok := out.(*CTEScan); ok {
 		s.CTE = d.cte(s.CTE)
 		return out
@@ -109,7 +109,7 @@ func (d *distributor) cte(c *CTE) *CTE {
 }
 
 // gather returns the plan that collects a partitioned subplan at the broker.
-func (d *distributor) gather(s *share) Node {
+func (d *distributor) gather(s *partitioned) Node {
 	d.gathers++
 	d.finish(s.node)
 	g := &Gather{Input: s.node}
@@ -124,7 +124,7 @@ func (d *distributor) finish(n Node) {
 	for i, r := range Ports(n) {
 		r.Port = i
 		if l, ok := r.Input.(*Leaf); ok {
-			r.Input = d.below(l)
+			r.Input = d.distributeInputs(l)
 		} else {
 			d.finish(r.Input)
 		}
@@ -133,8 +133,8 @@ func (d *distributor) finish(n Node) {
 
 // partition returns the partitioned form of n, or nil if n must run on the broker. keys, over the
 // columns of n, is the preferred partitioning.
-func (d *distributor) share(n Node, keys []Expr) *share {
-	n = d.whole(n)
+func (d *distributor) partition(n Node, keys []Expr) *partitioned {
+	n = d.hoistLargeJoins(n)
 	for _, e := range nodeExprs(n) {
 		if !leafSafe(e, d.opt.Dialect) {
 			return nil
@@ -163,25 +163,25 @@ func (d *distributor) share(n Node, keys []Expr) *share {
 }
 
 // input is like partition, but rejects a subplan that needs a combining step.
-func (d *distributor) input(n Node, keys []Expr) *share {
-	if s := d.share(n, keys); s != nil && s.after == nil {
+func (d *distributor) input(n Node, keys []Expr) *partitioned {
+	if s := d.partition(n, keys); s != nil && s.after == nil {
 		return s
 	}
 	return nil
 }
 
 // over partitions a unary operator that works with any partitioning of its input.
-func (d *distributor) over(n, in Node, keys []Expr) *share {
+func (d *distributor) over(n, in Node, keys []Expr) *partitioned {
 	s := d.input(in, keys)
 	if s == nil {
 		return nil
 	}
-	out := copyWhole(n)
+	out := copyWithHints(n)
 	eachInput(out, func(at *Node) error { *at = s.node; return nil })
-	return &share{node: out, by: s.by, pays: s.pays}
+	return &partitioned{node: out, by: s.by, worthwhile: s.worthwhile}
 }
 
-func (d *distributor) project(n *Project) *share {
+func (d *distributor) project(n *Project) *partitioned {
 	if len(n.Exprs) == 0 || slices.ContainsFunc(n.Exprs, isSetCall) {
 		return nil
 	}
@@ -212,22 +212,22 @@ func (d *distributor) project(n *Project) *share {
 }
 
 // distinct partitions a Distinct so that equal rows reach the same server.
-func (d *distributor) distinct(n *Distinct) *share {
+func (d *distributor) distinct(n *Distinct) *partitioned {
 	s := d.over(n, n.Input, nil)
 	if s == nil || n.On != nil {
 		return nil
 	}
 	if len(s.by) == 0 {
-		s.node = &Distinct{Input: redistribute(s.node, columnRefs(n))}
+		s.node = &Distinct{Input: newRedistribute(s.node, columnRefs(n))}
 		s.by = [][]int{firstColumns(len(n.Columns()))}
 	}
 	return s
 }
 
 // merged moves the merge of a leaf's partial groups to the servers.
-func (d *distributor) merged(n *MergeAgg, keys []Expr) *share {
+func (d *distributor) merged(n *MergeAgg, keys []Expr) *partitioned {
 	l, ok := n.Input.(*Leaf)
-	if !ok || n.Groups == 0 || n.GroupingSets != nil || refersOut(l) {
+	if !ok || n.Groups == 0 || n.GroupingSets != nil || isCorrelated(l) {
 		return nil
 	}
 	by := firstColumns(n.Groups)
@@ -235,20 +235,20 @@ func (d *distributor) merged(n *MergeAgg, keys []Expr) *share {
 		by = cols
 	}
 	out := *n
-	out.Wanted = wantAll()
+	out.Pushdown = allGroups()
 	refs := make([]Expr, len(by))
 	for i, c := range by {
 		refs[i] = columnRef(l, c)
 	}
-	out.Input = redistribute(l, refs)
-	groups := d.est.profile(l).rows
+	out.Input = newRedistribute(l, refs)
+	groups := d.est.cardinality(l).rows
 	many := groups >= mergedGroups || groups*rowWidth(l.Out) >= mergedBytes
-	return &share{node: &out, by: [][]int{by}, pays: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
+	return &partitioned{node: &out, by: [][]int{by}, worthwhile: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
 }
 
 // aggregate partitions an aggregation. If a group can span servers, they compute partial groups,
 // which are merged by servers if there are many and by the broker otherwise.
-func (d *distributor) aggregate(n *Aggregate) *share {
+func (d *distributor) aggregate(n *Aggregate) *partitioned {
 	if n.GroupingSets != nil || slices.ContainsFunc(n.Aggs, func(a AggCall) bool { return len(a.OrderBy) > 0 }) {
 		return nil
 	}
@@ -259,23 +259,23 @@ func (d *distributor) aggregate(n *Aggregate) *share {
 	own := *n
 	own.Input = s.node
 	all := firstColumns(len(n.GroupBy))
-	if at := s.within(n.GroupBy); at != nil {
-		return &share{node: &own, by: [][]int{at}, pays: s.pays}
+	if at := s.keyPositions(n.GroupBy); at != nil {
+		return &partitioned{node: &own, by: [][]int{at}, worthwhile: s.worthwhile}
 	}
-	groups := d.est.profile(n).rows
-	many := len(n.GroupBy) > 0 && (groups >= dividedGroups || d.opt.Always)
-	if many && groups*2 > d.est.profile(n.Input).rows { // partial aggregation would barely reduce the rows
-		own.Input = redistribute(s.node, n.GroupBy)
-		return &share{node: &own, by: [][]int{all}, pays: s.pays}
+	groups := d.est.cardinality(n).rows
+	many := len(n.GroupBy) > 0 && (groups >= exchangeGroups || d.opt.Always)
+	if many && groups*2 > d.est.cardinality(n.Input).rows { // partial aggregation would barely reduce the rows
+		own.Input = newRedistribute(s.node, n.GroupBy)
+		return &partitioned{node: &own, by: [][]int{all}, worthwhile: s.worthwhile}
 	}
 	own.Partial = true
-	own.Out = append(slices.Clone(n.Out[:len(n.GroupBy)]), states(n.Aggs)...)
-	merge := &MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, Wanted: wantAll(), Out: n.Out}
+	own.Out = append(slices.Clone(n.Out[:len(n.GroupBy)]), stateColumns(n.Aggs)...)
+	merge := &MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, Pushdown: allGroups(), Out: n.Out}
 	if many {
-		merge.Input = redistribute(&own, columnRefs(&own)[:len(all)])
-		return &share{node: merge, by: [][]int{all}, pays: s.pays}
+		merge.Input = newRedistribute(&own, columnRefs(&own)[:len(all)])
+		return &partitioned{node: merge, by: [][]int{all}, worthwhile: s.worthwhile}
 	}
-	return &share{node: &own, pays: s.pays, after: func(g Node) Node {
+	return &partitioned{node: &own, worthwhile: s.worthwhile, after: func(g Node) Node {
 		merge.Input = g
 		return merge
 	}}
@@ -283,7 +283,7 @@ func (d *distributor) aggregate(n *Aggregate) *share {
 
 // keyPositions returns the positions in keys of the partitioning columns, in hash order. It returns
 // nil if rows with equal keys can be on different servers.
-func (s *share) within(keys []Expr) []int {
+func (s *partitioned) keyPositions(keys []Expr) []int {
 	for _, list := range s.by {
 		var at []int
 		for _, c := range list {

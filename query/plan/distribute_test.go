@@ -48,8 +48,8 @@ var exchangedSQL = []string{
 // distributed returns the plan of a statement for servers that exchange rows.
 func distributed(t *testing.T, text string, always bool) Node {
 	t.Helper()
-	c, s := tpchCatalog()
-	q, err := prepareText(t, text, Options{Catalog: c, Statistics: s})
+	c, s := TPCH()
+	q, err := prepareSQL(t, text, Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}

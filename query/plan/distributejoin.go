@@ -7,27 +7,27 @@ import (
 )
 
 // join co-partitions both inputs of an equi-join.
-func (d *distributor) join(n *Join) *share {
+func (d *distributor) join(n *Join) *partitioned {
 	if len(n.LeftKeys) == 0 || n.Lateral || n.NullAware {
 		return nil
 	}
-	left, right := d.side(n.Left, n.LeftKeys), d.side(n.Right, n.RightKeys)
+	left, right := d.joinInput(n.Left, n.LeftKeys), d.joinInput(n.Right, n.RightKeys)
 	if left == nil || right == nil {
 		return nil
 	}
 	// Reuse the partitioning of one input, so that only the other input is shuffled.
-	at := left.within(n.LeftKeys)
+	at := left.keyPositions(n.LeftKeys)
 	if at == nil {
-		at = right.within(n.RightKeys)
+		at = right.keyPositions(n.RightKeys)
 	}
 	if at == nil {
 		at = firstColumns(len(n.LeftKeys))
 	}
-	rows := d.est.profile(n.Left).rows + d.est.profile(n.Right).rows
+	rows := d.est.cardinality(n.Left).rows + d.est.cardinality(n.Right).rows
 	out := *n
 	leftKeys, rightKeys := pickKeys(n.LeftKeys, at), pickKeys(n.RightKeys, at)
-	out.Left, out.Right = left.dividedBy(leftKeys), right.dividedBy(rightKeys)
-	s := &share{node: &out, pays: left.pays || right.pays || rows >= dividedRows}
+	out.Left, out.Right = left.partitionedBy(leftKeys), right.partitionedBy(rightKeys)
+	s := &partitioned{node: &out, worthwhile: left.worthwhile || right.worthwhile || rows >= exchangeRows}
 	if cols := columnsOf(leftKeys); cols != nil && n.Kind != JoinRight && n.Kind != JoinFull {
 		s.by = append(s.by, cols)
 	}
@@ -41,23 +41,23 @@ func (d *distributor) join(n *Join) *share {
 }
 
 // joinInput returns a join input as a partitioned subplan or a leaf, or nil.
-func (d *distributor) side(n Node, keys []Expr) *share {
-	n = d.whole(n)
+func (d *distributor) joinInput(n Node, keys []Expr) *partitioned {
+	n = d.hoistLargeJoins(n)
 	if l, ok := n.(*Leaf); ok {
-		if !fusable(l) || l.First != nil || refersOut(l) {
+		if !isPlainScan(l) || l.First != nil || isCorrelated(l) {
 			return nil
 		}
-		return &share{node: l}
+		return &partitioned{node: l}
 	}
 	return d.input(n, keys)
 }
 
 // partitionedBy returns the subplan partitioned by keys, adding an exchange if necessary.
-func (s *share) dividedBy(keys []Expr) Node {
+func (s *partitioned) partitionedBy(keys []Expr) Node {
 	if cols := columnsOf(keys); cols != nil && slices.ContainsFunc(s.by, func(by []int) bool { return slices.Equal(by, cols) }) {
 		return s.node
 	}
-	return redistribute(s.node, keys)
+	return newRedistribute(s.node, keys)
 }
 
 func pickKeys(keys []Expr, at []int) []Expr {
@@ -70,11 +70,11 @@ func pickKeys(keys []Expr, at []int) []Expr {
 
 // maxBroadcastBytes limits the estimated size of a broadcast build side. It is well below the
 // message size limit, to allow for estimation errors.
-const sentBytes = 40 << 20
+const maxBroadcastBytes = 40 << 20
 
 // hoistLargeJoins moves the first join whose build side is too large to broadcast, and all later
 // joins, out of a leaf.
-func (d *distributor) whole(n Node) Node {
+func (d *distributor) hoistLargeJoins(n Node) Node {
 	if out := d.split[n]; out != nil {
 		return out
 	}
@@ -84,8 +84,8 @@ func (d *distributor) whole(n Node) Node {
 		l, ok = m.Input.(*Leaf)
 	}
 	out := n
-	if ok && len(l.Joins) > 0 && !refersOut(l) {
-		if keep := d.sendable(l); keep < len(l.Joins) && fusableJoins(l) {
+	if ok && len(l.Joins) > 0 && !isCorrelated(l) {
+		if keep := d.broadcastJoins(l); keep < len(l.Joins) && canHoistJoins(l) {
 			s := joinSplitter{ctes: map[*CTE]*CTE{}, subs: map[*Subquery]*Subquery{}, keep: func(x *Leaf) int {
 				if x == l {
 					return keep
@@ -100,10 +100,10 @@ func (d *distributor) whole(n Node) Node {
 }
 
 // canHoistJoins reports whether the joins of a leaf can run above it.
-func fusableJoins(l *Leaf) bool { return l.Aggregate || l.Limit < 0 && l.First == nil }
+func canHoistJoins(l *Leaf) bool { return l.Aggregate || l.Limit < 0 && l.First == nil }
 
 // broadcastJoins returns the number of leading joins of a leaf whose build sides can be broadcast.
-func (d *distributor) sendable(l *Leaf) int {
+func (d *distributor) broadcastJoins(l *Leaf) int {
 	if d.opt.Always {
 		keep := len(l.Joins)
 		for keep > 0 && fromTables(l.Joins[keep-1].Build) {
@@ -113,7 +113,7 @@ func (d *distributor) sendable(l *Leaf) int {
 	}
 	for i := range l.Joins {
 		b := l.Joins[i].Build
-		if width := rowWidth(b.Columns()); d.est.profile(b).rows*width > sentBytes {
+		if width := rowWidth(b.Columns()); d.est.cardinality(b).rows*width > maxBroadcastBytes {
 			return i
 		}
 	}

@@ -3,13 +3,13 @@ package plan
 import "math"
 
 // cardinality is the estimated row count and column statistics of an operator's output.
-type profile struct {
+type cardinality struct {
 	rows float64
-	cols []colProfile
+	cols []columnEstimate
 }
 
 // columnEstimate holds the estimated statistics of one column.
-type colProfile struct {
+type columnEstimate struct {
 	distinct float64 // 0 if unknown
 	nulls    float64 // fraction of the rows
 	ranged   bool    // lo and hi bound the values, on the scale of numberOf
@@ -18,7 +18,7 @@ type colProfile struct {
 }
 
 // distinctOf returns the estimated number of distinct values of column i, at most the row count.
-func (p *profile) distinctOf(i int) float64 {
+func (p *cardinality) distinctOf(i int) float64 {
 	if i >= len(p.cols) || p.cols[i].distinct == 0 {
 		return max(p.rows/10, 1)
 	}
@@ -26,7 +26,7 @@ func (p *profile) distinctOf(i int) float64 {
 }
 
 // scale applies a selectivity that is independent of the columns.
-func (p *profile) keep(share float64) {
+func (p *cardinality) scale(share float64) {
 	before := max(p.rows, 1)
 	p.rows = max(p.rows*share, 1)
 	for i := range p.cols {
@@ -43,101 +43,101 @@ func (p *profile) keep(share float64) {
 // estimator derives cardinalities from table statistics and memoizes them. It is not safe for
 // concurrent use.
 type estimator struct {
-	of    StatisticsOf
+	stats StatisticsOf
 	z     *normalizer // nil if the predicates are already normalized
-	known map[Node]*profile
-	sizes sizes // row counts of the tables consulted so far
+	memo  map[Node]*cardinality
+	sizes tableSizes // row counts of the tables consulted so far
 }
 
 func newEstimator(of StatisticsOf, z *normalizer) *estimator {
-	return &estimator{of: of, z: z, known: map[Node]*profile{}, sizes: sizes{}}
+	return &estimator{stats: of, z: z, memo: map[Node]*cardinality{}, sizes: tableSizes{}}
 }
 
 // cardinality returns the estimate for an operator. The caller must not modify it.
-func (e *estimator) profile(n Node) *profile {
-	if p := e.known[n]; p != nil {
+func (e *estimator) cardinality(n Node) *cardinality {
+	if p := e.memo[n]; p != nil {
 		return p
 	}
 	p := e.estimate(n)
 	p.rows = max(p.rows, 1)
 	for len(p.cols) < len(n.Columns()) {
-		p.cols = append(p.cols, colProfile{})
+		p.cols = append(p.cols, columnEstimate{})
 	}
-	e.known[n] = p
+	e.memo[n] = p
 	return p
 }
 
-func (e *estimator) estimate(n Node) *profile {
+func (e *estimator) estimate(n Node) *cardinality {
 	switch n := n.(type) {
 	case *Leaf:
 		return e.leaf(n)
 	case *MergeAgg:
 		return e.merged(n)
 	case *Aggregate:
-		in := e.profile(n.Input)
+		in := e.cardinality(n.Input)
 		out := e.groups(in, n.GroupBy, 0)
 		if !n.Partial {
-			out.cols = append(out.cols, resultProfiles(in, out.rows, n.Aggs)...)
+			out.cols = append(out.cols, aggregateEstimates(in, out.rows, n.Aggs)...)
 		}
 		return out
 	case *Filter:
 		return e.filter(e.copyOf(n.Input), n.Cond)
 	case *Project:
-		in := e.profile(n.Input)
-		return &profile{rows: in.rows, cols: exprProfiles(in, n.Exprs)}
+		in := e.cardinality(n.Input)
+		return &cardinality{rows: in.rows, cols: exprEstimates(in, n.Exprs)}
 	case *Sort:
 		return e.first(n.Input, n.Limit)
 	case *Limit:
 		if k, ok := constInt(n.Count); ok {
 			return e.first(n.Input, k)
 		}
-		return e.profile(n.Input)
+		return e.cardinality(n.Input)
 	case *Distinct:
 		in := e.copyOf(n.Input)
-		in.rows = groupsOf(in, columnRefs(n.Input))
+		in.rows = groupCount(in, columnRefs(n.Input))
 		return in
 	case *Join:
 		return e.join(n)
 	case *SetOp:
-		l, r := e.copyOf(n.Left), e.profile(n.Right)
+		l, r := e.copyOf(n.Left), e.cardinality(n.Right)
 		if n.Kind == SetUnion {
 			l.rows += r.rows
-			l.forget()
+			l.clearColumns()
 		}
 		return l
 	case *Values:
-		return &profile{rows: float64(len(n.Rows))}
+		return &cardinality{rows: float64(len(n.Rows))}
 	case *CTE:
 		if n.Plan != nil {
-			return e.profile(n.Plan)
+			return e.cardinality(n.Plan)
 		}
 	case *CTEScan:
 		if n.CTE.Plan != nil {
-			return e.profile(n.CTE.Plan)
+			return e.cardinality(n.CTE.Plan)
 		}
 	case *Gather:
-		return e.profile(n.Input)
+		return e.cardinality(n.Input)
 	case *Redistribute:
 		if n.Input != nil {
-			return e.profile(n.Input)
+			return e.cardinality(n.Input)
 		}
 	case *Window, *GapFill:
 		return e.copyOf(n.Inputs()[0])
 	case *VirtualScan:
 		return e.filter(e.virtual(n.Rel), n.Filter)
 	}
-	return &profile{rows: catalogRows} // functions, recursion
+	return &cardinality{rows: catalogRows} // functions, recursion
 }
 
 // catalogRows is the default row count of functions and virtual tables.
 const catalogRows = 1000
 
 // virtual estimates an unfiltered virtual table.
-func (e *estimator) virtual(r *Virtual) *profile {
+func (e *estimator) virtual(r *Virtual) *cardinality {
 	if r.Rows == nil {
-		return &profile{rows: catalogRows}
+		return &cardinality{rows: catalogRows}
 	}
-	p := &profile{rows: max(float64(r.Rows()), 1), cols: make([]colProfile, len(r.Cols))}
+	p := &cardinality{rows: max(float64(r.Rows()), 1), cols: make([]columnEstimate, len(r.Cols))}
 	for i := range p.cols {
 		p.cols[i].distinct = float64(r.Distinct(i))
 	}
@@ -145,31 +145,31 @@ func (e *estimator) virtual(r *Virtual) *profile {
 }
 
 // copyOf returns a mutable copy of an operator's estimate.
-func (e *estimator) copyOf(n Node) *profile {
-	in := e.profile(n)
-	return &profile{rows: in.rows, cols: append([]colProfile(nil), in.cols...)}
+func (e *estimator) copyOf(n Node) *cardinality {
+	in := e.cardinality(n)
+	return &cardinality{rows: in.rows, cols: append([]columnEstimate(nil), in.cols...)}
 }
 
 // clearColumns drops the column statistics.
-func (p *profile) forget() {
+func (p *cardinality) clearColumns() {
 	for i := range p.cols {
-		p.cols[i] = colProfile{}
+		p.cols[i] = columnEstimate{}
 	}
 }
 
-func (e *estimator) first(n Node, limit int64) *profile {
+func (e *estimator) first(n Node, limit int64) *cardinality {
 	p := e.copyOf(n)
 	if limit >= 0 && float64(limit) < p.rows {
-		p.keep(float64(limit) / p.rows)
+		p.scale(float64(limit) / p.rows)
 	}
 	return p
 }
 
 // afterJoins estimates the rows of a leaf after its filters and joins, indexed like Leaf.Cols.
-func (e *estimator) joined(l *Leaf) *profile {
+func (e *estimator) afterJoins(l *Leaf) *cardinality {
 	p := e.table(l)
 	if l.Sample != nil {
-		p.keep(l.Sample.Share)
+		p.scale(l.Sample.Share)
 	}
 	p = e.filter(p, l.Filter)
 	for i := range l.Joins {
@@ -178,12 +178,12 @@ func (e *estimator) joined(l *Leaf) *profile {
 	return e.filter(p, l.After)
 }
 
-func (e *estimator) leaf(l *Leaf) *profile {
-	p := e.joined(l)
+func (e *estimator) leaf(l *Leaf) *cardinality {
+	p := e.afterJoins(l)
 	if l.Aggregate {
 		return e.groups(p, l.GroupBy, len(leafColumns(l))-len(l.GroupBy))
 	}
-	out := &profile{rows: p.rows, cols: exprProfiles(p, l.Output)}
+	out := &cardinality{rows: p.rows, cols: exprEstimates(p, l.Output)}
 	if l.Limit >= 0 {
 		out.rows = min(out.rows, float64(l.Limit))
 	}
@@ -191,18 +191,18 @@ func (e *estimator) leaf(l *Leaf) *profile {
 }
 
 // table estimates the unfiltered table of a leaf, indexed like Leaf.Cols.
-func (e *estimator) table(l *Leaf) *profile {
-	p := &profile{cols: make([]colProfile, len(l.Cols))}
+func (e *estimator) table(l *Leaf) *cardinality {
+	p := &cardinality{cols: make([]columnEstimate, len(l.Cols))}
 	ids := []uint32{l.Table.ID}
 	if l.Offline != nil {
 		ids = append(ids, l.Offline.ID)
 	}
 	for _, id := range ids {
-		rows := tableRows(e.of, id)
+		rows := tableRows(e.stats, id)
 		e.sizes[id] = rows
 		var s Statistics
-		if e.of != nil {
-			s = e.of(id)
+		if e.stats != nil {
+			s = e.stats(id)
 		}
 		for i := range l.Cols {
 			if c := &l.Cols[i]; s != nil && c.ID != 0 {
@@ -216,8 +216,8 @@ func (e *estimator) table(l *Leaf) *profile {
 
 // merge adds the statistics of one physical table with the given row count. others is the row count
 // merged so far, from the other table of a hybrid table.
-func (c *colProfile) merge(s ColumnStatistics, rows, others float64) {
-	half := colProfile{distinct: s.Distinct, nulls: s.Nulls}
+func (c *columnEstimate) merge(s ColumnStatistics, rows, others float64) {
+	half := columnEstimate{distinct: s.Distinct, nulls: s.Nulls}
 	if s.HasRange {
 		lo, ok1 := numberOf(s.Min)
 		hi, ok2 := numberOf(s.Max)
@@ -234,12 +234,12 @@ func (c *colProfile) merge(s ColumnStatistics, rows, others float64) {
 }
 
 // merged estimates the output of a MergeAgg.
-func (e *estimator) merged(n *MergeAgg) *profile {
-	in := e.profile(n.Input)
+func (e *estimator) merged(n *MergeAgg) *cardinality {
+	in := e.cardinality(n.Input)
 	if n.Groups == 0 && n.GroupingSets == nil {
-		return &profile{rows: 1}
+		return &cardinality{rows: 1}
 	}
-	out := &profile{rows: in.rows, cols: append([]colProfile(nil), in.cols[:min(n.Groups, len(in.cols))]...)}
+	out := &cardinality{rows: in.rows, cols: append([]columnEstimate(nil), in.cols[:min(n.Groups, len(in.cols))]...)}
 	if len(n.GroupingSets) > 0 {
 		out.rows *= float64(len(n.GroupingSets))
 	}
@@ -248,14 +248,14 @@ func (e *estimator) merged(n *MergeAgg) *profile {
 		from = r.Input
 	}
 	if l, ok := from.(*Leaf); ok && len(out.cols) == n.Groups {
-		out.cols = append(out.cols, resultProfiles(e.joined(l), in.rows, l.Aggs)...)
+		out.cols = append(out.cols, aggregateEstimates(e.afterJoins(l), in.rows, l.Aggs)...)
 	}
 	return out
 }
 
 // aggregateEstimates estimates the result columns of aggregates.
-func resultProfiles(in *profile, groups float64, aggs []AggCall) []colProfile {
-	out := make([]colProfile, len(aggs))
+func aggregateEstimates(in *cardinality, groups float64, aggs []AggCall) []columnEstimate {
+	out := make([]columnEstimate, len(aggs))
 	rows := in.rows / max(groups, 1)
 	for i := range aggs {
 		a := &aggs[i]
@@ -274,20 +274,20 @@ func resultProfiles(in *profile, groups float64, aggs []AggCall) []colProfile {
 	return out
 }
 
-func (e *estimator) groups(in *profile, by []Expr, results int) *profile {
-	out := &profile{rows: 1, cols: make([]colProfile, len(by)+results)}
+func (e *estimator) groups(in *cardinality, by []Expr, results int) *cardinality {
+	out := &cardinality{rows: 1, cols: make([]columnEstimate, len(by)+results)}
 	if len(by) > 0 {
-		out.rows = groupsOf(in, by)
-		copy(out.cols, exprProfiles(in, by))
+		out.rows = groupCount(in, by)
+		copy(out.cols, exprEstimates(in, by))
 	}
 	return out
 }
 
 // groupCount estimates the number of distinct combinations of the expressions.
-func groupsOf(in *profile, by []Expr) float64 {
+func groupCount(in *cardinality, by []Expr) float64 {
 	n := 1.0
 	for _, g := range by {
-		n *= distinctExpr(in, g)
+		n *= distinctValues(in, g)
 	}
 	return max(min(n, in.rows), 1)
 }
@@ -301,7 +301,7 @@ func columnRefs(n Node) []Expr {
 }
 
 // distinctValues estimates the number of distinct values of an expression over p.
-func distinctExpr(p *profile, e Expr) float64 {
+func distinctValues(p *cardinality, e Expr) float64 {
 	if c, ok := bareColumn(e); ok {
 		return p.distinctOf(c.Index)
 	}
@@ -315,14 +315,14 @@ func distinctExpr(p *profile, e Expr) float64 {
 	return min(n, max(p.rows, 1))
 }
 
-func exprProfiles(in *profile, exprs []Expr) []colProfile {
-	out := make([]colProfile, len(exprs))
+func exprEstimates(in *cardinality, exprs []Expr) []columnEstimate {
+	out := make([]columnEstimate, len(exprs))
 	for i, e := range exprs {
 		if c, ok := bareColumn(e); ok && c.Index < len(in.cols) {
 			out[i] = in.cols[c.Index]
 			continue
 		}
-		out[i].distinct = distinctExpr(in, e)
+		out[i].distinct = distinctValues(in, e)
 	}
 	return out
 }

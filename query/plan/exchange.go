@@ -62,8 +62,8 @@ func Operators(n Node) []Node {
 	return out
 }
 
-// redistribute sends the rows of n by some keys.
-func redistribute(n Node, keys []Expr) *Redistribute {
+// newRedistribute sends the rows of n by some keys.
+func newRedistribute(n Node, keys []Expr) *Redistribute {
 	return &Redistribute{Input: n, Keys: keys, Out: n.Columns()}
 }
 

@@ -58,7 +58,7 @@ func ExplainTree(root Node, opt ExplainOptions) *Explained {
 type explainer struct {
 	opt   ExplainOptions
 	seen  map[*CTE]bool
-	price *pricer // nil without statistics
+	price *coster // nil without statistics
 }
 
 func (p *explainer) node(n Node, part string) *Explained {
@@ -230,7 +230,7 @@ func detailLines(n Node) []string {
 	case *MergeAgg:
 		d.groupNames(n)
 		d.aggs(n.Aggs)
-		d.wanted(&n.Wanted)
+		d.pushdown(&n.Pushdown)
 	case *Aggregate:
 		d.list("Group Key", n.GroupBy)
 		d.sets(n)
@@ -330,7 +330,7 @@ func (d *details) groupNames(n *MergeAgg) {
 	}
 }
 
-func (d *details) wanted(w *Wanted) {
+func (d *details) pushdown(w *GroupPushdown) {
 	d.expr("Wanted", w.Having)
 	if w.Limit >= 0 {
 		if len(w.OrderBy) > 0 {
@@ -356,11 +356,11 @@ func (d *details) leaf(l *Leaf) {
 	if l.AsOf != "" {
 		d.add("As Of Snapshot: %s", l.AsOf)
 	}
-	if l.Temporal != nil && l.Temporal.Asked.System != nil {
-		d.add("System Time: %s", l.Temporal.Asked.System)
+	if l.Temporal != nil && l.Temporal.Clauses.System != nil {
+		d.add("System Time: %s", l.Temporal.Clauses.System)
 	}
-	if l.Temporal != nil && l.Temporal.Asked.Valid != nil {
-		d.add("Valid Time: %s", l.Temporal.Asked.Valid)
+	if l.Temporal != nil && l.Temporal.Clauses.Valid != nil {
+		d.add("Valid Time: %s", l.Temporal.Clauses.Valid)
 	}
 	if l.Sample != nil {
 		d.add("Sampling: %s", l.Sample)

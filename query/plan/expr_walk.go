@@ -16,7 +16,7 @@ func inTurn(list []Expr) func(Expr) Expr {
 }
 
 // String returns the column name.
-func (e *colVar) String() string { return e.rel.cols[e.col].name }
+func (e *columnVar) String() string { return e.rel.cols[e.col].name }
 
 // Children implements plan.LogicalExpr.
 func (e *aggExpr) Children() (children []Expr, outer bool) {
@@ -57,7 +57,7 @@ func (e *windowExpr) WithChildren(children []Expr) Expr {
 }
 
 // Children implements plan.LogicalExpr.
-func (e *subExpr) Children() (children []Expr, outer bool) {
+func (e *subqueryExpr) Children() (children []Expr, outer bool) {
 	if e.arg == nil {
 		return nil, false
 	}
@@ -65,15 +65,15 @@ func (e *subExpr) Children() (children []Expr, outer bool) {
 }
 
 // WithChildren implements plan.LogicalExpr.
-func (e *subExpr) WithChildren(children []Expr) Expr {
+func (e *subqueryExpr) WithChildren(children []Expr) Expr {
 	c := *e
 	c.arg = children[0]
 	return &c
 }
 
 // Equal implements plan.LogicalExpr.
-func (e *colVar) Equal(other Expr) bool {
-	o, ok := other.(*colVar)
+func (e *columnVar) Equal(other Expr) bool {
+	o, ok := other.(*columnVar)
 	return ok && e.rel == o.rel && e.col == o.col
 }
 
@@ -98,7 +98,7 @@ func (e *aggExpr) Equal(other Expr) bool {
 // Equal implements plan.LogicalExpr.
 func (e *outerAgg) Equal(other Expr) bool {
 	o, ok := other.(*outerAgg)
-	return ok && e.of == o.of && equal(e.agg, o.agg)
+	return ok && e.of == o.of && SameExpr(e.agg, o.agg)
 }
 
 // Equal implements plan.LogicalExpr.
@@ -108,9 +108,9 @@ func (e *windowExpr) Equal(other Expr) bool {
 }
 
 // Equal implements plan.LogicalExpr.
-func (e *subExpr) Equal(other Expr) bool {
-	o, ok := other.(*subExpr)
-	return ok && e.kind == o.kind && equal(e.arg, o.arg) &&
+func (e *subqueryExpr) Equal(other Expr) bool {
+	o, ok := other.(*subqueryExpr)
+	return ok && e.kind == o.kind && SameExpr(e.arg, o.arg) &&
 		(e.query == o.query || e.syntax != nil && o.syntax != nil && e.scope == o.scope && sameSyntax(e.syntax, o.syntax))
 }
 

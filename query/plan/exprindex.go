@@ -15,11 +15,11 @@ func (x *exprIndex) find(list []Expr, e Expr) int {
 		x.at = make(map[uint64][]int, len(list))
 	}
 	for ; x.n < len(list); x.n++ {
-		h := shape(list[x.n])
+		h := hashExpr(list[x.n])
 		x.at[h] = append(x.at[h], x.n)
 	}
-	for _, i := range x.at[shape(e)] {
-		if equal(list[i], e) {
+	for _, i := range x.at[hashExpr(e)] {
+		if SameExpr(list[i], e) {
 			return i
 		}
 	}
@@ -27,35 +27,35 @@ func (x *exprIndex) find(list []Expr, e Expr) int {
 }
 
 // hashDepth is the number of tree levels that hashExpr covers.
-const shapeDepth = 4
+const hashDepth = 4
 
 // hashExpr returns a hash that is the same for equal expressions.
-func shape(e Expr) uint64 {
-	h := shaper(14695981039346656037)
-	h.expr(e, shapeDepth)
+func hashExpr(e Expr) uint64 {
+	h := exprHasher(14695981039346656037)
+	h.expr(e, hashDepth)
 	return uint64(h)
 }
 
 // exprHasher computes FNV-1a over 64-bit words.
-type shaper uint64
+type exprHasher uint64
 
-func (h *shaper) add(x uint64) { *h = (*h ^ shaper(x)) * 1099511628211 }
+func (h *exprHasher) add(x uint64) { *h = (*h ^ exprHasher(x)) * 1099511628211 }
 
-func (h *shaper) text(s string) {
+func (h *exprHasher) text(s string) {
 	for i := range min(len(s), 32) {
 		h.add(uint64(s[i]))
 	}
 	h.add(uint64(len(s)))
 }
 
-func (h *shaper) expr(e Expr, depth int) {
+func (h *exprHasher) expr(e Expr, depth int) {
 	if e == nil || depth == 0 {
 		return
 	}
 	switch e := e.(type) {
 	case *ColRef:
 		h.add(uint64(e.Index) + 1)
-	case *colVar:
+	case *columnVar:
 		h.add(uint64(e.col) + 2)
 		h.text(e.rel.name)
 	case *Const:
@@ -73,13 +73,13 @@ func (h *shaper) expr(e Expr, depth int) {
 	case *groupRef:
 		h.add(uint64(e.index) + 4)
 		return
-	case *subExpr, *outerAgg, *windowExpr, *groupingExpr, setNumber, *recordExpr:
+	case *subqueryExpr, *outerAgg, *windowExpr, *groupingExpr, setNumber, *recordExpr:
 		return // rare, so collisions are cheap
 	}
-	eachChild(e, func(c Expr) { h.expr(c, depth-1) })
+	EachChild(e, func(c Expr) { h.expr(c, depth-1) })
 }
 
-func (h *shaper) constant(e *Const) {
+func (h *exprHasher) constant(e *Const) {
 	v := &e.Value
 	switch {
 	case v.Null:

@@ -7,7 +7,7 @@ import "github.com/alluviumdb/alluvium/internal/sqlerr"
 const maxExprSize = 200_000
 
 // checkRepeat returns an error if that many copies of e would exceed maxExprSize.
-func (tc *checker) repeat(e Expr, times, loc int) error {
+func (tc *checker) checkRepeat(e Expr, times, loc int) error {
 	if tc.size(e) > maxExprSize/max(times, 1) {
 		return sqlerr.New(sqlerr.StatementTooComplex, "expression is too complex").At(loc)
 	}
@@ -21,15 +21,15 @@ func (tc *checker) size(e Expr) int {
 		return n
 	}
 	n := 1
-	eachChild(e, func(c Expr) { n += tc.size(c) })
+	EachChild(e, func(c Expr) { n += tc.size(c) })
 	if r, ok := e.(*recordExpr); ok {
 		for _, f := range r.fields {
 			n += tc.size(f)
 		}
 	}
-	if s, ok := e.(*subExpr); ok {
-		s.query.slots(func(e *Expr) { n += tc.size(*e) })
-		s.query.inner(func(q *query) { q.slots(func(e *Expr) { n += tc.size(*e) }) })
+	if s, ok := e.(*subqueryExpr); ok {
+		s.query.eachSlot(func(e *Expr) { n += tc.size(*e) })
+		s.query.eachNested(func(q *query) { q.eachSlot(func(e *Expr) { n += tc.size(*e) }) })
 	}
 	n = min(n, maxExprSize+1)
 	if n > 8 {
@@ -45,10 +45,10 @@ const maxCopiedNodes = 4096
 
 // substitutedSize returns the number of nodes that e has once each column reference is replaced
 // with an expression of columnSize nodes.
-func substitutedSize(e Expr, columnSize func(*colVar) int) int {
+func substitutedSize(e Expr, columnSize func(*columnVar) int) int {
 	n := 0
 	walk(e, func(x Expr) bool {
-		if v, ok := x.(*colVar); ok {
+		if v, ok := x.(*columnVar); ok {
 			n += columnSize(v)
 		} else {
 			n++
@@ -58,7 +58,7 @@ func substitutedSize(e Expr, columnSize func(*colVar) int) int {
 	return n
 }
 
-func nodeCount(e Expr) int { return substitutedSize(e, func(*colVar) int { return 1 }) }
+func nodeCount(e Expr) int { return substitutedSize(e, func(*columnVar) int { return 1 }) }
 
 // fitsOverLeaf reports whether overLeaf would add at most maxCopiedNodes to e.
 func fitsOverLeaf(leaf *Leaf, e Expr) bool {

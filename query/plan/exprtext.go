@@ -29,7 +29,7 @@ func printExpr(b *strings.Builder, e Expr) {
 	case *OuterRef:
 		fmt.Fprintf(b, "outer%d.#%d", e.Depth, e.Index)
 	case *Const:
-		b.WriteString(literal(e.Value))
+		b.WriteString(literalString(e.Value))
 	case *Param:
 		fmt.Fprintf(b, "$%d", e.N)
 	case *Call:
@@ -88,8 +88,8 @@ func quoteName(name string, index int) string {
 	return name
 }
 
-// literal prints a constant; numbers and booleans bare, others with their type.
-func literal(v column.Value) string {
+// literalString prints a constant; numbers and booleans bare, others with their type.
+func literalString(v column.Value) string {
 	if v.Null {
 		return "NULL"
 	}
@@ -162,7 +162,7 @@ func printSyntax(b *strings.Builder, e *Call) bool {
 
 // printQuantified prints x op ANY (array) and x op ALL (array).
 func printQuantified(b *strings.Builder, e *Call) bool {
-	if op, ok := strings.CutPrefix(e.Fn.Name, ofPrefix); ok || e.Fn.Name == betweenName {
+	if op, ok := strings.CutPrefix(e.Fn.Name, anyElementPrefix); ok || e.Fn.Name == betweenName {
 		printOfElements(b, e, op)
 		return true
 	}
@@ -229,7 +229,7 @@ func printIn(b *strings.Builder, e *In) {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(literal(e.List.Value(i)))
+		b.WriteString(literalString(e.List.Value(i)))
 	}
 	if e.List.N > maxListText {
 		fmt.Fprintf(b, ", … %d more", e.List.N-maxListText)

@@ -14,7 +14,7 @@ import (
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
 // the syntax tree.
 func (b *binder) extendJoin(item *joinItem, j *pg.JoinExpr) error {
-	e := b.joinWord(j)
+	e := b.joinExtension(j)
 	word := e.Text
 	if word == "" {
 		return nil
@@ -42,7 +42,7 @@ func (b *binder) extendJoin(item *joinItem, j *pg.JoinExpr) error {
 
 // joinExtension returns the parser extension of a join. JoinExpr has no position, so the extension
 // is identified by being between the two inputs.
-func (b *binder) joinWord(j *pg.JoinExpr) sql.Extension {
+func (b *binder) joinExtension(j *pg.JoinExpr) sql.Extension {
 	for at, e := range b.stmt.Extensions {
 		if e.Kind != sql.ExtJoin {
 			continue
@@ -102,11 +102,11 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 			on = append(on, c)
 		}
 	}
-	ln, ll, err := p.group([]fromItem{j.left}, lown, outer)
+	ln, ll, err := p.planFrom([]fromItem{j.left}, lown, outer)
 	if err != nil {
 		return nil, nil, err
 	}
-	rn, rl, err := p.group([]fromItem{j.right}, rown, outer)
+	rn, rl, err := p.planFrom([]fromItem{j.right}, rown, outer)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -116,7 +116,7 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 	}
 	var n Node = join
 	if j.asof {
-		if err := join.nearest(); err != nil {
+		if err := join.extractAsof(); err != nil {
 			return nil, nil, err
 		}
 	} else {
@@ -129,7 +129,7 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 
 // extractAsof moves the first inequality of Residual to Asof. The other predicates restrict the
 // candidate rows.
-func (j *Join) nearest() error {
+func (j *Join) extractAsof() error {
 	conds := Conjuncts(j.Residual)
 	for i, c := range conds {
 		if x, ok := j.inequality(c); ok {

@@ -10,18 +10,18 @@ import (
 // planned as a left-deep chain of lookup joins.
 
 // maxLookupKeys is the largest number of keys for which a lookup join is used.
-const askedKeys = 4096
+const maxLookupKeys = 4096
 
 // lookupRows estimates the rows that a lookup of one key in column col returns. ok is false if the
 // lookup needs a full scan. It must agree with the operators of query/rel that pass keys down.
-func findsBy(n Node, col int) (rows float64, ok bool) {
+func lookupRows(n Node, col int) (rows float64, ok bool) {
 	switch n := n.(type) {
 	case *VirtualScan:
 		if r := n.Rel; r.Finds != nil && col < len(r.Cols) && r.Finds(col) {
 			return max(float64(r.Rows())/max(float64(r.Distinct(col)), 1), 1), true
 		}
 	case *Filter:
-		return findsBy(n.Input, col)
+		return lookupRows(n.Input, col)
 	case *Project:
 		return findsByExpr(n.Input, n.Exprs[col])
 	case *Aggregate:
@@ -34,9 +34,9 @@ func findsBy(n Node, col int) (rows float64, ok bool) {
 		switch {
 		case n.Lateral || n.Kind == JoinFull:
 		case col < left && n.Kind != JoinRight:
-			return findsBy(n.Left, col)
+			return lookupRows(n.Left, col)
 		case col >= left && n.Asof == nil && (inner || n.Kind == JoinRight):
-			return findsBy(n.Right, col-left)
+			return lookupRows(n.Right, col-left)
 		}
 	}
 	return 0, false
@@ -44,7 +44,7 @@ func findsBy(n Node, col int) (rows float64, ok bool) {
 
 func findsByExpr(n Node, e Expr) (rows float64, ok bool) {
 	if c, isCol := e.(*ColRef); isCol {
-		return findsBy(n, c.Index)
+		return lookupRows(n, c.Index)
 	}
 	return 0, false
 }
@@ -55,44 +55,44 @@ func findsByAny(n Node, keys []Expr) bool {
 
 // lookupSide chooses the side of a join that is read by key lookup, after the other side has been
 // read.
-func (p *planner) asked(j *Join) JoinSide {
+func (p *planner) lookupSide(j *Join) JoinSide {
 	if j.Lateral || j.NullAware || j.Asof != nil || len(j.LeftKeys) == 0 {
 		return NoSide
 	}
 	right := j.Kind != JoinRight && j.Kind != JoinFull && findsByAny(j.Right, j.RightKeys)
 	left := (j.Kind == JoinInner || j.Kind == JoinRight || j.Kind == JoinSemi) && findsByAny(j.Left, j.LeftKeys)
-	l, r := p.est.profile(j.Left).rows, p.est.profile(j.Right).rows
+	l, r := p.est.cardinality(j.Left).rows, p.est.cardinality(j.Right).rows
 	switch {
 	case right && (!left || l <= r):
 		return RightSide
-	case left && r <= askedKeys:
+	case left && r <= maxLookupKeys:
 		return LeftSide
 	}
 	return NoSide
 }
 
 // scanRows estimates the rows that an operator produces internally when it gets no lookup keys.
-func (p *planner) reads(n Node) float64 {
+func (p *planner) scanRows(n Node) float64 {
 	switch n := n.(type) {
 	case *VirtualScan:
 		all, least := p.est.virtual(n.Rel), 1.0
 		for _, c := range Conjuncts(n.Filter) {
 			if picksKeys(n.Rel, c) {
-				least = min(least, p.est.share(all, c))
+				least = min(least, p.est.selectivity(all, c))
 			}
 		}
 		return max(all.rows*least, 1)
 	case *Join:
-		switch rows := p.est.profile(n).rows; n.Ask {
+		switch rows := p.est.cardinality(n).rows; n.Lookup {
 		case RightSide:
-			return p.reads(n.Left) + rows
+			return p.scanRows(n.Left) + rows
 		case LeftSide:
-			return p.reads(n.Right) + rows
+			return p.scanRows(n.Right) + rows
 		}
 	}
-	sum := p.est.profile(n).rows
+	sum := p.est.cardinality(n).rows
 	for _, in := range n.Inputs() {
-		sum += p.reads(in)
+		sum += p.scanRows(in)
 	}
 	return sum
 }
@@ -123,7 +123,7 @@ func picksKeys(r *Virtual, cond Expr) bool {
 }
 
 // inCatalog reports whether the inputs include a relation with key lookups, and no stored table.
-func inCatalog(parts []planned) bool {
+func inCatalog(parts []subplan) bool {
 	finds, stored := false, false
 	var look func(n Node)
 	look = func(n Node) {
@@ -144,7 +144,7 @@ func inCatalog(parts []planned) bool {
 }
 
 // countCalls refines the row estimates of functions in FROM.
-func (o *orderer) countCalls(parts []planned) {
+func (o *orderer) countCalls(parts []subplan) {
 	for i, p := range parts {
 		if f, ok := p.node.(*FunctionScan); ok {
 			o.rows[i] = rowsOfCall(f.Call)
@@ -172,7 +172,7 @@ func rowsOfCall(c *Call) float64 {
 const manyStarts = 12
 
 // lookupOrder returns the cheapest chain of lookup joins that it finds.
-func (o *orderer) found() *joinTree {
+func (o *orderer) lookupOrder() *joinTree {
 	starts := make([]int, len(o.rows))
 	for i := range starts {
 		starts[i] = i
@@ -183,7 +183,7 @@ func (o *orderer) found() *joinTree {
 	}
 	var best *joinTree
 	for _, i := range starts {
-		if t := o.foundFrom(i); best == nil || t.cost < best.cost {
+		if t := o.lookupChain(i); best == nil || t.cost < best.cost {
 			best = t
 		}
 	}
@@ -191,7 +191,7 @@ func (o *orderer) found() *joinTree {
 }
 
 // lookupChain greedily builds a chain that starts with the given item.
-func (o *orderer) foundFrom(first int) *joinTree {
+func (o *orderer) lookupChain(first int) *joinTree {
 	tree := &joinTree{set: 1 << first, cost: o.reads[first]}
 	rows := o.rows[first]
 	for range len(o.rows) - 1 {
@@ -200,7 +200,7 @@ func (o *orderer) foundFrom(first int) *joinTree {
 			if tree.set&(1<<i) != 0 {
 				continue
 			}
-			if cost, out := o.ask(tree.set, rows, i); cost < least {
+			if cost, out := o.lookupCost(tree.set, rows, i); cost < least {
 				next, least, becomes = i, cost, out
 			}
 		}
@@ -211,7 +211,7 @@ func (o *orderer) foundFrom(first int) *joinTree {
 }
 
 // lookupCost returns the cost and the output row count of joining item i to the items in have.
-func (o *orderer) ask(have items, rows float64, i int) (cost, out float64) {
+func (o *orderer) lookupCost(have itemSet, rows float64, i int) (cost, out float64) {
 	left, right, share, read := 1.0, 1.0, 1.0, o.reads[i]
 	keyed := false
 	for k := range o.edges {
@@ -221,14 +221,14 @@ func (o *orderer) ask(have items, rows float64, i int) (cost, out float64) {
 		}
 		if l, r, ok := e.sides(have, 1<<i); ok {
 			left, right, keyed = left*l, right*r, true
-			if each := e.each(1 << i); each > 0 && min(rows, l) <= askedKeys {
+			if each := e.rowsPerKey(1 << i); each > 0 && min(rows, l) <= maxLookupKeys {
 				read = min(read, min(rows, l)*each)
 			}
 		} else if e.set&^(have|1<<i) == 0 {
-			share *= e.rest()
+			share *= e.filterSelectivity()
 		}
 	}
-	out = max(rows*o.rows[i]*keysMatch(min(left, rows), min(right, o.rows[i]))*share, 1)
+	out = max(rows*o.rows[i]*joinSelectivity(min(left, rows), min(right, o.rows[i]))*share, 1)
 	if cost = read + out; !keyed {
 		cost += costBroker
 	}
@@ -236,19 +236,19 @@ func (o *orderer) ask(have items, rows float64, i int) (cost, out float64) {
 }
 
 // rowsPerKey returns the rows that a lookup in side returns per key, or 0 if it needs a full scan.
-func (e *joinEdge) each(side items) float64 {
+func (e *joinEdge) rowsPerKey(side itemSet) float64 {
 	for _, k := range e.keys {
-		if k.set == side && k.each > 0 {
-			return k.each
+		if k.set == side && k.lookupRows > 0 {
+			return k.lookupRows
 		}
 	}
 	return 0
 }
 
 // filterSelectivity returns the selectivity of the edge when it is applied as a residual filter.
-func (e *joinEdge) rest() float64 {
-	if e.share > 0 {
-		return e.share
+func (e *joinEdge) filterSelectivity() float64 {
+	if e.selectivity > 0 {
+		return e.selectivity
 	}
 	most := 1.0
 	for _, k := range e.keys {

@@ -15,7 +15,7 @@ const codeInvalidOffset = "2201X"
 
 // finalizer copies a plan while it substitutes parameters, folds constants, normalizes predicates
 // and pushes limits down. It never modifies its input.
-type finisher struct {
+type finalizer struct {
 	z      normalizer
 	params []column.Value
 	bound  bool // params are the values of one execution
@@ -24,23 +24,23 @@ type finisher struct {
 	err    error
 }
 
-// finalizePlan returns a copy of root that is simplified as far as is valid for every execution.
-func finalizePlan(ctx *fn.Context, root Node, rules ruleConfig) (Node, error) {
-	f := finisher{z: normalizer{ctx: ctx, dialect: ctx.Dialect, rules: rules}}
+// ForCache returns a copy of root that is simplified as far as is valid for every execution.
+func ForCache(ctx *fn.Context, root Node, rules ruleConfig) (Node, error) {
+	f := finalizer{z: normalizer{ctx: ctx, dialect: ctx.Dialect, rules: rules}}
 	return f.node(root)
 }
 
-// bindPlan returns a copy of root for one execution, with parameters and stable functions replaced by
+// ForExecution returns a copy of root for one execution, with parameters and stable functions replaced by
 // their values. It first evaluates the constants in ahead, and fails if one of them does.
-func bindPlan(ctx *fn.Context, root Node, params []column.Value, ahead []Expr, rules ruleConfig) (Node, error) {
-	f := finisher{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: rules}, params: params, bound: true}
+func ForExecution(ctx *fn.Context, root Node, params []column.Value, ahead []Expr, rules ruleConfig) (Node, error) {
+	f := finalizer{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: rules}, params: params, bound: true}
 	if err := f.computeAhead(ahead); err != nil {
 		return nil, err
 	}
 	return f.node(root)
 }
 
-func (f *finisher) expr(e Expr) Expr {
+func (f *finalizer) expr(e Expr) Expr {
 	if c, ok := e.(*ColRef); ok { // fast path
 		return c
 	}
@@ -48,8 +48,8 @@ func (f *finisher) expr(e Expr) Expr {
 }
 
 // values substitutes parameters and copies the plans of subqueries.
-func (f *finisher) values(e Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
+func (f *finalizer) values(e Expr) Expr {
+	return Rewrite(e, func(x Expr) Expr {
 		switch x := x.(type) {
 		case *Param:
 			if f.bound {
@@ -62,7 +62,7 @@ func (f *finisher) values(e Expr) Expr {
 	})
 }
 
-func (f *finisher) param(p *Param) Expr {
+func (f *finalizer) param(p *Param) Expr {
 	v := f.params[p.N-1]
 	switch {
 	case v.Null:
@@ -78,7 +78,7 @@ func (f *finisher) param(p *Param) Expr {
 	return &Const{Value: v}
 }
 
-func (f *finisher) subquery(s *Subquery) Expr {
+func (f *finalizer) subquery(s *Subquery) Expr {
 	if done := f.subs[s]; done != nil {
 		return done
 	}
@@ -102,9 +102,9 @@ func (f *finisher) subquery(s *Subquery) Expr {
 }
 
 // node copies an operator and what is below it.
-func (f *finisher) node(n Node) (Node, error) {
+func (f *finalizer) node(n Node) (Node, error) {
 	out := copyNode(n)
-	eachNodeExpr(out, f.expr)
+	replaceExprs(out, f.expr)
 	f.conditions(out)
 	if f.err != nil {
 		return nil, f.err
@@ -119,18 +119,18 @@ func (f *finisher) node(n Node) (Node, error) {
 	}
 	switch x := out.(type) {
 	case *Leaf:
-		if x.shielded && f.bound {
-			f.shield(x)
+		if x.hasPolicy && f.bound {
+			f.protectPolicy(x)
 		}
 	case *Filter:
 		if x.Cond == nil {
 			return x.Input, nil
 		}
 		if f.z.rules.enabled(rulePushHaving) {
-			wantHaving(x, f.z.dialect)
+			pushHaving(x, f.z.dialect)
 		}
 		if f.z.rules.enabled(ruleWindowTopN) {
-			wantRanks(x, f.z.dialect)
+			pushRankFilter(x, f.z.dialect)
 		}
 	case *MergeAgg:
 		x.Aggs = partialAggs(x.Input, x.Aggs)
@@ -144,7 +144,7 @@ func (f *finisher) node(n Node) (Node, error) {
 }
 
 // conditions simplifies the predicates of an operator, for which FALSE and NULL are equivalent.
-func (f *finisher) conditions(n Node) {
+func (f *finalizer) conditions(n Node) {
 	switch n := n.(type) {
 	case *Filter:
 		n.Cond = f.z.onlyTrueOrNil(n.Cond)
@@ -155,7 +155,7 @@ func (f *finisher) conditions(n Node) {
 	case *Leaf:
 		n.Filter = f.z.onlyTrueOrNil(n.Filter)
 		n.completeSimilarities()
-		if f.z.plainConditions(n); f.z.dialect == fn.Pinot {
+		if f.z.stripFilterDefaults(n); f.z.dialect == fn.Pinot {
 			n.fillEmptyLists()
 		}
 		for i := range n.Joins {
@@ -182,7 +182,7 @@ func (z *normalizer) onlyTrueOrNil(e Expr) Expr {
 	return e
 }
 
-func (f *finisher) inputs(n Node) error {
+func (f *finalizer) inputs(n Node) error {
 	if s, ok := n.(*CTEScan); ok {
 		c, err := f.cte(s.CTE)
 		s.CTE = c
@@ -196,7 +196,7 @@ func (f *finisher) inputs(n Node) error {
 }
 
 // cte copies a common table expression once for all its scans.
-func (f *finisher) cte(c *CTE) (*CTE, error) {
+func (f *finalizer) cte(c *CTE) (*CTE, error) {
 	if done := f.ctes[c]; done != nil {
 		return done, nil
 	}
@@ -234,7 +234,7 @@ func copyNode(n Node) Node {
 		return &c
 	case *MergeAgg:
 		c := *n
-		c.Wanted = wantAll()
+		c.Pushdown = allGroups()
 		return &c
 	case *Aggregate:
 		c := *n
@@ -311,13 +311,13 @@ func copyNode(n Node) Node {
 }
 
 // copyWithHints is like copyNode, but preserves the pushdown hints.
-func copyWhole(n Node) Node {
+func copyWithHints(n Node) Node {
 	out := copyNode(n)
 	switch out := out.(type) {
 	case *Leaf:
 		out.First = n.(*Leaf).First
 	case *MergeAgg:
-		out.Wanted = n.(*MergeAgg).Wanted
+		out.Pushdown = n.(*MergeAgg).Pushdown
 	case *Window:
 		out.Top = n.(*Window).Top
 	}
@@ -334,7 +334,7 @@ func copyAggs(aggs []AggCall) []AggCall {
 
 // pushLimit pushes a constant LIMIT down to the sort, scan or aggregation below it.
 func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
-	n, ok := wanted(l)
+	n, ok := rowsNeeded(l)
 	if !ok || !rules.enabled(rulePushLimit) {
 		return
 	}
@@ -350,13 +350,13 @@ func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
 	case *Sort:
 		x.Limit = n
 		if leaf, ok := x.Input.(*Leaf); ok && !leaf.Aggregate {
-			leaf.keepFirst(x.Keys, n)
+			setTopN(leaf, x.Keys, n)
 			return
 		}
 		for _, leaf := range unionLeaves(x.Input, rules) {
-			leaf.keepFirst(x.Keys, n)
+			setTopN(leaf, x.Keys, n)
 		}
-		wantFirst(x.Input, x.Keys, n, d)
+		pushGroupTopN(x.Input, x.Keys, n, d)
 	case *Leaf:
 		if !x.Aggregate {
 			x.Limit = n
@@ -366,12 +366,12 @@ func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
 			leaf.Limit = n
 		}
 	case *Filter, *MergeAgg:
-		wantFirst(x, []SortKey{}, n, d)
+		pushGroupTopN(x, []SortKey{}, n, d)
 	}
 }
 
 // setTopN limits a leaf to its first n rows by keys, which refer to its output.
-func (l *Leaf) keepFirst(keys []SortKey, n int64) {
+func setTopN(l *Leaf, keys []SortKey, n int64) {
 	l.Limit, l.OrderBy = n, nil
 	for _, k := range keys {
 		k.Expr = overLeaf(l, k.Expr)
@@ -385,7 +385,7 @@ func isSetCall(e Expr) bool {
 }
 
 // rowsNeeded returns LIMIT plus OFFSET. It reports false if the sum is unknown or unlimited.
-func wanted(l *Limit) (int64, bool) {
+func rowsNeeded(l *Limit) (int64, bool) {
 	count, ok := constInt(l.Count)
 	if !ok || count < 0 {
 		return 0, false
@@ -416,12 +416,12 @@ func checkLimit(l *Limit) error {
 	if v, ok := constInt(l.Offset); ok && v < 0 {
 		return sqlerr.New(codeInvalidOffset, "OFFSET must not be negative")
 	}
-	l.Count, l.Offset = notNull(l.Count), notNull(l.Offset)
+	l.Count, l.Offset = nilIfNull(l.Count), nilIfNull(l.Offset)
 	return nil
 }
 
 // nilIfNull returns nil if e is a NULL constant, and e otherwise.
-func notNull(e Expr) Expr {
+func nilIfNull(e Expr) Expr {
 	if c, ok := e.(*Const); ok && c.Value.Null {
 		return nil
 	}

@@ -161,7 +161,7 @@ func hasClock(t schema.Type) bool {
 
 // DependsOnSession reports whether the value of an expression depends on session settings, such as
 // the time zone.
-func AsSessionSays(e Expr) bool {
+func DependsOnSession(e Expr) bool {
 	return contains(e, func(x Expr) bool {
 		switch x := x.(type) {
 		case *Call:
@@ -284,7 +284,7 @@ func fold(ctx *fn.Context, e Expr, stable bool) Expr {
 // foldOne folds an expression whose children are already folded.
 func foldOne(ctx *fn.Context, e Expr, stable bool) Expr {
 	switch x := e.(type) {
-	case *Const, *ColRef, *colVar, *Param, *OuterRef:
+	case *Const, *ColRef, *columnVar, *Param, *OuterRef:
 		return e
 	case *And:
 		return sameLogic(e, x.Args, foldLogic(x.Args, false))
@@ -314,7 +314,7 @@ func isNullConst(e Expr) bool {
 
 func constParts(e Expr) bool {
 	ok := true
-	eachChild(e, func(c Expr) {
+	EachChild(e, func(c Expr) {
 		_, isConst := c.(*Const)
 		ok = ok && isConst
 	})

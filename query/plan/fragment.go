@@ -49,7 +49,7 @@ type Fragment struct {
 	Inputs *Inputs
 	// Pushdown is set if the fragment reads every segment of an aggregating leaf. The server then
 	// finalizes the groups, applies Pushdown, and returns FinishedColumns.
-	Wanted *Wanted
+	Pushdown *GroupPushdown
 	// Sides holds the encoded build sides of the leaf's joins, if they came from another process.
 	// It is sent separately from the encoded fragment.
 	Sides [][]byte
@@ -155,9 +155,9 @@ func EncodeFragment(f *Fragment) ([]byte, error) {
 	w.varint(f.MemoryLimit)
 	w.varint(f.TimeoutMicros)
 	w.marks(f.Snapshot)
-	w.bool(f.Wanted != nil)
-	if f.Wanted != nil {
-		w.wanted(f.Wanted)
+	w.bool(f.Pushdown != nil)
+	if f.Pushdown != nil {
+		w.pushdown(f.Pushdown)
 	}
 	w.exchange(f, version)
 	w.inputs(f, version)
@@ -179,7 +179,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 	if raw := d.take(d.length(1)); len(raw) > 0 || version < exchangeFragment {
 		leaf := decoder{src: raw, dialect: d.dialect, version: version}
 		f.Leaf = leaf.leaf()
-		d.join(&leaf)
+		d.finishPart(&leaf)
 	}
 	f.Segments = d.strings()
 	if version >= 3 {
@@ -199,7 +199,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 			d.fail("top-N pushdown requires a table scan")
 			return nil, d.err
 		}
-		f.Wanted = d.wanted(f.Leaf)
+		f.Pushdown = d.pushdown(f.Leaf)
 	}
 	if version >= exchangeFragment {
 		d.exchange(f)
@@ -217,7 +217,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 }
 
 // finishPart checks that a nested decoder consumed its input, and adopts its error.
-func (d *decoder) join(part *decoder) {
+func (d *decoder) finishPart(part *decoder) {
 	if part.err == nil && len(part.src) != 0 {
 		part.fail("%d trailing bytes after the leaf", len(part.src))
 	}

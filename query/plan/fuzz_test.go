@@ -26,20 +26,20 @@ func FuzzPrepare(f *testing.F) {
 			f.Add(stmt, strings.Contains(path, "pinot"))
 		}
 	}
-	catalog := newTestCatalog()
+	catalog := newCatalog()
 	f.Fuzz(func(t *testing.T, text string, pinot bool) {
 		opt := Options{Catalog: catalog}
 		if pinot {
 			opt.Dialect = fn.Pinot
 		}
-		q, err := prepareText(t, text, opt)
+		q, err := prepareSQL(t, text, opt)
 		if err == nil {
 			params := make([]column.Value, len(q.ParamTypes))
 			for i, p := range q.ParamTypes {
 				params[i] = column.NullValue(p)
 			}
 			var n Node
-			if n, err = q.Bind(testContext(), params); err == nil {
+			if n, err = q.Bind(newContext(), params); err == nil {
 				Explain(n, ExplainOptions{})
 				roundTripLeaves(t, text, n, opt.Dialect)
 			}

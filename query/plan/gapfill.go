@@ -55,7 +55,7 @@ func (sb *selectBinder) gapFill() error {
 			continue
 		case b.gaps != nil:
 			return sqlerr.New(sqlerr.FeatureNotSupported, "multiple %s calls are not allowed", fn.GapBucket)
-		case b.sets != nil:
+		case b.groupingSets != nil:
 			return sqlerr.Unsupported(fn.GapBucket + " with grouping sets")
 		}
 		b.gaps = &gapFill{group: i}
@@ -91,7 +91,7 @@ func (sb *selectBinder) noGapBucket() error {
 // gapBounds takes the time range from the bucket's arguments, or else from WHERE.
 func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 	if len(bucket.Args) == 4 {
-		g.from, g.to = notNull(bucket.Args[2]), notNull(bucket.Args[3])
+		g.from, g.to = nilIfNull(bucket.Args[2]), nilIfNull(bucket.Args[3])
 		return nil
 	}
 	x, t := sb.exprs("GROUP BY"), bucket.Args[1]
@@ -102,9 +102,9 @@ func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 		}
 		op, time, bound := c.Fn.Name, c.Args[0], c.Args[1]
 		if !constantAtBind(bound) {
-			op, time, bound = turned[op], bound, time
+			op, time, bound = commutedBounds[op], bound, time
 		}
-		if !constantAtBind(bound) || !equal(withoutCast(time), withoutCast(t)) {
+		if !constantAtBind(bound) || !SameExpr(withoutCast(time), withoutCast(t)) {
 			continue
 		}
 		bound, err := x.coerce(bound, bucket.Typ, true, -1)
@@ -122,7 +122,7 @@ func (sb *selectBinder) gapBounds(g *gapFill, bucket *Call) error {
 }
 
 // commutedBounds maps =, <, <=, > and >= to the operator for swapped operands.
-var turned = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
+var commutedBounds = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
 
 func withoutCast(e Expr) Expr {
 	if c, ok := e.(*Cast); ok {
@@ -161,7 +161,7 @@ func (x *exprBinder) fill(f *pg.FuncCall, name string) (Expr, error) {
 			return nil, err
 		}
 	}
-	if args[0], err = in.settle(args[0], loc); err != nil {
+	if args[0], err = in.resolveUnknown(args[0], loc); err != nil {
 		return nil, err
 	}
 	w.Args, w.Typ = args, args[0].Type()

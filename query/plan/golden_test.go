@@ -68,7 +68,7 @@ func goldenOptions(path string) Options {
 	case strings.Contains(path, "pinot"):
 		return Options{Dialect: fn.Pinot, DefaultLimit: 10}
 	case strings.Contains(path, "tpch"):
-		c, s := tpchCatalog()
+		c, s := TPCH()
 		return Options{Catalog: c, Statistics: s}
 	}
 	return Options{}
@@ -85,7 +85,7 @@ func describeStatement(t *testing.T, text string, opt Options) string {
 		}
 	}
 	text = strings.Join(lines, "\n")
-	q, err := prepareText(t, text, opt)
+	q, err := prepareSQL(t, text, opt)
 	if err != nil {
 		return errorText(text, err)
 	}
@@ -99,7 +99,7 @@ func describeStatement(t *testing.T, text string, opt Options) string {
 	}
 	root := q.Root
 	if len(q.ParamTypes) == 0 {
-		ctx := testContext()
+		ctx := newContext()
 		ctx.Dialect = opt.Dialect
 		if root, err = q.Bind(ctx, nil); err != nil {
 			return errorText(text, err)
@@ -169,7 +169,7 @@ func roundTripLeaves(t *testing.T, text string, root Node, d fn.Dialect) {
 	t.Helper()
 	eachNode(root, func(n Node) {
 		l, ok := n.(*Leaf)
-		if !ok || unsettled(l) || len(l.Joins) > 0 && !LeavesJoin(FragmentVersion) {
+		if !ok || hasUnboundValues(l) || len(l.Joins) > 0 && !LeavesJoin(FragmentVersion) {
 			return
 		}
 		f := &Fragment{Leaf: l, Segments: []string{"a", "b"}, NowMicros: 5, Zone: "UTC", Dialect: d, Settings: map[string]string{"float_sum": "exact"}}
@@ -197,7 +197,7 @@ func roundTripLeaves(t *testing.T, text string, root Node, d fn.Dialect) {
 
 // hasUnboundValues reports whether an operator has expressions that are replaced with constants at
 // run time.
-func unsettled(n Node) bool {
+func hasUnboundValues(n Node) bool {
 	for _, e := range nodeExprs(n) {
 		if contains(e, func(x Expr) bool {
 			switch x.(type) {

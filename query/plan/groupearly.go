@@ -15,7 +15,7 @@ import (
 //
 // The right side must be the build side however large it is. Aggregating shrinks it, and leaves at
 // most one match per row.
-func (u *unnester) groupEarly(b *selectBody) {
+func (u *unnester) aggregateBeforeLeftJoin(b *selectBody) {
 	if len(b.from.items) != 1 {
 		return
 	}
@@ -29,28 +29,28 @@ func (u *unnester) groupEarly(b *selectBody) {
 		switch {
 		case isKey:
 			c.keys = append(c.keys, k)
-		case c.inside.holds(on):
+		case c.inside.covers(on):
 			c.own = append(c.own, on)
 		default:
 			return
 		}
 	}
-	if len(c.keys) == 0 || !u.repeats(j.right, c.keys) {
+	if len(c.keys) == 0 || !u.hasDuplicateKeys(j.right, c.keys) {
 		return
 	}
-	parts, ok := u.partial(b, c.inside)
+	parts, ok := u.decomposeAggregates(b, c.inside)
 	// A left row without a match joins no group, so it must not contribute to any aggregate.
-	countsUnmatched := func(p partialAgg) bool { return !nullFrom(p.agg.call.Args[0], c.inside) }
+	countsUnmatched := func(p partialAgg) bool { return !isStrictIn(p.agg.call.Args[0], c.inside) }
 	if !ok || slices.ContainsFunc(parts, countsUnmatched) {
 		return
 	}
-	rel, on := u.grouped(b, &c, parts)
+	rel, on := u.preAggregate(b, &c, parts)
 	b.from = &fromGroup{items: []fromItem{&joinItem{kind: JoinLeft, left: j.left, right: &relItem{rel: rel}, on: on}}, where: b.from.where}
 }
 
 // preAggregate computes the partial aggregates in a derived table grouped by the join keys, and
 // rewrites b to merge them. It returns the derived table and its join predicates.
-func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*relation, []Expr) {
+func (u *unnester) preAggregate(b *selectBody, c *correlation, parts []partialAgg) (*relation, []Expr) {
 	outputs := make([]Expr, len(parts))
 	for i := range parts {
 		outputs[i] = parts[i].agg
@@ -58,7 +58,7 @@ func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*
 	rel, on, first := c.grouped(outputs)
 	var index exprIndex
 	b.rewriteOutput(func(e Expr) Expr {
-		return rewrite(e, func(x Expr) Expr {
+		return Rewrite(e, func(x Expr) Expr {
 			if _, isAgg := x.(*aggExpr); !isAgg {
 				return x
 			}
@@ -78,15 +78,15 @@ func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*
 //
 // The group count is about the same, but the strings are read and shuffled once per group instead
 // of once per row.
-func (u *unnester) groupNarrow(b *selectBody) {
-	if texts(b.groupBy) < narrowTexts {
+func (u *unnester) aggregateByJoinKey(b *selectBody) {
+	if countStrings(b.groupBy) < minStringKeys {
 		return
 	}
 	items, where := flatten(b.from.items, b.from.where, u.rules)
 	around := relSet{} // relations that supply group keys
 	for _, g := range b.groupBy {
 		walk(g, func(x Expr) bool {
-			if v, ok := x.(*colVar); ok {
+			if v, ok := x.(*columnVar); ok {
 				around[v.rel] = true
 			}
 			return true
@@ -110,13 +110,13 @@ func (u *unnester) groupNarrow(b *selectBody) {
 		switch {
 		case contains(w, computedInPlace):
 			return
-		case c.inside.holds(w):
+		case c.inside.covers(w):
 			c.own = append(c.own, w)
-		case isKey && slices.ContainsFunc(b.groupBy, func(g Expr) bool { return equal(g, k.out) }):
+		case isKey && slices.ContainsFunc(b.groupBy, func(g Expr) bool { return SameExpr(g, k.out) }):
 			c.keys = append(c.keys, k)
 		default:
 			// Any other predicate would discard groups after they were computed.
-			if _, _, ok := equalColumns(w); !ok || !c.inside.lacks(w) {
+			if _, _, ok := equalColumns(w); !ok || !c.inside.unusedBy(w) {
 				return
 			}
 			rest.where = append(rest.where, w)
@@ -127,19 +127,19 @@ func (u *unnester) groupNarrow(b *selectBody) {
 	}
 	was := b.from
 	b.from = rest
-	parts, ok := u.partial(b, c.inside)
+	parts, ok := u.decomposeAggregates(b, c.inside)
 	if !ok {
 		b.from = was
 		return
 	}
-	rel, on := u.grouped(b, &c, parts)
+	rel, on := u.preAggregate(b, &c, parts)
 	rest.items, rest.where = append(rest.items, &relItem{rel: rel}), append(rest.where, on...)
 }
 
 // minStringKeys is the number of string group keys from which aggregateByJoinKey pays off.
-const narrowTexts = 3
+const minStringKeys = 3
 
-func texts(list []Expr) (n int) {
+func countStrings(list []Expr) (n int) {
 	for _, e := range list {
 		if e.Type().Kind() == schema.KindBytes {
 			n++
@@ -156,7 +156,7 @@ type partialAgg struct {
 
 // decomposeAggregates returns the aggregates of b if all are decomposable and read only relations
 // in right, and nothing else reads those relations.
-func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
+func (u *unnester) decomposeAggregates(b *selectBody, right relSet) ([]partialAgg, bool) {
 	var out []partialAgg
 	for _, a := range b.aggregates() {
 		s := a.call.Spec
@@ -165,7 +165,7 @@ func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 			name = "sum"
 		}
 		if s.Distinct || a.call.Filter != nil || len(a.call.OrderBy) > 0 || len(a.call.Args) != 1 || s.FloatSum() ||
-			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.holds(a) || !hasColumns(a) || hasSubExpr(a) || hasVolatile(a) {
+			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.covers(a) || !hasColumns(a) || hasSubExpr(a) || hasVolatile(a) {
 			return nil, false
 		}
 		if _, err := aggregateOf(name, &Const{Value: column.NullValue(a.typ)}, -1, u.dialect); err != nil {
@@ -204,7 +204,7 @@ func (p *partialAgg) merged(part Expr, u *unnester) Expr {
 }
 
 // hasDuplicateKeys reports whether a join input is expected to have several rows per key.
-func (u *unnester) repeats(it fromItem, keys []keyPair) bool {
+func (u *unnester) hasDuplicateKeys(it fromItem, keys []keyPair) bool {
 	r, ok := it.(*relItem)
 	if !ok || r.rel.table == nil || r.rel.table.Table == nil {
 		return ok && r.rel.table == nil
@@ -218,7 +218,7 @@ func (u *unnester) repeats(it fromItem, keys []keyPair) bool {
 	}
 	distinct := 1.0
 	for _, k := range keys {
-		v, ok := k.in.(*colVar)
+		v, ok := k.in.(*columnVar)
 		if !ok || r.rel.cols[v.col].pseudo != "" {
 			return true
 		}

@@ -7,11 +7,11 @@ import (
 
 // TestEagerKeyAggregation checks when a query is aggregated by its join key before strings are
 // joined.
-func TestGroupNarrow(t *testing.T) {
+func TestEagerKeyAggregation(t *testing.T) {
 	f := func(text string, narrow bool) {
 		t.Helper()
-		c, s := tpchCatalog()
-		q, err := prepareText(t, text, Options{Catalog: c, Statistics: s})
+		c, s := TPCH()
+		q, err := prepareSQL(t, text, Options{Catalog: c, Statistics: s})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -94,7 +94,7 @@ type restricted struct {
 }
 
 // securityState is the binder's access control state.
-type guarded struct {
+type securityState struct {
 	inView      uint32   // as Use.View
 	definitions []uint32 // as Use.Within
 	inPolicies  []uint32 // the tables whose policies are being bound
@@ -151,7 +151,7 @@ func hasSideEffect(f *fn.Func) bool {
 	if f.Volatility != fn.Volatile && !f.NeedsSession {
 		return false
 	}
-	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(changing, fn.PinotName(f.Name))
+	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(sideEffectFunctions, fn.PinotName(f.Name))
 }
 
 // restrict queues a restriction for applyRestrictions.
@@ -179,15 +179,15 @@ func (b *binder) applyRestrictions(q *query) error {
 			continue
 		}
 		if slices.Contains(x.around, x.item.rel.table.OID) {
-			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", x.item.rel.table.name())
+			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", x.item.rel.table.qualifier())
 		}
-		if err := b.enclose(q, x, uses, leaky); err != nil {
+		if err := b.wrapInPolicies(q, x, uses, leaky); err != nil {
 			return err
 		}
 		b.hides = true
 	}
 	for _, view := range b.barriers {
-		b.bar(view, leaky)
+		b.makeBarrier(view, leaky)
 	}
 	return b.ctx.Canceled()
 }
@@ -215,7 +215,7 @@ func (r *Relation) Definition() *schema.Table {
 func (x restricted) checkColumns(uses useCounts) error {
 	rel := x.item.rel
 	for i := range rel.cols {
-		if x.Column != nil && uses.count(rel, i) > 0 && !rel.cols[i].own && !x.Column(rel.columnID(i)) {
+		if x.Column != nil && uses.count(rel, i) > 0 && !rel.cols[i].unmasked && !x.Column(rel.columnID(i)) {
 			return x.Denied
 		}
 	}
@@ -223,7 +223,7 @@ func (x restricted) checkColumns(uses useCounts) error {
 }
 
 // wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
-func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) error {
+func (b *binder) wrapInPolicies(q *query, x restricted, uses useCounts, leaky bool) error {
 	inner := x.item.rel
 	b.inPolicies = append(slices.Clip(x.around), inner.table.OID)
 	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: inner}}}}
@@ -232,13 +232,13 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 		if uses.count(inner, i) == 0 {
 			continue
 		}
-		e, err := b.shown(x, i)
+		e, err := b.maskedColumn(x, i)
 		if err != nil {
 			return err
 		}
 		c := inner.cols[i]
 		places[i] = len(sub.cols)
-		body.targets, sub.cols = append(body.targets, target{name: c.name, expr: e}), append(sub.cols, queryCol{name: c.name, typ: c.typ})
+		body.targets, sub.cols = append(body.targets, target{name: c.name, expr: e}), append(sub.cols, outputColumn{name: c.name, typ: c.typ})
 	}
 	if len(x.Rows) > 0 {
 		cond, err := b.rowCondition(inner, x.Rows)
@@ -251,15 +251,15 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 				cond, plain = sets, true
 			}
 		}
-		body.from.where, inner.shielded = Conjuncts(cond), true
+		body.from.where, inner.hasPolicy = Conjuncts(cond), true
 		if !plain {
-			b.bar(sub, leaky)
+			b.makeBarrier(sub, leaky)
 		}
 	}
 	outer := newQueryRelation(inner.name, sub)
 	substitute(q, func(e Expr) Expr {
-		if v, ok := e.(*colVar); ok && v.rel == inner {
-			return &colVar{rel: outer, col: places[v.col], typ: v.typ, loc: v.loc}
+		if v, ok := e.(*columnVar); ok && v.rel == inner {
+			return &columnVar{rel: outer, col: places[v.col], typ: v.typ, loc: v.loc}
 		}
 		return e
 	})
@@ -269,18 +269,18 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 
 // makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates
 // that are not leakproof.
-func (b *binder) bar(sub *query, leaky bool) {
+func (b *binder) makeBarrier(sub *query, leaky bool) {
 	b.ahead, b.passing, b.hides = append(b.ahead, b.passing...), nil, true
 	sub.barrier, sub.fenced = true, leaky
 }
 
 // maskedColumn returns a column of a restricted relation, with its mask applied.
-func (b *binder) shown(x restricted, col int) (Expr, error) {
+func (b *binder) maskedColumn(x restricted, col int) (Expr, error) {
 	rel := x.item.rel
 	c := rel.cols[col]
 	rule := x.Masks[rel.columnID(col)]
-	if rule == nil || c.own {
-		return &colVar{rel: rel, col: col, typ: c.typ, loc: -1}, nil
+	if rule == nil || c.unmasked {
+		return &columnVar{rel: rel, col: col, typ: c.typ, loc: -1}, nil
 	}
 	return b.bindRule(rel, rule, func(x *exprBinder, n *pg.Node) (Expr, error) {
 		e, err := x.expr(n)
@@ -312,7 +312,7 @@ func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
 	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
 	// fail.
 	if len(own) > 0 && !leakproof(foldLogic(own, false), foldsAtBind) && !b.plainPolicy(foldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.table.name())
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.table.qualifier())
 	}
 	return foldLogic(append(all, own...), false), nil
 }
@@ -349,20 +349,20 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 // storedColumn returns the column that reads a table field without Pinot's default values.
 func (r *relation) storedColumn(field int) int {
 	if r.fields != nil {
-		r.field(field)
+		r.fieldColumn(field)
 	}
-	if i := slices.IndexFunc(r.cols, func(c relCol) bool { return c.source == field && c.pseudo == "" && c.stored == r.filled }); i >= 0 {
+	if i := slices.IndexFunc(r.cols, func(c relationColumn) bool { return c.source == field && c.pseudo == "" && c.stored == r.defaulted }); i >= 0 {
 		return i
 	}
 	f := &r.table.Definition().Schema.Fields[field]
-	r.cols = append(r.cols, relCol{name: f.Name, typ: f.Type, source: field, hidden: true, stored: r.filled})
+	r.cols = append(r.cols, relationColumn{name: f.Name, typ: f.Type, source: field, hidden: true, stored: r.defaulted})
 	return len(r.cols) - 1
 }
 
 // unmaskedColumn returns the hidden duplicate of a column that references at OwnLocation use.
-func (r *relation) ownColumn(col int) int {
+func (r *relation) unmaskedColumn(col int) int {
 	twin := r.cols[col]
-	twin.own, twin.hidden = true, true
+	twin.unmasked, twin.hidden = true, true
 	if !slices.Contains(r.cols, twin) {
 		r.cols = append(r.cols, twin)
 	}
@@ -372,24 +372,24 @@ func (r *relation) ownColumn(col int) int {
 // PrepareRule plans a query that selects the policy predicate from a table or, if masked is a
 // column ID, that column's mask.
 func PrepareRule(ctx *fn.Context, table *Relation, x *Restriction, masked uint32, guard Guard) (q *Query, err error) {
-	defer contain(&err)
+	defer recoverPanic(&err)
 	c := foldContext(ctx)
 	c.Dialect = fn.Postgres
-	bound, err := bindPolicy(c, table, x, masked, guard)
+	bound, err := Policy(c, table, x, masked, guard)
 	if err != nil {
 		return nil, err
 	}
 	return optimize(c, bound, Options{})
 }
 
-// bindPolicy binds a query that selects the policy predicate from a table or, if masked is a column
+// Policy binds a query that selects the policy predicate from a table or, if masked is a column
 // ID, that column's mask.
-func bindPolicy(ctx *fn.Context, table *Relation, x *Restriction, masked uint32, guard Guard) (_ *Result, err error) {
+func Policy(ctx *fn.Context, table *Relation, x *Restriction, masked uint32, guard Guard) (_ *Result, err error) {
 	b := newBinder(ctx, &sql.Statement{}, Options{Guard: guard})
-	item := &relItem{rel: newTableRelation(table, table.name())}
+	item := &relItem{rel: newTableRelation(table, table.qualifier())}
 	var e Expr
 	if masked != 0 {
-		e, err = b.shown(restricted{item: item, Restriction: x}, item.rel.field(table.Table.Schema.IndexID(masked)))
+		e, err = b.maskedColumn(restricted{item: item, Restriction: x}, item.rel.fieldColumn(table.Table.Schema.IndexID(masked)))
 	} else {
 		e, err = b.rowCondition(item.rel, x.Rows)
 	}
@@ -397,7 +397,7 @@ func bindPolicy(ctx *fn.Context, table *Relation, x *Restriction, masked uint32,
 		return nil, err
 	}
 	body := &selectBody{from: &fromGroup{items: []fromItem{item}}, targets: []target{{name: noName, expr: e}}}
-	bound := &query{body: body, cols: []queryCol{{name: noName, typ: e.Type()}}}
+	bound := &query{body: body, cols: []outputColumn{{name: noName, typ: e.Type()}}}
 	if err := b.applyRestrictions(bound); err != nil {
 		return nil, err
 	}
@@ -431,4 +431,4 @@ func ReadRule(text string, t *schema.Table) (rule *RowRule, simple bool, err err
 }
 
 // barrierOffset is the OFFSET 0 that keeps operators from being pushed into a security barrier.
-var fence = &Const{Value: column.IntValue(schema.Int64, 0)}
+var barrierOffset = &Const{Value: column.IntValue(schema.Int64, 0)}

@@ -17,12 +17,12 @@ import (
 
 // historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
 func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
-	parts := names(f.GetFuncname())
+	parts := nameParts(f.GetFuncname())
 	if len(parts) != 1 || parts[0] != "history" && parts[0] != "diff" || len(f.Args) == 0 || f.Args[0].GetColumnRef() == nil {
 		return nil, nil
 	}
 	loc := int(f.Location)
-	table := names(f.Args[0].GetColumnRef().Fields)
+	table := nameParts(f.Args[0].GetColumnRef().Fields)
 	if len(table) == 0 || len(table) > 2 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(parts[0])).At(loc)
 	}
@@ -33,11 +33,11 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	found, err := b.opt.Catalog.Relation(b.ctx, space, table[len(table)-1], false)
 	switch {
 	case err != nil:
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
 	case found.Table.Temporal() == nil:
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.name()).At(loc)
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.qualifier()).At(loc)
 	}
 	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
 		space = schema.PublicSchema
@@ -46,14 +46,14 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	if parts[0] == "diff" {
 		expand = b.diffQuery
 	}
-	stmt, err := expand(found.Table, space, found.name(), f)
+	stmt, err := expand(found.Table, space, found.qualifier(), f)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	var q *query
 	err = b.within(stmt, b.opt.Catalog, strings.ToUpper(parts[0]), func(sel *pg.SelectStmt) (err error) {
 		if q, err = b.query(sel, nil); err == nil {
-			err = b.settleQuery(q, -1)
+			err = b.resolveUnknownColumns(q, -1)
 		}
 		return err
 	})
@@ -63,7 +63,7 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	return newQueryRelation(parts[0], q), nil
 }
 
-func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+func quoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // historyQuery returns every version of every row, with the commits between which it was current and
 // the author of the first one.
@@ -101,11 +101,11 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
 	}
 	if d.Keys != "" {
-		if err := b.aboutKeys(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
+		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
 			return nil, err
 		}
 	}
-	list, err := sql.Parse(b.diffText(t, quoted(space)+"."+quoted(name), d), false)
+	list, err := sql.Parse(b.diffText(t, quoteIdentifier(space)+"."+quoteIdentifier(name), d), false)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 }
 
 // validTimeFilter returns the WHERE clause that restricts DIFF to the requested valid time.
-func askedOf(d *sql.Diff) string {
+func validTimeFilter(d *sql.Diff) string {
 	switch {
 	case d.ValidFrom == "":
 		return ""
@@ -136,11 +136,11 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	for i := range t.Schema.Fields {
 		switch name := t.Schema.Fields[i].Name; {
 		case x.InKey(name):
-			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, quoted(name))
-			sources = append(sources, quoted(name)+" AS "+key[len(key)-1])
+			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, quoteIdentifier(name))
+			sources = append(sources, quoteIdentifier(name)+" AS "+key[len(key)-1])
 		case name != x.ValidFrom && name != x.ValidTo:
 			rest, restNames = append(rest, "_v"+strconv.Itoa(len(rest))+"_"), append(restNames, name)
-			sources = append(sources, quoted(name)+" AS "+rest[len(rest)-1])
+			sources = append(sources, quoteIdentifier(name)+" AS "+rest[len(rest)-1])
 		}
 	}
 	keys, source, where := strings.Join(key, ", "), strings.Join(sources, ", ")+", ", ""
@@ -153,7 +153,7 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	}
 	results = append(results, "r.valid_from, r.valid_to, r.change")
 	for i, v := range rest {
-		results = append(results, "r.old_"+v+" AS "+quoted("old_"+restNames[i]), "r.new_"+v+" AS "+quoted("new_"+restNames[i]))
+		results = append(results, "r.old_"+v+" AS "+quoteIdentifier("old_"+restNames[i]), "r.new_"+v+" AS "+quoteIdentifier("new_"+restNames[i]))
 	}
 	each := func(list []string, sep string, f func(string) string) string {
 		out := make([]string, len(list))
@@ -165,9 +165,9 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	same := func(side string) string {
 		return each(key, " AND ", func(k string) string { return side + "." + k + " = c." + k }) + " AND " + side + "._from_ <= c._from_ AND c._from_ < " + side + "._to_"
 	}
-	cols := each(rest, "", func(n string) string { return quoted(n) + ", " })
+	cols := each(rest, "", func(n string) string { return quoteIdentifier(n) + ", " })
 	changes := " FOR SYSTEM_TIME CHANGES " + d.From + " TO " + d.To
-	forgets := b.forgets(t)
+	forgets := b.hasExpiredHistory(t)
 	if !forgets {
 		changes += " WITH CURRENT SCHEMA" // signals that both states are derived from the changes
 	}
@@ -180,15 +180,17 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 		return "(SELECT " + keys + ", " + cols + "_from_, _to_ FROM h WHERE " + bound + " IS NULL)"
 	}
 	values := each(rest, "", func(n string) string {
-		return ", a." + quoted(n) + " AS " + quoted("old_"+n) + ", z." + quoted(n) + " AS " + quoted("new_"+n)
+		return ", a." + quoteIdentifier(n) + " AS " + quoteIdentifier("old_"+n) + ", z." + quoteIdentifier(n) + " AS " + quoteIdentifier("new_"+n)
 	})
-	differs := "(a._from_ IS NULL) <> (z._from_ IS NULL)" + each(rest, "", func(n string) string { return " OR a." + quoted(n) + " IS DISTINCT FROM z." + quoted(n) })
-	outs := each(rest, "", func(n string) string { return ", " + quoted("old_"+n) + ", " + quoted("new_"+n) })
+	differs := "(a._from_ IS NULL) <> (z._from_ IS NULL)" + each(rest, "", func(n string) string {
+		return " OR a." + quoteIdentifier(n) + " IS DISTINCT FROM z." + quoteIdentifier(n)
+	})
+	outs := each(rest, "", func(n string) string { return ", " + quoteIdentifier("old_"+n) + ", " + quoteIdentifier("new_"+n) })
 	lagged := each(rest, "", func(n string) string {
-		return " AND lag(" + quoted("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoted("old_"+n) + " AND lag(" + quoted("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoted("new_"+n)
+		return " AND lag(" + quoteIdentifier("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoteIdentifier("old_"+n) + " AND lag(" + quoteIdentifier("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoteIdentifier("new_"+n)
 	})
 	changed := each(rest, ", ", func(n string) string {
-		return "CASE WHEN change = 'CHANGED' AND " + quoted("old_"+n) + " IS DISTINCT FROM " + quoted("new_"+n) + " THEN '" + strings.ReplaceAll(restNames[slices.Index(rest, n)], "'", "''") + "' END"
+		return "CASE WHEN change = 'CHANGED' AND " + quoteIdentifier("old_"+n) + " IS DISTINCT FROM " + quoteIdentifier("new_"+n) + " THEN '" + strings.ReplaceAll(restNames[slices.Index(rest, n)], "'", "''") + "' END"
 	})
 	columns := "NULL::text[]"
 	if len(rest) > 0 {
@@ -211,12 +213,12 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 		", j AS (SELECT " + of("r") + "r.valid_from, h._sys_from, h._sys_to FROM r JOIN h ON " + together("h") + "h._from_ < r.valid_to AND r.valid_from < h._to_)" +
 		", m AS (SELECT " + keys + ", valid_from, array_agg(DISTINCT _commit_ ORDER BY _commit_) AS commits FROM (SELECT " + keys + ", valid_from, _sys_from AS _commit_ FROM j" +
 		" UNION ALL SELECT " + keys + ", valid_from, _sys_to FROM j) AS u WHERE _commit_ IS NOT NULL GROUP BY " + keys + ", valid_from)" +
-		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d)
+		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + validTimeFilter(d)
 }
 
 // hasExpiredHistory reports whether part of a table's history has expired.
-func (b *binder) forgets(t *schema.Table) bool {
-	b.moving = true // the plan depends on the current horizon
+func (b *binder) hasExpiredHistory(t *schema.Table) bool {
+	b.uncacheable = true // the plan depends on the current horizon
 	if b.ctx.Session == nil {
 		return false
 	}
@@ -226,7 +228,7 @@ func (b *binder) forgets(t *schema.Table) bool {
 
 // checkKeysPredicate rejects a KEYS WHERE predicate that references non-key columns. Such a
 // predicate could match only one of the two versions of a changed row.
-func (b *binder) aboutKeys(cond string, key []string, table *pg.RangeVar) error {
+func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar) error {
 	var tree sql.Builder
 	where, err := tree.Expression(cond)
 	if err != nil {

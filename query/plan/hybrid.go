@@ -25,9 +25,9 @@ func (l *Leaf) On(half *schema.Table) *Leaf {
 // REALTIME table serves later rows and rows with a NULL time. The boundary becomes an ordinary
 // predicate, so that it prunes segments. If the filter selects only one table, or none, a single
 // leaf without the predicate is returned.
-func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
+func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 	offline, realtime := l.On(l.Offline), l.On(l.Table)
-	i, err := realtime.needTime()
+	i, err := realtime.ensureTimeColumn()
 	if err != nil {
 		return nil, err
 	}
@@ -54,18 +54,18 @@ func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols
-	offline.Filter, realtime.Filter = also(l.Filter, upTo), also(l.Filter, behind)
+	offline.Filter, realtime.Filter = addConjunct(l.Filter, upTo), addConjunct(l.Filter, behind)
 	return []*Leaf{offline, realtime}, nil
 }
 
 // ensureTimeColumn returns the index of the time column in Cols, and adds the column if necessary.
-func (l *Leaf) needTime() (int, error) {
+func (l *Leaf) ensureTimeColumn() (int, error) {
 	if i := timeColumn(l); i >= 0 {
 		return i, nil
 	}
 	s := l.Table.Schema
 	at := s.Index(l.Table.Config.TimeColumn)
-	if at < 0 || !hasWholeTimes(s.Fields[at].Type) {
+	if at < 0 || !isIntegerTime(s.Fields[at].Type) {
 		return 0, sqlerr.New(sqlerr.ObjectNotInState, "time column %q of hybrid table %q is missing or has a type that cannot be used for the time boundary", l.Table.Config.TimeColumn, l.Table.Name)
 	}
 	f := &s.Fields[at]
@@ -73,7 +73,7 @@ func (l *Leaf) needTime() (int, error) {
 	return len(l.Cols) - 1, nil
 }
 
-func hasWholeTimes(t schema.Type) bool {
+func isIntegerTime(t schema.Type) bool {
 	return !t.List && (t.Kind() == schema.KindInt64 || t.Kind() == schema.KindInt32)
 }
 
@@ -106,7 +106,7 @@ func compareTime(op string, l *Leaf, i int, bound column.Value) (Expr, error) {
 }
 
 // addConjunct returns filter AND cond. filter may be nil, and is not modified.
-func also(filter, cond Expr) Expr {
+func addConjunct(filter, cond Expr) Expr {
 	switch f := filter.(type) {
 	case nil:
 		return cond
@@ -117,7 +117,7 @@ func also(filter, cond Expr) Expr {
 }
 
 // DescribeHybrid returns the EXPLAIN lines for the result of Leaf.SplitHybrid.
-func DescribeHalves(halves []*Leaf) []string {
+func DescribeHybrid(halves []*Leaf) []string {
 	var out []string
 	for _, l := range halves {
 		line := "Half: " + l.Table.NameWithType()

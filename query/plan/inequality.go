@@ -33,9 +33,9 @@ func (j *Join) inequality(e Expr) (Inequality, bool) {
 	a, b := sideOf(c.Args[0], shift), sideOf(c.Args[1], shift)
 	switch {
 	case a == leftSide && b == rightSide:
-		return Inequality{Left: c.Args[0], Right: shifted(c.Args[1], -shift), Op: c.Fn.Name}, true
+		return Inequality{Left: c.Args[0], Right: shiftColumns(c.Args[1], -shift), Op: c.Fn.Name}, true
 	case a == rightSide && b == leftSide:
-		return Inequality{Left: c.Args[1], Right: shifted(c.Args[0], -shift), Op: mirrored[c.Fn.Name]}, true
+		return Inequality{Left: c.Args[1], Right: shiftColumns(c.Args[0], -shift), Op: commutedOperators[c.Fn.Name]}, true
 	}
 	return Inequality{}, false
 }
@@ -70,8 +70,8 @@ func sideOf(e Expr, shift int) int {
 }
 
 // shiftColumns adds an offset to every column index in e.
-func shifted(e Expr, by int) Expr {
-	return rewrite(e, func(e Expr) Expr {
+func shiftColumns(e Expr, by int) Expr {
+	return Rewrite(e, func(e Expr) Expr {
 		if c, ok := e.(*ColRef); ok {
 			return &ColRef{Index: c.Index + by, Name: c.Name, Typ: c.Typ}
 		}
@@ -85,7 +85,7 @@ func (j *Join) keyConditions() ([]Expr, bool) {
 	var out []Expr
 	shift := len(j.Left.Columns())
 	for i, l := range j.LeftKeys {
-		r := shifted(j.RightKeys[i], shift)
+		r := shiftColumns(j.RightKeys[i], shift)
 		eq, _, err := fn.Resolve("=", []schema.Type{l.Type(), r.Type()}, fn.Postgres)
 		if err != nil {
 			return nil, false
@@ -111,6 +111,3 @@ func (j *Join) PairwiseNotIn() *Join {
 	out.Residual = conjoin(append(Conjuncts(j.Residual), conds...))
 	return &out
 }
-
-// SameExpr reports whether two expressions are the same.
-func SameExpr(a, b Expr) bool { return equal(a, b) }

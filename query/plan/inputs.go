@@ -22,7 +22,7 @@ type Input struct {
 
 // RangeFilter selects the rows whose integer column Col is in one of the ranges, which are sorted
 // and disjoint.
-type Near struct {
+type RangeFilter struct {
 	Col int
 	In  []Interval
 }
@@ -32,9 +32,9 @@ type Interval struct{ Min, Max int64 }
 
 // inputs appends the exchange fields that version 7 added.
 func (w *encoder) inputs(f *Fragment, version uint32) {
-	var near []*Near
+	var near []*RangeFilter
 	if f.Send != nil {
-		near = f.Send.Near
+		near = f.Send.Filters
 	}
 	if version < sidesFragment {
 		if f.Inputs != nil || near != nil {
@@ -93,16 +93,16 @@ func (d *decoder) inputs(f *Fragment) {
 		return
 	}
 	for range n {
-		f.Send.Near = append(f.Send.Near, d.near(f.Leaf.Out))
+		f.Send.Filters = append(f.Send.Filters, d.rangeFilter(f.Leaf.Out))
 	}
 }
 
 // rangeFilter decodes a receiver's filter over rows with the given columns.
-func (d *decoder) near(cols []OutCol) *Near {
+func (d *decoder) rangeFilter(cols []OutCol) *RangeFilter {
 	if !d.bool() {
 		return nil
 	}
-	n := &Near{Col: int(d.uint32())}
+	n := &RangeFilter{Col: int(d.uint32())}
 	for range d.length(2) {
 		n.In = append(n.In, Interval{Min: d.varint(), Max: d.varint()})
 	}
@@ -112,12 +112,12 @@ func (d *decoder) near(cols []OutCol) *Near {
 		}
 		return 1
 	})
-	if d.err == nil && (n.Col >= len(cols) || !wholeNumbers(cols[n.Col].Type) || !apart) {
+	if d.err == nil && (n.Col >= len(cols) || !isIntegerKind(cols[n.Col].Type) || !apart) {
 		d.fail("invalid co-location column %d", n.Col)
 	}
 	return n
 }
 
-func wholeNumbers(t schema.Type) bool {
+func isIntegerKind(t schema.Type) bool {
 	return t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64
 }

@@ -11,8 +11,8 @@ import (
 // sideFragments returns the fragments that receive and send a build side.
 func sideFragments(t *testing.T) []*Fragment {
 	t.Helper()
-	c, s := tpchCatalog()
-	q, err := prepareText(t, "select sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey where o_totalprice > 5", Options{Catalog: c, Statistics: s})
+	c, s := TPCH()
+	q, err := prepareSQL(t, "select sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey where o_totalprice > 5", Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func sideFragments(t *testing.T) []*Fragment {
 	to := []Receiver{{Instance: "server", Stage: "q.0"}, {Instance: "other", Stage: "q.1"}}
 	return []*Fragment{
 		{Leaf: leaf, Segments: []string{"s"}, Inputs: &Inputs{ID: "q.0", Sides: []Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
-		{Leaf: from, Segments: []string{"s"}, Send: &Send{To: to, Near: []*Near{nil, {In: []Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
+		{Leaf: from, Segments: []string{"s"}, Send: &Send{To: to, Filters: []*RangeFilter{nil, {In: []Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
 	}
 }
 
@@ -35,7 +35,7 @@ func TestInputsAreWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(got.Inputs, f.Inputs) || f.Send != nil && !reflect.DeepEqual(got.Send.Near, f.Send.Near) {
+		if !reflect.DeepEqual(got.Inputs, f.Inputs) || f.Send != nil && !reflect.DeepEqual(got.Send.Filters, f.Send.Filters) {
 			t.Errorf("got %+v %+v, want %+v %+v", got.Inputs, got.Send, f.Inputs, f.Send)
 		}
 		f.Version = sidesFragment - 1
@@ -64,19 +64,19 @@ func TestInputsAreChecked(t *testing.T) {
 	f("no such join", func(gets, _ *Fragment) { gets.Inputs.Sides[0].Join = 1 })
 	f("the key is missing", func(gets, _ *Fragment) { gets.Inputs.Sides[0].Types = nil })
 	f("too few receivers", func(_, gives *Fragment) { gives.Send.To = gives.Send.To[:1] })
-	f("no such column", func(_, gives *Fragment) { gives.Send.Near[1].Col = 1 })
-	f("ranges in disorder", func(_, gives *Fragment) { gives.Send.Near[1].In = []Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}} })
+	f("no such column", func(_, gives *Fragment) { gives.Send.Filters[1].Col = 1 })
+	f("ranges in disorder", func(_, gives *Fragment) { gives.Send.Filters[1].In = []Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}} })
 }
 
 // TestSplitByRanges checks the filters of the two leaves.
-func TestLeafApart(t *testing.T) {
-	c, s := tpchCatalog()
-	q, err := prepareText(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", Options{Catalog: c, Statistics: s})
+func TestSplitByRanges(t *testing.T) {
+	c, s := TPCH()
+	q, err := prepareSQL(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}
 	leaf := q.Root.(*MergeAgg).Input.(*Leaf)
-	own, common, err := leaf.Apart(leaf.GroupColumn(0), []Interval{{Min: 5, Max: 5}, {Min: 10, Max: 20}})
+	own, common, err := leaf.SplitByRanges(leaf.GroupColumn(0), []Interval{{Min: 5, Max: 5}, {Min: 10, Max: 20}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,10 +91,10 @@ func TestLeafApart(t *testing.T) {
 
 // TestGroupColumn traces a group key to a table column, including through an equi-join.
 func TestGroupColumn(t *testing.T) {
-	c, s := tpchCatalog()
+	c, s := TPCH()
 	f := func(text, want string) {
 		t.Helper()
-		q, err := prepareText(t, text, Options{Catalog: c, Statistics: s})
+		q, err := prepareSQL(t, text, Options{Catalog: c, Statistics: s})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,8 +12,8 @@ import (
 // The expressions in this file exist only in a logical query, where columns have no positions yet.
 // The physical planner replaces all of them.
 
-// colVar is a column of a relation of the range table.
-type colVar struct {
+// columnVar is a column of a relation of the range table.
+type columnVar struct {
 	childless
 	rel *relation
 	col int
@@ -28,9 +28,9 @@ type aggExpr struct {
 	loc  int
 }
 
-// subExpr is a subquery that is bound but not planned: its plan depends on the
+// subqueryExpr is a subquery that is bound but not planned: its plan depends on the
 // columns of the operator that evaluates it.
-type subExpr struct {
+type subqueryExpr struct {
 	kind SubqueryKind
 	// query is shared by all copies of the expression, such as a group key and the output that repeats
 	// it. A rule must overwrite *query and keep the pointer, so that the copies remain equal.
@@ -67,10 +67,10 @@ type recordExpr struct {
 	typ      schema.Type // the table's row type, or the zero Type
 }
 
-func (e *colVar) Type() schema.Type     { return e.typ }
-func (e *aggExpr) Type() schema.Type    { return e.typ }
-func (e *subExpr) Type() schema.Type    { return e.typ }
-func (e *recordExpr) Type() schema.Type { return recordType(e.typ) }
+func (e *columnVar) Type() schema.Type    { return e.typ }
+func (e *aggExpr) Type() schema.Type      { return e.typ }
+func (e *subqueryExpr) Type() schema.Type { return e.typ }
+func (e *recordExpr) Type() schema.Type   { return recordType(e.typ) }
 
 func (e *groupRef) Type() schema.Type { return e.typ }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // itemSet is a bit set of join inputs.
-type items uint64
+type itemSet uint64
 
 const (
 	// exhaustive is the largest join that is ordered by dynamic programming. Larger joins are
@@ -37,7 +37,7 @@ const maxBuildRows = 1 << 25
 
 // joinTree is a tree of hash joins. probe and build are nil for a single input.
 type joinTree struct {
-	set          items
+	set          itemSet
 	probe, build *joinTree
 	cost         float64
 	leaf         bool // the join runs inside a leaf
@@ -46,15 +46,15 @@ type joinTree struct {
 // joinEdge is an edge of the join graph. An equi-join edge has a key for each side, and an
 // equivalence class has one for each item.
 type joinEdge struct {
-	set   items
-	share float64 // selectivity; 0 for an equi-join
-	keys  []joinKey
+	set         itemSet
+	selectivity float64 // selectivity; 0 for an equi-join
+	keys        []joinKey
 }
 
 type joinKey struct {
-	set      items
-	distinct float64
-	each     float64 // rows per lookup key; 0 if lookups are unsupported
+	set        itemSet
+	distinct   float64
+	lookupRows float64 // rows per lookup key; 0 if lookups are unsupported
 }
 
 // orderer searches for the cheapest order of an inner join.
@@ -63,14 +63,14 @@ type orderer struct {
 	reads []float64 // rows scanned for each item
 	leaf  []bool    // whether the item is a leaf that may take joins
 	edges []joinEdge
-	known map[items]float64
+	memo  map[itemSet]float64
 }
 
 // order returns the cheapest tree that is found.
 func (o *orderer) order() *joinTree {
-	o.known = map[items]float64{}
+	o.memo = map[itemSet]float64{}
 	if len(o.rows) <= exhaustive {
-		return o.all()
+		return o.enumerate()
 	}
 	return o.greedy()
 }
@@ -78,13 +78,13 @@ func (o *orderer) order() *joinTree {
 func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaf: o.leaf[i]} }
 
 // enumerate finds the cheapest bushy tree by dynamic programming over subsets.
-func (o *orderer) all() *joinTree {
-	full := items(1)<<len(o.rows) - 1
+func (o *orderer) enumerate() *joinTree {
+	full := itemSet(1)<<len(o.rows) - 1
 	best := make([]*joinTree, full+1)
 	for i := range o.rows {
 		best[1<<i] = o.single(i)
 	}
-	for set := items(1); set <= full; set++ {
+	for set := itemSet(1); set <= full; set++ {
 		if best[set] != nil {
 			continue
 		}
@@ -154,7 +154,7 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaf bool) {
 }
 
 // keyCost returns the probe cost factor for the number of key columns.
-func (o *orderer) keyCost(probe, build items) float64 {
+func (o *orderer) keyCost(probe, build itemSet) float64 {
 	keys := 0
 	for i := range o.edges {
 		if _, _, ok := o.edges[i].sides(probe, build); ok {
@@ -180,11 +180,11 @@ func probeCost(rows float64) float64 {
 
 // size estimates the rows of a join. It always adds the smallest item last, so that the estimate is
 // independent of the join order.
-func (o *orderer) size(set items) float64 {
+func (o *orderer) size(set itemSet) float64 {
 	if set&(set-1) == 0 {
 		return o.rows[bits.TrailingZeros64(uint64(set))]
 	}
-	if n, ok := o.known[set]; ok {
+	if n, ok := o.memo[set]; ok {
 		return n
 	}
 	last, least := 0, math.Inf(1)
@@ -200,13 +200,13 @@ func (o *orderer) size(set items) float64 {
 		n *= keys
 	}
 	n = max(n, 1)
-	o.known[set] = n
+	o.memo[set] = n
 	return n
 }
 
 // matches returns the selectivities of the equi-join keys and of the other predicates between a and
 // b, and whether there is a key.
-func (o *orderer) matches(a, b items) (keys, share float64, keyed bool) {
+func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
 	left, right, share := 1.0, 1.0, 1.0
 	for i := range o.edges {
 		e := &o.edges[i]
@@ -215,15 +215,15 @@ func (o *orderer) matches(a, b items) (keys, share float64, keyed bool) {
 		}
 		if l, r, ok := e.sides(a, b); ok {
 			left, right, keyed = left*l, right*r, true
-		} else if e.set&^(a|b) == 0 && e.share > 0 {
-			share *= e.share
+		} else if e.set&^(a|b) == 0 && e.selectivity > 0 {
+			share *= e.selectivity
 		}
 	}
-	return keysMatch(min(left, o.size(a)), min(right, o.size(b))), share, keyed
+	return joinSelectivity(min(left, o.size(a)), min(right, o.size(b))), share, keyed
 }
 
 // sides returns the distinct key count on each side of an equi-join edge.
-func (e *joinEdge) sides(a, b items) (left, right float64, ok bool) {
+func (e *joinEdge) sides(a, b itemSet) (left, right float64, ok bool) {
 	for _, k := range e.keys {
 		switch {
 		case k.set&^a == 0:

@@ -6,7 +6,7 @@ import (
 )
 
 // subplan is a planned FROM item, or a join of several.
-type planned struct {
+type subplan struct {
 	node   Node
 	layout *layout
 	rels   relSet
@@ -15,39 +15,39 @@ type planned struct {
 // byCost plans the items and joins them in the order that costs least.
 func (j *joiner) byCost() (Node, *layout, error) {
 	if j.p.rules.enabled(ruleFactorOr) {
-		j.implied()
+		j.deriveOrFilters()
 	}
 	if j.p.rules.enabled(rulePropagateEqualities) {
-		j.equalities()
+		j.buildClasses()
 	}
-	parts := make([]planned, len(j.items))
+	parts := make([]subplan, len(j.items))
 	for i, it := range j.items {
 		n, l, err := j.p.item(it, j.own[i], j.outer)
 		if err != nil {
 			return nil, nil, err
 		}
-		parts[i] = planned{n, l, j.rels[i]}
+		parts[i] = subplan{n, l, j.rels[i]}
 	}
-	if err := j.semisOfItems(parts); err != nil {
+	if err := j.pushSemiJoins(parts); err != nil {
 		return nil, nil, err
 	}
 	o := j.orderer(parts)
 	order := o.order
 	if inCatalog(parts) {
 		o.countCalls(parts)
-		order = o.found
+		order = o.lookupOrder
 	}
 	out, err := j.assemble(order(), parts)
 	return out.node, out.layout, err
 }
 
 // orderer builds the join graph.
-func (j *joiner) orderer(parts []planned) *orderer {
+func (j *joiner) orderer(parts []subplan) *orderer {
 	o := &orderer{}
 	for i := range parts {
-		o.rows = append(o.rows, j.p.est.profile(parts[i].node).rows)
-		o.leaf = append(o.leaf, fusable(parts[i].node))
-		o.reads = append(o.reads, j.p.reads(parts[i].node))
+		o.rows = append(o.rows, j.p.est.cardinality(parts[i].node).rows)
+		o.leaf = append(o.leaf, isPlainScan(parts[i].node))
+		o.reads = append(o.reads, j.p.scanRows(parts[i].node))
 	}
 	for _, k := range j.classes {
 		var e joinEdge
@@ -70,21 +70,21 @@ func (e *joinEdge) addKey(k joinKey) {
 }
 
 // edge describes a condition between items.
-func (j *joiner) edge(c Expr, parts []planned) joinEdge {
-	e := joinEdge{set: j.itemsOf(c), share: shareOfRange}
+func (j *joiner) edge(c Expr, parts []subplan) joinEdge {
+	e := joinEdge{set: j.itemsOf(c), selectivity: rangeSelectivity}
 	eq, ok := c.(*Call)
 	if !ok || eq.Fn.Name != "=" || len(eq.Args) != 2 {
 		return e
 	}
 	l, r := j.keyOf(eq.Args[0], parts), j.keyOf(eq.Args[1], parts)
-	if _, _, ok := keys(c, j.relsIn(l.set), j.relsIn(r.set)); ok && l.set&r.set == 0 {
+	if _, _, ok := equiJoinKeys(c, j.relsIn(l.set), j.relsIn(r.set)); ok && l.set&r.set == 0 {
 		return joinEdge{set: l.set | r.set, keys: []joinKey{l, r}}
 	}
-	e.share = 0.01
+	e.selectivity = 0.01
 	return e
 }
 
-func (j *joiner) itemsOf(e Expr) (set items) {
+func (j *joiner) itemsOf(e Expr) (set itemSet) {
 	used := j.local.used(e)
 	for i, r := range j.rels {
 		if r.intersects(used) {
@@ -94,7 +94,7 @@ func (j *joiner) itemsOf(e Expr) (set items) {
 	return set
 }
 
-func (j *joiner) relsIn(set items) relSet {
+func (j *joiner) relsIn(set itemSet) relSet {
 	out := relSet{}
 	for s := set; s != 0; s &= s - 1 {
 		out = out.union(j.rels[bits.TrailingZeros64(uint64(s))])
@@ -103,15 +103,15 @@ func (j *joiner) relsIn(set items) relSet {
 }
 
 // keyOf returns the items and the distinct count of one operand of an equality.
-func (j *joiner) keyOf(e Expr, parts []planned) joinKey {
+func (j *joiner) keyOf(e Expr, parts []subplan) joinKey {
 	k := joinKey{set: j.itemsOf(e), distinct: 1}
 	walk(e, func(x Expr) bool {
-		if v, ok := x.(*colVar); ok && j.local[v.rel] {
+		if v, ok := x.(*columnVar); ok && j.local[v.rel] {
 			part := &parts[j.itemOf(v)]
 			if i := part.layout.find(v); i >= 0 {
-				k.distinct *= j.p.est.profile(part.node).distinctOf(i)
+				k.distinct *= j.p.est.cardinality(part.node).distinctOf(i)
 				if x == e {
-					k.each, _ = findsBy(part.node, i)
+					k.lookupRows, _ = lookupRows(part.node, i)
 				}
 			}
 		}
@@ -121,7 +121,7 @@ func (j *joiner) keyOf(e Expr, parts []planned) joinKey {
 }
 
 // assemble builds the operators for a join tree.
-func (j *joiner) assemble(t *joinTree, parts []planned) (planned, error) {
+func (j *joiner) assemble(t *joinTree, parts []subplan) (subplan, error) {
 	if t.probe == nil {
 		return parts[bits.TrailingZeros64(uint64(t.set))], nil
 	}
@@ -133,22 +133,22 @@ func (j *joiner) assemble(t *joinTree, parts []planned) (planned, error) {
 	if err != nil {
 		return build, err
 	}
-	conds := j.conditions(probe.rels, build.rels)
+	conds := j.takePredicates(probe.rels, build.rels)
 	join, l, err := j.p.join(JoinInner, probe.node, probe.layout, probe.rels, build.node, build.layout, build.rels, conds)
 	if err != nil {
 		return probe, err
 	}
-	out := planned{rels: probe.rels.union(build.rels)}
+	out := subplan{rels: probe.rels.union(build.rels)}
 	out.node, out.layout = j.p.fuse(join, l)
 	return out, nil
 }
 
 // takePredicates removes and returns the predicates that become evaluable when two subtrees are
 // joined.
-func (j *joiner) conditions(left, right relSet) []Expr {
+func (j *joiner) takePredicates(left, right relSet) []Expr {
 	var out []Expr
 	for _, k := range j.classes {
-		if c := k.joins(left, right, j.p.uses); c != nil {
+		if c := k.joinPredicate(left, right, j.p.uses); c != nil {
 			out = append(out, c)
 		}
 	}

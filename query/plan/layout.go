@@ -30,7 +30,7 @@ type outerLink struct {
 func newLayout(exprs []Expr, outer *outerLink) *layout {
 	l := &layout{exprs: exprs, vars: make(map[varKey]int, len(exprs)), outer: outer}
 	for i, e := range exprs {
-		if v, ok := e.(*colVar); ok {
+		if v, ok := e.(*columnVar); ok {
 			if _, dup := l.vars[varKey{rel: v.rel, col: v.col}]; !dup {
 				l.vars[varKey{rel: v.rel, col: v.col}] = i
 			}
@@ -41,7 +41,7 @@ func newLayout(exprs []Expr, outer *outerLink) *layout {
 
 // find returns the column that holds an expression, -1 for none.
 func (l *layout) find(e Expr) int {
-	if v, ok := e.(*colVar); ok {
+	if v, ok := e.(*columnVar); ok {
 		if i, ok := l.vars[varKey{rel: v.rel, col: v.col}]; ok {
 			return i
 		}
@@ -55,7 +55,7 @@ func (l *layout) find(e Expr) int {
 }
 
 func exprName(e Expr) string {
-	if v, ok := e.(*colVar); ok {
+	if v, ok := e.(*columnVar); ok {
 		return v.rel.cols[v.col].name
 	}
 	if g, ok := e.(*groupRef); ok {
@@ -73,7 +73,7 @@ func exprName(e Expr) string {
 // lower turns a bound expression into one over the columns of l.
 func (p *planner) lower(e Expr, l *layout) (Expr, error) {
 	var failed error
-	out := rewrite(e, func(x Expr) Expr {
+	out := Rewrite(e, func(x Expr) Expr {
 		if failed != nil {
 			return x
 		}
@@ -82,7 +82,7 @@ func (p *planner) lower(e Expr, l *layout) (Expr, error) {
 		}
 		var y Expr
 		switch x := x.(type) {
-		case *colVar:
+		case *columnVar:
 			if y, failed = l.outerRef(x); failed != nil {
 				failed = fmt.Errorf("plan: could not resolve column %s.%s", x.rel.name, x.rel.cols[x.col].name)
 			}
@@ -90,7 +90,7 @@ func (p *planner) lower(e Expr, l *layout) (Expr, error) {
 			y, failed = l.outerRef(x)
 		case *outerAgg:
 			y, failed = l.outerRef(x.agg)
-		case *subExpr:
+		case *subqueryExpr:
 			y, failed = p.subquery(x, l)
 		case *aggExpr, *windowExpr, *recordExpr, *groupingExpr, setNumber:
 			failed = fmt.Errorf("plan: unexpected expression %T", x)
@@ -142,7 +142,7 @@ type subqueryKey struct {
 }
 
 // subquery plans a subquery whose outer row has layout l.
-func (p *planner) subquery(s *subExpr, l *layout) (Expr, error) {
+func (p *planner) subquery(s *subqueryExpr, l *layout) (Expr, error) {
 	key := subqueryKey{s.query, l}
 	if done := p.subqueries[key]; done != nil && s.arg == nil {
 		return done, nil
@@ -152,7 +152,7 @@ func (p *planner) subquery(s *subExpr, l *layout) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if leaf, ok := n.(*Leaf); ok && s.kind == SubqueryExists && fusable(n) && p.rules.enabled(rulePushLimit) {
+	if leaf, ok := n.(*Leaf); ok && s.kind == SubqueryExists && isPlainScan(n) && p.rules.enabled(rulePushLimit) {
 		one := *leaf
 		one.Limit = 1
 		n = &one

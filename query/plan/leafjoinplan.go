@@ -11,13 +11,13 @@ import (
 // A join with a correlated input is not pushed, so that the other input is read only once.
 func (p *planner) fuse(j *Join, l *layout) (Node, *layout) {
 	if p.rules.enabled(ruleSemiJoinReduction) {
-		p.narrow(j)
+		p.reduceRightSide(j)
 	}
 	if p.rules.enabled(ruleDistinctSemiKeys) {
 		p.distinctKeys(j)
 	}
-	if !p.rules.enabled(ruleLeafJoin) || !fusable(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.profile(j.Right).rows > maxBuildRows || refersOut(j.Left) || refersOut(j.Right) {
-		return p.sided(j), l
+	if !p.rules.enabled(ruleLeafJoin) || !isPlainScan(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.cardinality(j.Right).rows > maxBuildRows || isCorrelated(j.Left) || isCorrelated(j.Right) {
+		return p.chooseSides(j), l
 	}
 	leaf := *j.Left.(*Leaf)
 	build, keys := p.buildSide(j)
@@ -30,13 +30,13 @@ func (p *planner) fuse(j *Join, l *layout) (Node, *layout) {
 	lj.Residual = f.expr(j.Residual)
 	for _, e := range append(slices.Clone(lj.Keys), lj.Residual) {
 		if e != nil && !leafSafe(e, p.dialect) {
-			return p.sided(j), l
+			return p.chooseSides(j), l
 		}
 	}
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
 	var kept []Expr
 	for i, e := range l.exprs {
-		if v, ok := e.(*colVar); ok && p.uses.count(v.rel, v.col) <= 0 {
+		if v, ok := e.(*columnVar); ok && p.uses.count(v.rel, v.col) <= 0 {
 			continue
 		}
 		kept = append(kept, e)
@@ -89,7 +89,7 @@ type leafFuser struct {
 }
 
 func (f *leafFuser) expr(e Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
+	return Rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok {
 			return f.column(c.Index)
 		}
@@ -136,14 +136,14 @@ func (l *Leaf) DropUnread() {
 		return
 	}
 	own := copyNode(l).(*Leaf)
-	eachNodeExpr(own, func(e Expr) Expr { return renumber(e, at) })
+	replaceExprs(own, func(e Expr) Expr { return renumber(e, at) })
 	own.Cols = cols
 	*l = *own
 }
 
 // renumber replaces each column index i in e with at[i].
 func renumber(e Expr, at []int) Expr {
-	return rewrite(e, func(x Expr) Expr {
+	return Rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok && at[c.Index] != c.Index {
 			return &ColRef{Index: at[c.Index], Name: c.Name, Typ: c.Typ}
 		}
@@ -154,7 +154,7 @@ func renumber(e Expr, at []int) Expr {
 // filterAfter pushes a predicate into Leaf.After of a leaf with joins. It returns nil if that is
 // impossible.
 func (p *planner) filterAfter(n Node, cond Expr) Node {
-	if !fusable(n) || len(n.(*Leaf).Joins) == 0 {
+	if !isPlainScan(n) || len(n.(*Leaf).Joins) == 0 {
 		return nil
 	}
 	leaf := *n.(*Leaf)
@@ -162,6 +162,6 @@ func (p *planner) filterAfter(n Node, cond Expr) Node {
 	if !leafSafe(cond, p.dialect) {
 		return nil
 	}
-	leaf.After = also(leaf.After, cond)
+	leaf.After = addConjunct(leaf.After, cond)
 	return &leaf
 }

@@ -11,15 +11,15 @@ import (
 // on per-execution constants, and its functions must be resolvable by name and argument types.
 func leafSafe(e Expr, d fn.Dialect) bool {
 	switch e := e.(type) {
-	case *ColRef, *colVar, *Const, *Param:
+	case *ColRef, *columnVar, *Const, *Param:
 		return true
-	case *OuterRef, *Let, *Variable, *Subquery, *subExpr, *aggExpr, *outerAgg, *windowExpr, *recordExpr, *groupingExpr, *groupRef, setNumber:
+	case *OuterRef, *Let, *Variable, *Subquery, *subqueryExpr, *aggExpr, *outerAgg, *windowExpr, *recordExpr, *groupingExpr, *groupRef, setNumber:
 		return false
 	case *Call:
 		if foldsAtBind(e) {
 			return true
 		}
-		if e.Fn.Set || e.Fn.NeedsSession || e.Fn.Volatility == fn.Volatile || !findable(e, d) {
+		if e.Fn.Set || e.Fn.NeedsSession || e.Fn.Volatility == fn.Volatile || !resolvable(e, d) {
 			return false
 		}
 	case *Cast:
@@ -28,20 +28,20 @@ func leafSafe(e Expr, d fn.Dialect) bool {
 		}
 	}
 	ok := true
-	eachChild(e, func(c Expr) { ok = ok && leafSafe(c, d) })
+	EachChild(e, func(c Expr) { ok = ok && leafSafe(c, d) })
 	return ok
 }
 
 // resolvable reports whether decoding a fragment would resolve the call to the same function.
-func findable(c *Call, d fn.Dialect) bool {
-	if strings.HasPrefix(c.Fn.Name, keepPrefix) {
+func resolvable(c *Call, d fn.Dialect) bool {
+	if strings.HasPrefix(c.Fn.Name, filterMVPrefix) {
 		return true // the decoder compiles the name just as the binder did
 	}
 	f, err := resolveExact(c.Fn.Name, exprTypes(c.Args), d)
 	if err != nil {
 		return false
 	}
-	return f == c.Fn || builtin(c.Fn.Name, exprTypes(c.Args), d) != nil
+	return f == c.Fn || intrinsic(c.Fn.Name, exprTypes(c.Args), d) != nil
 }
 
 // foldsAtBind reports whether an expression is a constant once parameters and
@@ -59,7 +59,7 @@ func foldsAtBind(e Expr) bool {
 		return false
 	}
 	ok := true
-	eachChild(e, func(c Expr) { ok = ok && foldsAtBind(c) })
+	EachChild(e, func(c Expr) { ok = ok && foldsAtBind(c) })
 	return ok
 }
 

@@ -49,7 +49,7 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 		Columns: []*pg.Node{sql.Call("any_value", sql.Column(alias, value))}, From: []*pg.Node{table.As(alias)}, Where: conditions,
 	}.Scalar())
 	if err != nil {
-		return nil, at(err, int(f.Location))
+		return nil, errorAt(err, int(f.Location))
 	}
 	if missing := x.lookedUpDefault(e); missing != nil {
 		return orElse(e, missing), nil
@@ -60,16 +60,16 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 // lookedUpDefault returns the default value of the looked-up column, which Pinot returns if no row
 // matches. It returns nil if null handling is enabled.
 func (x *exprBinder) lookedUpDefault(e Expr) Expr {
-	sub, ok := e.(*subExpr)
+	sub, ok := e.(*subqueryExpr)
 	if !ok {
 		return nil
 	}
 	table := sub.query.body.(*selectBody).from.items[0].(*relItem).rel.query
-	v, ok := table.body.(*selectBody).targets[0].expr.(*colVar)
+	v, ok := table.body.(*selectBody).targets[0].expr.(*columnVar)
 	if !ok {
 		return nil
 	}
-	_, missing, filled := filledColumn(v.rel.read(x.ctx, v.col, 0))
+	_, missing, filled := defaultedColumn(v.rel.scanColumn(x.ctx, v.col, 0))
 	if !filled || missing.Value.Type.List {
 		return nil
 	}

@@ -3,10 +3,10 @@ package plan
 import "slices"
 
 // chooseSides selects the build side and the lookup side of a join that runs on the broker.
-func (p *planner) sided(j *Join) *Join {
-	j.Ask = p.asked(j)
-	j.BuildLeft = j.Ask == NoSide && !j.Lateral && !j.NullAware && j.Asof == nil && len(j.LeftKeys) > 0 && !hasSubquery(j.Residual) &&
-		p.est.profile(j.Left).rows*2 < p.est.profile(j.Right).rows
+func (p *planner) chooseSides(j *Join) *Join {
+	j.Lookup = p.lookupSide(j)
+	j.BuildLeft = j.Lookup == NoSide && !j.Lateral && !j.NullAware && j.Asof == nil && len(j.LeftKeys) > 0 && !hasSubquery(j.Residual) &&
+		p.est.cardinality(j.Left).rows*2 < p.est.cardinality(j.Right).rows
 	return j
 }
 
@@ -30,7 +30,7 @@ func (j *Join) Mirrored() *Join {
 		out.Kind = JoinLeft
 	}
 	left, right := len(j.Left.Columns()), len(j.Right.Columns())
-	out.Residual = rewrite(j.Residual, func(e Expr) Expr {
+	out.Residual = Rewrite(j.Residual, func(e Expr) Expr {
 		c, ok := e.(*ColRef)
 		if !ok {
 			return e

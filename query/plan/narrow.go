@@ -14,19 +14,19 @@ import (
 
 // Approximate costs in nanoseconds per row. Only their ratios matter.
 const (
-	narrowScan  = 2         // scanning a row
-	narrowJoin  = 15        // probing in a leaf
-	narrowRow   = 40        // aggregating or returning a row
-	narrowGroup = 150       // merging a group or inserting it into a hash table
-	narrowLeast = 1_000_000 // minimum total saving
+	scanNanos     = 2         // scanning a row
+	probeNanos    = 15        // probing in a leaf
+	rowNanos      = 40        // aggregating or returning a row
+	groupNanos    = 150       // merging a group or inserting it into a hash table
+	minSavedNanos = 1_000_000 // minimum total saving
 )
 
 // reduceRightSide applies semi-join reduction if it is estimated to pay off.
-func (p *planner) narrow(j *Join) {
-	if !leafKind(j) || refersOut(j.Left) || refersOut(j.Right) || wantsPartners(j) {
+func (p *planner) reduceRightSide(j *Join) {
+	if !leafKind(j) || isCorrelated(j.Left) || isCorrelated(j.Right) || needsAllMatches(j) {
 		return
 	}
-	var best *narrowing
+	var best *reduction
 	for i, k := range j.RightKeys {
 		c, ok := k.(*ColRef)
 		if !ok {
@@ -36,14 +36,14 @@ func (p *planner) narrow(j *Join) {
 		if !ok {
 			continue
 		}
-		for _, s := range p.sources(j.Left, j.LeftKeys[i]) {
+		for _, s := range p.keySources(j.Left, j.LeftKeys[i]) {
 			if n := p.weigh(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) && repeatable(s) {
 				best = n
 			}
 		}
 	}
 	if best != nil {
-		j.Right = narrowed(j.Right, best.col, p.shared(best.keys))
+		j.Right = withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
 		p.fused = true
 	}
 }
@@ -51,16 +51,16 @@ func (p *planner) narrow(j *Join) {
 // needsAllMatches reports whether reduction could change the result. NOT IN must see NULL keys. In
 // a left or anti join, a row ingested between the two scans of the left side would wrongly appear
 // unmatched. Inner and semi joins drop that row, as if it had arrived later.
-func wantsPartners(j *Join) bool {
-	return j.NullAware || (j.Kind == JoinLeft || j.Kind == JoinAnti) && !holdsStill(j.Left)
+func needsAllMatches(j *Join) bool {
+	return j.NullAware || (j.Kind == JoinLeft || j.Kind == JoinAnti) && !readsOnlyOffline(j.Left)
 }
 
 // readsOnlyOffline reports whether a plan scans only OFFLINE tables.
-func holdsStill(n Node) bool {
+func readsOnlyOffline(n Node) bool {
 	if l, ok := n.(*Leaf); ok && (l.Table.Type != schema.Offline || l.Offline != nil) {
 		return false
 	}
-	return !slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !holdsStill(in) })
+	return !slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !readsOnlyOffline(in) })
 }
 
 // repeatable reports whether a plan returns the same rows each time it runs over the same data. A
@@ -77,7 +77,7 @@ func repeatable(n Node) bool {
 			return false
 		}
 	case *Limit:
-		if n.Count != nil || n.Offset != fence {
+		if n.Count != nil || n.Offset != barrierOffset {
 			return false
 		}
 	case *CTEScan, *Values, *FunctionScan, *Filter, *Project, *Sort, *Join, *SetOp, *Aggregate, *MergeAgg:
@@ -93,7 +93,7 @@ func repeatable(n Node) bool {
 }
 
 // reduction is a candidate that filters column col by the output of keys.
-type narrowing struct {
+type reduction struct {
 	keys Node
 	col  int
 	gain float64
@@ -101,34 +101,34 @@ type narrowing struct {
 
 // reductionTarget holds the estimates for the leaf to reduce: its rows, its distinct keys, and the
 // cost of processing the rows.
-type narrowTarget struct{ rows, distinct, cost float64 }
+type reductionTarget struct{ rows, distinct, cost float64 }
 
 // target estimates the leaf that produces a column of a plan.
-func (p *planner) target(n Node, col int) (t narrowTarget, ok bool) {
-	l, e := readIn(n, col)
+func (p *planner) target(n Node, col int) (t reductionTarget, ok bool) {
+	l, e := sourceLeaf(n, col)
 	if l == nil || !leafSafe(e, p.dialect) {
 		return t, false
 	}
-	in := p.est.joined(l)
-	t.rows, t.distinct = in.rows, min(distinctExpr(in, e), in.rows)
-	t.cost = in.rows*narrowRow + p.est.profile(l).rows*narrowGroup
+	in := p.est.afterJoins(l)
+	t.rows, t.distinct = in.rows, min(distinctValues(in, e), in.rows)
+	t.cost = in.rows*rowNanos + p.est.cardinality(l).rows*groupNanos
 	return t, true
 }
 
 // sourceLeaf returns the leaf to which a filter on column col can be pushed, and the column as an
 // expression over the leaf's columns.
-func readIn(n Node, col int) (*Leaf, Expr) {
+func sourceLeaf(n Node, col int) (*Leaf, Expr) {
 	switch n := n.(type) {
 	case *Leaf:
 		switch {
 		case n.Aggregate && col < len(n.GroupBy):
 			return n, n.GroupBy[col]
-		case fusable(n):
+		case isPlainScan(n):
 			return n, n.Output[col]
 		}
 	case *MergeAgg:
 		if col < n.Groups && n.GroupingSets == nil {
-			return readIn(n.Input, col)
+			return sourceLeaf(n.Input, col)
 		}
 	case *Aggregate:
 		if col < len(n.GroupBy) && n.GroupingSets == nil {
@@ -139,14 +139,14 @@ func readIn(n Node, col int) (*Leaf, Expr) {
 			return readInColumn(n.Input, n.Exprs[col])
 		}
 	case *Filter:
-		return readIn(n.Input, col)
+		return sourceLeaf(n.Input, col)
 	case *Distinct:
 		if n.On == nil || slices.ContainsFunc(n.On, func(e Expr) bool { c, ok := e.(*ColRef); return ok && c.Index == col }) {
-			return readIn(n.Input, col)
+			return sourceLeaf(n.Input, col)
 		}
 	case *Sort:
 		if n.Limit < 0 {
-			return readIn(n.Input, col)
+			return sourceLeaf(n.Input, col)
 		}
 	}
 	return nil, nil
@@ -154,15 +154,15 @@ func readIn(n Node, col int) (*Leaf, Expr) {
 
 func readInColumn(n Node, e Expr) (*Leaf, Expr) {
 	if c, ok := e.(*ColRef); ok {
-		return readIn(n, c.Index)
+		return sourceLeaf(n, c.Index)
 	}
 	return nil, nil
 }
 
 // withKeyFilter returns a copy of a plan with a semi join in the leaf that sourceLeaf finds.
-func narrowed(n Node, col int, keys Node) Node {
+func withKeyFilter(n Node, col int, keys Node) Node {
 	if l, ok := n.(*Leaf); ok {
-		_, e := readIn(n, col)
+		_, e := sourceLeaf(n, col)
 		out := *l
 		out.Joins = append(slices.Clip(l.Joins), LeafJoin{Kind: JoinSemi, Build: keys, Keys: []Expr{e}, BuildKeys: []int{0}})
 		return &out
@@ -176,27 +176,27 @@ func narrowed(n Node, col int, keys Node) Node {
 	out := copyNode(n)
 	// sourceLeaf descends only through unary operators.
 	_ = eachInput(out, func(in *Node) error {
-		*in = narrowed(*in, col, keys)
+		*in = withKeyFilter(*in, col, keys)
 		return nil
 	})
 	if m, ok := out.(*MergeAgg); ok {
-		m.Wanted = n.(*MergeAgg).Wanted
+		m.Pushdown = n.(*MergeAgg).Pushdown
 	}
 	return out
 }
 
 // keySources returns single-column plans that each produce a superset of the values of e, an
 // expression over the output of n.
-func (p *planner) sources(n Node, e Expr) []Node {
+func (p *planner) keySources(n Node, e Expr) []Node {
 	l, ok := n.(*Leaf)
-	if !ok || !fusable(l) || refersOut(l) {
+	if !ok || !isPlainScan(l) || isCorrelated(l) {
 		return nil
 	}
 	e = overLeaf(l, e)
 	var out []Node
 	same := func(lj *LeafJoin, col int) {
-		if b, ok := lj.Build.(*Leaf); ok && fusable(b) {
-			out = append(out, p.sources(b, columnRef(b, col))...)
+		if b, ok := lj.Build.(*Leaf); ok && isPlainScan(b) {
+			out = append(out, p.keySources(b, columnRef(b, col))...)
 		}
 	}
 	if c, ok := e.(*ColRef); ok && l.Cols[c.Index].Join > 0 {
@@ -205,7 +205,7 @@ func (p *planner) sources(n Node, e Expr) []Node {
 	for i := range l.Joins {
 		lj := &l.Joins[i]
 		for k, key := range lj.Keys {
-			if (lj.Kind == JoinInner || lj.Kind == JoinSemi) && equal(key, e) {
+			if (lj.Kind == JoinInner || lj.Kind == JoinSemi) && SameExpr(key, e) {
 				same(lj, lj.BuildKeys[k])
 			}
 		}
@@ -214,7 +214,7 @@ func (p *planner) sources(n Node, e Expr) []Node {
 		whole := *l
 		whole.Output, whole.OutNames, whole.Out = []Expr{e}, []string{"key"}, []OutCol{{Name: "key", Type: e.Type()}}
 		less := whole
-		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != JoinInner && !less.reads(n); n-- {
+		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != JoinInner && !readsJoin(&less, n); n-- {
 			less.Joins, less.After = l.Joins[:n-1:n-1], nil
 		}
 		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective
@@ -229,7 +229,7 @@ func (p *planner) sources(n Node, e Expr) []Node {
 
 // readsJoin reports whether the output or an earlier join of a leaf reads columns of join n,
 // counted from 1.
-func (l *Leaf) reads(n int) bool {
+func readsJoin(l *Leaf, n int) bool {
 	of := func(e Expr) bool {
 		return contains(e, func(x Expr) bool { c, ok := x.(*ColRef); return ok && l.Cols[c.Index].Join == uint32(n) })
 	}
@@ -245,38 +245,38 @@ func (l *Leaf) reads(n int) bool {
 }
 
 // weigh returns the reduction if its saving sufficiently exceeds its cost, and nil otherwise.
-func (p *planner) weigh(keys Node, t narrowTarget, col int) *narrowing {
-	wanted := p.est.profile(keys)
+func (p *planner) weigh(keys Node, t reductionTarget, col int) *reduction {
+	wanted := p.est.cardinality(keys)
 	share := min(wanted.distinctOf(0)/max(t.distinct, 1), 1)
-	cost := p.work(keys) + t.rows*narrowJoin + wanted.rows*narrowRow
+	cost := p.work(keys) + t.rows*probeNanos + wanted.rows*rowNanos
 	gain := t.cost*(1-share) - cost
-	if gain < narrowLeast || gain < t.cost/4 {
+	if gain < minSavedNanos || gain < t.cost/4 {
 		return nil
 	}
-	return &narrowing{keys: keys, col: col, gain: gain}
+	return &reduction{keys: keys, col: col, gain: gain}
 }
 
 // work estimates the cost of running a plan.
 func (p *planner) work(n Node) float64 {
 	l, ok := n.(*Leaf)
 	if !ok {
-		sum := p.est.profile(n).rows * narrowRow
+		sum := p.est.cardinality(n).rows * rowNanos
 		for _, in := range n.Inputs() {
 			sum += p.work(in)
 		}
 		return sum
 	}
 	in := p.est.table(l)
-	sum := in.rows * narrowScan
+	sum := in.rows * scanNanos
 	rows := p.est.filter(in, l.Filter).rows
 	for i := range l.Joins {
-		sum += rows*narrowJoin + p.work(l.Joins[i].Build) + p.est.profile(l.Joins[i].Build).rows*narrowGroup
+		sum += rows*probeNanos + p.work(l.Joins[i].Build) + p.est.cardinality(l.Joins[i].Build).rows*groupNanos
 	}
 	return sum
 }
 
 // sharedKeyScan wraps a key source in a CTE, so that equal sources run once.
-func (p *planner) shared(keys Node) Node {
+func (p *planner) sharedKeyScan(keys Node) Node {
 	l := keys.(*Leaf)
 	for _, c := range p.keys {
 		if sameKeys(c.Plan.(*Leaf), l) {
@@ -290,9 +290,9 @@ func (p *planner) shared(keys Node) Node {
 
 // sameKeys reports whether two non-aggregating leaves are equivalent.
 func sameKeys(a, b *Leaf) bool {
-	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.shielded == b.shielded &&
-		slices.Equal(a.Cols, b.Cols) && equal(a.Filter, b.Filter) && equal(a.After, b.After) && equalLists(a.Output, b.Output) &&
+	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.hasPolicy == b.hasPolicy &&
+		slices.Equal(a.Cols, b.Cols) && SameExpr(a.Filter, b.Filter) && SameExpr(a.After, b.After) && equalLists(a.Output, b.Output) &&
 		slices.EqualFunc(a.Joins, b.Joins, func(x, y LeafJoin) bool {
-			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) && equalLists(x.Keys, y.Keys) && equal(x.Residual, y.Residual) && x.NullAware == y.NullAware
+			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) && equalLists(x.Keys, y.Keys) && SameExpr(x.Residual, y.Residual) && x.NullAware == y.NullAware
 		})
 }

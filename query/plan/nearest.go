@@ -49,12 +49,12 @@ func (l *Leaf) nearestFirst() (n Nearest, ok bool) {
 		return n, false
 	}
 	n = Nearest{Distance: f.distance, K: int(l.Limit)}
-	return n, n.between(call.Args[0], call.Args[1]) || n.between(call.Args[1], call.Args[0])
+	return n, n.setOperands(call.Args[0], call.Args[1]) || n.setOperands(call.Args[1], call.Args[0])
 }
 
 // setOperands sets Col and Vector, and reports whether the operands are a column and a constant
 // vector.
-func (n *Nearest) between(col, vector Expr) bool {
+func (n *Nearest) setOperands(col, vector Expr) bool {
 	ref, isRef := col.(*ColRef)
 	k, isConst := vector.(*Const)
 	if !isRef || !isConst || k.Value.Null || k.Value.List == nil || schema.CheckVectorIndex(k.Value.Type) != nil || k.Value.List.HasNulls() {
@@ -74,7 +74,7 @@ func IsSimilarity(e Expr) bool {
 // Similarity returns the search that a VECTOR_SIMILARITY call in a leaf's filter describes.
 func Similarity(e Expr) (n Nearest, err error) {
 	args := e.(*Call).Args
-	if len(args) != 5 || !n.between(args[0], args[1]) {
+	if len(args) != 5 || !n.setOperands(args[0], args[1]) {
 		return n, fn.MisplacedSimilarity()
 	}
 	var numbers [3]int
@@ -116,7 +116,7 @@ func (l *Leaf) completeSimilarities() {
 	if l.Filter == nil || !contains(l.Filter, IsSimilarity) {
 		return
 	}
-	l.Filter = rewrite(l.Filter, func(e Expr) Expr {
+	l.Filter = Rewrite(l.Filter, func(e Expr) Expr {
 		if !IsSimilarity(e) {
 			return e
 		}

@@ -63,7 +63,7 @@ type Leaf struct {
 	Cols   []LeafCol
 	Filter Expr // nil: all rows; over the table's own columns
 	// hasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
-	shielded bool
+	hasPolicy bool
 	// rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	rules ruleConfig
 	// Joins and After, a condition over all columns, apply to what passes Filter.
@@ -75,7 +75,7 @@ type Leaf struct {
 	OrderBy   []SortKey
 	Limit     int64 // -1: no limit; includes OFFSET
 	// First, if set, allows a leaf without Limit to return only the top rows of each partition.
-	First   *LeafFirst
+	First   *PartitionTopN
 	GroupBy []Expr
 	Aggs    []AggCall
 	Out     []OutCol
@@ -107,8 +107,8 @@ type MergeAgg struct {
 	NumberSets   bool
 
 	// Pushdown is unused with grouping sets, which need all partial groups.
-	Wanted Wanted
-	Out    []OutCol
+	Pushdown GroupPushdown
+	Out      []OutCol
 }
 
 // Aggregate aggregates rows at the broker: group columns, then results.
@@ -191,7 +191,7 @@ type Join struct {
 	BuildLeft bool
 	// Lookup is the side that is read by key lookup, after the other side. Lookup joins run on the
 	// broker.
-	Ask JoinSide
+	Lookup JoinSide
 	// Asof makes a JoinInner or JoinLeft an ASOF join. Among the right rows that satisfy the
 	// inequality, the nearest one matches, or the last one on a tie.
 	Asof *Inequality

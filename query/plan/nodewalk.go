@@ -12,7 +12,7 @@ func nodeExprs(n Node) []Expr {
 func EachExpr(n Node, f func(Expr)) { eachExprSlot(n, func(e *Expr) { f(*e) }) }
 
 // replaceExprs replaces each non-nil expression e of an operator with f(e), in place.
-func eachNodeExpr(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *e = f(*e) }) }
+func replaceExprs(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *e = f(*e) }) }
 
 // eachExprSlot is the only list of the expression fields of operators. It omits the pushdown hints
 // and MergeAgg.Aggs, which are derived from other operators. Of a FunctionScan, it visits only the
@@ -43,7 +43,7 @@ func eachExprSlot(n Node, f func(*Expr)) {
 	}
 	switch n := n.(type) {
 	case *Leaf:
-		n.Temporal.each(one)
+		n.Temporal.eachSlot(one)
 		one(&n.Filter)
 		for i := range n.Joins {
 			list(n.Joins[i].Keys)
@@ -92,7 +92,7 @@ func eachExprSlot(n Node, f func(*Expr)) {
 		one(&n.To)
 	case *Window:
 		for i := range n.Calls {
-			n.Calls[i].refs(one)
+			n.Calls[i].eachSlot(one)
 		}
 	}
 }

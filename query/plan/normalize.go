@@ -77,7 +77,7 @@ func (z *normalizer) one(e Expr) Expr {
 	return e
 }
 
-var negated = map[string]string{
+var negatedOperators = map[string]string{
 	"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">",
 	"~~": "!~~", "!~~": "~~", "~~*": "!~~*", "!~~*": "~~*", "~": "!~", "!~": "~", "~*": "!~*", "!~*": "~*",
 }
@@ -99,7 +99,7 @@ func (z *normalizer) not(e *Not) Expr {
 	case *Or:
 		return z.one(foldLogic(z.notAll(x.Args), false))
 	case *Call:
-		if c := z.operator(negated[x.Fn.Name], x.Args); c != nil {
+		if c := z.operator(negatedOperators[x.Fn.Name], x.Args); c != nil {
 			return c
 		}
 	}
@@ -126,7 +126,7 @@ func (z *normalizer) operator(name string, args []Expr) Expr {
 	return &Call{Fn: f, Args: args, Typ: schema.Bool}
 }
 
-var mirrored = map[string]string{"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+var commutedOperators = map[string]string{"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 // binary puts the constant of a comparison on the right, moves casts from the
 // column to the constant, and makes a list of = ANY (constant array).
@@ -137,13 +137,13 @@ func (z *normalizer) binary(e *Call) Expr {
 	case AllPrefix + "<>":
 		return z.anyOf(e, true)
 	}
-	if mirrored[e.Fn.Name] == "" {
+	if commutedOperators[e.Fn.Name] == "" {
 		return e
 	}
 	_, lconst := e.Args[0].(*Const)
 	_, rconst := e.Args[1].(*Const)
 	if lconst && !rconst {
-		if c, ok := z.operator(mirrored[e.Fn.Name], []Expr{e.Args[1], e.Args[0]}).(*Call); ok {
+		if c, ok := z.operator(commutedOperators[e.Fn.Name], []Expr{e.Args[1], e.Args[0]}).(*Call); ok {
 			e, rconst = c, true
 		}
 	}
@@ -152,7 +152,7 @@ func (z *normalizer) binary(e *Call) Expr {
 	}
 	cast, isCast := e.Args[0].(*Cast)
 	if k, ok := e.Args[1].(*Const); ok && rconst && isCast && !k.Value.Null {
-		if x := z.uncast(e, cast, k.Value); x != nil {
+		if x := z.unwrapCast(e, cast, k.Value); x != nil {
 			return x
 		}
 	}
@@ -178,7 +178,7 @@ func (z *normalizer) in(e *In) Expr {
 		return boolConst(e.Negated)
 	}
 	if cast, ok := e.Arg.(*Cast); ok {
-		if x := z.uncastIn(e, cast); x != nil {
+		if x := z.unwrapCastIn(e, cast); x != nil {
 			return x
 		}
 	}

@@ -10,7 +10,7 @@ const maxOrArms = 64
 //	(a AND b) OR (a AND c) => a AND (b OR c)
 //
 // This exposes join predicates. It keeps uses up to date.
-func alternatives(where []Expr, uses useCounts) []Expr {
+func factorOrs(where []Expr, uses useCounts) []Expr {
 	var out []Expr
 	for _, c := range where {
 		common := commonConditions(c)
@@ -40,7 +40,7 @@ func commonConditions(c Expr) []Expr {
 	for _, a := range or.Args[1:] {
 		arm := Conjuncts(a)
 		common = slices.DeleteFunc(slices.Clone(common), func(e Expr) bool {
-			return !slices.ContainsFunc(arm, func(o Expr) bool { return equal(e, o) })
+			return !slices.ContainsFunc(arm, func(o Expr) bool { return SameExpr(e, o) })
 		})
 	}
 	return common
@@ -48,8 +48,8 @@ func commonConditions(c Expr) []Expr {
 
 // computedOnce reports whether the node e must not be duplicated.
 func computedOnce(e Expr) bool {
-	_, sub := e.(*subExpr)
-	return sub || unmergeable(e)
+	_, sub := e.(*subqueryExpr)
+	return sub || immovable(e)
 }
 
 // withoutCommon removes the common conjuncts from an OR. It returns nil if an arm becomes empty.
@@ -57,7 +57,7 @@ func withoutCommon(or *Or, common []Expr) Expr {
 	var arms []Expr
 	for _, a := range or.Args {
 		rest := slices.DeleteFunc(Conjuncts(a), func(e Expr) bool {
-			return slices.ContainsFunc(common, func(o Expr) bool { return equal(e, o) })
+			return slices.ContainsFunc(common, func(o Expr) bool { return SameExpr(e, o) })
 		})
 		if len(rest) == 0 {
 			return nil
@@ -72,7 +72,7 @@ func withoutCommon(or *Or, common []Expr) Expr {
 //	(a.x = 1 AND b.y = 2) OR (a.x = 2 AND b.y = 1)
 //
 // implies a.x = 1 OR a.x = 2. The original predicate remains.
-func (j *joiner) implied() {
+func (j *joiner) deriveOrFilters() {
 	for _, c := range j.joins {
 		or, ok := c.(*Or)
 		if !ok || len(or.Args) > maxOrArms || contains(c, computedOnce) {

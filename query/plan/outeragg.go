@@ -8,37 +8,37 @@ import (
 // outerAgg is an aggregate in a subquery that references only columns of an enclosing query. By the
 // SQL standard, that query computes it, and it is a constant in the subquery.
 type outerAgg struct {
-	of  *lender
+	of  *aggOwner
 	agg *aggExpr
 }
 
 // aggOwner identifies the SELECT that computes an outerAgg.
-type lender struct{ _ byte } // nonzero size keeps pointers distinct
+type aggOwner struct{ _ byte } // nonzero size keeps pointers distinct
 
 func (e *outerAgg) Type() schema.Type { return e.agg.typ }
 
 // eachOuterAgg calls f for each aggregate in the subquery s that belongs to b.
-func (b *selectBody) lent(s *subExpr, f func(*aggExpr)) {
-	if b.lends == nil {
+func (b *selectBody) eachOuterAgg(s *subqueryExpr, f func(*aggExpr)) {
+	if b.aggOwner == nil {
 		return
 	}
 	eachQueryExpr(s.query, func(e Expr) {
-		if o, ok := e.(*outerAgg); ok && o.of == b.lends {
+		if o, ok := e.(*outerAgg); ok && o.of == b.aggOwner {
 			f(o.agg)
 		}
 	})
 }
 
 // assignAggregate assigns an aggregate to the innermost SELECT whose columns it references.
-func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
-	home, at := x.home(a), x
+func (x *exprBinder) assignAggregate(a *aggExpr) (Expr, error) {
+	home, at := x.owningSelect(a), x
 	if home != x.sel {
 		at = home.around
 	}
 	switch {
 	case at == nil:
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in FROM clause of their own query level").At(a.loc)
-	case at.inAgg, home != nil && contains(a, func(e Expr) bool { o, ok := e.(*outerAgg); return ok && o.of == home.body.lends }):
+	case at.inAgg, home != nil && contains(a, func(e Expr) bool { o, ok := e.(*outerAgg); return ok && o.of == home.body.aggOwner }):
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate function calls cannot be nested").At(a.loc)
 	case !at.aggs:
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in %s", at.clause).At(a.loc)
@@ -50,22 +50,22 @@ func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	if home == x.sel {
 		return a, nil
 	}
-	return home.body.lend(a), nil
+	return home.body.newOuterAgg(a), nil
 }
 
 // newOuterAgg returns a reference by which a subquery reads an aggregate of the SELECT.
-func (b *selectBody) lend(a *aggExpr) Expr {
-	if b.lends == nil {
-		b.lends = &lender{}
+func (b *selectBody) newOuterAgg(a *aggExpr) Expr {
+	if b.aggOwner == nil {
+		b.aggOwner = &aggOwner{}
 	}
-	return &outerAgg{of: b.lends, agg: a}
+	return &outerAgg{of: b.aggOwner, agg: a}
 }
 
 // owningSelect returns the SELECT that an aggregate or a GROUPING argument belongs to.
-func (x *exprBinder) home(a Expr) *selectBinder {
+func (x *exprBinder) owningSelect(a Expr) *selectBinder {
 	read := relSet{}
 	walkDeep(a, func(e Expr) {
-		if v, ok := e.(*colVar); ok {
+		if v, ok := e.(*columnVar); ok {
 			read[v.rel] = true
 		}
 	})

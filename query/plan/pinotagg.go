@@ -84,7 +84,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (Expr, error)
 	switch {
 	case (name == "minmaxrange" || name == "minmaxrangemv") && n == 1:
 		defer x.setRepeats(x.repeats)
-		if err := x.bindTimes(2, loc); err != nil {
+		if err := x.multiplyRepeats(2, loc); err != nil {
 			return nil, err
 		}
 		most, err := x.pinotAgg(f, "max")
@@ -140,7 +140,7 @@ const maxRepeats = 4 * fn.MaxFunnelSteps
 
 // multiplyRepeats records that the following expressions are bound n times, until setRepeats
 // restores the count.
-func (b *binder) bindTimes(n, loc int) error {
+func (b *binder) multiplyRepeats(n, loc int) error {
 	if b.repeats = max(b.repeats, 1) * n; b.repeats > maxRepeats {
 		return sqlerr.New(sqlerr.StatementTooComplex, "funnel and range aggregates are nested too deeply").At(loc).
 			WithHint("Compute the inner aggregates in a subquery or a WITH clause.")
@@ -260,9 +260,9 @@ func (x *exprBinder) arrayAgg(f *pg.FuncCall) (Expr, error) {
 // pinotAgg binds an aggregate by its native name, with Pinot's result type and empty-input value.
 func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (Expr, error) {
 	if f.Over != nil {
-		return x.summed(f, name, x.windowCall)
+		return x.withSumFallback(f, name, x.windowCall)
 	}
-	e, err := x.summed(f, name, x.aggregate)
+	e, err := x.withSumFallback(f, name, x.aggregate)
 	if err != nil || !x.singleStage() {
 		return e, err
 	}
@@ -273,14 +273,14 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (Expr, error) {
 	}
 	// With GROUP BY, every group has at least one value.
 	hasRows := x.sel != nil && len(x.sel.stmt.GroupClause) > 0 && f.AggFilter == nil && !strings.HasSuffix(name, "_samp") && !strings.HasSuffix(name, "mv")
-	if v, ok := resultOfNone(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.showsDefaults() && !hasRows {
+	if v, ok := pinotEmptyResult(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.showsDefaults() && !hasRows {
 		return orElse(e, &Const{Value: v}), nil
 	}
 	return e, nil
 }
 
 // pinotEmptyResult returns Pinot's result for an aggregate over no rows without null handling.
-func resultOfNone(name string, distinct bool, t schema.Type) (v column.Value, ok bool) {
+func pinotEmptyResult(name string, distinct bool, t schema.Type) (v column.Value, ok bool) {
 	v = column.Value{Type: t}
 	switch {
 	case name == "sum" || name == "distinctsum":

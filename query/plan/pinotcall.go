@@ -86,7 +86,7 @@ func pinotSyntax(name string, args []*pg.Node, loc int32) *pg.Node {
 func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 	name, loc := fn.PinotName(written), int(f.Location)
 	if err := fn.PinotRefuses(written); err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if e, err := x.pinotAggregate(f, name); e != nil || err != nil {
 		return e, err
@@ -132,7 +132,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 	}
 	typed, err := fn.PinotTyped(name, says)
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if t, isType := fn.PinotType(says); isType && len(args) == 4 { // the default
 		if t.List {
@@ -147,7 +147,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 
 // unitCall binds TIMESTAMPADD and similar functions, whose unit may be an unquoted word.
 func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (Expr, error) {
-	word := names(f.Args[0].GetColumnRef().GetFields())
+	word := nameParts(f.Args[0].GetColumnRef().GetFields())
 	if len(word) != 1 || !fn.IsPinotField(word[0]) {
 		return nil, nil
 	}

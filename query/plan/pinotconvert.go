@@ -106,7 +106,7 @@ func (b *binder) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
 func (tc *checker) pinotOperands(op string, left, right Expr, loc int) (l, r Expr, err error) {
 	var lt, rt schema.Type
 	switch {
-	case mirrored[op] != "":
+	case commutedOperators[op] != "":
 		lt, rt = comparedAs(left, right), comparedAs(right, left)
 	case len(op) == 1 && strings.Contains("+-*/%", op):
 		lt, rt = tc.computedAs(left, right), tc.computedAs(right, left)

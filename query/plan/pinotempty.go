@@ -14,8 +14,8 @@ import (
 // elements, the broker applies it.
 
 // defaultedList is like defaultedColumn, but matches only multi-value columns.
-func filledList(e Expr) (ref *ColRef, with *Const, ok bool) {
-	ref, with, ok = filledColumn(e)
+func defaultedList(e Expr) (ref *ColRef, with *Const, ok bool) {
+	ref, with, ok = defaultedColumn(e)
 	return ref, with, ok && ref.Typ.List
 }
 
@@ -35,7 +35,7 @@ func unlessEmpty(list, other Expr) Expr {
 // withEmptyLists adjusts a predicate on a list so that its result for an empty list is passes.
 func (z *normalizer) withEmptyLists(cond Expr, list *ColRef, passes bool) Expr {
 	empty := &Const{Value: column.Value{Type: list.Typ, List: column.New(list.Typ.Elem(), 0)}}
-	v, err := evaluate(z.ctx, rewrite(cond, func(e Expr) Expr {
+	v, err := evaluate(z.ctx, Rewrite(cond, func(e Expr) Expr {
 		if _, ok := e.(*ColRef); ok {
 			return empty
 		}
@@ -58,9 +58,9 @@ func (l *Leaf) fillEmptyLists() {
 	}
 	filter, keys := l.Filter, slices.Clone(l.GroupBy)
 	l.Filter = nil
-	eachNodeExpr(l, func(e Expr) Expr {
-		return rewrite(e, func(x Expr) Expr {
-			if ref, with, ok := filledList(x); ok {
+	replaceExprs(l, func(e Expr) Expr {
+		return Rewrite(e, func(x Expr) Expr {
+			if ref, with, ok := defaultedList(x); ok {
 				return unlessEmpty(ref, with)
 			}
 			return x
@@ -68,7 +68,7 @@ func (l *Leaf) fillEmptyLists() {
 	})
 	l.Filter = filter
 	for i, k := range keys {
-		if isFilled(k) {
+		if isDefaulted(k) {
 			l.GroupBy[i] = k
 		}
 	}

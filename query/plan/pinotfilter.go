@@ -16,23 +16,23 @@ import (
 
 // filterMVPrefix starts the function name of FILTERMV(list, 'v > 1'). The predicate's source text
 // follows, so that a server can rebuild the function from its name.
-const keepPrefix = "elements where "
+const filterMVPrefix = "elements where "
 
 func (x *exprBinder) filterMV(f *pg.FuncCall) (Expr, error) {
 	list, err := x.expr(f.Args[0])
 	if err != nil {
 		return nil, err
 	}
-	keep, err := keepFunc(keepPrefix+f.Args[1].GetAConst().GetSval().GetSval(), list.Type())
+	keep, err := filterMVFunc(filterMVPrefix+f.Args[1].GetAConst().GetSval().GetSval(), list.Type())
 	if err != nil {
-		return nil, at(err, int(f.Location))
+		return nil, errorAt(err, int(f.Location))
 	}
 	return &Call{Fn: keep, Args: []Expr{list}, Typ: keep.Ret}, nil
 }
 
 // filterMVFunc compiles the FILTERMV function whose name is plan.FilterMVPrefix followed by a
 // predicate.
-func keepFunc(name string, list schema.Type) (*fn.Func, error) {
+func filterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	if !list.List || list.More > 0 {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
 	}
@@ -40,7 +40,7 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 	b := newBinder(ctx, &sql.Statement{}, Options{Catalog: EmptyCatalog{}, Dialect: fn.Pinot})
 	element := &nsItem{cols: []nsCol{{"v", &ColRef{Name: "v", Typ: list.Elem()}}}, colsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{element}}, clause: "filterMv"}
-	cond, err := x.quotedExpr(textNode(strings.TrimPrefix(name, keepPrefix), -1), func(n *pg.Node) (Expr, error) {
+	cond, err := x.quotedExpr(textNode(strings.TrimPrefix(name, filterMVPrefix), -1), func(n *pg.Node) (Expr, error) {
 		if bindsRepeatedly(n) {
 			return nil, sqlerr.Unsupported("a subquery or nested filterMv in a filterMv predicate")
 		}
@@ -56,7 +56,7 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 		Name: name, Args: []schema.Type{list}, Ret: list,
 		Eval: func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 			out.Reset(list)
-			k := keeper{ctx: ctx, cond: cond, passes: map[string]bool{}}
+			k := elementFilter{ctx: ctx, cond: cond, passes: map[string]bool{}}
 			for i := range n {
 				if v := args[0].Value(i); !v.Null && (sel == nil || sel.Get(i)) {
 					if err := k.keep(out.Elems, v.List); err != nil {
@@ -85,14 +85,14 @@ func bindsRepeatedly(cond *pg.Node) (found bool) {
 }
 
 // elementFilter evaluates a predicate once per distinct element of a batch.
-type keeper struct {
+type elementFilter struct {
 	ctx    *fn.Context
 	cond   Expr
 	passes map[string]bool
 	key    []byte
 }
 
-func (k *keeper) keep(dst, elems *column.Vector) error {
+func (k *elementFilter) keep(dst, elems *column.Vector) error {
 	for i := range elems.N {
 		v := elems.Value(i)
 		k.key = column.AppendValueOf(k.key[:0], v)

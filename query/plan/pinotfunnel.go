@@ -36,7 +36,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, fn.MaxFunnelSteps).At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
-	if err := x.bindTimes(2, int(f.Location)); err != nil { // the steps are also the filter
+	if err := x.multiplyRepeats(2, int(f.Location)); err != nil { // the steps are also the filter
 		return nil, err
 	}
 	steps, modes := f.Args[3:3+n], f.Args[3+n:]
@@ -84,7 +84,7 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (Expr, error) {
 	parts := map[string][]*pg.Node{}
 	for _, a := range f.Args {
 		c := a.GetFuncCall()
-		parts[fn.PinotName(strings.Join(names(c.GetFuncname()), "."))] = c.GetArgs()
+		parts[fn.PinotName(strings.Join(nameParts(c.GetFuncname()), "."))] = c.GetArgs()
 	}
 	delete(parts, "settings")
 	steps, by := parts["steps"], parts["correlateby"]
@@ -92,7 +92,7 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (Expr, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
-	if err := x.bindTimes(len(steps), int(f.Location)); err != nil {
+	if err := x.multiplyRepeats(len(steps), int(f.Location)); err != nil {
 		return nil, err
 	}
 	lists := make([]*pg.Node, len(steps))

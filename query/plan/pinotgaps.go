@@ -37,7 +37,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	switch {
 	case x.sel == nil || !x.windows || x.inWindow:
 		return nil, sqlerr.New(sqlerr.SyntaxError, "GAPFILL is not allowed in %s", x.clause).At(loc)
-	case x.sel.body.filled != nil:
+	case x.sel.body.pinotGaps != nil:
 		return nil, sqlerr.Unsupported("more than one GAPFILL").At(loc)
 	case len(f.Args) < 6:
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "GAPFILL requires a time expression, a time format, a start, an end, a granularity and TIMESERIESON").At(loc)
@@ -56,7 +56,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	}
 	g := &pinotGaps{loc: loc}
 	if g.step, err = fn.GranularityMillis(words[3]); err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	if err := x.gapTimes(g, time, words); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	if err := x.gapColumns(g, f.Args[5:]); err != nil {
 		return nil, err
 	}
-	x.sel.body.filled = g
+	x.sel.body.pinotGaps = g
 	return time, nil
 }
 
@@ -159,7 +159,7 @@ func (x *exprBinder) fillColumn(f *pg.FuncCall) (Expr, error) {
 }
 
 // pinotGapColumns returns the output column of each GAPFILL expression, adding columns as needed.
-func (g *pinotGaps) refs(o *outputs) []int {
+func pinotGapColumns(g *pinotGaps, o *outputs) []int {
 	if g == nil {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (g *pinotGaps) refs(o *outputs) []int {
 
 // planPinotGaps adds the operators for GAPFILL: they insert missing buckets, drop rows outside the
 // range, and fill in values.
-func (g *pinotGaps) plan(n Node, refs []int) Node {
+func planPinotGaps(g *pinotGaps, n Node, refs []int) Node {
 	millis, series, fills := refs[1], refs[2:2+g.series], refs[2+g.series:]
 	cols := n.Columns()
 	n = &GapFill{Input: n, Time: millis, Width: intConst(g.step), Series: series, From: g.from, To: g.to}
@@ -189,7 +189,7 @@ func (g *pinotGaps) plan(n Node, refs []int) Node {
 		}
 		n = w
 	}
-	n = &Filter{Input: n, Cond: g.within(columnRef(n, millis))}
+	n = &Filter{Input: n, Cond: inGapRange(g, columnRef(n, millis))}
 	out := &Project{Input: n, Out: slices.Clone(cols)}
 	for i := range cols {
 		value := Expr(columnRef(n, i))
@@ -198,7 +198,7 @@ func (g *pinotGaps) plan(n Node, refs []int) Node {
 		}
 		switch {
 		case i == refs[0]:
-			value = orElse(value, rewrite(g.back, func(e Expr) Expr {
+			value = orElse(value, Rewrite(g.back, func(e Expr) Expr {
 				if e == Expr(millisColumn) {
 					return columnRef(n, millis)
 				}
@@ -213,7 +213,7 @@ func (g *pinotGaps) plan(n Node, refs []int) Node {
 }
 
 // inGapRange returns the predicate start <= millis < end.
-func (g *pinotGaps) within(millis Expr) Expr {
+func inGapRange(g *pinotGaps, millis Expr) Expr {
 	compare := func(op string, bound Expr) Expr {
 		f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
 		if err != nil {

@@ -43,7 +43,7 @@ func (x *exprBinder) arrayToMV(n *pg.Node) (Expr, error) {
 
 // asGrouped replaces a multi-value column that is grouped by element with the element marker.
 func (x *exprBinder) asGrouped(e Expr) Expr {
-	if x.sel == nil || x.inAgg || !slices.ContainsFunc(x.sel.elements, func(l Expr) bool { return equal(l, e) }) {
+	if x.sel == nil || x.inAgg || !slices.ContainsFunc(x.sel.elements, func(l Expr) bool { return SameExpr(l, e) }) {
 		return e
 	}
 	return elementOf(e)
@@ -62,14 +62,14 @@ func (sb *selectBinder) groupByElements() error {
 		keys = append(keys, sb.body.targets[i].expr)
 	}
 	for _, k := range keys {
-		if t := k.Type(); t.List && t.More == 0 && (sb.singleStage() || slices.ContainsFunc(sb.multiValues, func(l Expr) bool { return equal(l, k) })) {
+		if t := k.Type(); t.List && t.More == 0 && (sb.singleStage() || slices.ContainsFunc(sb.multiValues, func(l Expr) bool { return SameExpr(l, k) })) {
 			sb.elements = append(sb.elements, k)
 		}
 	}
 	switch {
 	case sb.elements == nil:
 		return nil
-	case sb.body.sets != nil || sb.hasSets || sb.body.filled != nil || sb.body.lends != nil:
+	case sb.body.groupingSets != nil || sb.hasSets || sb.body.pinotGaps != nil || sb.body.aggOwner != nil:
 		return sqlerr.Unsupported("grouping by a multi-value column together with grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.targets, sb.cols, sb.nodes, sb.body.groupBy, sb.groups = nil, nil, nil, nil, exprIndex{}
@@ -88,7 +88,7 @@ func (sb *selectBinder) groupByElements() error {
 // aggregateElements plans an aggregation in which some keys are elements of multi-value columns.
 // out describes the result.
 func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []OutCol) (Node, error) {
-	lists, cols := slices.Clone(keys), append(slices.Clone(out[:len(keys)]), states(calls)...)
+	lists, cols := slices.Clone(keys), append(slices.Clone(out[:len(keys)]), stateColumns(calls)...)
 	for i, k := range keys {
 		if isElement(k) {
 			lists[i] = k.(*Call).Args[0]
@@ -103,7 +103,7 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 	}
 	partial := Node(&Aggregate{Input: n, GroupBy: lists, Aggs: calls, Partial: true, Out: cols})
 	grouped := lists
-	if fusable(n) {
+	if isPlainScan(n) {
 		if leaf := p.leafAggregate(n.(*Leaf), lists, calls, cols); leaf != nil {
 			partial, calls, grouped = leaf, leaf.Aggs, leaf.GroupBy
 		}
@@ -117,13 +117,13 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 		if err != nil {
 			return nil, err
 		}
-		if _, with, ok := filledList(grouped[i]); ok { // otherwise any default has already been applied
+		if _, with, ok := defaultedList(grouped[i]); ok { // otherwise any default has already been applied
 			apart.Exprs[i] = unlessEmpty(apart.Exprs[i], with)
 		}
 		apart.Exprs[i], apart.Out[i].Type = &Call{Fn: unnest, Args: []Expr{apart.Exprs[i]}, Typ: k.Type()}, k.Type()
 		partial = apart
 	}
-	return &MergeAgg{Input: partial, Groups: len(keys), Aggs: calls, Wanted: wantAll(), Out: out}, nil
+	return &MergeAgg{Input: partial, Groups: len(keys), Aggs: calls, Pushdown: allGroups(), Out: out}, nil
 }
 
 // partialAggs returns the aggregate calls that produce the states in the output of n, or others if

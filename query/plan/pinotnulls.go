@@ -100,10 +100,10 @@ func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool
 
 // scanColumn returns the expression by which a leaf reads column col from index place of Leaf.Cols,
 // with Pinot's default if required.
-func (r *relation) read(ctx *fn.Context, col, place int) Expr {
+func (r *relation) scanColumn(ctx *fn.Context, col, place int) Expr {
 	c := &r.cols[col]
 	ref := &ColRef{Index: place, Name: c.name, Typ: c.typ}
-	if !r.filled || c.pseudo != "" || c.stored {
+	if !r.defaulted || c.pseudo != "" || c.stored {
 		return ref
 	}
 	f := &r.table.Table.Schema.Fields[c.source]
@@ -116,8 +116,8 @@ func (r *relation) read(ctx *fn.Context, col, place int) Expr {
 // asStored returns a column without its default, for IS NULL and COALESCE. If the table config
 // enables null vectors, Pinot uses them regardless of the query options.
 func (x *exprBinder) asStored(e Expr) Expr {
-	v, ok := e.(*colVar)
-	if !ok || !v.rel.filled || v.rel.cols[v.col].pseudo != "" || !keepsNulls(v.rel.table.Table) {
+	v, ok := e.(*columnVar)
+	if !ok || !v.rel.defaulted || v.rel.cols[v.col].pseudo != "" || !keepsNulls(v.rel.table.Table) {
 		return e
 	}
 	r := v.rel
@@ -136,16 +136,16 @@ func keepsNulls(t *schema.Table) bool {
 }
 
 // storedOfKey reports whether v is the undefaulted variant of a group key.
-func (g *groupCheck) storedOfKey(v *colVar) bool {
+func (g *groupCheck) storedOfKey(v *columnVar) bool {
 	c := &v.rel.cols[v.col]
 	return c.stored && slices.ContainsFunc(g.body.groupBy, func(x Expr) bool {
-		k, ok := x.(*colVar)
+		k, ok := x.(*columnVar)
 		return ok && k.rel == v.rel && k.rel.cols[k.col].pseudo == "" && k.rel.cols[k.col].source == c.source
 	})
 }
 
 // defaultedColumn matches CASE WHEN column IS NULL THEN constant ELSE column END.
-func filledColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
+func defaultedColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
 	c, ok := e.(*Case)
 	if !ok || len(c.Whens) != 1 {
 		return nil, nil, false
@@ -153,24 +153,24 @@ func filledColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
 	test, isTest := c.Whens[0].Cond.(*IsNull)
 	with, isConst := c.Whens[0].Then.(*Const)
 	ref, isRef := c.Else.(*ColRef)
-	return ref, with, isTest && isConst && isRef && !test.Negated && c.Typ == ref.Typ && equal(test.Arg, ref)
+	return ref, with, isTest && isConst && isRef && !test.Negated && c.Typ == ref.Typ && SameExpr(test.Arg, ref)
 }
 
 // bareColumn matches a column reference, with or without a default.
 func bareColumn(e Expr) (*ColRef, bool) {
-	if ref, _, ok := filledColumn(e); ok {
+	if ref, _, ok := defaultedColumn(e); ok {
 		return ref, true
 	}
 	ref, ok := e.(*ColRef)
 	return ref, ok
 }
 
-func isFilled(e Expr) bool { _, _, ok := filledColumn(e); return ok }
+func isDefaulted(e Expr) bool { _, _, ok := defaultedColumn(e); return ok }
 
 // stripDefaults removes the defaults of the columns for which free returns true.
-func unfilled(e Expr, free func(col int) bool) Expr {
-	return rewrite(e, func(x Expr) Expr {
-		if ref, _, ok := filledColumn(x); ok && free(ref.Index) {
+func stripDefaults(e Expr, free func(col int) bool) Expr {
+	return Rewrite(e, func(x Expr) Expr {
+		if ref, _, ok := defaultedColumn(x); ok && free(ref.Index) {
 			return ref
 		}
 		return x
@@ -181,8 +181,8 @@ func anyColumn(int) bool { return true }
 
 // stripFilterDefaults rewrites a leaf's predicates on defaulted columns to use the bare columns. If
 // the filter rejects a column's NULLs, the default is removed from the whole leaf.
-func (z *normalizer) plainConditions(l *Leaf) {
-	if l.Filter == nil || z.dialect != fn.Pinot || !contains(l.Filter, isFilled) {
+func (z *normalizer) stripFilterDefaults(l *Leaf) {
+	if l.Filter == nil || z.dialect != fn.Pinot || !contains(l.Filter, isDefaulted) {
 		return
 	}
 	parts := slices.Clone(Conjuncts(l.Filter))
@@ -193,18 +193,18 @@ func (z *normalizer) plainConditions(l *Leaf) {
 		}
 	}
 	for i, c := range parts {
-		parts[i] = z.plainCondition(c, sifted)
+		parts[i] = z.stripPredicateDefaults(c, sifted)
 	}
 	l.Filter = nil
 	if len(sifted) > 0 {
-		eachNodeExpr(l, func(e Expr) Expr { return unfilled(e, func(col int) bool { return slices.Contains(sifted, col) }) })
+		replaceExprs(l, func(e Expr) Expr { return stripDefaults(e, func(col int) bool { return slices.Contains(sifted, col) }) })
 	}
 	l.Filter = z.onlyTrueOrNil(foldLogic(parts, false))
 }
 
 // stripPredicateDefaults returns an equivalent predicate over bare columns, or e if there is none.
 // sifted lists the columns whose NULLs the filter rejects.
-func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
+func (z *normalizer) stripPredicateDefaults(e Expr, sifted []int) Expr {
 	ref, passes, ok := z.passesNull(e)
 	if !ok {
 		args, or := Conjuncts(e), false
@@ -214,10 +214,10 @@ func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 		if len(args) < 2 {
 			return e
 		}
-		args, _ = rewriteList(args, func(a Expr) Expr { return z.plainCondition(a, sifted) })
+		args, _ = rewriteList(args, func(a Expr) Expr { return z.stripPredicateDefaults(a, sifted) })
 		return foldLogic(args, or)
 	}
-	plain := unfilled(e, anyColumn)
+	plain := stripDefaults(e, anyColumn)
 	if plain == e {
 		return e
 	}
@@ -241,8 +241,8 @@ func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 // if that cannot be determined.
 func (z *normalizer) passesNull(e Expr) (ref *ColRef, passes, ok bool) {
 	single := true
-	atNull := rewrite(e, func(x Expr) Expr {
-		c, with, filled := filledColumn(x)
+	atNull := Rewrite(e, func(x Expr) Expr {
+		c, with, filled := defaultedColumn(x)
 		if !filled {
 			if c, _ = x.(*ColRef); c == nil {
 				return x
@@ -273,7 +273,7 @@ func (l *Leaf) WithoutNulls(free func(c *LeafCol) bool) *Leaf {
 	}
 	changed := false
 	plain := func(e Expr) Expr {
-		out := withoutNullTests(unfilled(e, isFree), isFree)
+		out := withoutNullTests(stripDefaults(e, isFree), isFree)
 		changed = changed || out != e
 		return out
 	}
@@ -284,7 +284,7 @@ func (l *Leaf) WithoutNulls(free func(c *LeafCol) bool) *Leaf {
 		first.OrderBy, _ = rewriteKeys(first.OrderBy, plain)
 		out.First = &first
 	}
-	if eachNodeExpr(out, plain); !changed {
+	if replaceExprs(out, plain); !changed {
 		return l
 	}
 	out.Of = l.Planned()

@@ -29,7 +29,7 @@ func (tc *checker) showsDefaults() bool { return tc.pinot() && tc.pinotRules.Def
 
 // needsMultistage reports whether a query needs Pinot's multi-stage engine: it has joins, set
 // operations, window functions, or subqueries other than those around GAPFILL.
-func needsStages(s *pg.SelectStmt) bool {
+func needsMultistage(s *pg.SelectStmt) bool {
 	if s.Larg != nil || s.WithClause != nil || len(s.FromClause) > 1 || stagedExpr(s.WhereClause) || slices.ContainsFunc(s.TargetList, stagedExpr) {
 		return true
 	}
@@ -57,7 +57,7 @@ func stagedExpr(n *pg.Node) bool {
 // fillsGaps reports whether a SELECT, or one that it reads, has GAPFILL.
 func fillsGaps(s *pg.SelectStmt) bool {
 	for _, t := range s.GetTargetList() {
-		if slices.Contains(names(t.GetResTarget().GetVal().GetFuncCall().GetFuncname()), "gapfill") {
+		if slices.Contains(nameParts(t.GetResTarget().GetVal().GetFuncCall().GetFuncname()), "gapfill") {
 			return true
 		}
 	}
@@ -104,7 +104,7 @@ func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (Expr, error) {
 		ref := &pg.ColumnRef{Fields: append(slices.Clone(c.Fields[:len(c.Fields)-1]), stringNode(column)), Location: -1}
 		truncated := scalarCall("datetrunc", c.Location, textNode(g.String(), -1), &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: ref}})
 		e, err := x.expr(callNode(scalarCall("totimestamp", c.Location, callNode(truncated))))
-		return e, at(err, loc)
+		return e, errorAt(err, loc)
 	}
 	if name == "hostname" {
 		return nil, sqlerr.Unsupported("column $hostName").At(loc).WithHint("Query system.segments to see which servers host a segment.")
@@ -116,7 +116,7 @@ func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (Expr, error) {
 	fields := append(slices.Clone(c.Fields[:len(c.Fields)-1]), stringNode(v.pseudo))
 	e, err := x.columnRef(&pg.ColumnRef{Fields: fields, Location: -1})
 	if err != nil {
-		return nil, at(err, loc)
+		return nil, errorAt(err, loc)
 	}
 	return x.coerce(e, v.typ, true, loc)
 }

@@ -25,7 +25,7 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (Expr, error
 		e, err = bind(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})
-	return e, at(err, nodeLoc(arg))
+	return e, errorAt(err, nodeLoc(arg))
 }
 
 // thetaOfSets binds DISTINCTCOUNTTHETASKETCH(x, 'parameters', 'condition 1', …, 'SET_INTERSECT($1, $2)') and
@@ -55,7 +55,7 @@ func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (Expr, error) {
 			}
 			call.Filter = conjoin(append(Conjuncts(all.Filter), cond))
 		}
-		if sketches[i], err = x.settleAggregate(&aggExpr{call: call, typ: t, loc: loc}); err != nil {
+		if sketches[i], err = x.assignAggregate(&aggExpr{call: call, typ: t, loc: loc}); err != nil {
 			return nil, err
 		}
 	}
@@ -78,7 +78,7 @@ func (x *exprBinder) thetaSet(n *pg.Node, sketches []Expr) (Expr, error) {
 	if p := n.GetParamRef(); p != nil && p.Number >= 0 && int(p.Number) < len(sketches) {
 		return sketches[p.Number], nil
 	}
-	name := thetaOperations[cmp.Or(names(n.GetFuncCall().GetFuncname())...)]
+	name := thetaOperations[cmp.Or(nameParts(n.GetFuncCall().GetFuncname())...)]
 	if name == "" {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "a theta sketch set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
 	}

@@ -15,14 +15,14 @@ type joiner struct {
 	joins   []Expr   // predicates on several items
 	tops    []Expr   // predicates on no item
 	semis   []*plannedSemi
-	classes []*equality
+	classes []*equivalenceClass
 }
 
 // planFrom plans a list of FROM items and their predicates.
-func (p *planner) group(items []fromItem, where []Expr, outer *outerLink) (Node, *layout, error) {
+func (p *planner) planFrom(items []fromItem, where []Expr, outer *outerLink) (Node, *layout, error) {
 	items, where = flatten(items, where, p.rules)
 	if p.rules.enabled(ruleFactorOr) {
-		where = alternatives(where, p.uses)
+		where = factorOrs(where, p.uses)
 	}
 	j := joiner{p: p, outer: outer, items: items, local: relSet{}}
 	for _, it := range items {
@@ -72,20 +72,20 @@ func flatten(items []fromItem, where []Expr, rules ruleConfig) ([]fromItem, []Ex
 
 // flattens reports whether the join is no more than a product with a filter.
 func (j joinItem) flattens() bool {
-	j.whole = false // it only keeps an outer join from being reduced
+	j.keepOuter = false // it only keeps an outer join from being reduced
 	return j.kind == JoinInner && j.plain() && !slices.ContainsFunc(j.on, hasVolatile)
 }
 
 // reduceJoin returns the kind to which the predicates above an outer join reduce it.
 func reduceJoin(j *joinItem, conds []Expr) JoinKind {
-	if j.whole {
+	if j.keepOuter {
 		return j.kind
 	}
 	left, right := false, false // a predicate rejects the NULL-extended rows of that side
 	l, r := relsOf(j.left), relsOf(j.right)
 	for _, c := range conds {
-		left = left || refusesNulls(c, l)
-		right = right || refusesNulls(c, r)
+		left = left || rejectsNulls(c, l)
+		right = right || rejectsNulls(c, r)
 	}
 	switch {
 	case j.kind == JoinLeft && right, j.kind == JoinRight && left, j.kind == JoinFull && left && right:
@@ -99,44 +99,44 @@ func reduceJoin(j *joinItem, conds []Expr) JoinKind {
 }
 
 // rejectsNulls reports whether c cannot be true when all columns of rels are NULL.
-func refusesNulls(c Expr, rels relSet) bool {
+func rejectsNulls(c Expr, rels relSet) bool {
 	switch c := c.(type) {
 	case *IsNull:
-		return c.Negated && nullFrom(c.Arg, rels)
+		return c.Negated && isStrictIn(c.Arg, rels)
 	case *And:
-		return slices.ContainsFunc(c.Args, func(e Expr) bool { return refusesNulls(e, rels) })
+		return slices.ContainsFunc(c.Args, func(e Expr) bool { return rejectsNulls(e, rels) })
 	case *Or:
-		return !slices.ContainsFunc(c.Args, func(e Expr) bool { return !refusesNulls(e, rels) })
+		return !slices.ContainsFunc(c.Args, func(e Expr) bool { return !rejectsNulls(e, rels) })
 	case *Not:
-		return nullFrom(c.Arg, rels)
+		return isStrictIn(c.Arg, rels)
 	}
-	return nullFrom(c, rels)
+	return isStrictIn(c, rels)
 }
 
 // isStrictIn reports whether e is NULL whenever all columns of rels are NULL.
-func nullFrom(e Expr, rels relSet) bool {
+func isStrictIn(e Expr, rels relSet) bool {
 	switch e := e.(type) {
-	case *colVar:
+	case *columnVar:
 		return rels[e.rel]
 	case *Call:
 		if e.Fn.NullCall || e.Fn.Set {
 			return false
 		}
-		return slices.ContainsFunc(e.Args, func(a Expr) bool { return nullFrom(a, rels) })
+		return slices.ContainsFunc(e.Args, func(a Expr) bool { return isStrictIn(a, rels) })
 	case *Cast:
-		return nullFrom(e.Arg, rels)
+		return isStrictIn(e.Arg, rels)
 	case *In:
-		return nullFrom(e.Arg, rels)
+		return isStrictIn(e.Arg, rels)
 	case *Not:
-		return nullFrom(e.Arg, rels)
+		return isStrictIn(e.Arg, rels)
 	}
 	return false
 }
 
 // place classifies a predicate by the items that it references.
 func (j *joiner) place(c Expr) {
-	if s, ok := semiJoin(c, j.local, j.p.rules); ok {
-		j.semis = append(j.semis, &plannedSemi{semi: s})
+	if s, ok := matchSemiJoin(c, j.local, j.p.rules); ok {
+		j.semis = append(j.semis, &plannedSemi{semiJoinSpec: s})
 		return
 	}
 	used := j.local.used(c)
@@ -157,7 +157,7 @@ func (j *joiner) plan() (Node, *layout, error) {
 	var n Node
 	var l *layout
 	var err error
-	if j.ordered() {
+	if j.keepsWrittenOrder() {
 		n, l, err = j.inOrder()
 	} else {
 		n, l, err = j.byCost()
@@ -176,7 +176,7 @@ func (j *joiner) plan() (Node, *layout, error) {
 
 // keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
 // items, one is lateral, or all are virtual tables without lookups.
-func (j *joiner) ordered() bool {
+func (j *joiner) keepsWrittenOrder() bool {
 	if len(j.items) < 2 || len(j.items) > maxOrdered || !j.p.rules.enabled(ruleReorderJoins) {
 		return true
 	}
@@ -296,7 +296,7 @@ func (p *planner) join(kind JoinKind, ln Node, ll *layout, lrels relSet, rn Node
 	out := &Join{Kind: kind, Left: ln, Right: rn, Out: append(slices.Clone(ln.Columns()), rn.Columns()...)}
 	var residual []Expr
 	for _, c := range conds {
-		l, r, ok := keys(c, lrels, rrels)
+		l, r, ok := equiJoinKeys(c, lrels, rrels)
 		if !ok {
 			x, err := p.lower(c, both)
 			if err != nil {
@@ -327,13 +327,13 @@ func (p *planner) join(kind JoinKind, ln Node, ll *layout, lrels relSet, rn Node
 
 // equiJoinKeys matches a hashable equality between two sets of relations and returns the operand of
 // each.
-func keys(c Expr, lrels, rrels relSet) (l, r Expr, ok bool) {
+func equiJoinKeys(c Expr, lrels, rrels relSet) (l, r Expr, ok bool) {
 	eq, isCall := c.(*Call)
 	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {
 		return nil, nil, false
 	}
 	a, b := eq.Args[0], eq.Args[1]
-	if !hashable(a.Type(), b.Type()) || contains(c, func(e Expr) bool { _, sub := e.(*subExpr); return sub || unmergeable(e) }) {
+	if !hashable(a.Type(), b.Type()) || contains(c, func(e Expr) bool { _, sub := e.(*subqueryExpr); return sub || immovable(e) }) {
 		return nil, nil, false
 	}
 	aRels, bRels := lrels.union(rrels).used(a), lrels.union(rrels).used(b)
@@ -361,7 +361,7 @@ func (p *planner) item(it fromItem, where []Expr, outer *outerLink) (Node, *layo
 		return p.outerJoin(it, where, outer)
 	}
 	g := it.(*fromGroup)
-	return p.group(g.items, append(slices.Clone(g.where), where...), outer)
+	return p.planFrom(g.items, append(slices.Clone(g.where), where...), outer)
 }
 
 // pushesPastJoin reports whether a predicate may be evaluated on an input of a join.
@@ -405,7 +405,7 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 			on = append(on, c)
 		}
 	}
-	ln, ll, err := p.group([]fromItem{j.left}, lown, outer)
+	ln, ll, err := p.planFrom([]fromItem{j.left}, lown, outer)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -414,11 +414,11 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 	if lateral {
 		router = &outerLink{layout: ll}
 	}
-	rn, rl, err := p.group([]fromItem{j.right}, rown, router)
+	rn, rl, err := p.planFrom([]fromItem{j.right}, rown, router)
 	if err != nil {
 		return nil, nil, err
 	}
-	if j.kind == JoinRight && !lateral && fusable(rn) && p.rules.enabled(ruleLeafJoin) {
+	if j.kind == JoinRight && !lateral && isPlainScan(rn) && p.rules.enabled(ruleLeafJoin) {
 		j = &joinItem{kind: JoinLeft, left: j.right, right: j.left, on: j.on}
 		ln, ll, lrels, rn, rl, rrels = rn, rl, rrels, ln, ll, lrels
 	}

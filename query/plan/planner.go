@@ -13,15 +13,15 @@ import (
 type Plan struct {
 	Root Node
 	// Sizes holds the row counts of the tables whose statistics were consulted.
-	Sizes sizes
+	Sizes tableSizes
 	// HasLeafJoins is true if a join was pushed into a leaf.
 	HasLeafJoins bool
 	// Speculative is true if a subquery is precomputed although its value may not be needed.
 	Speculative bool
 }
 
-// buildPlan converts a logical query, which it may modify, to operators in the dialect of ctx.
-func buildPlan(ctx *fn.Context, q *query, stats StatisticsOf, rules ruleConfig) (Plan, error) {
+// Build converts a logical query, which it may modify, to operators in the dialect of ctx.
+func Build(ctx *fn.Context, q *query, stats StatisticsOf, rules ruleConfig) (Plan, error) {
 	p := &planner{
 		ctx: ctx, dialect: ctx.Dialect, rules: rules, uses: countUses(q),
 		ctes: map[*cteDef]*cteState{}, subqueries: map[subqueryKey]*Subquery{},
@@ -71,7 +71,7 @@ func (p *planner) query(q *query, outer *outerLink) (Node, error) {
 	}
 }
 
-func outCols(cols []queryCol) []OutCol {
+func outCols(cols []outputColumn) []OutCol {
 	out := make([]OutCol, len(cols))
 	for i, c := range cols {
 		out[i] = OutCol{Name: c.name, Type: c.typ}
@@ -123,7 +123,7 @@ func columnRef(n Node, i int) *ColRef {
 
 func (p *planner) limit(n Node, q *query, outer *outerLink) (Node, error) {
 	if q.fenced {
-		n = &Limit{Input: n, Offset: fence}
+		n = &Limit{Input: n, Offset: barrierOffset}
 	}
 	if q.limit == nil && q.offset == nil {
 		return n, nil
@@ -144,14 +144,14 @@ func (p *planner) limit(n Node, q *query, outer *outerLink) (Node, error) {
 
 // selectPlan plans a SELECT in the order of its clauses.
 func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, error) {
-	n, l, err := p.group(b.from.items, b.from.where, outer)
+	n, l, err := p.planFrom(b.from.items, b.from.where, outer)
 	if err != nil {
 		return nil, err
 	}
 	p.distinctAsGroups(n, q, b)
 	if b.grouped {
 		if p.rules.enabled(ruleShareSums) && q.only(shareSumsClauses) {
-			if err := b.shareSums(p.dialect); err != nil {
+			if err := shareSums(b, p.dialect); err != nil {
 				return nil, err
 			}
 		}
@@ -187,17 +187,17 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 // distinctAsGroups turns SELECT DISTINCT over table scans into GROUP BY, which servers can run.
 func (p *planner) distinctAsGroups(n Node, q *query, b *selectBody) {
 	const allowed = clauseDistinct | clauseWith | clauseOrderBy | clauseLimit | clauseOffset | clauseBarrier
-	if !b.unique || !p.rules.enabled(ruleDistinctToGroup) || !q.only(allowed) || !fusable(n) && unionLeaves(n, p.rules) == nil {
+	if !b.distinct || !p.rules.enabled(ruleDistinctToGroup) || !q.only(allowed) || !isPlainScan(n) && unionLeaves(n, p.rules) == nil {
 		return
 	}
 	for _, t := range b.targets {
-		if t.hidden || contains(t.expr, func(e Expr) bool { _, sub := e.(*subExpr); return sub || unmergeable(e) }) {
+		if t.hidden || contains(t.expr, func(e Expr) bool { _, sub := e.(*subqueryExpr); return sub || immovable(e) }) {
 			return
 		}
 	}
-	b.unique, b.grouped = false, true
+	b.distinct, b.grouped = false, true
 	for _, t := range b.targets {
-		if !slices.ContainsFunc(b.groupBy, func(e Expr) bool { return equal(e, t.expr) }) {
+		if !slices.ContainsFunc(b.groupBy, func(e Expr) bool { return SameExpr(e, t.expr) }) {
 			b.groupBy = append(b.groupBy, t.expr)
 		}
 	}
@@ -235,8 +235,8 @@ func (b *selectBody) aggregates() []*aggExpr {
 			case *aggExpr:
 				add(x)
 				return false
-			case *subExpr:
-				b.lent(x, add)
+			case *subqueryExpr:
+				b.eachOuterAgg(x, add)
 			}
 			return true
 		})
@@ -256,7 +256,7 @@ func (b *selectBody) eachOutput(f func(Expr)) {
 	for _, k := range b.order {
 		f(k.Expr)
 	}
-	for _, e := range b.on {
+	for _, e := range b.distinctOn {
 		f(e)
 	}
 	if b.qualify != nil {
@@ -268,7 +268,7 @@ func (b *selectBody) eachOutput(f func(Expr)) {
 func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, error) {
 	aggs := b.aggregates()
 	exprs := slices.Clone(b.groupBy)
-	if b.sets != nil {
+	if b.groupingSets != nil {
 		for i, g := range b.groupBy {
 			exprs[i] = &groupRef{body: b, index: i, typ: g.Type()}
 		}
@@ -301,10 +301,10 @@ func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, er
 	}
 	if p.rules.enabled(rulePartialAggregation) {
 		if partial := p.inLeaves(n, func(l *Leaf) *Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
-			return &MergeAgg{Input: partial, Groups: len(groups), Aggs: partialAggs(partial, calls), GroupingSets: b.sets, NumberSets: number, Wanted: wantAll(), Out: out}, after, nil
+			return &MergeAgg{Input: partial, Groups: len(groups), Aggs: partialAggs(partial, calls), GroupingSets: b.groupingSets, NumberSets: number, Pushdown: allGroups(), Out: out}, after, nil
 		}
 	}
-	return &Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.sets, NumberSets: number, Out: out}, after, nil
+	return &Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.groupingSets, NumberSets: number, Out: out}, after, nil
 }
 
 // groupName names a group column for EXPLAIN.
@@ -313,7 +313,7 @@ func groupName(b *selectBody, g Expr, i int) string {
 		return s
 	}
 	for _, t := range b.targets {
-		if ref, ok := t.expr.(*groupRef); (ok && ref.index == i || equal(t.expr, g)) && t.name != noName {
+		if ref, ok := t.expr.(*groupRef); (ok && ref.index == i || SameExpr(t.expr, g)) && t.name != noName {
 			return t.name
 		}
 	}
@@ -367,7 +367,7 @@ func (p *planner) leafAggregate(leaf *Leaf, groups []Expr, calls []AggCall, out 
 
 // overLeaf rewrites an expression over a leaf's output to one over its columns.
 func overLeaf(leaf *Leaf, e Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
+	return Rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok {
 			return leaf.Output[c.Index]
 		}
@@ -375,9 +375,9 @@ func overLeaf(leaf *Leaf, e Expr) Expr {
 	})
 }
 
-// fusable reports whether an operator is a leaf that returns plain rows, so
+// isPlainScan reports whether an operator is a leaf that returns plain rows, so
 // that more work can be moved into it.
-func fusable(n Node) bool {
+func isPlainScan(n Node) bool {
 	l, ok := n.(*Leaf)
 	return ok && !l.Aggregate && l.Limit < 0 && len(l.OrderBy) == 0
 }
@@ -432,20 +432,20 @@ func (p *planner) output(n Node, l *layout, q *query, b *selectBody, outer *oute
 		keys[i] = SortKey{Expr: o.ref(k.Expr), Desc: k.Desc, NullsFirst: k.NullsFirst}
 	}
 	var on []Expr
-	for _, e := range b.on {
+	for _, e := range b.distinctOn {
 		on = append(on, o.ref(e))
 	}
 	o.origins()
-	filled := b.filled.refs(&o)
+	filled := pinotGapColumns(b.pinotGaps, &o)
 	lowered, err := p.lowerAll(o.exprs, l)
 	if err != nil {
 		return nil, err
 	}
 	n = p.project(n, lowered, o.out)
-	if b.filled != nil {
-		n = b.filled.plan(n, filled)
+	if b.pinotGaps != nil {
+		n = planPinotGaps(b.pinotGaps, n, filled)
 	}
-	if b.unique {
+	if b.distinct {
 		n = &Distinct{Input: n}
 	}
 	if len(keys) > 0 {
@@ -485,7 +485,7 @@ func (o *outputs) origins() {
 		if g, ok := e.(*groupRef); ok {
 			e = g.body.groupBy[g.index]
 		}
-		if v, ok := e.(*colVar); ok {
+		if v, ok := e.(*columnVar); ok {
 			c := &v.rel.cols[v.col]
 			o.out[i].TableOID, o.out[i].AttNum = c.tableOID, c.attNum
 		}

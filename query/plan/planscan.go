@@ -28,16 +28,16 @@ func (p *planner) scan(r *relation, where []Expr, outer *outerLink) (Node, *layo
 	if err != nil {
 		return nil, nil, err
 	}
-	l := r.layout(outer)
+	l := relationLayout(r, outer)
 	n, err = p.filter(n, l, where)
 	return n, l, err
 }
 
 // relationLayout returns the layout with all columns of r in order.
-func (r *relation) layout(outer *outerLink) *layout {
+func relationLayout(r *relation, outer *outerLink) *layout {
 	exprs := make([]Expr, len(r.cols))
 	for i := range r.cols {
-		exprs[i] = &colVar{rel: r, col: i, typ: r.cols[i].typ}
+		exprs[i] = &columnVar{rel: r, col: i, typ: r.cols[i].typ}
 	}
 	return newLayout(exprs, outer)
 }
@@ -45,7 +45,7 @@ func (r *relation) layout(outer *outerLink) *layout {
 // scanTable builds a leaf over the referenced columns, and pushes down the predicates that servers
 // can evaluate. Columns that only those predicates use are not returned.
 func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, *layout, error) {
-	leaf := &Leaf{Table: r.table.Table, Offline: r.table.Offline, TableOID: r.table.OID, AsOf: r.asOf, Sample: r.sample, Limit: -1, Temporal: r.temporal.clone(), shielded: r.shielded, rules: p.rules}
+	leaf := &Leaf{Table: r.table.Table, Offline: r.table.Offline, TableOID: r.table.OID, AsOf: r.asOf, Sample: r.sample, Limit: -1, Temporal: r.temporal.clone(), hasPolicy: r.hasPolicy, rules: p.rules}
 	if err := p.lowerTimes(leaf.Temporal, outer); err != nil {
 		return nil, nil, err
 	}
@@ -61,13 +61,13 @@ func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, 
 		if place < 0 {
 			place, leaf.Cols = len(leaf.Cols), append(leaf.Cols, c)
 		}
-		all, read = append(all, &colVar{rel: r, col: i, typ: r.cols[i].typ}), append(read, r.read(p.ctx, i, place))
+		all, read = append(all, &columnVar{rel: r, col: i, typ: r.cols[i].typ}), append(read, r.scanColumn(p.ctx, i, place))
 	}
 	scan := newLayout(all, outer)
 	var pushed, rest []Expr
 	for _, c := range where {
-		settles := p.settles(c)
-		if !settles && !leafSafe(c, p.dialect) || refersOutside(c, r) && !p.scansAnew(leaf) {
+		settles := p.canPrecompute(c)
+		if !settles && !leafSafe(c, p.dialect) || refersOutside(c, r) && !p.shouldParameterize(leaf) {
 			rest = append(rest, c)
 			continue
 		}
@@ -76,7 +76,7 @@ func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, 
 		if err != nil {
 			return nil, nil, err
 		}
-		if r.filled || r.restricted {
+		if r.defaulted || r.restricted {
 			x = overLeaf(&Leaf{Output: read}, x)
 		}
 		pushed = append(pushed, x)
@@ -85,7 +85,7 @@ func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, 
 	leaf.Filter = conjoin(pushed)
 	var kept []Expr
 	for i, e := range all {
-		v := e.(*colVar)
+		v := e.(*columnVar)
 		if p.uses.count(r, v.col) <= 0 {
 			continue
 		}
@@ -102,7 +102,7 @@ func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, 
 
 // refersOutside reports whether an expression has columns of other relations.
 func refersOutside(e Expr, r *relation) bool {
-	return contains(e, func(x Expr) bool { v, ok := x.(*colVar); return ok && v.rel != r })
+	return contains(e, func(x Expr) bool { v, ok := x.(*columnVar); return ok && v.rel != r })
 }
 
 func (r *relation) leafCol(i int) LeafCol {
@@ -131,8 +131,8 @@ func (p *planner) scanVirtual(r *relation, where []Expr, outer *outerLink) (Node
 			v.Need = append(v.Need, i)
 		}
 	}
-	l := r.layout(outer)
-	isSub := func(e Expr) bool { _, sub := e.(*subExpr); return sub || unmergeable(e) }
+	l := relationLayout(r, outer)
+	isSub := func(e Expr) bool { _, sub := e.(*subqueryExpr); return sub || immovable(e) }
 	var own, rest []Expr
 	for _, c := range where {
 		if contains(c, isSub) {

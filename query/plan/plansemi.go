@@ -8,7 +8,7 @@ import (
 
 // semiJoinSpec is an EXISTS or IN predicate in the form of a semi or anti join. Conds are the join
 // predicates, and Inner the subquery's uncorrelated predicates.
-type semi struct {
+type semiJoinSpec struct {
 	kind  JoinKind   // JoinSemi or JoinAnti
 	items []fromItem // the subquery's flattened FROM items
 	rels  relSet     // the subquery's relations
@@ -20,20 +20,20 @@ type semi struct {
 
 // plannedSemi is a semi join with the plan of its subquery.
 type plannedSemi struct {
-	semi
+	semiJoinSpec
 	node   Node // once it is planned
 	layout *layout
 }
 
 // matchSemiJoin matches a predicate that can become a semi or anti join with the relations in
 // local.
-func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
-	s := semi{kind: JoinSemi}
+func matchSemiJoin(c Expr, local relSet, rules ruleConfig) (semiJoinSpec, bool) {
+	s := semiJoinSpec{kind: JoinSemi}
 	if n, ok := c.(*Not); ok {
 		s.kind, c = JoinAnti, n.Arg
 	}
-	sub, ok := c.(*subExpr)
-	if !ok || !s.keeps(sub) || !rules.enabled(ruleSemiJoin) || s.nullAware && !rules.enabled(ruleNotInJoin) || hasVolatile(sub.arg) {
+	sub, ok := c.(*subqueryExpr)
+	if !ok || !s.accepts(sub) || !rules.enabled(ruleSemiJoin) || s.nullAware && !rules.enabled(ruleNotInJoin) || hasVolatile(sub.arg) {
 		return s, false
 	}
 	b := plainBody(sub.query)
@@ -60,7 +60,7 @@ func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
 
 // accepts reports whether the subquery is [NOT] EXISTS or [NOT] IN, including = ANY and <> ALL, and
 // sets the join kind accordingly.
-func (s *semi) keeps(sub *subExpr) bool {
+func (s *semiJoinSpec) accepts(sub *subqueryExpr) bool {
 	switch sub.kind {
 	case SubqueryExists:
 		return true
@@ -92,7 +92,7 @@ func plainBody(q *query) *selectBody {
 
 // split separates correlated from local predicates. It reports false if the correlation cannot
 // become a join predicate.
-func (s *semi) split(b *selectBody, local relSet, rules ruleConfig) bool {
+func (s *semiJoinSpec) split(b *selectBody, local relSet, rules ruleConfig) bool {
 	items, where := flatten(b.from.items, b.from.where, rules)
 	s.items = items
 	for _, it := range items {
@@ -105,7 +105,7 @@ func (s *semi) split(b *selectBody, local relSet, rules ruleConfig) bool {
 			s.inner = append(s.inner, c)
 			continue
 		}
-		if contains(c, func(e Expr) bool { _, sub := e.(*subExpr); return sub }) {
+		if contains(c, func(e Expr) bool { _, sub := e.(*subqueryExpr); return sub }) {
 			return false
 		}
 		s.conds = append(s.conds, c)
@@ -114,9 +114,9 @@ func (s *semi) split(b *selectBody, local relSet, rules ruleConfig) bool {
 }
 
 // keyed reports whether an equality connects the two sides.
-func (s *semi) keyed(local relSet) bool {
+func (s *semiJoinSpec) keyed(local relSet) bool {
 	for _, c := range s.conds {
-		if _, _, ok := keys(c, local, s.rels); ok {
+		if _, _, ok := equiJoinKeys(c, local, s.rels); ok {
 			return true
 		}
 	}
@@ -126,7 +126,7 @@ func (s *semi) keyed(local relSet) bool {
 // planSemi plans the subquery of a condition.
 func (j *joiner) planSemi(s *plannedSemi) (err error) {
 	if s.node == nil {
-		s.node, s.layout, err = j.p.group(s.items, s.inner, j.outer)
+		s.node, s.layout, err = j.p.planFrom(s.items, s.inner, j.outer)
 	}
 	return err
 }
@@ -147,18 +147,18 @@ func (j *joiner) semi(n Node, l *layout, s *plannedSemi) (Node, *layout, error) 
 
 // earlySemiRatio is the largest ratio of subquery rows to item rows at which a semi join runs
 // before the other joins.
-const fewPartners = 0.2
+const earlySemiRatio = 0.2
 
 // pushSemiJoins applies selective semi joins directly to their item. The others run after all
 // joins, when fewer rows remain.
-func (j *joiner) semisOfItems(parts []planned) error {
+func (j *joiner) pushSemiJoins(parts []subplan) error {
 	var late []*plannedSemi
 	for _, s := range j.semis {
 		if err := j.planSemi(s); err != nil {
 			return err
 		}
-		i := j.among(s)
-		if i < 0 || s.kind == JoinAnti || j.p.est.profile(s.node).rows > j.p.est.profile(parts[i].node).rows*fewPartners {
+		i := j.semiJoinItem(s)
+		if i < 0 || s.kind == JoinAnti || j.p.est.cardinality(s.node).rows > j.p.est.cardinality(parts[i].node).rows*earlySemiRatio {
 			late = append(late, s)
 			continue
 		}
@@ -172,7 +172,7 @@ func (j *joiner) semisOfItems(parts []planned) error {
 }
 
 // semiJoinItem returns the only item that a semi join references, or -1.
-func (j *joiner) among(s *plannedSemi) int {
+func (j *joiner) semiJoinItem(s *plannedSemi) int {
 	used := relSet{}
 	for _, c := range s.conds {
 		used = used.union(j.local.used(c))

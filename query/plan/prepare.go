@@ -27,13 +27,13 @@ type Result struct {
 func (b *binder) result(q *query) *Result {
 	return &Result{
 		Query: q, Ahead: b.ahead, ParamTypes: b.params, Reads: b.reads, Unchecked: b.unchecked,
-		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.moving, NestedLocking: b.nestedLocking,
+		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
 
-// bindStatement binds a query, or the query of an EXPLAIN, and applies row-level security. ctx is used
+// Statement binds a query, or the query of an EXPLAIN, and applies row-level security. ctx is used
 // for constant folding and must have the dialect of opt.
-func bindStatement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, error) {
+func Statement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, error) {
 	node := stmt.Node
 	if e := node.GetExplainStmt(); e != nil {
 		node = e.Query
@@ -42,7 +42,7 @@ func bindStatement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, 
 	if sel == nil {
 		return nil, sqlerr.Unsupported("planning a statement other than a query").At(stmt.Offset)
 	}
-	if opt.Dialect == fn.Pinot && (opt.Pinot.Multistage || needsStages(sel)) {
+	if opt.Dialect == fn.Pinot && (opt.Pinot.Multistage || needsMultistage(sel)) {
 		opt.Pinot.Multistage, opt.DefaultLimit = true, 0
 	}
 	b := newBinder(ctx, stmt, opt)
@@ -54,10 +54,10 @@ func bindStatement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, 
 	if err := b.finish(q); err != nil {
 		return nil, err
 	}
-	if len(b.known) > 0 {
+	if len(b.timePredicates) > 0 {
 		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME outside of a JOIN").At(stmt.Offset).WithHint("Put the temporal table on the right side of a JOIN, with the rest of the condition in ON.")
 	}
-	if b.asOf != "" && !b.past {
+	if b.asOf != "" && !b.readsSnapshot {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
 	}
 	if err := b.applyRestrictions(q); err != nil {
@@ -68,7 +68,7 @@ func bindStatement(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Result, 
 
 // finish resolves the remaining unknown types and applies the default LIMIT.
 func (b *binder) finish(q *query) error {
-	if err := b.settleQuery(q, -1); err != nil {
+	if err := b.resolveUnknownColumns(q, -1); err != nil {
 		return err
 	}
 	q.valueColumns()
@@ -85,30 +85,30 @@ func (b *binder) finish(q *query) error {
 
 // optimize runs the passes that follow binding.
 func optimize(ctx *fn.Context, b *Result, opt Options) (*Query, error) {
-	rules := opt.rules()
+	rules := enabledRules(&opt)
 	simplify(ctx, b.Query, rules)
-	unnested := unnest(b.Query, opt.Dialect, opt.Statistics, rules)
+	unnested := decorrelate(b.Query, opt.Dialect, opt.Statistics, rules)
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	p, err := buildPlan(ctx, b.Query, opt.Statistics, rules)
+	p, err := Build(ctx, b.Query, opt.Statistics, rules)
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	root, err := finalizePlan(ctx, p.Root, rules)
+	root, err := ForCache(ctx, p.Root, rules)
 	if err != nil {
 		return nil, err
 	}
-	exchanges, consulted := exchanges(root, opt)
+	exchanges, consulted := needsExchanges(root, opt)
 	maps.Copy(p.Sizes, consulted)
 	q := &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
 		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
 		dynamic: b.Hides || isDynamic(root, map[*CTE]bool{}), sizes: p.Sizes, rules: rules,
-		Unnested: unnested || p.Speculative, Exchanges: exchanges, Repeated: repeated(root), Moving: b.Uncacheable, Written: readsWritten(root),
+		Unnested: unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {

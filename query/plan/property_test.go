@@ -13,13 +13,13 @@ import (
 // randomFilters makes random conditions and rows over a few columns of kinds
 // that differ in how they are compared.
 type randomFilters struct {
-	r    *rand.Rand
+	rand *rand.Rand
 	cols []LeafCol
 }
 
 func newRandomFilters(seed uint64) *randomFilters {
 	return &randomFilters{
-		r: rand.New(rand.NewPCG(seed, 1)),
+		rand: rand.New(rand.NewPCG(seed, 1)),
 		cols: []LeafCol{
 			{ID: 1, Name: "i", Type: schema.Int64}, {ID: 2, Name: "q", Type: schema.Int32},
 			{ID: 3, Name: "f", Type: schema.Float64}, {ID: 4, Name: "s", Type: schema.Text},
@@ -30,10 +30,10 @@ func newRandomFilters(seed uint64) *randomFilters {
 }
 
 func (g *randomFilters) value(t schema.Type) column.Value {
-	if g.r.IntN(6) == 0 {
+	if g.rand.IntN(6) == 0 {
 		return column.NullValue(t)
 	}
-	n := int64(g.r.IntN(9) - 4)
+	n := int64(g.rand.IntN(9) - 4)
 	switch t.Kind() {
 	case schema.KindBool:
 		return column.BoolValue(n > 0)
@@ -62,7 +62,7 @@ func (g *randomFilters) row() []column.Value {
 }
 
 func (g *randomFilters) column() *ColRef {
-	i := g.r.IntN(len(g.cols))
+	i := g.rand.IntN(len(g.cols))
 	return &ColRef{Index: i, Name: g.cols[i].Name, Typ: g.cols[i].Type}
 }
 
@@ -81,7 +81,7 @@ func wider(t schema.Type) schema.Type {
 
 func (g *randomFilters) condition(depth int) Expr {
 	if depth > 0 {
-		switch g.r.IntN(5) {
+		switch g.rand.IntN(5) {
 		case 0:
 			return &And{Args: []Expr{g.condition(depth - 1), g.condition(depth - 1), g.condition(depth - 1)}}
 		case 1, 2:
@@ -95,32 +95,32 @@ func (g *randomFilters) condition(depth int) Expr {
 
 func (g *randomFilters) atom() Expr {
 	c := g.column()
-	switch g.r.IntN(6) {
+	switch g.rand.IntN(6) {
 	case 0:
-		return &IsNull{Arg: c, Negated: g.r.IntN(2) == 0}
+		return &IsNull{Arg: c, Negated: g.rand.IntN(2) == 0}
 	case 1:
 		values := []column.Value{g.value(c.Typ), g.value(c.Typ), g.value(c.Typ)}
-		return newIn(c, values, g.r.IntN(2) == 0)
+		return newIn(c, values, g.rand.IntN(2) == 0)
 	case 2:
 		if c.Typ == schema.Bool {
 			return c
 		}
 		if c.Typ == schema.Text {
-			return g.call([]string{"~~", "!~~"}[g.r.IntN(2)], c, column.TextValue([]string{"a%", "ab%", "_b", "", "%", "b"}[g.r.IntN(6)]))
+			return g.call([]string{"~~", "!~~"}[g.rand.IntN(2)], c, column.TextValue([]string{"a%", "ab%", "_b", "", "%", "b"}[g.rand.IntN(6)]))
 		}
 	}
 	arg, t := Expr(c), c.Typ
-	if t.ID == schema.TypeNumeric || g.r.IntN(2) == 0 {
+	if t.ID == schema.TypeNumeric || g.rand.IntN(2) == 0 {
 		if t = wider(t); t != c.Typ {
 			arg = &Cast{Arg: c, Typ: t}
 		}
 	}
-	return g.call([]string{"=", "<>", "<", "<=", ">", ">="}[g.r.IntN(6)], arg, g.value(t))
+	return g.call([]string{"=", "<>", "<", "<=", ">", ">="}[g.rand.IntN(6)], arg, g.value(t))
 }
 
 func (g *randomFilters) call(op string, arg Expr, v column.Value) Expr {
 	args := []Expr{arg, &Const{Value: v}}
-	if op != "~~" && op != "!~~" && g.r.IntN(4) == 0 {
+	if op != "~~" && op != "!~~" && g.rand.IntN(4) == 0 {
 		args[0], args[1] = args[1], args[0]
 	}
 	f, err := resolveExact(op, exprTypes(args), fn.Postgres)
@@ -133,7 +133,7 @@ func (g *randomFilters) call(op string, arg Expr, v column.Value) Expr {
 // truth evaluates a condition over a row.
 func truth(t *testing.T, e Expr, row []column.Value) column.Value {
 	t.Helper()
-	v, err := evaluate(testContext(), rewrite(e, func(x Expr) Expr {
+	v, err := evaluate(newContext(), Rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok {
 			return &Const{Value: row[c.Index]}
 		}
@@ -174,7 +174,7 @@ func TestCanMatchIsSound(t *testing.T) {
 	pruned := 0
 	for range 20_000 {
 		leaf := &Leaf{Cols: g.cols, Filter: g.condition(2)}
-		rows := make([][]column.Value, 1+g.r.IntN(3))
+		rows := make([][]column.Value, 1+g.rand.IntN(3))
 		for i := range rows {
 			rows[i] = g.row()
 		}
@@ -198,7 +198,7 @@ func TestMustMatchIsSound(t *testing.T) {
 	held := 0
 	for range 20_000 {
 		leaf := &Leaf{Cols: g.cols, Filter: g.condition(2)}
-		rows := make([][]column.Value, 1+g.r.IntN(3))
+		rows := make([][]column.Value, 1+g.rand.IntN(3))
 		for i := range rows {
 			rows[i] = g.row()
 		}
@@ -231,7 +231,7 @@ func TestCanMatchWithoutKnowledge(t *testing.T) {
 
 func TestNormalFormsMeanTheSame(t *testing.T) {
 	g := newRandomFilters(9)
-	z := normalizer{ctx: testContext(), dialect: fn.Postgres, stable: true}
+	z := normalizer{ctx: newContext(), dialect: fn.Postgres, stable: true}
 	for range testutil.Scale(2000, 20_000) {
 		e := g.condition(3)
 		n := z.expr(e)
@@ -256,7 +256,7 @@ func TestTimeRangeIsSound(t *testing.T) {
 	g := newRandomFilters(10)
 	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "i", Type: schema.Int64}}}
 	tbl := &schema.Table{Schema: s, Config: &schema.TableConfig{TimeColumn: "i"}}
-	z := normalizer{ctx: testContext(), dialect: fn.Postgres, stable: true}
+	z := normalizer{ctx: newContext(), dialect: fn.Postgres, stable: true}
 	bounded := 0
 	for range 20_000 {
 		leaf := &Leaf{Table: tbl, Cols: g.cols, Filter: z.expr(g.condition(2))}
@@ -275,12 +275,12 @@ func TestTimeRangeIsSound(t *testing.T) {
 	}
 }
 
-func TestUncastZoneIsSound(t *testing.T) {
+func TestUnwrapZoneCastIsSound(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 1))
 	col := &ColRef{Index: 0, Name: "ts", Typ: schema.Timestamp}
 	cast := &Cast{Arg: col, Typ: schema.TimestampTZ}
 	for _, zone := range []string{"UTC", "Europe/Berlin", "America/New_York", "Asia/Kathmandu"} {
-		ctx := testContext()
+		ctx := newContext()
 		ctx.Zone = zone
 		z := normalizer{ctx: ctx, dialect: fn.Postgres, stable: true}
 		for range 2_000 {
@@ -296,7 +296,7 @@ func TestUncastZoneIsSound(t *testing.T) {
 			n := z.expr(e)
 			v := column.IntValue(schema.Timestamp, k.I+r.Int64N(8*3600_000_000)-4*3600_000_000)
 			at := func(e Expr) bool {
-				x, err := evaluate(ctx, rewrite(e, func(x Expr) Expr {
+				x, err := evaluate(ctx, Rewrite(e, func(x Expr) Expr {
 					if x == Expr(col) {
 						return &Const{Value: v}
 					}

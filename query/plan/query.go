@@ -9,7 +9,7 @@ import (
 // Rewrites modify it in place.
 type query struct {
 	body          body
-	cols          []queryCol
+	cols          []outputColumn
 	order         []setKey // of a set operation or VALUES; a SELECT has its own
 	limit, offset Expr
 	ctes          []*cteDef
@@ -18,9 +18,9 @@ type query struct {
 	barrier, fenced bool
 }
 
-// queryCol is an output column. A record column has its fields in hidden
+// outputColumn is an output column. A record column has its fields in hidden
 // columns from record.first on.
-type queryCol struct {
+type outputColumn struct {
 	name   string
 	typ    schema.Type
 	hidden bool
@@ -38,19 +38,19 @@ type body interface{ isBody() }
 
 // selectBody is a SELECT.
 type selectBody struct {
-	from    *fromGroup
-	grouped bool // GROUP BY, HAVING or an aggregation
-	groupBy []Expr
-	sets    [][]int // grouping sets over groupBy, nil for plain grouping
-	having  Expr
-	qualify Expr // filter after the window functions
-	targets []target
-	unique  bool   // DISTINCT
-	on      []Expr // DISTINCT ON
-	order   []SortKey
-	gaps    *gapFill // time_bucket_gapfill, or nil
-	filled  *pinotGaps
-	lends   *lender // set if subqueries contain aggregates of this SELECT
+	from         *fromGroup
+	grouped      bool // GROUP BY, HAVING or an aggregation
+	groupBy      []Expr
+	groupingSets [][]int // grouping sets over groupBy, nil for plain grouping
+	having       Expr
+	qualify      Expr // filter after the window functions
+	targets      []target
+	distinct     bool   // DISTINCT
+	distinctOn   []Expr // DISTINCT ON
+	order        []SortKey
+	gaps         *gapFill // time_bucket_gapfill, or nil
+	pinotGaps    *pinotGaps
+	aggOwner     *aggOwner // set if subqueries contain aggregates of this SELECT
 }
 
 // target is an output expression.
@@ -77,7 +77,7 @@ func (*setBody) isBody()    {}
 // cteDef is a common table expression.
 type cteDef struct {
 	name         string
-	cols         []queryCol
+	cols         []outputColumn
 	query        *query // for a recursive CTE, the non-recursive term
 	step         *query
 	recursive    bool
@@ -101,7 +101,7 @@ type joinItem struct {
 	asof        bool           // ASOF JOIN; kind is JoinInner or JoinLeft
 	sequenced   bool           // SEQUENCED JOIN, likewise
 	tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
-	whole       bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
+	keepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
 }
 
 // fromGroup is the cross product of its items, filtered by predicates.
@@ -115,7 +115,7 @@ func (*joinItem) isFrom()  {}
 func (*fromGroup) isFrom() {}
 
 // visibleCols returns the columns that are not hidden.
-func (q *query) visibleCols() []queryCol {
+func (q *query) visibleCols() []outputColumn {
 	for i, c := range q.cols {
 		if c.hidden {
 			return q.cols[:i]

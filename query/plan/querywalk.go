@@ -41,7 +41,7 @@ func slotList(list []Expr, f func(*Expr)) {
 }
 
 // eachSlot calls f with a pointer to each expression of the query, excluding nested queries.
-func (q *query) slots(f func(*Expr)) {
+func (q *query) eachSlot(f func(*Expr)) {
 	opt := func(e *Expr) {
 		if *e != nil {
 			f(e)
@@ -62,9 +62,9 @@ func (q *query) slots(f func(*Expr)) {
 		for i := range b.targets {
 			f(&b.targets[i].expr)
 		}
-		slotList(b.on, f)
-		if b.filled != nil {
-			slotList(b.filled.exprs, f)
+		slotList(b.distinctOn, f)
+		if b.pinotGaps != nil {
+			slotList(b.pinotGaps.exprs, f)
 		}
 		for i := range b.order {
 			f(&b.order[i].Expr)
@@ -73,7 +73,7 @@ func (q *query) slots(f func(*Expr)) {
 }
 
 // eachNested calls f for the derived tables, set operands and CTEs directly inside the query.
-func (q *query) inner(f func(*query)) {
+func (q *query) eachNested(f func(*query)) {
 	switch b := q.body.(type) {
 	case *setBody:
 		f(b.left)
@@ -96,15 +96,15 @@ func (q *query) inner(f func(*query)) {
 // eachQueryExpr calls f for every expression of a query and of the queries
 // inside it.
 func eachQueryExpr(q *query, f func(Expr)) {
-	q.slots(func(e *Expr) { walkDeep(*e, f) })
-	q.inner(func(c *query) { eachQueryExpr(c, f) })
+	q.eachSlot(func(e *Expr) { walkDeep(*e, f) })
+	q.eachNested(func(c *query) { eachQueryExpr(c, f) })
 }
 
 // walkDeep calls f for every node of e, including those in subqueries.
 func walkDeep(e Expr, f func(Expr)) {
 	walk(e, func(x Expr) bool {
 		f(x)
-		if s, ok := x.(*subExpr); ok {
+		if s, ok := x.(*subqueryExpr); ok {
 			eachQueryExpr(s.query, f)
 		}
 		return true
@@ -114,13 +114,13 @@ func walkDeep(e Expr, f func(Expr)) {
 // substitute replaces expressions everywhere in a query and the queries inside
 // it.
 func substitute(q *query, f func(Expr) Expr) {
-	q.slots(func(e *Expr) { *e = substituteExpr(*e, f) })
-	q.inner(func(c *query) { substitute(c, f) })
+	q.eachSlot(func(e *Expr) { *e = substituteExpr(*e, f) })
+	q.eachNested(func(c *query) { substitute(c, f) })
 }
 
 func substituteExpr(e Expr, f func(Expr) Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
-		if s, ok := x.(*subExpr); ok {
+	return Rewrite(e, func(x Expr) Expr {
+		if s, ok := x.(*subqueryExpr); ok {
 			substitute(s.query, f)
 		}
 		return f(x)
@@ -141,7 +141,7 @@ func relsOf(it fromItem) relSet {
 func (s relSet) used(e Expr) relSet {
 	out := relSet{}
 	walkDeep(e, func(x Expr) {
-		if v, ok := x.(*colVar); ok && s[v.rel] {
+		if v, ok := x.(*columnVar); ok && s[v.rel] {
 			out[v.rel] = true
 		}
 	})
@@ -191,7 +191,7 @@ func (s relSet) union(o relSet) relSet {
 func dependsOn(it fromItem, s relSet) relSet {
 	out := relSet{}
 	note := func(x Expr) {
-		if v, ok := x.(*colVar); ok && s[v.rel] {
+		if v, ok := x.(*columnVar); ok && s[v.rel] {
 			out[v.rel] = true
 		}
 	}

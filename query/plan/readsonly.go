@@ -11,7 +11,7 @@ import (
 )
 
 // sideEffectFunctions lists, by calledName, the functions with effects outside their session.
-var changing = []string{
+var sideEffectFunctions = []string{
 	"nextval", "setval", "pgnotify", "pgcancelbackend", "pgterminatebackend",
 	"pgadvisorylock", "pgadvisorylockshared", "pgadvisoryxactlock", "pgadvisoryxactlockshared",
 	"pgtryadvisorylock", "pgtryadvisorylockshared", "pgtryadvisoryxactlock", "pgtryadvisoryxactlockshared",
@@ -44,7 +44,7 @@ func StatementsReadOnly(statements []sql.Statement) bool {
 			case *pg.InsertStmt, *pg.UpdateStmt, *pg.DeleteStmt, *pg.MergeStmt, *pg.IntoClause:
 				reads = false
 			case *pg.FuncCall:
-				reads = reads && !slices.Contains(changing, calledName(n))
+				reads = reads && !slices.Contains(sideEffectFunctions, calledName(n))
 			}
 		})
 	}

@@ -14,7 +14,7 @@ import (
 // Exactly one of table, query, cte and call is set.
 type relation struct {
 	name string
-	cols []relCol
+	cols []relationColumn
 
 	table   *Relation // a stored or virtual table
 	query   *query    // a subquery
@@ -36,16 +36,16 @@ type relation struct {
 	// events is true if a temporal table is read as its raw event log.
 	events bool
 	// defaulted is true if NULLs are read as Pinot's default values.
-	filled bool
+	defaulted bool
 	// restricted is true if a Guard restricts the relation, hasPolicy if it hides rows, and Target
 	// if the statement writes to it.
-	restricted, shielded, target bool
+	restricted, hasPolicy, target bool
 	// rowType is the type of the relation's rows if that has a name, else the zero Type.
 	rowType schema.Type
 }
 
-// relCol is a column of a relation.
-type relCol struct {
+// relationColumn is a column of a relation.
+type relationColumn struct {
 	name string
 	typ  schema.Type
 	// source is the column of a table: a field of a stored one, a position in
@@ -56,10 +56,10 @@ type relCol struct {
 	tableOID uint32
 	attNum   int16
 	// record is set for a composite column, whose fields are hidden columns.
-	record *recordInfo
-	hidden bool // not part of * and not found by name
-	stored bool // read without Pinot's default
-	own    bool // for references at OwnLocation
+	record   *recordInfo
+	hidden   bool // not part of * and not found by name
+	stored   bool // read without Pinot's default
+	unmasked bool // for references at OwnLocation
 }
 
 // recordInfo says where the fields of a record column are.
@@ -83,47 +83,47 @@ func newTableRelation(r *Relation, name string) *relation {
 	if r.Table != nil {
 		rel.fields = map[int]int{}
 		if r.Columns != nil {
-			rel.know(r.Columns)
+			rel.restrictColumns(r.Columns)
 		}
 		return rel
 	}
 	for i, c := range r.Virtual.Cols {
-		rel.cols = append(rel.cols, relCol{name: c.Name, typ: c.Type, source: i, tableOID: c.TableOID, attNum: c.AttNum})
+		rel.cols = append(rel.cols, relationColumn{name: c.Name, typ: c.Type, source: i, tableOID: c.TableOID, attNum: c.AttNum})
 	}
 	n := len(r.Virtual.Cols)
 	if r.Virtual.Replacing {
-		rel.cols = append(rel.cols, relCol{name: "xmax", typ: schema.Type{ID: schema.TypeXID}, source: n, pseudo: "xmax", hidden: true})
+		rel.cols = append(rel.cols, relationColumn{name: "xmax", typ: schema.Type{ID: schema.TypeXID}, source: n, pseudo: "xmax", hidden: true})
 	}
 	if r.Virtual.Numbered {
-		rel.cols = append(rel.cols, relCol{name: "_segment", typ: schema.Text, source: n, pseudo: "_segment", hidden: true},
-			relCol{name: "_row", typ: schema.Int64, source: n + 1, pseudo: "_row", hidden: true})
+		rel.cols = append(rel.cols, relationColumn{name: "_segment", typ: schema.Text, source: n, pseudo: "_segment", hidden: true},
+			relationColumn{name: "_row", typ: schema.Int64, source: n + 1, pseudo: "_row", hidden: true})
 	}
 	return rel
 }
 
 // restrictColumns limits a relation to the given columns and names. Dropped columns are skipped.
-func (r *relation) know(columns []KnownColumn) {
+func (r *relation) restrictColumns(columns []KnownColumn) {
 	for _, c := range columns {
 		if i := r.table.Table.Schema.IndexID(c.ID); i >= 0 {
-			r.cols[r.field(i)].name = c.Name
+			r.cols[r.fieldColumn(i)].name = c.Name
 		}
 	}
 	r.fields = nil
 }
 
-// field returns the column for a field of a stored table.
-func (r *relation) field(i int) int {
+// fieldColumn returns the column for a field of a stored table.
+func (r *relation) fieldColumn(i int) int {
 	if c, ok := r.fields[i]; ok {
 		return c
 	}
 	f := &r.table.Table.Schema.Fields[i]
-	r.cols = append(r.cols, relCol{name: f.Name, typ: f.Type, source: i, tableOID: r.table.OID, attNum: int16(i + 1)})
+	r.cols = append(r.cols, relationColumn{name: f.Name, typ: f.Type, source: i, tableOID: r.table.OID, attNum: int16(i + 1)})
 	r.fields[i] = len(r.cols) - 1
 	return len(r.cols) - 1
 }
 
-// pseudo returns the pseudo column of that name.
-func (r *relation) pseudo(name string) (int, bool) {
+// pseudoColumn returns the pseudo column of that name.
+func (r *relation) pseudoColumn(name string) (int, bool) {
 	t, ok := pseudoColumn(r.table.Table, name)
 	if !ok {
 		return 0, false
@@ -133,7 +133,7 @@ func (r *relation) pseudo(name string) (int, bool) {
 			return i, true
 		}
 	}
-	r.cols = append(r.cols, relCol{name: name, typ: t, source: -1, pseudo: name, hidden: true})
+	r.cols = append(r.cols, relationColumn{name: name, typ: t, source: -1, pseudo: name, hidden: true})
 	return len(r.cols) - 1, true
 }
 
@@ -142,7 +142,7 @@ func (r *relation) visible() []int {
 	var out []int
 	if r.fields != nil {
 		for i := range r.table.Table.Schema.Fields {
-			out = append(out, r.field(i))
+			out = append(out, r.fieldColumn(i))
 		}
 		return out
 	}
@@ -155,21 +155,21 @@ func (r *relation) visible() []int {
 }
 
 // matchKind is the quality of a name match.
-type match uint8
+type matchKind uint8
 
 const (
-	noMatch     match = iota
-	caseMatch         // differs by case only
-	exactMatch        // exact, or lower case for an unquoted name
-	doubleMatch       // ambiguous
+	noMatch        matchKind = iota
+	caseMatch                // differs by case only
+	exactMatch               // exact, or lower case for an unquoted name
+	ambiguousMatch           // ambiguous
 )
 
 // find looks up a column.
-func (r *relation) find(id sql.Ident) (int, match) {
+func (r *relation) find(id sql.Ident) (int, matchKind) {
 	if r.fields == nil {
 		c, m := findName(len(r.cols), func(i int) (string, bool) { return r.cols[i].name, !r.cols[i].hidden }, id)
 		if m == noMatch {
-			if at := slices.IndexFunc(r.cols, func(c relCol) bool { return c.hidden && c.pseudo != "" && c.pseudo == id.Name }); at >= 0 {
+			if at := slices.IndexFunc(r.cols, func(c relationColumn) bool { return c.hidden && c.pseudo != "" && c.pseudo == id.Name }); at >= 0 {
 				return at, exactMatch
 			}
 		}
@@ -178,15 +178,15 @@ func (r *relation) find(id sql.Ident) (int, match) {
 	i, err := r.table.Table.Schema.Lookup(id.Name, id.Quoted)
 	switch {
 	case errors.Is(err, schema.ErrAmbiguousName):
-		return 0, doubleMatch
+		return 0, ambiguousMatch
 	case err == nil && i >= 0:
 		m := caseMatch
 		if n := r.table.Table.Schema.Fields[i].Name; n == id.Name || n == strings.ToLower(id.Name) {
 			m = exactMatch
 		}
-		return r.field(i), m
+		return r.fieldColumn(i), m
 	}
-	if c, ok := r.pseudo(id.Name); ok {
+	if c, ok := r.pseudoColumn(id.Name); ok {
 		return c, exactMatch
 	}
 	return 0, noMatch
@@ -194,7 +194,7 @@ func (r *relation) find(id sql.Ident) (int, match) {
 
 // findName searches n names. It prefers an exact match, after lowercasing an unquoted identifier.
 // An unquoted identifier also matches case-insensitively.
-func findName(n int, at func(int) (name string, ok bool), id sql.Ident) (int, match) {
+func findName(n int, at func(int) (name string, ok bool), id sql.Ident) (int, matchKind) {
 	want := id.Name
 	if !id.Quoted {
 		want = strings.ToLower(want)
@@ -214,8 +214,8 @@ func findName(n int, at func(int) (name string, ok bool), id sql.Ident) (int, ma
 		}
 		switch {
 		case m == noMatch || m < best:
-		case m == best || best == doubleMatch && m == exactMatch:
-			best = doubleMatch
+		case m == best || best == ambiguousMatch && m == exactMatch:
+			best = ambiguousMatch
 		default:
 			found, best = i, m
 		}
@@ -263,7 +263,7 @@ func (r *relation) rename(names []string) error {
 // ref is a reference to a column.
 func (r *relation) ref(col, loc int) Expr {
 	if loc == OwnLocation && r.restricted && r.table != nil && (r.target || r.cols[col].pseudo != "") {
-		col = r.ownColumn(col)
+		col = r.unmaskedColumn(col)
 	}
 	c := &r.cols[col]
 	if c.record != nil {
@@ -273,7 +273,7 @@ func (r *relation) ref(col, loc int) Expr {
 		}
 		return rec
 	}
-	v := &colVar{rel: r, col: col, typ: c.typ, loc: loc}
+	v := &columnVar{rel: r, col: col, typ: c.typ, loc: loc}
 	if array, ok := c.typ.Array(); ok {
 		return &Cast{Arg: v, Typ: array}
 	}

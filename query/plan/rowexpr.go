@@ -39,7 +39,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 	walkSyntax(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		n, _ := m.Interface().(*pg.Node)
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
-		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(names(f.GetFuncname()), ""), "lookup"):
+		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(nameParts(f.GetFuncname()), ""), "lookup"):
 			err = sqlerr.Unsupported("a subquery, lookup or parameter in a row-level expression")
 		case unitArgument(f) != nil:
 			words[f.Args[0]] = true
@@ -55,7 +55,7 @@ var takesUnit = map[string]bool{"timestampadd": true, "timestampdiff": true, "da
 
 // unitArgument returns the argument of a call that may be a bare unit such as DAY, or nil.
 func unitArgument(f *pg.FuncCall) *pg.Node {
-	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(strings.ToLower(strings.Join(names(f.Funcname), "")), "_", "")] {
+	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(strings.ToLower(strings.Join(nameParts(f.Funcname), "")), "_", "")] {
 		return f.Args[0]
 	}
 	return nil
@@ -92,12 +92,12 @@ func (e *RowExpr) binder(types []schema.Type) *exprBinder {
 }
 
 // candidateTypes are tried in order for an untyped field that does not bind as text.
-var looseTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
+var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
 
 // Bind returns the expression over columns that correspond to Names. Unset entries of types are
 // inferred and filled in. If as is set, the result is converted to it.
 func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out Expr, err error) {
-	defer contain(&err)
+	defer recoverPanic(&err)
 	var loose []int
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid {
@@ -110,7 +110,7 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out Expr, err error
 			return nil, err
 		}
 	}
-	return out, checkFixed(out)
+	return out, checkDeterministic(out)
 }
 
 // maxTries bounds the search for types.
@@ -128,7 +128,7 @@ func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (foun
 		}
 		for k, i := range among {
 			was := types[i]
-			for _, t := range looseTypes {
+			for _, t := range candidateTypes {
 				if types[i] = t; tries < maxTries && try(among[k+1:], changes-1) {
 					return true
 				}
@@ -155,7 +155,7 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (Expr, error) {
 	case as.ID != schema.TypeInvalid:
 		return x.coerce(out, as, true, -1)
 	}
-	return x.settle(asValue(out), -1)
+	return x.resolveUnknown(asValue(out), -1)
 }
 
 // typeBySiblings infers the types of untyped fields from the other operands. They might also bind
@@ -177,7 +177,7 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 			if list := n.Rexpr.GetList(); list != nil {
 				nodes = append(nodes[:1], list.Items...)
 			}
-			switch op := strings.Join(names(n.Name), ""); op {
+			switch op := strings.Join(nameParts(n.Name), ""); op {
 			case "=", "<>", "!=":
 				alike(false, nodes...)
 			case "<", "<=", ">", ">=", "+", "-", "*", "/", "%", "BETWEEN", "NOT BETWEEN":
@@ -220,7 +220,7 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 }
 
 // checkDeterministic rejects an expression whose value can differ between evaluations.
-func checkFixed(e Expr) (err error) {
+func checkDeterministic(e Expr) (err error) {
 	walk(e, func(x Expr) bool {
 		c, ok := x.(*Call)
 		if !ok {

@@ -15,7 +15,7 @@ func (r *relation) rowID(loc int) Expr {
 	var args []Expr
 	switch {
 	case r.table.Table == nil:
-		row := slices.IndexFunc(r.cols, func(c relCol) bool { return c.pseudo == "_row" })
+		row := slices.IndexFunc(r.cols, func(c relationColumn) bool { return c.pseudo == "_row" })
 		if row < 0 {
 			return nil
 		}
@@ -24,7 +24,7 @@ func (r *relation) rowID(loc int) Expr {
 		return nil
 	default:
 		for _, name := range []string{"_partition", "_seq"} {
-			c, _ := r.pseudo(name)
+			c, _ := r.pseudoColumn(name)
 			args = append(args, r.ref(c, loc))
 		}
 	}

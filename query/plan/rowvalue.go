@@ -24,7 +24,7 @@ func rowValue(r *recordExpr) Expr {
 	args := []Expr{nil}
 	for i, f := range r.fields {
 		names.AppendString(r.names[i])
-		f = settledField(asValue(f))
+		f = typedField(asValue(f))
 		args, types = append(args, f), append(types, f.Type())
 	}
 	args[0] = &Const{Value: column.Value{Type: types[0], List: names}}
@@ -36,7 +36,7 @@ func rowValue(r *recordExpr) Expr {
 }
 
 // typedField converts an untyped field to text.
-func settledField(e Expr) Expr {
+func typedField(e Expr) Expr {
 	if e.Type().ID != schema.TypeUnknown {
 		return e
 	}
@@ -88,13 +88,13 @@ func (q *query) valueColumns() {
 }
 
 // hasOuterJoin reports whether a FROM clause contains an outer join.
-func joinsOuter(from []*pg.Node) bool {
+func hasOuterJoin(from []*pg.Node) bool {
 	for _, n := range from {
 		j := n.GetJoinExpr()
 		if j == nil {
 			continue
 		}
-		if j.Jointype != pg.JoinType_JOIN_INNER || joinsOuter([]*pg.Node{j.Larg, j.Rarg}) {
+		if j.Jointype != pg.JoinType_JOIN_INNER || hasOuterJoin([]*pg.Node{j.Larg, j.Rarg}) {
 			return true
 		}
 	}

@@ -86,7 +86,7 @@ const (
 	ruleReorderJoins
 	// ruleSemiJoinReduction filters the right side of a join by the keys of the left side, which is
 	// read a second time. The second read must return the same keys; see repeatable and
-	// wantsPartners.
+	// needsAllMatches.
 	ruleSemiJoinReduction
 	// ruleDistinctSemiKeys removes duplicate keys from the right side of a semi or anti join that has
 	// no residual predicate.
@@ -233,7 +233,7 @@ type ruleConfig struct{ disabled Rules }
 
 func (c ruleConfig) enabled(rule Rules) bool { return c.disabled&rule == 0 }
 
-func (o *Options) rules() ruleConfig {
+func enabledRules(o *Options) ruleConfig {
 	if o.KeepSubqueries {
 		return ruleConfig{disabled: o.DisabledRules | speculativeRules}
 	}

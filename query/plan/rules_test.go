@@ -118,18 +118,18 @@ func TestEachRuleCanBeDisabled(t *testing.T) {
 		rulePushNot:               "SELECT 1 FROM nation WHERE NOT n_name = 'a'",
 		ruleMergeComparisons:      "SELECT 1 FROM nation WHERE n_name = 'a' OR n_name = 'b'",
 	}
-	c, s := tpchCatalog()
+	c, s := TPCH()
 	for rule := Rules(1); rule <= AllRules; rule <<= 1 {
 		var plans [2]string
 		for i, disabled := range []Rules{0, rule} {
-			q, err := prepareText(t, queries[rule], Options{Catalog: c, Statistics: s, DisabledRules: disabled})
+			q, err := prepareSQL(t, queries[rule], Options{Catalog: c, Statistics: s, DisabledRules: disabled})
 			if err != nil {
 				t.Fatalf("%v: %v", rule, err)
 			}
 			plans[i] = strings.Join(Explain(q.Root, ExplainOptions{}), "\n")
 			eachNode(q.Root, func(n Node) {
 				if m, ok := n.(*MergeAgg); ok {
-					plans[i] += ExprString(m.Wanted.Having)
+					plans[i] += ExprString(m.Pushdown.Having)
 				}
 			})
 		}
@@ -141,10 +141,10 @@ func TestEachRuleCanBeDisabled(t *testing.T) {
 
 // A second read of a random sample would select other keys than the first.
 func TestSemiJoinReductionNeedsRepeatableInput(t *testing.T) {
-	c, s := tpchCatalog()
+	c, s := TPCH()
 	for part, reduced := range map[string]bool{"part": true, "part TABLESAMPLE BERNOULLI (50)": false} {
 		text := "SELECT 1 FROM " + part + " WHERE p_name = 'x' AND p_size < (SELECT avg(l_quantity) FROM lineitem WHERE l_partkey = p_partkey)"
-		q, err := prepareText(t, text, Options{Catalog: c, Statistics: s})
+		q, err := prepareSQL(t, text, Options{Catalog: c, Statistics: s})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -99,7 +99,7 @@ func planTime(t *testing.T, text string) time.Duration {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Prepare(testContext(), &stmts[0], Options{Catalog: newTestCatalog()}); err != nil {
+	if _, err := Prepare(newContext(), &stmts[0], Options{Catalog: newCatalog()}); err != nil {
 		t.Fatal(err)
 	}
 	return testutil.CPUTime() - start
@@ -116,7 +116,7 @@ func BenchmarkLongStatement(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				if _, err := Prepare(testContext(), &stmts[0], Options{Catalog: newTestCatalog()}); err != nil {
+				if _, err := Prepare(newContext(), &stmts[0], Options{Catalog: newCatalog()}); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -138,11 +138,11 @@ func TestLongListsOfNumbers(t *testing.T) {
 		long := "SELECT 1 FROM events WHERE " + column + " IN (" + list(100, "%d") + extra + ")"
 		// Parentheses keep the list in the tree.
 		short := strings.Replace(long, "IN (1,", "IN ((1),", 1)
-		a, err := prepareText(t, long, Options{})
+		a, err := prepareSQL(t, long, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := prepareText(t, short, Options{})
+		b, err := prepareSQL(t, short, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

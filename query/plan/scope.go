@@ -33,7 +33,7 @@ type nsCol struct {
 	expr Expr
 }
 
-func (it *nsItem) find(id sql.Ident, loc int) (Expr, match) {
+func (it *nsItem) find(id sql.Ident, loc int) (Expr, matchKind) {
 	if it.rel != nil {
 		c, m := it.rel.find(id)
 		if m == noMatch {
@@ -41,16 +41,16 @@ func (it *nsItem) find(id sql.Ident, loc int) (Expr, match) {
 				return e, exactMatch
 			}
 		}
-		if m == noMatch || m == doubleMatch {
+		if m == noMatch || m == ambiguousMatch {
 			return nil, m
 		}
-		if e := it.rel.perRowSystemTime(c, loc); e != nil {
+		if e := perRowSystemTime(it.rel, c, loc); e != nil {
 			return e, m
 		}
 		return it.rel.ref(c, loc), m
 	}
 	i, m := findName(len(it.cols), func(i int) (string, bool) { return it.cols[i].name, true }, id)
-	if m == noMatch || m == doubleMatch {
+	if m == noMatch || m == ambiguousMatch {
 		return nil, m
 	}
 	return atLocation(it.cols[i].expr, loc), m
@@ -58,7 +58,7 @@ func (it *nsItem) find(id sql.Ident, loc int) (Expr, match) {
 
 // atLocation gives a column reference another position.
 func atLocation(e Expr, loc int) Expr {
-	if v, ok := e.(*colVar); ok {
+	if v, ok := e.(*columnVar); ok {
 		c := *v
 		c.loc = loc
 		return &c
@@ -90,7 +90,7 @@ func (it *nsItem) names() []string {
 }
 
 // item finds a FROM item by name at this level.
-func (s *scope) item(schemaName string, id sql.Ident) (*nsItem, match) {
+func (s *scope) item(schemaName string, id sql.Ident) (*nsItem, matchKind) {
 	i, m := findName(len(s.items), func(i int) (string, bool) {
 		it := s.items[i]
 		return it.name, it.relVisible && it.name != "" && (schemaName == "" || it.schema == schemaName)
@@ -102,7 +102,7 @@ func (s *scope) item(schemaName string, id sql.Ident) (*nsItem, match) {
 }
 
 // column finds a bare column at one level.
-func (s *scope) column(id sql.Ident, loc int) (Expr, match) {
+func (s *scope) column(id sql.Ident, loc int) (Expr, matchKind) {
 	var found Expr
 	best := noMatch
 	for _, it := range s.items {
@@ -112,8 +112,8 @@ func (s *scope) column(id sql.Ident, loc int) (Expr, match) {
 		e, m := it.find(id, loc)
 		switch {
 		case m == noMatch || m < best:
-		case m == doubleMatch || m == best:
-			best = doubleMatch
+		case m == ambiguousMatch || m == best:
+			best = ambiguousMatch
 		default:
 			found, best = e, m
 		}
@@ -126,7 +126,7 @@ func (s *scope) lookupColumn(id sql.Ident, loc int) (Expr, error) {
 	for sc := s; sc != nil; sc = sc.parent {
 		switch e, m := sc.column(id, loc); m {
 		case noMatch:
-		case doubleMatch:
+		case ambiguousMatch:
 			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
 		default:
 			return e, nil
@@ -140,7 +140,7 @@ func (s *scope) lookupItem(schemaName string, id sql.Ident, loc int) (*nsItem, e
 	for sc := s; sc != nil; sc = sc.parent {
 		switch it, m := sc.item(schemaName, id); m {
 		case noMatch:
-		case doubleMatch:
+		case ambiguousMatch:
 			return nil, sqlerr.New(sqlerr.AmbiguousAlias, "table reference %q is ambiguous", id.Name).At(loc)
 		default:
 			return it, nil

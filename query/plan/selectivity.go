@@ -9,34 +9,34 @@ import (
 
 // Default selectivities, for predicates without usable statistics.
 const (
-	shareOfRange   = 1.0 / 3
-	shareOfLike    = 0.05 // a pattern that begins with a wildcard
-	shareOfPrefix  = 0.02
-	shareOfUnknown = 0.5
-	leastShare     = 1e-9
+	rangeSelectivity   = 1.0 / 3
+	likeSelectivity    = 0.05 // a pattern that begins with a wildcard
+	prefixSelectivity  = 0.02
+	defaultSelectivity = 0.5
+	minSelectivity     = 1e-9
 )
 
 // filter applies a predicate to p, in place, and returns p.
-func (e *estimator) filter(p *profile, cond Expr) *profile {
+func (e *estimator) filter(p *cardinality, cond Expr) *cardinality {
 	if cond == nil {
 		return p
 	}
 	if e.z != nil {
 		if e.z.dialect == fn.Pinot {
-			cond = unfilled(cond, anyColumn)
+			cond = stripDefaults(cond, anyColumn)
 		}
 		cond = e.z.expr(cond)
 	}
 	for _, c := range Conjuncts(cond) {
-		share := e.share(p, c)
-		narrowColumn(p, c, share)
-		p.keep(share)
+		share := e.selectivity(p, c)
+		restrictColumn(p, c, share)
+		p.scale(share)
 	}
 	return p
 }
 
 // restrictColumn updates the statistics of the column of a single-column predicate.
-func narrowColumn(p *profile, cond Expr, share float64) {
+func restrictColumn(p *cardinality, cond Expr, share float64) {
 	col := -1
 	walk(cond, func(x Expr) bool {
 		if c, ok := x.(*ColRef); ok {
@@ -83,11 +83,11 @@ func boundsOf(cond Expr) (lo, hi float64, ok bool) {
 }
 
 // selectivity estimates the fraction of rows that satisfy a predicate.
-func (e *estimator) share(p *profile, cond Expr) float64 {
-	return min(max(shareOf(p, cond), leastShare), 1)
+func (e *estimator) selectivity(p *cardinality, cond Expr) float64 {
+	return min(max(selectivityOf(p, cond), minSelectivity), 1)
 }
 
-func shareOf(p *profile, cond Expr) float64 {
+func selectivityOf(p *cardinality, cond Expr) float64 {
 	switch c := cond.(type) {
 	case *Const:
 		if c.Value.Null || c.Value.I == 0 {
@@ -97,32 +97,32 @@ func shareOf(p *profile, cond Expr) float64 {
 	case *And:
 		s := 1.0
 		for _, a := range c.Args {
-			s *= shareOf(p, a)
+			s *= selectivityOf(p, a)
 		}
 		return s
 	case *Or:
 		s := 1.0
 		for _, a := range c.Args {
-			s *= 1 - shareOf(p, a)
+			s *= 1 - selectivityOf(p, a)
 		}
 		return 1 - s
 	case *Not:
-		return 1 - shareOf(p, c.Arg)
+		return 1 - selectivityOf(p, c.Arg)
 	case *IsNull:
-		return shareOfNull(p, c)
+		return nullSelectivity(p, c)
 	case *In:
-		s := min(float64(c.List.N)/distinctExpr(p, c.Arg), 1)
+		s := min(float64(c.List.N)/distinctValues(p, c.Arg), 1)
 		if c.Negated {
 			return 1 - s
 		}
 		return s
 	case *Call:
-		return shareOfCall(p, c)
+		return callSelectivity(p, c)
 	}
-	return shareOfUnknown
+	return defaultSelectivity
 }
 
-func shareOfNull(p *profile, c *IsNull) float64 {
+func nullSelectivity(p *cardinality, c *IsNull) float64 {
 	s := 0.01
 	if ref, ok := c.Arg.(*ColRef); ok && ref.Index < len(p.cols) {
 		s = p.cols[ref.Index].nulls
@@ -133,28 +133,28 @@ func shareOfNull(p *profile, c *IsNull) float64 {
 	return s
 }
 
-func shareOfCall(p *profile, c *Call) float64 {
+func callSelectivity(p *cardinality, c *Call) float64 {
 	if len(c.Args) != 2 {
-		return shareOfUnknown
+		return defaultSelectivity
 	}
 	switch c.Fn.Name {
 	case "=":
-		return keysMatch(distinctExpr(p, c.Args[0]), distinctExpr(p, c.Args[1]))
+		return joinSelectivity(distinctValues(p, c.Args[0]), distinctValues(p, c.Args[1]))
 	case "<>":
-		return 1 - keysMatch(distinctExpr(p, c.Args[0]), distinctExpr(p, c.Args[1]))
+		return 1 - joinSelectivity(distinctValues(p, c.Args[0]), distinctValues(p, c.Args[1]))
 	case "~~", "~~*":
 		if isExact(c.Args[1], "%_\\") {
-			return keysMatch(distinctExpr(p, c.Args[0]), 1)
+			return joinSelectivity(distinctValues(p, c.Args[0]), 1)
 		}
-		return shareOfPattern(c)
+		return patternSelectivity(c)
 	case "~":
-		return shareOfRegex(p, c)
+		return regexSelectivity(p, c)
 	case "!~~", "!~~*":
-		return 1 - shareOfPattern(c)
+		return 1 - patternSelectivity(c)
 	case "<", "<=", ">", ">=":
-		return shareOfBound(p, c)
+		return boundSelectivity(p, c)
 	}
-	return shareOfUnknown
+	return defaultSelectivity
 }
 
 // isExact reports whether a pattern is a constant without metacharacters.
@@ -164,36 +164,36 @@ func isExact(pattern Expr, special string) bool {
 }
 
 // regexSelectivity treats ^(name)$, which psql uses to look up names, as an equality.
-func shareOfRegex(p *profile, c *Call) float64 {
+func regexSelectivity(p *cardinality, c *Call) float64 {
 	k, ok := c.Args[1].(*Const)
 	if !ok {
-		return shareOfUnknown
+		return defaultSelectivity
 	}
 	text, whole := bytes.CutPrefix(k.Value.B, []byte("^("))
 	text, end := bytes.CutSuffix(text, []byte(")$"))
 	switch {
 	case whole && end && !bytes.ContainsAny(text, `.[]()|*+?{}^$\`):
-		return keysMatch(distinctExpr(p, c.Args[0]), 1)
+		return joinSelectivity(distinctValues(p, c.Args[0]), 1)
 	case bytes.HasPrefix(k.Value.B, []byte("^")):
-		return shareOfPrefix
+		return prefixSelectivity
 	}
-	return shareOfUnknown
+	return defaultSelectivity
 }
 
-func shareOfPattern(c *Call) float64 {
+func patternSelectivity(c *Call) float64 {
 	if k, ok := c.Args[1].(*Const); ok && len(likePrefix(k.Value.B)) > 0 {
-		return shareOfPrefix
+		return prefixSelectivity
 	}
-	return shareOfLike
+	return likeSelectivity
 }
 
 // boundSelectivity assumes a uniform distribution between a column's bounds, and an exponential one
 // for sums and counts.
-func shareOfBound(p *profile, c *Call) float64 {
+func boundSelectivity(p *cardinality, c *Call) float64 {
 	ref, isCol := c.Args[0].(*ColRef)
 	k, isConst := c.Args[1].(*Const)
 	if !isCol || !isConst || ref.Index >= len(p.cols) {
-		return shareOfRange
+		return rangeSelectivity
 	}
 	col := &p.cols[ref.Index]
 	x, ok := numberOf(k.Value)
@@ -202,7 +202,7 @@ func shareOfBound(p *profile, c *Call) float64 {
 	case ok && col.mean > 0:
 		below = 1 - math.Exp(-max(x, 0)/col.mean)
 	case !ok || !col.ranged || col.hi <= col.lo:
-		return shareOfRange
+		return rangeSelectivity
 	default:
 		below = min(max((x-col.lo)/(col.hi-col.lo), 0), 1)
 	}

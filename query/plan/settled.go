@@ -6,10 +6,10 @@ import (
 
 // canPrecompute reports whether servers can evaluate a predicate once its subqueries are replaced
 // with their results, as in x > (SELECT avg(x) FROM t). The subqueries then run before the leaf.
-func (p *planner) settles(c Expr) bool {
+func (p *planner) canPrecompute(c Expr) bool {
 	found, constant := false, true
-	e := rewrite(c, func(x Expr) Expr {
-		s, ok := x.(*subExpr)
+	e := Rewrite(c, func(x Expr) Expr {
+		s, ok := x.(*subqueryExpr)
 		if !ok {
 			return x
 		}
@@ -25,14 +25,14 @@ const replayedRows = 65_536
 
 // shouldParameterize reports whether a filtered rescan per outer row is preferable to one full
 // scan.
-func (p *planner) scansAnew(l *Leaf) bool {
+func (p *planner) shouldParameterize(l *Leaf) bool {
 	return p.rules.enabled(ruleParameterizeScan) && p.est.table(l).rows > replayedRows
 }
 
 // isClosed reports whether a query, including the CTEs that it reads, has no outer references.
 func isClosed(q *query) bool {
 	inside := definedIn(q)
-	if !inside.holdsQuery(q) {
+	if !inside.coversQuery(q) {
 		return false
 	}
 	for r := range inside {
@@ -45,5 +45,5 @@ func isClosed(q *query) bool {
 
 // isClosed reports whether the CTE refers to no row outside of its own definition.
 func (c *cteDef) isClosed() bool {
-	return isClosed(c.query) && (c.step == nil || definedIn(c.step).holdsQuery(c.step))
+	return isClosed(c.query) && (c.step == nil || definedIn(c.step).coversQuery(c.step))
 }

@@ -28,26 +28,26 @@ const rewritableOutput = clauseWith | clauseOrderBy | clauseLimit | clauseOffset
 
 // shiftedSum is a sum of a column plus a constant.
 type shiftedSum struct {
-	col *colVar
+	col *columnVar
 	add int64 // 0 for sum(a)
 }
 
 // shareSums rewrites sum(a + c) to sum(a) + c * count(a) if several sums use the same column.
-func (b *selectBody) shareSums(d fn.Dialect) error {
+func shareSums(b *selectBody, d fn.Dialect) error {
 	sums := map[varKey]int{}
 	for _, a := range b.aggregates() {
-		if s, ok := a.shiftedSum(); ok {
+		if s, ok := matchShiftedSum(a); ok {
 			sums[varKey{rel: s.col.rel, col: s.col.col}]++
 		}
 	}
 	var failed error
 	share := func(e Expr) Expr {
-		return rewrite(e, func(x Expr) Expr {
+		return Rewrite(e, func(x Expr) Expr {
 			a, isAgg := x.(*aggExpr)
 			if !isAgg {
 				return x
 			}
-			s, ok := a.shiftedSum()
+			s, ok := matchShiftedSum(a)
 			if !ok || s.add == 0 || sums[varKey{rel: s.col.rel, col: s.col.col}] < 2 {
 				return x
 			}
@@ -77,12 +77,12 @@ func (b *selectBody) rewriteOutput(f func(Expr) Expr) {
 	for i := range b.order {
 		b.order[i].Expr = f(b.order[i].Expr)
 	}
-	b.on, _ = rewriteList(b.on, f)
+	b.distinctOn, _ = rewriteList(b.distinctOn, f)
 	b.having, b.qualify = f(b.having), f(b.qualify)
 }
 
-// shiftedSum recognises sum(a) and sum(a + c) of a smallint column a.
-func (a *aggExpr) shiftedSum() (s shiftedSum, ok bool) {
+// matchShiftedSum recognises sum(a) and sum(a + c) of a smallint column a.
+func matchShiftedSum(a *aggExpr) (s shiftedSum, ok bool) {
 	c := &a.call
 	if c.Spec.Name != "sum" || c.Spec.Distinct || c.Filter != nil || len(c.OrderBy) > 0 || a.typ != schema.Int64 || len(c.Args) != 1 {
 		return s, false
@@ -109,11 +109,11 @@ func (a *aggExpr) shiftedSum() (s shiftedSum, ok bool) {
 }
 
 // smallColumn returns the smallint column that an expression is, perhaps widened.
-func smallColumn(e Expr) (*colVar, bool) {
+func smallColumn(e Expr) (*columnVar, bool) {
 	if c, ok := e.(*Cast); ok && c.Typ.IsInteger() {
 		e = c.Arg
 	}
-	v, ok := e.(*colVar)
+	v, ok := e.(*columnVar)
 	return v, ok && v.typ == schema.Int16
 }
 

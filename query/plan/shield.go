@@ -24,7 +24,7 @@ var failByConstants = map[string]bool{
 // known to be safe.
 func leakproof(e Expr, given func(Expr) bool) bool {
 	switch x := e.(type) {
-	case *Const, *Param, *ColRef, *colVar, *OuterRef, *And, *Or, *Not, *IsNull, *In, *Case:
+	case *Const, *Param, *ColRef, *columnVar, *OuterRef, *And, *Or, *Not, *IsNull, *In, *Case:
 	case *Call:
 		if !neverFail[x.Fn.Name] || x.Fn.Name == "length" && len(x.Args) > 1 {
 			return given(e)
@@ -37,7 +37,7 @@ func leakproof(e Expr, given func(Expr) bool) bool {
 		return given(e)
 	}
 	ok := true
-	eachChild(e, func(c Expr) { ok = leakproof(c, given) && ok }) // no short circuit: given must see every node
+	EachChild(e, func(c Expr) { ok = leakproof(c, given) && ok }) // no short circuit: given must see every node
 	return ok
 }
 
@@ -56,7 +56,7 @@ func widens(from, to schema.Type) bool {
 // evaluatedAhead is the binder's callback for rls.Leakproof. It accepts a per-execution constant
 // and queues it for evaluation before any row is read, so that a failure does not depend on the
 // data.
-func (b *binder) constantAtBind(e Expr) bool {
+func (b *binder) evaluatedAhead(e Expr) bool {
 	if !foldsAtBind(e) {
 		return false
 	}
@@ -71,7 +71,7 @@ func (b *binder) plainPolicy(cond Expr) bool {
 		call, ok := c.(*Call)
 		return ok && call.Fn.Name == "=" && !foldsAtBind(call.Args[0]) && !foldsAtBind(call.Args[1])
 	}
-	return leafSafe(cond, b.dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
+	return leafSafe(cond, b.dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.evaluatedAhead)
 }
 
 // leakyConditions reports whether the statement has a non-leakproof expression outside its final
@@ -83,13 +83,13 @@ func (b *binder) leakyConditions(q *query) bool {
 	var given func(e Expr) bool
 	var visit func(q *query)
 	check := func(e *Expr) { leaky = !leakproof(*e, given) || leaky }
-	visit = func(q *query) { q.slots(check); q.inner(visit) }
+	visit = func(q *query) { q.eachSlot(check); q.eachNested(visit) }
 	given = func(e Expr) bool {
-		if s, ok := e.(*subExpr); ok && s.kind != SubqueryScalar {
+		if s, ok := e.(*subqueryExpr); ok && s.kind != SubqueryScalar {
 			visit(s.query)
 			return s.arg == nil || leakproof(s.arg, given)
 		}
-		return b.constantAtBind(e)
+		return b.evaluatedAhead(e)
 	}
 	top, ok := q.body.(*selectBody)
 	if !ok {
@@ -104,28 +104,28 @@ func (b *binder) leakyConditions(q *query) bool {
 		outputs[&top.order[i].Expr] = true
 	}
 	slotList(top.groupBy, func(e *Expr) { outputs[e] = true })
-	q.slots(func(e *Expr) {
-		if !outputs[e] || contains(*e, func(x Expr) bool { _, sub := x.(*subExpr); return sub }) {
+	q.eachSlot(func(e *Expr) {
+		if !outputs[e] || contains(*e, func(x Expr) bool { _, sub := x.(*subqueryExpr); return sub }) {
 			check(e)
 		}
 	})
-	q.inner(visit)
+	q.eachNested(visit)
 	return leaky
 }
 
 // passesBarrier reports whether a predicate on rel may be pushed into the barrier q. The predicate
 // and the masks that it reads must be leakproof. The binder has queued its constants for early
 // evaluation.
-func (q *query) lets(rel *relation, cond Expr) bool {
+func passesBarrier(q *query, rel *relation, cond Expr) bool {
 	body, ok := q.body.(*selectBody)
 	return ok && leakproof(cond, foldsAtBind) && !contains(cond, func(e Expr) bool {
-		v, ok := e.(*colVar)
+		v, ok := e.(*columnVar)
 		return ok && v.rel == rel && !leakproof(body.targets[v.col].expr, func(Expr) bool { return false })
 	})
 }
 
 // computeAhead evaluates constants and returns the first error.
-func (f *finisher) computeAhead(list []Expr) error {
+func (f *finalizer) computeAhead(list []Expr) error {
 	for _, e := range list {
 		if _, err := evaluate(f.z.ctx, f.values(e), true); err != nil {
 			return err
@@ -136,19 +136,19 @@ func (f *finisher) computeAhead(list []Expr) error {
 
 // protectPolicy makes a leaf evaluate non-leakproof predicates only after the leakproof ones, which
 // include the policy. It also keeps slow expressions from seeing hidden values.
-func (f *finisher) shield(l *Leaf) {
+func (f *finalizer) protectPolicy(l *Leaf) {
 	var safe, leaky, last []Expr
 	filter := l.Filter
 	l.Filter = nil
-	eachNodeExpr(l, f.forRows)
+	replaceExprs(l, f.forcePerRow)
 	for _, c := range Conjuncts(filter) {
 		switch {
 		case soundSimilarity(c): // servers search among the rows that pass all other predicates
 			last = append(last, c)
 		case leakproof(c, f.cannotFail):
-			safe = append(safe, f.forRows(c))
+			safe = append(safe, f.forcePerRow(c))
 		default:
-			leaky = append(leaky, f.forRows(c))
+			leaky = append(leaky, f.forcePerRow(c))
 		}
 	}
 	if len(leaky) > 0 && len(safe) > 0 {
@@ -169,7 +169,7 @@ func soundSimilarity(e Expr) bool {
 
 // cannotFail is the callback for rls.Leakproof in a bound plan. Subqueries are constants by the
 // time the filter runs. A call in failByConstants is tested with a dummy value.
-func (f *finisher) cannotFail(e Expr) bool {
+func (f *finalizer) cannotFail(e Expr) bool {
 	if _, ok := e.(*Subquery); ok {
 		return true
 	}

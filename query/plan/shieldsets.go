@@ -38,11 +38,11 @@ func withSets(cond Expr, rel *relation) Expr {
 // other predicates.
 func asSet(cond Expr, rel *relation) Expr {
 	local := relSet{rel: true}
-	s, ok := semiJoin(cond, local, ruleConfig{}) // policies do not depend on the enabled rules
+	s, ok := matchSemiJoin(cond, local, ruleConfig{}) // policies do not depend on the enabled rules
 	if !ok || s.kind != JoinSemi || len(s.conds) != 1 {
 		return nil
 	}
-	own, theirs, _ := keys(s.conds[0], local, s.rels)
+	own, theirs, _ := equiJoinKeys(s.conds[0], local, s.rels)
 	switch {
 	case !slices.Contains(setTypes, own.Type().ID) || !slices.Contains(setTypes, theirs.Type().ID) || own.Type().List || theirs.Type().List:
 		return nil
@@ -54,10 +54,10 @@ func asSet(cond Expr, rel *relation) Expr {
 	}
 	values := &query{
 		body: &selectBody{from: &fromGroup{items: s.items, where: s.inner}, targets: []target{{name: noName, expr: theirs}}},
-		cols: []queryCol{{name: noName, typ: theirs.Type()}},
+		cols: []outputColumn{{name: noName, typ: theirs.Type()}},
 	}
-	args := []Expr{own, &subExpr{kind: SubqueryArray, query: values, typ: theirs.Type().AsList(), fetched: true}}
-	anyOf := builtin(AnyPrefix+"=", exprTypes(args), fn.Postgres)
+	args := []Expr{own, &subqueryExpr{kind: SubqueryArray, query: values, typ: theirs.Type().AsList(), fetched: true}}
+	anyOf := intrinsic(AnyPrefix+"=", exprTypes(args), fn.Postgres)
 	if anyOf == nil || !isClosed(values) || isVolatile(values) {
 		return nil
 	}
@@ -78,8 +78,8 @@ func widened(e Expr, to schema.Type) Expr {
 // withoutSets replaces precomputed arrays with placeholder constants, which is the form that
 // servers see.
 func withoutSets(cond Expr) Expr {
-	return rewrite(cond, func(e Expr) Expr {
-		if s, ok := e.(*subExpr); ok && s.fetched {
+	return Rewrite(cond, func(e Expr) Expr {
+		if s, ok := e.(*subqueryExpr); ok && s.fetched {
 			return &Const{Value: column.NullValue(s.typ)}
 		}
 		return e

@@ -35,12 +35,12 @@ var replacing = []string{"replace", "regexp_replace", "regexpreplace"}
 
 // workBound is an upper bound for one evaluation: the result size, in bytes or elements, and the
 // work.
-type effort struct{ size, work float64 }
+type workBound struct{ size, work float64 }
 
-func effortOf(e Expr) effort {
+func boundWork(e Expr) workBound {
 	var sum, work, largest, second float64
-	eachChild(e, func(c Expr) {
-		x := effortOf(c)
+	EachChild(e, func(c Expr) {
+		x := boundWork(c)
 		sum, work = sum+x.size, work+x.work
 		largest, second = max(largest, x.size), max(second, min(largest, x.size))
 	})
@@ -48,15 +48,15 @@ func effortOf(e Expr) effort {
 	switch x := e.(type) {
 	case *Const:
 		if x.Value.List != nil {
-			return effort{size: float64(x.Value.List.MemoryBytes()) / 8}
+			return workBound{size: float64(x.Value.List.MemoryBytes()) / 8}
 		}
-		return effort{size: float64(max(len(x.Value.B), 1))}
+		return workBound{size: float64(max(len(x.Value.B), 1))}
 	case *In:
-		return effort{1, work + sum}
+		return workBound{1, work + sum}
 	case *ColRef, *Subquery, *OuterRef:
-		return effort{size: usualSize}
+		return workBound{size: usualSize}
 	case *Case:
-		return effort{largest, work}
+		return workBound{largest, work}
 	case *Call:
 		switch name := x.Fn.Name; {
 		case slices.Contains(replacing, name):
@@ -75,13 +75,13 @@ func effortOf(e Expr) effort {
 		size = 1
 	}
 	// Pattern matching and edit distances cost the product of the lengths.
-	return effort{size, work + size + largest*max(second, 1)}
+	return workBound{size, work + size + largest*max(second, 1)}
 }
 
 // forcePerRow makes a potentially slow expression volatile. Servers never evaluate volatile
 // expressions on dictionaries, segment constants or star-trees.
-func (f *finisher) forRows(e Expr) Expr {
-	if effortOf(e).work <= quickWork || contains(e, isVolatileCall) || contains(e, IsSimilarity) {
+func (f *finalizer) forcePerRow(e Expr) Expr {
+	if boundWork(e).work <= quickWork || contains(e, isVolatileCall) || contains(e, IsSimilarity) {
 		return e
 	}
 	random, _, err := fn.Resolve("random", nil, f.z.dialect)

@@ -21,24 +21,24 @@ func simplify(ctx *fn.Context, q *query, rules ruleConfig) {
 			merged = rules.enabled(rulePullUpSubquery) && pullUp(q, b)
 		}
 		if rules.enabled(rulePushPredicate) {
-			pushConditions(b)
+			pushPredicates(b)
 		}
 		if rules.enabled(rulePruneColumns) {
 			pruneTargets(q, b)
 		}
 	}
-	q.slots(func(e *Expr) {
+	q.eachSlot(func(e *Expr) {
 		walk(*e, func(x Expr) bool {
-			if s, ok := x.(*subExpr); ok {
+			if s, ok := x.(*subqueryExpr); ok {
 				if s.kind == SubqueryExists && rules.enabled(ruleSimplifyExists) {
-					dropTargets(s.query)
+					simplifyExists(s.query)
 				}
 				simplify(ctx, s.query, rules)
 			}
 			return true
 		})
 	})
-	q.inner(func(c *query) { simplify(ctx, c, rules) })
+	q.eachNested(func(c *query) { simplify(ctx, c, rules) })
 }
 
 // inlineCTEs turns CTEs with a single reference into derived tables.
@@ -56,7 +56,7 @@ func emptyQuery() *query { return &query{body: &valuesBody{}} }
 
 // pullUp merges one level of the subqueries in FROM into the query, and reports whether it merged any.
 func pullUp(q *query, b *selectBody) bool {
-	p := puller{parent: q, body: b, subst: map[*relation]*selectBody{}, sizes: map[*relation][]int{}}
+	p := subqueryPuller{parent: q, body: b, subst: map[*relation]*selectBody{}, sizes: map[*relation][]int{}}
 	p.item(b.from, false)
 	if len(p.subst) == 0 {
 		return false
@@ -67,7 +67,7 @@ func pullUp(q *query, b *selectBody) bool {
 }
 
 // subqueryPuller holds the state of one pass of subquery pull-up.
-type puller struct {
+type subqueryPuller struct {
 	parent *query
 	body   *selectBody // of parent
 	subst  map[*relation]*selectBody
@@ -80,7 +80,7 @@ type puller struct {
 
 // item returns the replacement for a FROM item. nullable is true on the nullable side of an outer
 // join.
-func (p *puller) item(it fromItem, nullable bool) fromItem {
+func (p *subqueryPuller) item(it fromItem, nullable bool) fromItem {
 	switch it := it.(type) {
 	case *relItem:
 		b := p.mergeable(it.rel, nullable)
@@ -102,8 +102,8 @@ func (p *puller) item(it fromItem, nullable bool) fromItem {
 	return it
 }
 
-func (p *puller) replace(e Expr) Expr {
-	v, ok := e.(*colVar)
+func (p *subqueryPuller) replace(e Expr) Expr {
+	v, ok := e.(*columnVar)
 	if !ok {
 		return e
 	}
@@ -116,7 +116,7 @@ func (p *puller) replace(e Expr) Expr {
 }
 
 // mergeable returns the body of a subquery that can be merged, else nil.
-func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
+func (p *subqueryPuller) mergeable(rel *relation, nullable bool) *selectBody {
 	q := rel.query
 	if q == nil || p.full {
 		return nil
@@ -131,7 +131,7 @@ func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
 	}
 	own, pinned := relsOf(b.from), p.pinnedColumns(rel)
 	for i, t := range b.targets {
-		v, isVar := t.expr.(*colVar)
+		v, isVar := t.expr.(*columnVar)
 		switch {
 		case nullable && !(isVar && own[v.rel]): // the join NULL-extends nothing else
 			return nil
@@ -151,10 +151,10 @@ func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
 
 // fitsWhenCopied reports whether the outputs of rel are small enough to be copied to each of their
 // uses. If so, it records their sizes, because a LATERAL subquery may copy them again.
-func (p *puller) fitsWhenCopied(rel *relation, b *selectBody) bool {
+func (p *subqueryPuller) fitsWhenCopied(rel *relation, b *selectBody) bool {
 	sizes := make([]int, len(b.targets))
 	for i, t := range b.targets {
-		sizes[i] = substitutedSize(t.expr, func(v *colVar) int {
+		sizes[i] = substitutedSize(t.expr, func(v *columnVar) int {
 			if known := p.sizes[v.rel]; v.col < len(known) {
 				return known[v.col]
 			}
@@ -176,16 +176,16 @@ func (p *puller) fitsWhenCopied(rel *relation, b *selectBody) bool {
 
 // pinnedColumns returns the columns of rel that subqueries read after the parent has aggregated. They
 // are looked up among the group keys as columns, so no expression can replace them.
-func (p *puller) pinnedColumns(rel *relation) map[int]bool {
+func (p *subqueryPuller) pinnedColumns(rel *relation) map[int]bool {
 	if !p.body.grouped {
 		return nil
 	}
 	pinned := map[int]bool{}
 	note := func(e Expr) {
 		outsideAggs(e, func(x Expr) bool {
-			if s, ok := x.(*subExpr); ok {
+			if s, ok := x.(*subqueryExpr); ok {
 				eachQueryExpr(s.query, func(y Expr) {
-					if v, ok := y.(*colVar); ok && v.rel == rel {
+					if v, ok := y.(*columnVar); ok && v.rel == rel {
 						pinned[v.col] = true
 					}
 				})
@@ -201,22 +201,22 @@ func (p *puller) pinnedColumns(rel *relation) map[int]bool {
 // feedsVolatileKey reports whether rel is an argument of a volatile call that may be both an output
 // and a key of the parent, as with ORDER BY 1. The two are recognized as one call by their identity,
 // which a substitution in the arguments would destroy.
-func (p *puller) feedsVolatileKey(rel *relation) bool {
+func (p *subqueryPuller) feedsVolatileKey(rel *relation) bool {
 	b, self := p.body, relSet{rel: true}
-	if len(b.order)+len(b.groupBy)+len(b.on) == 0 && b.qualify == nil {
+	if len(b.order)+len(b.groupBy)+len(b.distinctOn) == 0 && b.qualify == nil {
 		return false
 	}
 	return slices.ContainsFunc(b.targets, func(t target) bool {
-		return contains(t.expr, func(e Expr) bool { return isVolatileCall(e) && !isElement(e) && !self.lacks(e) })
+		return contains(t.expr, func(e Expr) bool { return isVolatileCall(e) && !isElement(e) && !self.unusedBy(e) })
 	})
 }
 
 func hasSubExpr(e Expr) bool {
-	return contains(e, func(x Expr) bool { _, ok := x.(*subExpr); return ok })
+	return contains(e, func(x Expr) bool { _, ok := x.(*subqueryExpr); return ok })
 }
 
 // immovable reports whether the node e must be evaluated at the query level where it is written.
-func unmergeable(e Expr) bool {
+func immovable(e Expr) bool {
 	switch e := e.(type) {
 	case *Call:
 		return e.Fn.Set || e.Fn.Volatility == fn.Volatile
@@ -228,7 +228,7 @@ func unmergeable(e Expr) bool {
 
 // pushPredicates pushes each WHERE predicate that references a single derived table into that
 // table.
-func pushConditions(b *selectBody) {
+func pushPredicates(b *selectBody) {
 	for _, it := range b.from.items {
 		r, ok := it.(*relItem)
 		if !ok || r.rel.query == nil {
@@ -251,11 +251,11 @@ func pushConditions(b *selectBody) {
 // other relations.
 func onlyRefersTo(e Expr, rel *relation) bool {
 	return !contains(e, func(x Expr) bool {
-		if v, ok := x.(*colVar); ok {
+		if v, ok := x.(*columnVar); ok {
 			return v.rel != rel
 		}
-		_, isSub := x.(*subExpr)
-		return isSub || unmergeable(x)
+		_, isSub := x.(*subqueryExpr)
+		return isSub || immovable(x)
 	})
 }
 
@@ -266,10 +266,10 @@ const pushClauses = clauseWith | clauseOrderBy | clauseBarrier | clauseGrouping 
 // canPush reports whether filtering the rows of a query's input by a condition
 // on its output is the same as filtering its output.
 func canPush(q *query, rel *relation, cond Expr) bool {
-	if !q.only(pushClauses) || q.barrier && !q.lets(rel, cond) {
+	if !q.only(pushClauses) || q.barrier && !passesBarrier(q, rel, cond) {
 		return false
 	}
-	if q.matchesRows() && distinguishesEqualValues(cond) {
+	if matchesRows(q) && distinguishesEqualValues(cond) {
 		return false
 	}
 	switch b := q.body.(type) {
@@ -277,17 +277,17 @@ func canPush(q *query, rel *relation, cond Expr) bool {
 		return canPush(b.left, rel, cond) && canPush(b.right, rel, cond)
 	case *selectBody:
 		pushable := !contains(cond, func(e Expr) bool {
-			v, ok := e.(*colVar)
-			return ok && !(pushableTarget(b, v.col) && b.keepsPartitions(b.targets[v.col].expr))
+			v, ok := e.(*columnVar)
+			return ok && !(pushableTarget(b, v.col) && keepsPartitions(b, b.targets[v.col].expr))
 		})
-		outputSize := func(v *colVar) int { return nodeCount(b.targets[v.col].expr) }
+		outputSize := func(v *columnVar) int { return nodeCount(b.targets[v.col].expr) }
 		return pushable && substitutedSize(cond, outputSize)-nodeCount(cond) <= maxCopiedNodes
 	}
 	return false
 }
 
 // matchesRows reports whether the query may group, partition or deduplicate rows by equality.
-func (q *query) matchesRows() bool {
+func matchesRows(q *query) bool {
 	if b, ok := q.body.(*setBody); ok {
 		return b.kind != SetUnion || !b.all
 	}
@@ -300,19 +300,19 @@ func (q *query) matchesRows() bool {
 func distinguishesEqualValues(e Expr) bool {
 	var byValue bool // e depends only on the values of its operands, not on their representations
 	switch e := e.(type) {
-	case *colVar:
+	case *columnVar:
 		return !kernel.EqualImpliesIdentical(e.typ)
 	case *IsNull, *In:
 		byValue = true
 	case *Call:
-		byValue = negated[e.Fn.Name] != "" || e.Fn.Name == "jsonb_order_key"
+		byValue = negatedOperators[e.Fn.Name] != "" || e.Fn.Name == "jsonb_order_key"
 	}
 	found := false
-	eachChild(e, func(operand Expr) {
+	EachChild(e, func(operand Expr) {
 		if c, ok := operand.(*Cast); ok && c.Typ.IsNumeric() {
 			operand = c.Arg
 		}
-		if _, isColumn := operand.(*colVar); !isColumn || !byValue {
+		if _, isColumn := operand.(*columnVar); !isColumn || !byValue {
 			found = found || distinguishesEqualValues(operand)
 		}
 	})
@@ -323,7 +323,7 @@ func distinguishesEqualValues(e Expr) bool {
 // of the group that the row belongs to.
 func pushableTarget(b *selectBody, i int) bool {
 	e := b.targets[i].expr
-	if contains(e, func(x Expr) bool { _, sub := x.(*subExpr); return sub || unmergeable(x) }) {
+	if contains(e, func(x Expr) bool { _, sub := x.(*subqueryExpr); return sub || immovable(x) }) {
 		return false
 	}
 	if !b.grouped {
@@ -333,7 +333,7 @@ func pushableTarget(b *selectBody, i int) bool {
 		return false
 	}
 	for _, g := range b.groupBy {
-		if equal(g, e) {
+		if SameExpr(g, e) {
 			return true
 		}
 	}
@@ -346,8 +346,8 @@ func push(q *query, rel *relation, cond Expr) {
 		push(b.left, rel, cond)
 		push(b.right, rel, cond)
 	case *selectBody:
-		b.from.where = append(b.from.where, rewrite(cond, func(e Expr) Expr {
-			if v, ok := e.(*colVar); ok && v.rel == rel {
+		b.from.where = append(b.from.where, Rewrite(cond, func(e Expr) Expr {
+			if v, ok := e.(*columnVar); ok && v.rel == rel {
 				return b.targets[v.col].expr
 			}
 			return e
@@ -360,7 +360,7 @@ func pruneTargets(q *query, b *selectBody) {
 	uses := countUses(q)
 	eachRelation(b.from, func(r *relation) {
 		if r.query != nil {
-			prune(r.query, func(i int) bool { return uses.count(r, i) == 0 })
+			pruneOutputs(r.query, func(i int) bool { return uses.count(r, i) == 0 })
 		}
 	})
 }
@@ -371,7 +371,7 @@ const pruneClauses = clauseWith | clauseOrderBy | clauseLimit | clauseOffset | c
 	clauseGrouping | clauseGroupingSets | clauseHaving | clauseOuterAggregate | clauseGapFill |
 	clauseWindow | clauseQualify | clauseSetFunction | clauseDistinctOn
 
-func prune(q *query, unused func(int) bool) {
+func pruneOutputs(q *query, unused func(int) bool) {
 	if !q.only(pruneClauses) {
 		return
 	}
@@ -381,8 +381,8 @@ func prune(q *query, unused func(int) bool) {
 			unsorted := func(i int) bool {
 				return unused(i) && !slices.ContainsFunc(q.order, func(k setKey) bool { return k.col == i })
 			}
-			prune(b.left, unsorted)
-			prune(b.right, unsorted)
+			pruneOutputs(b.left, unsorted)
+			pruneOutputs(b.right, unsorted)
 		}
 	case *selectBody:
 		for i, t := range b.targets {
@@ -395,7 +395,7 @@ func prune(q *query, unused func(int) bool) {
 
 // simplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS subquery.
 // Aggregating queries are left alone, because aggregation determines the row count.
-func dropTargets(q *query) {
+func simplifyExists(q *query) {
 	b := q.selectWith(clauseWith | clauseOrderBy | clauseLimit | clauseDistinct | clauseWindow | clauseQualify)
 	if b == nil {
 		return
@@ -404,13 +404,13 @@ func dropTargets(q *query) {
 		q.limit = nil
 	}
 	for i := range b.targets {
-		if contains(b.targets[i].expr, unmergeable) {
+		if contains(b.targets[i].expr, immovable) {
 			return
 		}
 	}
-	b.unique, b.order = false, nil
+	b.distinct, b.order = false, nil
 	b.targets = []target{{name: "one", expr: &Const{Value: column.IntValue(schema.Int32, 1)}}}
-	q.cols = []queryCol{{name: "one", typ: schema.Int32}}
+	q.cols = []outputColumn{{name: "one", typ: schema.Int32}}
 }
 
 // useCounts counts the references to each column of each relation.
@@ -426,7 +426,7 @@ func (u useCounts) add(e Expr, n int) {
 	if o, ok := e.(*outerAgg); ok {
 		walkDeep(o.agg, func(x Expr) { u.add(x, n) })
 	}
-	v, ok := e.(*colVar)
+	v, ok := e.(*columnVar)
 	if !ok {
 		return
 	}
@@ -455,7 +455,7 @@ func (u useCounts) hold(e Expr) { walkDeep(e, func(x Expr) { u.add(x, 1) }) }
 // right. Its subqueries still need their own columns.
 func (u useCounts) release(e Expr, left, right relSet) {
 	walkDeep(e, func(x Expr) {
-		if v, ok := x.(*colVar); ok && (left[v.rel] || right[v.rel]) {
+		if v, ok := x.(*columnVar); ok && (left[v.rel] || right[v.rel]) {
 			u.add(v, -1)
 		}
 	})

@@ -82,7 +82,7 @@ func (s *joinSplitter) node(n Node) Node {
 			return s.groups(m, l)
 		}
 	}
-	out := copyWhole(n)
+	out := copyWithHints(n)
 	s.exprs(out)
 	if c, ok := out.(*CTEScan); ok {
 		c.CTE = s.cte(c.CTE)
@@ -96,7 +96,7 @@ func (s *joinSplitter) node(n Node) Node {
 
 // exprs splits the joins in the subqueries of an operator's expressions.
 func (s *joinSplitter) exprs(n Node) {
-	eachNodeExpr(n, func(e Expr) Expr {
+	replaceExprs(n, func(e Expr) Expr {
 		return rewriteUp(e, func(x Expr) Expr {
 			q, ok := x.(*Subquery)
 			if !ok {
@@ -141,7 +141,7 @@ func (s *joinSplitter) rows(l *Leaf) Node {
 func (s *joinSplitter) groups(m *MergeAgg, l *Leaf) Node {
 	n, at := s.joined(l)
 	a := &Aggregate{Input: n, GroupBy: slices.Clone(l.GroupBy), Aggs: copyAggs(l.Aggs), GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
-	eachNodeExpr(a, func(e Expr) Expr { return renumber(e, at) })
+	replaceExprs(a, func(e Expr) Expr { return renumber(e, at) })
 	s.exprs(a)
 	return a
 }
@@ -149,7 +149,7 @@ func (s *joinSplitter) groups(m *MergeAgg, l *Leaf) Node {
 // joined returns a plan for the joined rows of a leaf, and the new index of each leaf column.
 func (s *joinSplitter) joined(l *Leaf) (Node, []int) {
 	keep := s.keep(l)
-	bare, at := l.firstJoins(keep)
+	bare, at := firstJoins(l, keep)
 	s.exprs(bare)
 	for i := range bare.Joins {
 		bare.Joins[i].Build = s.node(bare.Joins[i].Build)
@@ -168,9 +168,9 @@ func (s *joinSplitter) joined(l *Leaf) (Node, []int) {
 
 // firstJoins returns a leaf with only the first keep joins, and the output index of each column
 // that is still needed.
-func (l *Leaf) firstJoins(keep int) (*Leaf, []int) {
+func firstJoins(l *Leaf, keep int) (*Leaf, []int) {
 	out := &Leaf{Table: l.Table, Offline: l.Offline, TableOID: l.TableOID, AsOf: l.AsOf, Temporal: l.Temporal, Sample: l.Sample, Filter: l.Filter, Joins: slices.Clone(l.Joins[:keep]), Limit: -1}
-	read, place, at := l.readFrom(keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
+	read, place, at := columnsReadFrom(l, keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
 	for i, c := range l.Cols {
 		if int(c.Join) > keep {
 			continue
@@ -198,7 +198,7 @@ func (l *Leaf) firstJoins(keep int) (*Leaf, []int) {
 }
 
 // columnsReadFrom reports which columns of a leaf are read by the given join or anything after it.
-func (l *Leaf) readFrom(join int) []bool {
+func columnsReadFrom(l *Leaf, join int) []bool {
 	rest := *l
 	rest.Filter, rest.Joins = nil, l.Joins[join:]
 	read := make([]bool, len(l.Cols))

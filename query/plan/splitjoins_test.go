@@ -7,14 +7,14 @@ import (
 
 // WithoutLeafJoins removes all leaf joins, keeps the output columns, and does not modify its input.
 func TestWithoutLeafJoins(t *testing.T) {
-	c, s := tpchCatalog()
+	c, s := TPCH()
 	for _, text := range []string{
 		"select o_orderdate, sum(l_quantity) from orders, lineitem where l_orderkey = o_orderkey and o_custkey in (select c_custkey from customer) group by 1 order by 2 limit 5",
 		"select (select count(*) from customer join nation on c_nationkey = n_nationkey), r_name from region",
 		"with t as materialized (select s_suppkey from supplier join nation on s_nationkey = n_nationkey) select count(*) from t a, t b where a.s_suppkey = b.s_suppkey",
 		"select c_custkey from customer left join orders on c_custkey = o_custkey and o_totalprice > c_acctbal where o_orderkey is null limit 3",
 	} {
-		q, err := prepareText(t, text, Options{Catalog: c, Statistics: s})
+		q, err := prepareSQL(t, text, Options{Catalog: c, Statistics: s})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,24 +40,24 @@ func TestWithoutLeafJoins(t *testing.T) {
 	}
 }
 
-func TestOutgrown(t *testing.T) {
-	c, s := tpchCatalog()
-	q, err := prepareText(t, "select count(*) from orders join lineitem on l_orderkey = o_orderkey", Options{Catalog: c, Statistics: s})
+func TestStale(t *testing.T) {
+	c, s := TPCH()
+	q, err := prepareSQL(t, "select count(*) from orders join lineitem on l_orderkey = o_orderkey", Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}
 	times := func(x float64) StatisticsOf {
-		return func(table uint32) Statistics { return &tableNumbers{rows: s(table).Rows() * x} }
+		return func(table uint32) Statistics { return &tableStats{rowCount: s(table).Rows() * x} }
 	}
 	for _, c := range []struct {
 		times float64
 		want  bool
 	}{{1, false}, {1.9, false}, {0.6, false}, {2.1, true}, {0.4, true}} {
-		if got := q.Outgrown(times(c.times)); got != c.want {
+		if got := q.Stale(times(c.times)); got != c.want {
 			t.Errorf("tables of %v times the rows: %v, want %v", c.times, got, c.want)
 		}
 	}
-	if q, err = prepareText(t, "select count(*) from orders", Options{Catalog: c, Statistics: s}); err != nil || q.Outgrown(times(100)) {
+	if q, err = prepareSQL(t, "select count(*) from orders", Options{Catalog: c, Statistics: s}); err != nil || q.Stale(times(100)) {
 		t.Errorf("a plan that no statistics change ages: %v", err)
 	}
 }

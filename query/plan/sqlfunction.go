@@ -20,7 +20,7 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
 	if c == nil {
 		return nil
 	}
-	parts := names(f.Funcname)
+	parts := nameParts(f.Funcname)
 	name, space := parts[len(parts)-1], ""
 	if len(parts) > 1 {
 		space = parts[len(parts)-2]
@@ -39,7 +39,7 @@ func pickFunction(list []*Function, args []Expr, names []string) (*Function, []E
 				if whole != (len(f.Args) == len(args)) {
 					continue
 				}
-				if out := f.arrange(args, names); out != nil && takes(f, out, exact) {
+				if out := arrangeArgs(f, args, names); out != nil && takes(f, out, exact) {
 					return f, out
 				}
 			}
@@ -50,7 +50,7 @@ func pickFunction(list []*Function, args []Expr, names []string) (*Function, []E
 
 // arrangeArgs puts positional and named arguments in parameter order, with nil for defaults. It
 // returns nil if they do not fit f.
-func (f *Function) arrange(args []Expr, names []string) []Expr {
+func arrangeArgs(f *Function, args []Expr, names []string) []Expr {
 	if len(args) > len(f.Args) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (x *exprBinder) defaultArg(f *Function, i int) (out Expr, err error) {
 }
 
 // argScope returns the scope that resolves parameter names to arguments.
-func (f *Function) argScope(args []Expr) *scope {
+func argScope(f *Function, args []Expr) *scope {
 	it := &nsItem{name: f.Name, relVisible: true, colsVisible: true}
 	for i, a := range f.Args {
 		if a.Name != "" {
@@ -169,7 +169,7 @@ func (x *exprBinder) inline(list []*Function, call *pg.FuncCall) (Expr, error) {
 	var out Expr
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
 		x.binder.args = args
-		sc := f.argScope(args)
+		sc := argScope(f, args)
 		if e := loneExpr(sel); e != nil {
 			body := exprBinder{binder: x.binder, sc: sc, clause: "a function"}
 			if out, err = body.expr(e); err != nil {
@@ -180,15 +180,15 @@ func (x *exprBinder) inline(list []*Function, call *pg.FuncCall) (Expr, error) {
 			if err != nil {
 				return err
 			}
-			if err := x.settleQuery(q, -1); err != nil {
+			if err := x.resolveUnknownColumns(q, -1); err != nil {
 				return err
 			}
-			out = &subExpr{kind: SubqueryScalar, query: q, typ: q.visibleCols()[0].typ}
+			out = &subqueryExpr{kind: SubqueryScalar, query: q, typ: q.visibleCols()[0].typ}
 		}
 		if out, err = x.coerce(out, f.Returns, true, -1); err != nil {
 			return err
 		}
-		return x.repeat(out, 1, -1) // the body may use an argument many times
+		return x.checkRepeat(out, 1, -1) // the body may use an argument many times
 	})
 	return out, err
 }
@@ -225,8 +225,8 @@ func (x *exprBinder) userRelation(list []*Function, call *pg.FuncCall) (*relatio
 	var q *query
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
 		x.binder.args = args
-		if q, err = x.binder.query(sel, f.argScope(args)); err == nil {
-			err = x.settleQuery(q, -1)
+		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
+			err = x.resolveUnknownColumns(q, -1)
 		}
 		return err
 	})

@@ -31,7 +31,7 @@ type Send struct {
 	Split *Split
 	// Filters, if set, selects a filtered broadcast: To[i] gets all rows that match Filters[i]. A
 	// nil entry matches every row.
-	Near []*Near
+	Filters []*RangeFilter
 }
 
 // Split is a range partitioning of an integer key. Owners[i] receives [Bounds[i-1], Bounds[i]), and

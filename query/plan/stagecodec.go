@@ -98,7 +98,7 @@ func (w *encoder) join(n *Join) {
 }
 
 // invalidNode is the placeholder that is returned after a decoding error.
-var nothing = &Values{}
+var invalidNode = &Values{}
 
 func (d *decoder) node() Node {
 	if d.depth++; d.depth > maxNodeDepth {
@@ -106,7 +106,7 @@ func (d *decoder) node() Node {
 	}
 	defer func() { d.depth-- }()
 	if d.err != nil {
-		return nothing
+		return invalidNode
 	}
 	switch tag := d.byte(); tag {
 	case tagRedistribute:
@@ -136,7 +136,7 @@ func (d *decoder) node() Node {
 		return d.joinNode()
 	default:
 		d.fail("unknown operator tag %d", tag)
-		return nothing
+		return invalidNode
 	}
 }
 
@@ -158,9 +158,9 @@ func typesAsColumns(exprs []Expr) []OutCol {
 }
 
 func (d *decoder) mergeAgg() Node {
-	m := &MergeAgg{Input: d.input(), Groups: int(d.uint32()), Aggs: d.aggs(), Wanted: wantAll()}
+	m := &MergeAgg{Input: d.input(), Groups: int(d.uint32()), Aggs: d.aggs(), Pushdown: allGroups()}
 	if d.err != nil {
-		return nothing
+		return invalidNode
 	}
 	in := m.Input.Columns()
 	types := []schema.Type{}
@@ -169,7 +169,7 @@ func (d *decoder) mergeAgg() Node {
 	}
 	if m.Groups > len(in) || !slices.EqualFunc(in[m.Groups:], types, func(c OutCol, t schema.Type) bool { return c.Type == t }) {
 		d.fail("partial aggregation states do not match the aggregate functions")
-		return nothing
+		return invalidNode
 	}
 	m.Out = append(slices.Clone(in[:m.Groups]), results(m.Aggs)...)
 	return m
@@ -186,17 +186,17 @@ func results(aggs []AggCall) []OutCol {
 func (d *decoder) aggregate() Node {
 	a := &Aggregate{Input: d.input(), GroupBy: d.exprs(), Aggs: d.aggs(), Partial: d.bool()}
 	if d.err != nil {
-		return nothing
+		return invalidNode
 	}
 	for i := range a.Aggs {
 		if c := &a.Aggs[i]; len(c.Args) != len(c.Spec.Args) || c.Filter != nil && c.Filter.Type() != schema.Bool {
 			d.fail("invalid arguments for aggregate function %s", c.Spec.Name)
-			return nothing
+			return invalidNode
 		}
 	}
 	a.Out = typesAsColumns(a.GroupBy)
 	if a.Partial {
-		a.Out = append(a.Out, states(a.Aggs)...)
+		a.Out = append(a.Out, stateColumns(a.Aggs)...)
 	} else {
 		a.Out = append(a.Out, results(a.Aggs)...)
 	}
@@ -204,7 +204,7 @@ func (d *decoder) aggregate() Node {
 }
 
 // stateColumns returns the columns that hold the partial states of aggs.
-func states(aggs []AggCall) (out []OutCol) {
+func stateColumns(aggs []AggCall) (out []OutCol) {
 	for i := range aggs {
 		for _, t := range aggs[i].Spec.StateTypes() {
 			out = append(out, OutCol{Type: t})
@@ -216,7 +216,7 @@ func states(aggs []AggCall) (out []OutCol) {
 func (d *decoder) joinNode() Node {
 	n := &Join{Left: d.node(), Right: d.node(), Kind: JoinKind(d.byte()), BuildLeft: d.bool()}
 	if d.err != nil {
-		return nothing
+		return invalidNode
 	}
 	left, right := inputCols(n.Left), inputCols(n.Right)
 	d.cols = left
@@ -234,7 +234,7 @@ func (d *decoder) joinNode() Node {
 	}
 	if n.Kind > JoinAnti || len(n.LeftKeys) == 0 || len(n.LeftKeys) != len(n.RightKeys) {
 		d.fail("invalid join: type %d, %d left keys, %d right keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
-		return nothing
+		return invalidNode
 	}
 	n.Out = slices.Clone(n.Left.Columns())
 	if n.Kind != JoinSemi && n.Kind != JoinAnti {

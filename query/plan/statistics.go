@@ -33,17 +33,17 @@ type StatisticsOf func(table uint32) Statistics
 const unknownRows = 100_000
 
 // tableSizes maps table IDs to the row counts that a plan was optimized for.
-type sizes map[uint32]float64
+type tableSizes map[uint32]float64
 
 // staleFactor is the factor by which a table can grow or shrink before its plans are stale.
-const outgrown = 2
+const staleFactor = 2
 
 // Stale reports whether a table has grown or shrunk enough that the query should be re-planned. A
 // plan that does not depend on statistics is never stale.
-func (q *Query) Outgrown(of StatisticsOf) bool {
+func (q *Query) Stale(of StatisticsOf) bool {
 	for id, was := range q.sizes {
 		now := tableRows(of, id)
-		if now > was*outgrown || now < was/outgrown {
+		if now > was*staleFactor || now < was/staleFactor {
 			return true
 		}
 	}

@@ -96,7 +96,7 @@ func RenameColumns(text string, kind schema.ExpressionKind, names map[string]str
 			if !c.refersTo(old) {
 				continue
 			}
-			spelling := quoted(now)
+			spelling := quoteIdentifier(now)
 			if kind == schema.ColumnExpression && !c.name.Quoted {
 				spelling = fn.QuoteIdent(now)
 			}
@@ -113,7 +113,7 @@ func sequenceLiterals(e *sql.Expression) (literals []*pg.A_Const) {
 		if call == nil || len(call.Args) == 0 {
 			return
 		}
-		parts := names(call.Funcname)
+		parts := nameParts(call.Funcname)
 		if !slices.Contains([]string{"nextval", "currval", "setval"}, parts[len(parts)-1]) {
 			return
 		}
@@ -141,7 +141,7 @@ func ReferencedObjects(text string) (sequences []string, functions [][]string) {
 	}
 	sql.Walk(e.Root(), func(n *pg.Node) {
 		if call := n.GetFuncCall(); call != nil {
-			functions = append(functions, names(call.Funcname))
+			functions = append(functions, nameParts(call.Funcname))
 		}
 	})
 	return sequences, functions
@@ -177,7 +177,7 @@ func MutableFunction(root Node) (name string) {
 	}
 	for _, e := range outputs {
 		walk(e, func(x Expr) bool {
-			// Whether || is immutable depends on its argument types: see AsSessionSays.
+			// Whether || is immutable depends on its argument types: see DependsOnSession.
 			if c, ok := x.(*Call); ok && c.Fn.Name != "||" && (c.Fn.Volatility != fn.Immutable || c.Fn.NeedsSession) {
 				name = c.Fn.Name
 			}

@@ -84,7 +84,7 @@ func isPosition(field string) bool {
 }
 
 // WithoutPositions returns a copy of a tree with all source positions set to -1.
-func Unplaced(n *pg.Node) *pg.Node {
+func WithoutPositions(n *pg.Node) *pg.Node {
 	n = proto.Clone(n).(*pg.Node)
 	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
 		for i := range m.Descriptor().Fields().Len() {

@@ -18,7 +18,7 @@ type Temporal struct {
 	// Clauses are the statement's time clauses, from which the broker computes the spans. Nil means
 	// the session's setting, or else the latest state over all valid time. They are not sent to
 	// servers.
-	Asked struct{ System, Valid *TimeClause }
+	Clauses struct{ System, Valid *TimeClause }
 	// Known is the retained range of valid time, and Base the first commit at which a system-time
 	// range can start. Both are zero if no history has expired.
 	Known TimeSpan
@@ -91,7 +91,7 @@ func (t *Temporal) clone() *Temporal {
 		return nil
 	}
 	out := *t
-	for _, c := range []**TimeClause{&out.Asked.System, &out.Asked.Valid} {
+	for _, c := range []**TimeClause{&out.Clauses.System, &out.Clauses.Valid} {
 		if *c != nil {
 			own := **c
 			*c = &own
@@ -101,11 +101,11 @@ func (t *Temporal) clone() *Temporal {
 }
 
 // eachSlot calls f with a pointer to each expression, including nil ones. t may be nil.
-func (t *Temporal) each(f func(*Expr)) {
+func (t *Temporal) eachSlot(f func(*Expr)) {
 	if t == nil {
 		return
 	}
-	for _, c := range []*TimeClause{t.Asked.System, t.Asked.Valid} {
+	for _, c := range []*TimeClause{t.Clauses.System, t.Clauses.Valid} {
 		if c != nil {
 			f(&c.From.Expr)
 			f(&c.To.Expr)
@@ -140,7 +140,7 @@ func (l *Leaf) ForPruning() *Leaf {
 
 // ImpliesFilterOf reports whether the filter of l textually contains every conjunct of the filter
 // of another leaf over the same table. It is false if that leaf has no filter.
-func (l *Leaf) Demands(of *Leaf) bool {
+func (l *Leaf) ImpliesFilterOf(of *Leaf) bool {
 	if of == nil || of.Filter == nil {
 		return false
 	}
@@ -257,7 +257,7 @@ func (d *decoder) temporal() *Temporal {
 
 // lowerTimes lowers the expressions of the time clauses, in place.
 func (p *planner) lowerTimes(t *Temporal, outer *outerLink) (err error) {
-	t.each(func(e *Expr) {
+	t.eachSlot(func(e *Expr) {
 		if *e != nil && err == nil {
 			*e, err = p.lower(*e, newLayout(nil, outer))
 		}

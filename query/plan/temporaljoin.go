@@ -76,14 +76,14 @@ func validTime(items []*nsItem) (from, to Expr, err error) {
 	if found == nil {
 		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "SEQUENCED JOIN requires temporal tables on both sides")
 	}
-	f, _ := found.pseudo("_valid_from")
-	t, _ := found.pseudo("_valid_to")
+	f, _ := found.pseudoColumn("_valid_from")
+	t, _ := found.pseudoColumn("_valid_to")
 	return found.ref(f, -1), found.ref(t, -1), nil
 }
 
 // bindPerRowTime binds FOR SYSTEM_TIME AS OF a column of the other join input. The scan reads all
 // versions, and join predicates select the version that was current at that time.
-func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
+func (b *binder) bindPerRowTime(rel *relation, p sql.TimePoint, sc *scope) error {
 	if p.Kind == sql.PointTag {
 		return sqlerr.Unsupported("a tag name that varies by row").At(nodeLoc(p.Node))
 	}
@@ -91,15 +91,15 @@ func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 	if p.Kind == sql.PointTime {
 		from, to = "_sys_from_at", "_sys_to_at"
 	}
-	f, _ := rel.pseudo(from)
-	t, _ := rel.pseudo(to)
+	f, _ := rel.pseudoColumn(from)
+	t, _ := rel.pseudoColumn(to)
 	x := exprBinder{binder: b, sc: sc, clause: "FOR SYSTEM_TIME"}
 	at, err := x.expr(p.Node)
 	if err == nil {
 		at, err = b.coerce(at, rel.cols[f].typ, false, nodeLoc(p.Node))
 	}
 	if err == nil {
-		err = b.mustRemember(rel, at)
+		err = b.checkHorizon(rel, at)
 	}
 	if err != nil {
 		return err
@@ -112,22 +112,22 @@ func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 	if err != nil {
 		return err
 	}
-	b.known = append(b.known, begun, &Or{Args: []Expr{&IsNull{Arg: rel.ref(t, -1)}, over}})
+	b.timePredicates = append(b.timePredicates, begun, &Or{Args: []Expr{&IsNull{Arg: rel.ref(t, -1)}, over}})
 	return nil
 }
 
 // perRowSystemTime returns the value of a system time pseudocolumn of a table that is read as of a
 // column, or nil for any other column. The scan reads all of system time, but the statement must
 // see what a query as of a single commit sees: no row has been superseded yet.
-func (r *relation) perRowSystemTime(col, loc int) Expr {
-	if r.temporal == nil || r.temporal.Asked.System == nil || !r.temporal.Asked.System.PerRow {
+func perRowSystemTime(r *relation, col, loc int) Expr {
+	if r.temporal == nil || r.temporal.Clauses.System == nil || !r.temporal.Clauses.System.PerRow {
 		return nil
 	}
 	switch r.cols[col].pseudo {
 	case "_sys_from":
-		col, _ = r.pseudo("_commit")
+		col, _ = r.pseudoColumn("_commit")
 	case "_sys_from_at":
-		col, _ = r.pseudo("_asserted_at")
+		col, _ = r.pseudoColumn("_asserted_at")
 	case "_sys_to", "_sys_to_at":
 		return &Const{Value: column.NullValue(r.cols[col].typ)}
 	default:
@@ -138,15 +138,15 @@ func (r *relation) perRowSystemTime(col, loc int) Expr {
 
 // checkHorizon makes the query fail for any left row whose time is before the table's history
 // horizon. The check must also see the rows that have no match.
-func (b *binder) mustRemember(rel *relation, at Expr) error {
+func (b *binder) checkHorizon(rel *relation, at Expr) error {
 	var commit uint64
 	var micros int64
 	if h := b.ctx.Session; h != nil {
 		commit, micros = h.KnownSince(rel.table.Table.ID)
 	}
-	b.moving = true // the plan depends on the current horizon
+	b.uncacheable = true // the plan depends on the current horizon
 	since := column.IntValue(schema.Int64, int64(commit))
-	rel.temporal.Asked.System.To = TimePoint{Kind: sql.PointVersion, Expr: &Const{Value: since}}
+	rel.temporal.Clauses.System.To = TimePoint{Kind: sql.PointVersion, Expr: &Const{Value: since}}
 	if commit == 0 {
 		return nil
 	}
@@ -157,23 +157,23 @@ func (b *binder) mustRemember(rel *relation, at Expr) error {
 	if err != nil {
 		return err
 	}
-	f, _ := rel.pseudo("_sys_from")
-	b.demanded = &demanded{known, &IsNull{Arg: rel.ref(f, -1), Negated: true}}
+	f, _ := rel.pseudoColumn("_sys_from")
+	b.horizonCheck = &horizonCheck{known, &IsNull{Arg: rel.ref(f, -1), Negated: true}}
 	return nil
 }
 
 // horizonCheck holds the check for each left row of a join, and the predicate that the row has a
 // match.
-type demanded struct{ known, partner Expr }
+type horizonCheck struct{ known, partner Expr }
 
 // apply adds the check above a join. An inner join becomes a filtered left join, so that the check
 // sees all left rows. d may be nil.
-func (d *demanded) of(item *joinItem) fromItem {
+func (d *horizonCheck) apply(item *joinItem) fromItem {
 	if d == nil {
 		return item
 	}
 	all := &fromGroup{items: []fromItem{item}, where: []Expr{d.known}}
-	if item.whole = true; item.kind == JoinInner {
+	if item.keepOuter = true; item.kind == JoinInner {
 		item.kind, all.where = JoinLeft, append(all.where, d.partner)
 	}
 	return all
@@ -181,7 +181,7 @@ func (d *demanded) of(item *joinItem) fromItem {
 
 // perRowTime returns the point of FOR SYSTEM_TIME AS OF if it references a column, and nil
 // otherwise.
-func perRow(t *sql.Times) *sql.TimePoint {
+func perRowTime(t *sql.Times) *sql.TimePoint {
 	if t == nil || t.System == nil || t.System.Kind != sql.TimeAsOf || !hasColumn(t.System.From.Node) {
 		return nil
 	}
@@ -199,12 +199,12 @@ func hasColumn(n *pg.Node) (found bool) {
 
 // addAsofBounds adds the implicit predicates of an ASOF JOIN: a temporal match must still be valid,
 // and the match must be within TOLERANCE.
-func (b *binder) nearestWithin(item *joinItem) error {
-	left, at, op, err := item.nearest()
+func (b *binder) addAsofBounds(item *joinItem) error {
+	left, at, op, err := asofInequality(item)
 	if left == nil || err != nil {
 		return err // the physical planner rejects a missing inequality
 	}
-	right := bare(at)
+	right := stripCasts(at)
 	far, err := b.toleranceOf(item, right)
 	if err != nil {
 		return err
@@ -214,8 +214,8 @@ func (b *binder) nearestWithin(item *joinItem) error {
 		item.on = append(item.on, cond)
 		return err
 	}
-	begins, ok := right.(*colVar)
-	if !ok || !begins.rel.beginsAt(begins.col) || op == "<" || op == "<=" {
+	begins, ok := right.(*columnVar)
+	if !ok || !isValidFrom(begins.rel, begins.col) || op == "<" || op == "<=" {
 		switch {
 		case far == nil:
 			return nil
@@ -228,14 +228,14 @@ func (b *binder) nearestWithin(item *joinItem) error {
 		}
 		return add("<=", left, last)
 	}
-	to, _ := begins.rel.pseudo("_valid_to")
+	to, _ := begins.rel.pseudoColumn("_valid_to")
 	end := begins.rel.ref(to, -1)
 	if far == nil {
 		// For one key and one commit, at most one row is valid at a time, so an ordinary join
 		// suffices.
-		asked := begins.rel.temporal.Asked.System
-		known := asked == nil || asked.Kind == sql.TimeAsOf || len(b.known) > 0
-		item.asof = len(relsOf(item.right)) > 1 || !known || !tellsApart(at) || !begins.rel.keyed(item.on)
+		asked := begins.rel.temporal.Clauses.System
+		known := asked == nil || asked.Kind == sql.TimeAsOf || len(b.timePredicates) > 0
+		item.asof = len(relsOf(item.right)) > 1 || !known || !castsAreInjective(at) || !bindsWholeKey(begins.rel, item.on)
 		return add("<", left, end)
 	}
 	if begins.rel.table.Table.Temporal().Forward { // a row is valid until the next one, so the tolerance counts from its start
@@ -254,17 +254,17 @@ func (b *binder) nearestWithin(item *joinItem) error {
 }
 
 // isValidFrom reports whether a column is the start of a temporal table's valid time.
-func (r *relation) beginsAt(col int) bool {
+func isValidFrom(r *relation, col int) bool {
 	return r.temporal != nil && (r.cols[col].pseudo == "_valid_from" || r.cols[col].source >= 0 && r.table.Table.Schema.Fields[r.cols[col].source].Name == r.table.Table.Temporal().ValidFrom)
 }
 
 // bindsWholeKey reports whether the predicates equate every key column of a temporal table with an
 // outside value.
-func (r *relation) keyed(conds []Expr) bool {
+func bindsWholeKey(r *relation, conds []Expr) bool {
 	for _, name := range r.table.Table.Temporal().Key {
 		if !slices.ContainsFunc(conds, func(c Expr) bool {
 			x, ok := c.(*Call)
-			return ok && x.Fn.Name == "=" && (r.isKey(x.Args[0], name) && !r.in(x.Args[1]) || r.isKey(x.Args[1], name) && !r.in(x.Args[0]))
+			return ok && x.Fn.Name == "=" && (isKeyColumn(r, x.Args[0], name) && !referencedIn(r, x.Args[1]) || isKeyColumn(r, x.Args[1], name) && !referencedIn(r, x.Args[0]))
 		}) {
 			return false
 		}
@@ -273,19 +273,19 @@ func (r *relation) keyed(conds []Expr) bool {
 }
 
 // isKeyColumn reports whether e is the named column of r, possibly under injective casts.
-func (r *relation) isKey(e Expr, name string) bool {
-	v, ok := bare(e).(*colVar)
-	return ok && tellsApart(e) && v.rel == r && r.cols[v.col].source >= 0 && r.table.Table.Schema.Fields[r.cols[v.col].source].Name == name
+func isKeyColumn(r *relation, e Expr, name string) bool {
+	v, ok := stripCasts(e).(*columnVar)
+	return ok && castsAreInjective(e) && v.rel == r && r.cols[v.col].source >= 0 && r.table.Table.Schema.Fields[r.cols[v.col].source].Name == name
 }
 
 // referencedIn reports whether e references a column of r.
-func (r *relation) in(e Expr) bool {
-	return contains(e, func(x Expr) bool { v, ok := x.(*colVar); return ok && v.rel == r })
+func referencedIn(r *relation, e Expr) bool {
+	return contains(e, func(x Expr) bool { v, ok := x.(*columnVar); return ok && v.rel == r })
 }
 
 // asofInequality returns the inequality of an ASOF JOIN as left op right. left is nil if there is
 // none.
-func (j *joinItem) nearest() (left, right Expr, op string, err error) {
+func asofInequality(j *joinItem) (left, right Expr, op string, err error) {
 	l, r := relsOf(j.left), relsOf(j.right)
 	all := l.union(r)
 	side := func(e Expr, rels relSet) bool {
@@ -299,7 +299,7 @@ func (j *joinItem) nearest() (left, right Expr, op string, err error) {
 		}
 		a, z, word := x.Args[0], x.Args[1], x.Fn.Name
 		if side(a, r) {
-			a, z, word = z, a, mirrored[word]
+			a, z, word = z, a, commutedOperators[word]
 		}
 		switch {
 		case !side(a, l) || !side(z, r):
@@ -314,21 +314,21 @@ func (j *joinItem) nearest() (left, right Expr, op string, err error) {
 }
 
 // stripCasts removes all casts around an expression.
-func bare(e Expr) Expr {
+func stripCasts(e Expr) Expr {
 	if c, ok := e.(*Cast); ok {
-		return bare(c.Arg)
+		return stripCasts(c.Arg)
 	}
 	return e
 }
 
 // castsAreInjective reports whether the casts around an expression keep distinct values distinct.
-func tellsApart(e Expr) bool {
+func castsAreInjective(e Expr) bool {
 	c, ok := e.(*Cast)
 	if !ok {
 		return true
 	}
 	from := c.Arg.Type()
-	return tellsApart(c.Arg) && (schema.Widens(from, c.Typ) || from.ID == schema.TypeDate && c.Typ.IsTime())
+	return castsAreInjective(c.Arg) && (schema.Widens(from, c.Typ) || from.ID == schema.TypeDate && c.Typ.IsTime())
 }
 
 // toleranceOf binds the TOLERANCE of an ASOF JOIN, or returns nil. right is the right operand of

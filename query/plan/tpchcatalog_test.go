@@ -9,22 +9,22 @@ import (
 )
 
 // tableStats implements plan.Statistics with fixed numbers.
-type tableNumbers struct {
-	rows float64
-	cols map[uint32]ColumnStatistics
+type tableStats struct {
+	rowCount float64
+	cols     map[uint32]ColumnStatistics
 }
 
-func (s *tableNumbers) Rows() float64                     { return s.rows }
-func (s *tableNumbers) Column(id uint32) ColumnStatistics { return s.cols[id] }
+func (s *tableStats) Rows() float64                     { return s.rowCount }
+func (s *tableStats) Column(id uint32) ColumnStatistics { return s.cols[id] }
 
-// tpchCatalog has the tables of TPC-H with about the statistics of scale factor 1.
-func tpchCatalog() (*testCatalog, StatisticsOf) {
-	c := &testCatalog{rels: map[string]*Relation{}}
-	stats := map[uint32]*tableNumbers{}
+// TPCH has the tables of TPC-H with about the statistics of scale factor 1.
+func TPCH() (*mapCatalog, StatisticsOf) {
+	c := &mapCatalog{rels: map[string]*Relation{}}
+	stats := map[uint32]*tableStats{}
 	id := uint32(0)
 	add := func(name string, rows float64, cols ...any) {
 		id++
-		n := &tableNumbers{rows: rows, cols: map[uint32]ColumnStatistics{}}
+		n := &tableStats{rowCount: rows, cols: map[uint32]ColumnStatistics{}}
 		var defs []string
 		for i := 0; i < len(cols); i += 2 {
 			defs = append(defs, cols[i].(string))
@@ -39,7 +39,7 @@ func tpchCatalog() (*testCatalog, StatisticsOf) {
 			}
 			n.cols[uint32(i/2+1)] = s
 		}
-		r := table(id, name, "", defs...)
+		r := storedTable(id, name, "", defs...)
 		r.Table.Type = schema.Offline
 		c.rels["public."+name] = r
 		stats[id] = n

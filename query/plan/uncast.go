@@ -12,13 +12,13 @@ import (
 // unwrapCast rewrites column::wider op constant to column op constant, so that indexes and
 // statistics apply. It returns nil if the result could differ. An unrepresentable constant is
 // rounded down: int_column >= 2.5 becomes int_column > 2.
-func (z *normalizer) uncast(e *Call, c *Cast, k column.Value) Expr {
+func (z *normalizer) unwrapCast(e *Call, c *Cast, k column.Value) Expr {
 	if !z.rules.enabled(ruleUnwrapCast) {
 		return nil
 	}
 	op, from := e.Fn.Name, c.Arg.Type()
 	if c.Typ == schema.TimestampTZ && k.Type.ID == schema.TypeTimestampTZ && (from.ID == schema.TypeTimestamp || from == schema.Date) {
-		return z.uncastZone(e, c, k)
+		return z.unwrapZoneCast(e, c, k)
 	}
 	lo, exact, ok := narrow(k, from)
 	if !ok || !preservesValues(from, c.Typ) {
@@ -64,7 +64,7 @@ func preservesValues(from, to schema.Type) bool {
 // unwrapZoneCast rewrites (timestamp or date)::timestamptz op constant. In UTC, it compares with
 // the constant's local time. In other zones, daylight saving makes that ambiguous, so it keeps the
 // comparison and adds an implied one with a day's margin for indexes and statistics.
-func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
+func (z *normalizer) unwrapZoneCast(e *Call, c *Cast, k column.Value) Expr {
 	local, err := fn.CastValue(z.ctx, k, schema.Timestamp)
 	if err != nil || !z.stable || local.I == math.MinInt64 || local.I == math.MaxInt64 {
 		return nil
@@ -82,7 +82,7 @@ func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
 		if wide == c.Arg {
 			return call
 		}
-		return z.uncast(call, wide.(*Cast), v)
+		return z.unwrapCast(call, wide.(*Cast), v)
 	}
 	if isUTC(z.ctx.Zone) {
 		return compare(e.Fn.Name, local)
@@ -115,7 +115,7 @@ func isUTC(zone string) bool {
 }
 
 // unwrapCastIn is unwrapCast for an IN list. It drops the values that the column cannot represent.
-func (z *normalizer) uncastIn(e *In, c *Cast) Expr {
+func (z *normalizer) unwrapCastIn(e *In, c *Cast) Expr {
 	t := c.Arg.Type()
 	if !z.rules.enabled(ruleUnwrapCast) || !preservesValues(t, c.Typ) {
 		return nil

@@ -15,7 +15,7 @@ func unionLeaves(n Node, rules ruleConfig) []*Leaf {
 	var out []*Leaf
 	for _, in := range u.Inputs() {
 		part := unionLeaves(in, rules)
-		if l, ok := in.(*Leaf); ok && fusable(l) && len(l.Joins) == 0 {
+		if l, ok := in.(*Leaf); ok && isPlainScan(l) && len(l.Joins) == 0 {
 			part = []*Leaf{l}
 		}
 		if part == nil || !slices.EqualFunc(in.Columns(), u.Out, func(a, b OutCol) bool { return a.Type == b.Type }) {
@@ -30,7 +30,7 @@ func unionLeaves(n Node, rules ruleConfig) []*Leaf {
 // nil for other operators, or if f returns nil.
 func (p *planner) inLeaves(n Node, f func(*Leaf) *Leaf) Node {
 	leaves := unionLeaves(n, p.rules)
-	if fusable(n) {
+	if isPlainScan(n) {
 		leaves = []*Leaf{n.(*Leaf)}
 	}
 	var out Node

@@ -29,7 +29,7 @@ type unnester struct {
 
 // decorrelate applies decorrelation and eager aggregation to q and all nested queries. It reports
 // whether anything changed.
-func unnest(q *query, d fn.Dialect, s StatisticsOf, rules ruleConfig) bool {
+func decorrelate(q *query, d fn.Dialect, s StatisticsOf, rules ruleConfig) bool {
 	u := unnester{dialect: d, statistics: s, rules: rules, seen: map[*query]bool{}}
 	u.query(q)
 	return u.changed
@@ -41,11 +41,11 @@ func (u *unnester) query(q *query) {
 		return
 	}
 	u.seen[q] = true
-	q.inner(u.query)
+	q.eachNested(u.query)
 	found := false
-	q.slots(func(e *Expr) {
+	q.eachSlot(func(e *Expr) {
 		walk(*e, func(x Expr) bool {
-			if s, ok := x.(*subExpr); ok {
+			if s, ok := x.(*subqueryExpr); ok {
 				found = true
 				u.query(s.query)
 			}
@@ -58,17 +58,17 @@ func (u *unnester) query(q *query) {
 	}
 	if b.grouped && q.only(rewritableOutput|clauseGapFill) {
 		if u.rules.enabled(ruleEagerAggregation) {
-			u.groupEarly(b)
+			u.aggregateBeforeLeftJoin(b)
 		}
 		if u.rules.enabled(ruleEagerKeyAggregation) {
-			u.groupNarrow(b)
+			u.aggregateByJoinKey(b)
 		}
 	}
 	if !found || len(b.from.items) == 0 {
 		return
 	}
 	if u.rules.enabled(ruleSplitAggregation) && q.only(rewritableOutput|clauseOuterAggregate) {
-		u.overGroups(b)
+		u.splitAggregation(b)
 	}
 	if q.only(rewritableOutput | clauseOuterAggregate | clauseGroupingSets | clauseGapFill) {
 		j := subJoins{unnester: u, body: b, local: relsOf(b.from)}
@@ -87,7 +87,7 @@ type subJoins struct {
 
 // replacedSub is a subquery and its replacement.
 type replacedSub struct {
-	sub *subExpr
+	sub *subqueryExpr
 	by  Expr
 }
 
@@ -121,8 +121,8 @@ func (j *subJoins) rewrite() {
 
 // expr replaces the subqueries of an expression.
 func (j *subJoins) expr(e Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
-		if s, ok := x.(*subExpr); ok {
+	return Rewrite(e, func(x Expr) Expr {
+		if s, ok := x.(*subqueryExpr); ok {
 			return j.subquery(s)
 		}
 		return x
@@ -131,9 +131,9 @@ func (j *subJoins) expr(e Expr) Expr {
 
 // grouped decorrelates the subqueries inside the aggregates and group keys of e.
 func (j *subJoins) grouped(e Expr, groups []Expr) Expr {
-	return rewrite(e, func(x Expr) Expr {
+	return Rewrite(e, func(x Expr) Expr {
 		for i, g := range j.body.groupBy {
-			if g != groups[i] && equal(g, x) {
+			if g != groups[i] && SameExpr(g, x) {
 				return groups[i]
 			}
 		}
@@ -151,7 +151,7 @@ var decorrelationRules = map[SubqueryKind]Rules{
 }
 
 // subquery returns the replacement for s, or s if it cannot be decorrelated.
-func (j *subJoins) subquery(s *subExpr) Expr {
+func (j *subJoins) subquery(s *subqueryExpr) Expr {
 	if s.fetched || !j.rules.enabled(decorrelationRules[s.kind]) || isVolatile(s.query) || !readsStored(s.query) {
 		return s
 	}
@@ -189,7 +189,7 @@ func readsStored(q *query) bool {
 // connects reports whether a subquery can become a join with the relations of this
 // SELECT.
 func (j *subJoins) connects(c *correlation) bool {
-	return len(c.loose) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.used(k.out)) > 0 })
+	return len(c.residual) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.used(k.out)) > 0 })
 }
 
 // derive joins the subquery, grouped by its keys and with extra outputs. It returns the derived
@@ -221,7 +221,7 @@ func (c *correlation) grouped(outputs []Expr) (rel *relation, on []Expr, first i
 	for _, e := range slices.Concat(b.groupBy, outputs) {
 		name := exprName(e)
 		b.targets = append(b.targets, target{name: name, expr: e})
-		q.cols = append(q.cols, queryCol{name: name, typ: e.Type()})
+		q.cols = append(q.cols, outputColumn{name: name, typ: e.Type()})
 	}
 	rel = newQueryRelation("subquery", q)
 	for i, k := range c.keys {
@@ -240,7 +240,7 @@ func (j *subJoins) install() {
 	inner := &fromGroup{items: b.from.items}
 	var rest []Expr
 	for _, c := range b.from.where {
-		if added.lacks(c) {
+		if added.unusedBy(c) {
 			inner.where = append(inner.where, c)
 		} else {
 			rest = append(rest, c)

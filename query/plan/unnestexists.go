@@ -13,15 +13,15 @@ func (j *subJoins) condition(c Expr) Expr {
 	if n, ok := c.(*Not); ok {
 		e = n.Arg
 	}
-	s, ok := e.(*subExpr)
-	if !ok || !(&semi{kind: JoinSemi}).keeps(s) {
+	s, ok := e.(*subqueryExpr)
+	if !ok || !(&semiJoinSpec{kind: JoinSemi}).accepts(s) {
 		return j.expr(c)
 	}
-	j.simplify(s)
+	j.wrapSubquery(s)
 	if s.kind == SubqueryExists && j.rules.enabled(ruleDecorrelateExists) && !isVolatile(s.query) {
 		j.groupExists(s)
 	}
-	if _, ok := semiJoin(c, j.local, j.rules); ok {
+	if _, ok := matchSemiJoin(c, j.local, j.rules); ok {
 		return c
 	}
 	return j.expr(c)
@@ -30,11 +30,11 @@ func (j *subJoins) condition(c Expr) Expr {
 // wrapSubquery moves the query of EXISTS or IN into a derived table, which leaves a
 // select-project-join query. If the query aggregates, its correlation keys are added to the group
 // key.
-func (j *subJoins) simplify(s *subExpr) {
+func (j *subJoins) wrapSubquery(s *subqueryExpr) {
 	if !j.rules.enabled(ruleWrapSubquery) || plainBody(s.query) != nil || !readsStored(s.query) {
 		return
 	}
-	if definedIn(s.query).holdsQuery(s.query) {
+	if definedIn(s.query).coversQuery(s.query) {
 		if s.kind != SubqueryExists {
 			inner := *s.query
 			*s.query = *filterOf(newQueryRelation("", &inner), nil)
@@ -48,11 +48,11 @@ func (j *subJoins) simplify(s *subExpr) {
 		return
 	}
 	c, ok := j.correlate(q, b)
-	if !ok || !j.connects(&c) || b.having != nil && !c.inside.holds(b.having) {
+	if !ok || !j.connects(&c) || b.having != nil && !c.inside.covers(b.having) {
 		return
 	}
 	for _, t := range b.targets {
-		if !c.inside.holds(t.expr) {
+		if !c.inside.covers(t.expr) {
 			return
 		}
 	}
@@ -64,7 +64,7 @@ func (j *subJoins) simplify(s *subExpr) {
 	for _, k := range c.keys {
 		grouped.groupBy = append(grouped.groupBy[:len(grouped.groupBy):len(grouped.groupBy)], k.in)
 		grouped.targets = append(grouped.targets[:len(grouped.targets):len(grouped.targets)], target{name: exprName(k.in), expr: k.in})
-		inner.cols = append(inner.cols, queryCol{name: exprName(k.in), typ: k.in.Type()})
+		inner.cols = append(inner.cols, outputColumn{name: exprName(k.in), typ: k.in.Type()})
 	}
 	rel := newQueryRelation("", inner)
 	var where []Expr
@@ -80,23 +80,23 @@ func filterOf(rel *relation, where []Expr) *query {
 	c := rel.cols[0]
 	return &query{
 		body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel: rel}}, where: where}, targets: []target{{name: c.name, expr: rel.ref(0, -1)}}},
-		cols: []queryCol{{name: c.name, typ: c.typ}},
+		cols: []outputColumn{{name: c.name, typ: c.typ}},
 	}
 }
 
 // groupExists rewrites EXISTS (SELECT … WHERE k = outer.k AND x <> outer.x), or another
 // inequality. Such a row exists exactly if min(x) or max(x) of the key qualifies, so each outer row
 // needs only one match.
-func (j *subJoins) groupExists(s *subExpr) {
+func (j *subJoins) groupExists(s *subqueryExpr) {
 	b := plainBody(s.query)
 	if b == nil || !readsStored(s.query) {
 		return
 	}
 	c, ok := j.correlate(s.query, b)
-	if !ok || len(c.keys) == 0 || len(c.loose) != 1 {
+	if !ok || len(c.keys) == 0 || len(c.residual) != 1 {
 		return
 	}
-	e, ok := c.extremes(c.loose[0], j.dialect)
+	e, ok := c.extremes(c.residual[0], j.dialect)
 	if !ok {
 		return
 	}
@@ -125,7 +125,7 @@ func (c *correlation) extremes(e Expr, d fn.Dialect) (x extremes, ok bool) {
 	x.cmp = cmp
 	name := cmp.Fn.Name
 	if in == cmp.Args[1] {
-		x.in, name = 1, mirrored[name]
+		x.in, name = 1, commutedOperators[name]
 	}
 	var names []string
 	switch name {
@@ -162,9 +162,9 @@ func (x *extremes) ofAll(c *correlation) Expr {
 	var parts []Expr
 	for _, a := range x.aggs {
 		b := &selectBody{from: &fromGroup{items: c.items, where: c.own}, grouped: true, targets: []target{{name: exprName(a), expr: a}}}
-		q := &query{body: b, cols: []queryCol{{name: exprName(a), typ: a.Type()}}}
+		q := &query{body: b, cols: []outputColumn{{name: exprName(a), typ: a.Type()}}}
 		args := []Expr{x.cmp.Args[0], x.cmp.Args[1]}
-		args[x.in] = &subExpr{kind: SubqueryScalar, query: q, typ: a.Type()}
+		args[x.in] = &subqueryExpr{kind: SubqueryScalar, query: q, typ: a.Type()}
 		parts = append(parts, &Call{Fn: x.cmp.Fn, Args: args, Typ: x.cmp.Typ})
 	}
 	return isTrueExpr(foldLogic(parts, true))
@@ -172,8 +172,8 @@ func (x *extremes) ofAll(c *correlation) Expr {
 
 // exists decorrelates an EXISTS that is nested in an expression, as a left join with the subquery's
 // distinct keys.
-func (j *subJoins) exists(s *subExpr) Expr {
-	j.simplify(s)
+func (j *subJoins) exists(s *subqueryExpr) Expr {
+	j.wrapSubquery(s)
 	b := plainBody(s.query)
 	if b == nil {
 		return s
@@ -182,13 +182,13 @@ func (j *subJoins) exists(s *subExpr) Expr {
 	switch {
 	case !ok:
 		return s
-	case len(c.loose) == 1:
-		x, ok := c.extremes(c.loose[0], j.dialect)
+	case len(c.residual) == 1:
+		x, ok := c.extremes(c.residual[0], j.dialect)
 		if ok && len(c.keys) == 0 {
 			j.changed = true
 			return x.ofAll(&c)
 		}
-		if c.loose = nil; !ok || !j.connects(&c) {
+		if c.residual = nil; !ok || !j.connects(&c) {
 			return s
 		}
 		rel, first := j.derive(&c, x.aggs)
@@ -206,11 +206,11 @@ func isTrueExpr(e Expr) Expr {
 
 // quantified decorrelates x op ANY (SELECT y … WHERE k = outer.k). ALL becomes NOT ANY with the
 // negated operator.
-func (j *subJoins) quantified(s *subExpr) Expr {
-	if definedIn(s.query).holdsQuery(s.query) { // uncorrelated, so it runs once
+func (j *subJoins) quantified(s *subqueryExpr) Expr {
+	if definedIn(s.query).coversQuery(s.query) { // uncorrelated, so it runs once
 		return s
 	}
-	j.simplify(s)
+	j.wrapSubquery(s)
 	b := plainBody(s.query)
 	if b == nil || contains(s.arg, computedInPlace) {
 		return s
@@ -222,10 +222,10 @@ func (j *subJoins) quantified(s *subExpr) Expr {
 	y := b.targets[0].expr
 	name := s.op.fn.Name
 	if s.kind == SubqueryAll {
-		name = negated[name]
+		name = negatedOperators[name]
 	}
 	op, err := resolveExact(name, []schema.Type{s.arg.Type(), y.Type()}, j.dialect)
-	if err != nil || !c.inside.holds(y) || !hasColumns(y) || !c.inside.lacks(s.arg) {
+	if err != nil || !c.inside.covers(y) || !hasColumns(y) || !c.inside.unusedBy(s.arg) {
 		return s
 	}
 	cmp := &Call{Fn: op, Args: []Expr{s.arg, y}, Typ: schema.Bool}

@@ -2,8 +2,8 @@ package plan
 
 // splitAggregation moves the aggregation of a SELECT into a derived table, so that correlated
 // subqueries in HAVING and the select list can be decorrelated.
-func (u *unnester) overGroups(b *selectBody) {
-	if !b.grouped || !b.asksOfGroups() {
+func (u *unnester) splitAggregation(b *selectBody) {
+	if !b.grouped || !hasSubqueryOverGroups(b) {
 		return
 	}
 	groups := selectBody{from: b.from, grouped: true, groupBy: b.groupBy}
@@ -15,7 +15,7 @@ func (u *unnester) overGroups(b *selectBody) {
 	for _, list := range [][]Expr{b.groupBy, aggs} {
 		for _, e := range list {
 			groups.targets = append(groups.targets, target{name: exprName(e), expr: e})
-			q.cols = append(q.cols, queryCol{name: exprName(e), typ: e.Type()})
+			q.cols = append(q.cols, outputColumn{name: exprName(e), typ: e.Type()})
 		}
 	}
 	rel := newQueryRelation("groups", q)
@@ -28,24 +28,24 @@ func (u *unnester) overGroups(b *selectBody) {
 	}
 	column := func(x Expr) Expr {
 		switch x := x.(type) {
-		case *colVar:
+		case *columnVar:
 			return group(x)
 		case *outerAgg:
-			if x.of == b.lends {
+			if x.of == b.aggOwner {
 				return rel.ref(len(groups.groupBy)+aggAt.find(aggs, x.agg), -1)
 			}
 		}
 		return x
 	}
 	b.rewriteOutput(func(e Expr) Expr {
-		return rewrite(e, func(x Expr) Expr {
+		return Rewrite(e, func(x Expr) Expr {
 			if key := group(x); key != x {
 				return key
 			}
 			switch x := x.(type) {
 			case *aggExpr:
 				return rel.ref(len(groups.groupBy)+aggAt.find(aggs, x), -1)
-			case *subExpr: // replace only outer references: the subquery's own aggregates may look the same
+			case *subqueryExpr: // replace only outer references: the subquery's own aggregates may look the same
 				substitute(x.query, column)
 			}
 			return x
@@ -57,7 +57,7 @@ func (u *unnester) overGroups(b *selectBody) {
 }
 
 // hasSubqueryOverGroups reports whether a correlated subquery occurs above the aggregation.
-func (b *selectBody) asksOfGroups() bool {
+func hasSubqueryOverGroups(b *selectBody) bool {
 	local := relsOf(b.from)
 	found := false
 	look := func(e Expr) {
@@ -66,11 +66,11 @@ func (b *selectBody) asksOfGroups() bool {
 				return false
 			}
 			for _, g := range b.groupBy {
-				if equal(g, x) {
+				if SameExpr(g, x) {
 					return false
 				}
 			}
-			if s, ok := x.(*subExpr); ok && len(local.used(s)) > 0 && readsStored(s.query) && !isVolatile(s.query) {
+			if s, ok := x.(*subqueryExpr); ok && len(local.used(s)) > 0 && readsStored(s.query) && !isVolatile(s.query) {
 				found = true
 			}
 			return !found

@@ -9,7 +9,7 @@ import (
 )
 
 // scalar decorrelates a scalar subquery.
-func (j *subJoins) scalar(s *subExpr) Expr {
+func (j *subJoins) scalar(s *subqueryExpr) Expr {
 	q := s.query
 	b := q.selectWith(clauseGrouping | clauseOrderBy | clauseDistinct | clauseLimit)
 	if b == nil || len(b.from.items) == 0 {
@@ -19,7 +19,7 @@ func (j *subJoins) scalar(s *subExpr) Expr {
 	switch {
 	case !ok || !j.connects(&c):
 	case q.only(clauseOrderBy):
-		return j.lookedUp(s, b, &c)
+		return j.singleRow(s, b, &c)
 	case q.only(clauseOrderBy|clauseLimit) && isOne(q.limit):
 		return j.first(s, b, &c)
 	case q.only(clauseGrouping|clauseOrderBy|clauseDistinct) && b.grouped && len(b.groupBy) == 0:
@@ -38,14 +38,14 @@ func isOne(e Expr) bool {
 
 // aggregated decorrelates (SELECT f(sum(x), …) …). The aggregates are joined, and f stays in
 // the outer query.
-func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
+func (j *subJoins) aggregated(s *subqueryExpr, b *selectBody, c *correlation) Expr {
 	result := b.targets[0].expr
 	aggs := b.aggregates()
 	outputs := make([]Expr, len(aggs))
 	empty := make([]column.Value, len(aggs))
 	for i, a := range aggs {
 		v, err := emptyResult(a.call.Spec)
-		if err != nil || !c.inside.holds(a) || hasSubExpr(a) {
+		if err != nil || !c.inside.covers(a) || hasSubExpr(a) {
 			return s
 		}
 		outputs[i], empty[i] = a, v
@@ -55,7 +55,7 @@ func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
 	}
 	rel, first := j.derive(c, outputs)
 	var index exprIndex
-	return rewrite(result, func(x Expr) Expr {
+	return Rewrite(result, func(x Expr) Expr {
 		if _, isAgg := x.(*aggExpr); !isAgg {
 			return x
 		}
@@ -97,9 +97,9 @@ func orEmpty(v Expr, empty column.Value) Expr {
 
 // singleRow decorrelates (SELECT x …). It joins one value and the row count per key, and fails at
 // run time if a used key has several rows.
-func (j *subJoins) lookedUp(s *subExpr, b *selectBody, c *correlation) Expr {
+func (j *subJoins) singleRow(s *subqueryExpr, b *selectBody, c *correlation) Expr {
 	x := b.targets[0].expr
-	if !c.inside.holds(x) || contains(x, computedInPlace) {
+	if !c.inside.covers(x) || contains(x, computedInPlace) {
 		return s
 	}
 	rows, err := countRows(j.dialect)
@@ -112,7 +112,7 @@ func (j *subJoins) lookedUp(s *subExpr, b *selectBody, c *correlation) Expr {
 	}
 	rel, first := j.derive(c, []Expr{rows, value})
 	args := []Expr{rel.ref(first, -1), rel.ref(first+1, -1)}
-	return &Call{Fn: onlyFunc(x.Type()), Args: args, Typ: x.Type()}
+	return &Call{Fn: singleValueFunc(x.Type()), Args: args, Typ: x.Type()}
 }
 
 func countRows(d fn.Dialect) (Expr, error) {
@@ -124,23 +124,23 @@ func countRows(d fn.Dialect) (Expr, error) {
 }
 
 // first decorrelates (SELECT x … ORDER BY y LIMIT 1), using DISTINCT ON the keys.
-func (j *subJoins) first(s *subExpr, b *selectBody, c *correlation) Expr {
+func (j *subJoins) first(s *subqueryExpr, b *selectBody, c *correlation) Expr {
 	x := b.targets[0].expr
-	if !c.inside.holds(x) || contains(x, computedInPlace) {
+	if !c.inside.covers(x) || contains(x, computedInPlace) {
 		return s
 	}
 	for _, k := range b.order {
-		if !c.inside.holds(k.Expr) || contains(k.Expr, computedInPlace) {
+		if !c.inside.covers(k.Expr) || contains(k.Expr, computedInPlace) {
 			return s
 		}
 	}
 	d := &selectBody{from: &fromGroup{items: c.items, where: c.own}}
 	q := &query{body: d}
 	for _, k := range c.keys {
-		d.on = append(d.on, k.in)
+		d.distinctOn = append(d.distinctOn, k.in)
 		d.order = append(d.order, SortKey{Expr: k.in})
 		d.targets = append(d.targets, target{name: exprName(k.in), expr: k.in})
-		q.cols = append(q.cols, queryCol{name: exprName(k.in), typ: k.in.Type()})
+		q.cols = append(q.cols, outputColumn{name: exprName(k.in), typ: k.in.Type()})
 	}
 	d.order = append(d.order, b.order...)
 	d.targets = append(d.targets, target{name: s.query.cols[0].name, expr: x})
@@ -155,18 +155,18 @@ func (j *subJoins) first(s *subExpr, b *selectBody, c *correlation) Expr {
 }
 
 // array replaces ARRAY(SELECT x … ORDER BY y).
-func (j *subJoins) array(s *subExpr) Expr {
+func (j *subJoins) array(s *subqueryExpr) Expr {
 	b := plainBody(s.query)
-	if b == nil || b.unique {
+	if b == nil || b.distinct {
 		return s
 	}
 	c, ok := j.correlate(s.query, b)
 	x := b.targets[0].expr
-	if !ok || !j.connects(&c) || !c.inside.holds(x) {
+	if !ok || !j.connects(&c) || !c.inside.covers(x) {
 		return s
 	}
 	for _, k := range b.order {
-		if !c.inside.holds(k.Expr) || contains(k.Expr, computedInPlace) {
+		if !c.inside.covers(k.Expr) || contains(k.Expr, computedInPlace) {
 			return s
 		}
 	}
@@ -181,11 +181,11 @@ func (j *subJoins) array(s *subExpr) Expr {
 
 // singleValueName names the intrinsic (count, value), which returns value and fails if count
 // exceeds 1.
-const onlyName = "only value"
+const singleValueName = "only value"
 
-func onlyFunc(t schema.Type) *fn.Func {
+func singleValueFunc(t schema.Type) *fn.Func {
 	return &fn.Func{
-		Name: onlyName, Args: []schema.Type{schema.Int64, t}, Ret: t, NullCall: true,
+		Name: singleValueName, Args: []schema.Type{schema.Int64, t}, Ret: t, NullCall: true,
 		Eval: func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 			out.Reset(t)
 			for i := range n {

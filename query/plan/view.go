@@ -96,7 +96,7 @@ func (b *binder) view(v *View) (*relation, error) {
 	var q *query
 	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
 		if q, err = b.query(sel, nil); err == nil {
-			err = b.settleQuery(q, -1)
+			err = b.resolveUnknownColumns(q, -1)
 		}
 		return err
 	})

@@ -72,7 +72,7 @@ func (p *planner) computeQualified(n Node, l *layout, b *selectBody) (Node, *lay
 	pending := func(x Expr) bool { _, ok := x.(*windowExpr); return ok && l.find(x) < 0 }
 	b.eachOutput(func(e Expr) {
 		if e != b.qualify && hasVolatile(e) && !contains(e, pending) && !slices.Contains(exprs, e) &&
-			contains(b.qualify, func(x Expr) bool { return equal(x, e) }) {
+			contains(b.qualify, func(x Expr) bool { return SameExpr(x, e) }) {
 			exprs = append(exprs, e)
 		}
 	})

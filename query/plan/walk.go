@@ -15,18 +15,11 @@ func walk(e Expr, f func(Expr) bool) {
 	if e == nil || !f(e) {
 		return
 	}
-	eachChild(e, func(c Expr) { walk(c, f) })
+	EachChild(e, func(c Expr) { walk(c, f) })
 }
 
-// EachChild calls f for the direct parts of e, for the operators of the broker.
-func EachChild(e Expr, f func(Expr)) { eachChild(e, f) }
-
-// Rewrite returns e with its parts replaced, from the outside in: where f returns
-// another expression, that one stands in and is not entered. e stays as it is.
-func Rewrite(e Expr, f func(Expr) Expr) Expr { return rewrite(e, f) }
-
-// eachChild calls f for the direct children of e.
-func eachChild(e Expr, f func(Expr)) {
+// EachChild calls f for the direct children of e.
+func EachChild(e Expr, f func(Expr)) {
 	switch e := e.(type) {
 	case *Call:
 		each(e.Args, f)
@@ -95,16 +88,16 @@ func contains(e Expr, f func(Expr) bool) bool {
 	return found
 }
 
-// rewrite applies f top-down. If f returns a different expression, that replaces the node and is
+// Rewrite applies f top-down. If f returns a different expression, that replaces the node and is
 // not visited. e is not modified, and unchanged subtrees are shared.
-func rewrite(e Expr, f func(Expr) Expr) Expr {
+func Rewrite(e Expr, f func(Expr) Expr) Expr {
 	if e == nil {
 		return nil
 	}
 	if x := f(e); x != e {
 		return x
 	}
-	return rewriteChildren(e, func(c Expr) Expr { return rewrite(c, f) })
+	return rewriteChildren(e, func(c Expr) Expr { return Rewrite(c, f) })
 }
 
 // rewriteUp applies f bottom-up: f sees each node after its children have been rewritten.
@@ -240,8 +233,8 @@ func rewriteKeys(keys []SortKey, f func(Expr) Expr) ([]SortKey, bool) {
 	return out, true
 }
 
-// equal reports whether two expressions are structurally equal. A volatile call equals only itself.
-func equal(a, b Expr) bool {
+// SameExpr reports whether two expressions are structurally equal. A volatile call equals only itself.
+func SameExpr(a, b Expr) bool {
 	if a == b {
 		return true
 	}
@@ -266,7 +259,7 @@ func equal(a, b Expr) bool {
 		return ok && sameFunc(a.Fn, b.Fn) && (a.Fn.Volatility != fn.Volatile || isElement(a)) && equalLists(a.Args, b.Args)
 	case *Cast:
 		b, ok := b.(*Cast)
-		return ok && a.Typ == b.Typ && equal(a.Arg, b.Arg)
+		return ok && a.Typ == b.Typ && SameExpr(a.Arg, b.Arg)
 	case *And:
 		b, ok := b.(*And)
 		return ok && equalLists(a.Args, b.Args)
@@ -275,13 +268,13 @@ func equal(a, b Expr) bool {
 		return ok && equalLists(a.Args, b.Args)
 	case *Not:
 		b, ok := b.(*Not)
-		return ok && equal(a.Arg, b.Arg)
+		return ok && SameExpr(a.Arg, b.Arg)
 	case *IsNull:
 		b, ok := b.(*IsNull)
-		return ok && a.Negated == b.Negated && equal(a.Arg, b.Arg)
+		return ok && a.Negated == b.Negated && SameExpr(a.Arg, b.Arg)
 	case *In:
 		b, ok := b.(*In)
-		return ok && a.Negated == b.Negated && a.HasNull == b.HasNull && equal(a.Arg, b.Arg) && equalVectors(a.List, b.List)
+		return ok && a.Negated == b.Negated && a.HasNull == b.HasNull && SameExpr(a.Arg, b.Arg) && equalVectors(a.List, b.List)
 	case *Case:
 		b, ok := b.(*Case)
 		return ok && equalCase(a, b)
@@ -290,7 +283,7 @@ func equal(a, b Expr) bool {
 		return ok && a.Typ == b.Typ && equalLists(a.Elems, b.Elems)
 	case *Let:
 		b, ok := b.(*Let)
-		return ok && a.Var == b.Var && equal(a.Value, b.Value) && equal(a.Body, b.Body)
+		return ok && a.Var == b.Var && SameExpr(a.Value, b.Value) && SameExpr(a.Body, b.Body)
 	case LogicalExpr:
 		return a.Equal(b)
 	}
@@ -300,26 +293,26 @@ func equal(a, b Expr) bool {
 // sameFunc compares functions. Intrinsics are instantiated per call, so they are compared by
 // signature.
 func sameFunc(a, b *fn.Func) bool {
-	return a == b || a.Name == b.Name && isBuiltin(a.Name) && a.Ret == b.Ret && slices.Equal(a.Args, b.Args)
+	return a == b || a.Name == b.Name && isIntrinsic(a.Name) && a.Ret == b.Ret && slices.Equal(a.Args, b.Args)
 }
 
-func equalLists(a, b []Expr) bool { return slices.EqualFunc(a, b, equal) }
+func equalLists(a, b []Expr) bool { return slices.EqualFunc(a, b, SameExpr) }
 
 func equalCase(a, b *Case) bool {
-	return a.Typ == b.Typ && equal(a.Else, b.Else) && slices.EqualFunc(a.Whens, b.Whens, func(x, y When) bool {
-		return equal(x.Cond, y.Cond) && equal(x.Then, y.Then)
+	return a.Typ == b.Typ && SameExpr(a.Else, b.Else) && slices.EqualFunc(a.Whens, b.Whens, func(x, y When) bool {
+		return SameExpr(x.Cond, y.Cond) && SameExpr(x.Then, y.Then)
 	})
 }
 
 func equalAgg(a, b *AggCall) bool {
 	return a.Spec.ID == b.Spec.ID && a.Spec.Name == b.Spec.Name && a.Spec.Distinct == b.Spec.Distinct &&
 		slices.Equal(a.Spec.Args, b.Spec.Args) && slices.EqualFunc(a.Spec.Params, b.Spec.Params, equalValue) &&
-		equalLists(a.Args, b.Args) && equalLists(a.Params, b.Params) && equal(a.Filter, b.Filter) && equalKeys(a.OrderBy, b.OrderBy)
+		equalLists(a.Args, b.Args) && equalLists(a.Params, b.Params) && SameExpr(a.Filter, b.Filter) && equalKeys(a.OrderBy, b.OrderBy)
 }
 
 func equalKeys(a, b []SortKey) bool {
 	return slices.EqualFunc(a, b, func(x, y SortKey) bool {
-		return x.Desc == y.Desc && x.NullsFirst == y.NullsFirst && equal(x.Expr, y.Expr)
+		return x.Desc == y.Desc && x.NullsFirst == y.NullsFirst && SameExpr(x.Expr, y.Expr)
 	})
 }
 

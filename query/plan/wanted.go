@@ -5,7 +5,7 @@ import "github.com/alluviumdb/alluvium/query/fn"
 // GroupPushdown is the HAVING and top-N pushdown into a MergeAgg. It is only a hint: extra groups
 // may be returned, because the operators above still filter, sort and limit. Expressions refer to
 // the output of the MergeAgg.
-type Wanted struct {
+type GroupPushdown struct {
 	// Having, if set, is true for every needed group.
 	Having Expr
 	// Limit, if not negative, is the number of groups needed: the first by OrderBy, or any if
@@ -15,17 +15,17 @@ type Wanted struct {
 }
 
 // allGroups returns the GroupPushdown that keeps every group.
-func wantAll() Wanted { return Wanted{Limit: -1} }
+func allGroups() GroupPushdown { return GroupPushdown{Limit: -1} }
 
 // pushHaving pushes a filter into the MergeAgg below it.
-func wantHaving(f *Filter, d fn.Dialect) {
+func pushHaving(f *Filter, d fn.Dialect) {
 	if m, ok := f.Input.(*MergeAgg); ok && m.GroupingSets == nil && leafSafe(f.Cond, d) {
-		m.Wanted.Having = f.Cond
+		m.Pushdown.Having = f.Cond
 	}
 }
 
 // pushGroupTopN pushes a top-N into the MergeAgg at or below n. keys refer to the columns of n.
-func wantFirst(n Node, keys []SortKey, limit int64, d fn.Dialect) {
+func pushGroupTopN(n Node, keys []SortKey, limit int64, d fn.Dialect) {
 	var m *MergeAgg
 	for m == nil {
 		switch x := n.(type) {
@@ -35,7 +35,7 @@ func wantFirst(n Node, keys []SortKey, limit int64, d fn.Dialect) {
 			}
 			n = x.Input
 		case *Filter:
-			if below, ok := x.Input.(*MergeAgg); !ok || below.Wanted.Having != x.Cond {
+			if below, ok := x.Input.(*MergeAgg); !ok || below.Pushdown.Having != x.Cond {
 				return
 			}
 			n = x.Input
@@ -53,7 +53,7 @@ func wantFirst(n Node, keys []SortKey, limit int64, d fn.Dialect) {
 			return
 		}
 	}
-	m.Wanted.OrderBy, m.Wanted.Limit = keys, limit
+	m.Pushdown.OrderBy, m.Pushdown.Limit = keys, limit
 }
 
 // keysBelow returns keys over the columns of a projection as keys over its
@@ -77,22 +77,22 @@ func keysBelow(keys []SortKey, exprs []Expr) []SortKey {
 }
 
 // AppendPushdown appends the canonical encoding of x, for use as a cache key.
-func AppendWanted(dst []byte, x *Wanted) ([]byte, error) {
+func AppendPushdown(dst []byte, x *GroupPushdown) ([]byte, error) {
 	w := encoder{dst: dst}
-	w.wanted(x)
+	w.pushdown(x)
 	return w.dst, w.err
 }
 
-func (w *encoder) wanted(x *Wanted) {
+func (w *encoder) pushdown(x *GroupPushdown) {
 	w.optional(x.Having)
 	w.keys(x.OrderBy)
 	w.varint(x.Limit)
 }
 
 // pushdown decodes a GroupPushdown over the finalized groups of l.
-func (d *decoder) wanted(l *Leaf) *Wanted {
+func (d *decoder) pushdown(l *Leaf) *GroupPushdown {
 	d.cols = FinishedColumns(l)
-	return &Wanted{Having: d.optional(), OrderBy: d.keys(), Limit: d.varint()}
+	return &GroupPushdown{Having: d.optional(), OrderBy: d.keys(), Limit: d.varint()}
 }
 
 // FinishedColumns describes the finished groups of a leaf: its group columns,

@@ -54,7 +54,7 @@ type FrameBound struct {
 var defaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
 
 // eachSlot calls f with a pointer to each expression, including nil ones.
-func (c *WindowCall) refs(f func(*Expr)) {
+func (c *WindowCall) eachSlot(f func(*Expr)) {
 	list := func(l []Expr) {
 		for i := range l {
 			f(&l[i])
@@ -81,7 +81,7 @@ func (c *WindowCall) refs(f func(*Expr)) {
 
 // EachExpr calls f for the expressions of a window call.
 func (c *WindowCall) EachExpr(f func(Expr)) {
-	c.refs(func(e *Expr) {
+	c.eachSlot(func(e *Expr) {
 		if *e != nil {
 			f(*e)
 		}
@@ -107,7 +107,7 @@ func (c *WindowCall) clone() WindowCall {
 // rewritten returns the call with f applied to its expressions.
 func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
 	out, changed := c.clone(), false
-	out.refs(func(e *Expr) {
+	out.eachSlot(func(e *Expr) {
 		if *e == nil {
 			return
 		}
@@ -133,6 +133,6 @@ func (c *WindowCall) SameCall(o *WindowCall) bool {
 }
 
 func (f *WindowFrame) equal(o *WindowFrame) bool {
-	same := func(a, b FrameBound) bool { return a.Kind == b.Kind && equal(a.Offset, b.Offset) }
+	same := func(a, b FrameBound) bool { return a.Kind == b.Kind && SameExpr(a.Offset, b.Offset) }
 	return f.Mode == o.Mode && f.Exclude == o.Exclude && same(f.Start, o.Start) && same(f.End, o.End)
 }

@@ -15,7 +15,7 @@ type WindowTop struct {
 
 // PartitionTopN allows a leaf to return only the first Rows rows by OrderBy of each partition, plus
 // their peers if Ties is set. The expressions refer to Leaf.Cols.
-type LeafFirst struct {
+type PartitionTopN struct {
 	PartitionBy []Expr
 	OrderBy     []SortKey
 	Rows        int64
@@ -23,16 +23,16 @@ type LeafFirst struct {
 }
 
 // maxPartitionTopN is the largest PartitionTopN.Rows.
-const mostFirsts = 1000
+const maxPartitionTopN = 1000
 
 // pushPartitionTopN pushes the top-N of a Window into the leaf below it.
-func (n *Window) wantFirsts(d fn.Dialect) {
+func pushPartitionTopN(n *Window, d fn.Dialect) {
 	leaf, ok := n.Input.(*Leaf)
 	c := &n.Calls[n.Top.Call]
-	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Most < 1 || n.Top.Most > mostFirsts {
+	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Most < 1 || n.Top.Most > maxPartitionTopN {
 		return
 	}
-	f := &LeafFirst{Rows: n.Top.Most, Ties: c.Func == "rank"}
+	f := &PartitionTopN{Rows: n.Top.Most, Ties: c.Func == "rank"}
 	for _, e := range c.PartitionBy {
 		f.PartitionBy = append(f.PartitionBy, overLeaf(leaf, e))
 	}
@@ -51,7 +51,7 @@ func (n *Window) wantFirsts(d fn.Dialect) {
 
 // pushRankFilter pushes a filter such as rank <= n into the Window below it. This is correct only
 // if no function of the Window depends on later rows.
-func wantRanks(f *Filter, d fn.Dialect) {
+func pushRankFilter(f *Filter, d fn.Dialect) {
 	for _, cond := range Conjuncts(f.Cond) {
 		ref, most, ok := rankBound(cond)
 		if !ok {
@@ -73,21 +73,21 @@ func wantRanks(f *Filter, d fn.Dialect) {
 		if !isWindow {
 			return
 		}
-		if call := col - len(w.Input.Columns()); call >= 0 && w.onlyRanks() && (w.Top == nil || most < w.Top.Most) {
+		if call := col - len(w.Input.Columns()); call >= 0 && onlyRanks(w) && (w.Top == nil || most < w.Top.Most) {
 			w.Top = &WindowTop{Call: call, Most: most}
-			w.wantFirsts(d)
+			pushPartitionTopN(w, d)
 		}
 	}
 }
 
 // keepsPartitions reports whether e is a partition key of every window, so that a predicate on e
 // removes only whole partitions.
-func (b *selectBody) keepsPartitions(e Expr) bool {
+func keepsPartitions(b *selectBody, e Expr) bool {
 	ok := true
 	b.eachOutput(func(out Expr) {
 		walk(out, func(x Expr) bool {
 			w, isWindow := x.(*windowExpr)
-			ok = ok && (!isWindow || slices.ContainsFunc(w.PartitionBy, func(p Expr) bool { return equal(p, e) }))
+			ok = ok && (!isWindow || slices.ContainsFunc(w.PartitionBy, func(p Expr) bool { return SameExpr(p, e) }))
 			return !isWindow
 		})
 	})
@@ -95,7 +95,7 @@ func (b *selectBody) keepsPartitions(e Expr) bool {
 }
 
 // onlyRanks reports whether all functions rank rows in one order.
-func (n *Window) onlyRanks() bool {
+func onlyRanks(n *Window) bool {
 	for i := range n.Calls {
 		c := &n.Calls[i]
 		switch {
@@ -116,7 +116,7 @@ func rankBound(e Expr) (ref *ColRef, most int64, ok bool) {
 	}
 	op, col, bound := c.Fn.Name, c.Args[0], c.Args[1]
 	if _, isConst := col.(*Const); isConst {
-		op, col, bound = turned[op], bound, col
+		op, col, bound = commutedBounds[op], bound, col
 	}
 	ref, isRef := col.(*ColRef)
 	k, isConst := bound.(*Const)
@@ -133,7 +133,7 @@ func rankBound(e Expr) (ref *ColRef, most int64, ok bool) {
 }
 
 // first appends the per-partition top-N. Older versions omit it, and those servers return all rows.
-func (w *encoder) first(f *LeafFirst) {
+func (w *encoder) first(f *PartitionTopN) {
 	if w.version < joinFragment {
 		return
 	}
@@ -146,12 +146,12 @@ func (w *encoder) first(f *LeafFirst) {
 	w.bool(f.Ties)
 }
 
-func (d *decoder) first() *LeafFirst {
+func (d *decoder) first() *PartitionTopN {
 	if d.version < joinFragment || !d.bool() {
 		return nil
 	}
-	f := &LeafFirst{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}
-	if f.Rows < 1 || f.Rows > mostFirsts {
+	f := &PartitionTopN{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}
+	if f.Rows < 1 || f.Rows > maxPartitionTopN {
 		d.fail("invalid limit of %d rows per partition", f.Rows)
 	}
 	return f

@@ -190,12 +190,12 @@ func (m *mergeAgg) take(b *column.Batch) error {
 
 // groupPusher is an operator that can give finished groups.
 type groupPusher interface {
-	pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
+	pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 }
 
 func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) error {
 	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
-		return p.pushGroups(&m.node.Wanted, emit)
+		return p.pushGroups(&m.node.Pushdown, emit)
 	}
 	return drain(m.q, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
 }

@@ -96,7 +96,7 @@ func TestCloseEndsWhatRunsAside(t *testing.T) {
 	})
 }
 
-func (m *meeting) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (m *meeting) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }
 
@@ -106,7 +106,7 @@ func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) erro
 	panic("bug in a leaf")
 }
 
-func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.GroupPushdown, func(*column.Batch, bool) error) error {
 	panic("bug in a leaf")
 }
 

@@ -256,6 +256,6 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-func (l *testLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (l *testLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }

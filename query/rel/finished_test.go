@@ -13,7 +13,7 @@ import (
 // share the others.
 type apartLeaves struct{ testLeaves }
 
-func (l *apartLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (l *apartLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	m := reduce.NewMerger(1, typesOf(leaf.Out), leaf.Aggs)
 	err := l.RunLeaf(ctx, leaf, func(b *column.Batch) error {
 		var whole, parts []uint32

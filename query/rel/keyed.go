@@ -120,7 +120,7 @@ func (s *sources) limit(col int, keys *column.Vector) bool {
 // limitRight reads the left side first and asks the right one for the partners of its rows
 // alone, where the planner says so.
 func (j *joiner) limitRight() error {
-	if j.node.Ask != plan.RightSide || weightOf(j.right) <= maxKeys {
+	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
 	rows := newBuffer(j.q, j.leftTypes)

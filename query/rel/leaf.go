@@ -89,7 +89,7 @@ func (l *leaf) push(emit func(*column.Batch) error) error {
 }
 
 // pushGroups runs an aggregating leaf here.
-func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
+func (l *leaf) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	node, err := l.settle()
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ type Leaves interface {
 	// holds group columns and results, of which at least those that are wanted
 	// are given, and groups that no other batch has; the others hold group
 	// columns and states.
-	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
+	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
@@ -55,7 +55,7 @@ func (NoServers) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) err
 }
 
 // RunGroups implements Leaves.
-func (NoServers) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+func (NoServers) RunGroups(*fn.Context, *plan.Leaf, *plan.GroupPushdown, func(*column.Batch, bool) error) error {
 	return errNoServers()
 }
 

@@ -279,7 +279,7 @@ func (c *counted) since(start time.Time) {
 }
 
 // pushGroups implements groupPusher if the operator does.
-func (c *counted) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
+func (c *counted) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	count := func(b *column.Batch, finished bool) error {
 		c.add(b)
 		return emit(b, finished)

@@ -86,6 +86,6 @@ func TestBuildSideMemory(t *testing.T) {
 	}
 }
 
-func (l *sideLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (l *sideLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }

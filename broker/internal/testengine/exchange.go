@@ -90,7 +90,7 @@ func getsSides(l *plan.Leaf) bool {
 }
 
 // runSpread runs a leaf that several servers read.
-func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if getsSides(leaf) {
 		r.c.exchanged.Add(1)
 	}
@@ -235,7 +235,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, exec.Options{MemoryLimit: f.MemoryLimit, Settings: f.Settings, Wanted: f.Wanted}, to.Put)
+	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, exec.Options{MemoryLimit: f.MemoryLimit, Settings: f.Settings, Wanted: f.Pushdown}, to.Put)
 	return st, to.End(err)
 }
 

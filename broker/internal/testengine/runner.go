@@ -59,7 +59,7 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 }
 
 // RunGroups implements rel.Leaves.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if r.spread() && (getsSides(leaf) || len(leaf.GroupBy) > 0) {
 		return r.runSpread(ctx, leaf, want, emit)
 	}
@@ -80,18 +80,18 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	}
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
-	return leaf.Halves(r.c.divided[leaf.Table.Name])
+	return leaf.SplitHybrid(r.c.divided[leaf.Table.Name])
 }
 
 // Explain implements session.LeafRunner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
-		return plan.DescribeHalves(halves)
+		return plan.DescribeHybrid(halves)
 	}
 	return nil
 }
 
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch) error) error {
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	if leaf.Table.Name == Stuck {
 		<-ctx.Done()
 		return ctx.Err()
@@ -137,6 +137,6 @@ func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	}
 }
 
-func (r *runner) options(want *plan.Wanted) exec.Options {
+func (r *runner) options(want *plan.GroupPushdown) exec.Options {
 	return exec.Options{Wanted: want, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
 }

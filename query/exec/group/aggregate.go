@@ -56,7 +56,7 @@ type Operator struct {
 type input struct {
 	*scan.Task
 	segs    []*filter.Filter
-	want    *plan.Wanted // nil: states of all groups
+	want    *plan.GroupPushdown // nil: states of all groups
 	domains *domain.Cache
 	// force has all values of bytes numbered by merging dictionaries, and gives
 	// the groups of a single key an array.
@@ -78,7 +78,7 @@ type Call struct {
 // wanted.
 // A worker divides its groups from divideAt on. emit gets states before the end where
 // memory is short.
-func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, divideAt int, emit func(*column.Batch) error) *Operator {
+func New(t *scan.Task, want *plan.GroupPushdown, numbers *domain.Cache, force bool, divideAt int, emit func(*column.Batch) error) *Operator {
 	q := &input{Task: t, want: want, domains: numbers, force: force}
 	op := &Operator{q: q, divideAt: divideAt, emit: emit}
 	op.splitKeys(q.Leaf.GroupBy)

@@ -15,7 +15,7 @@ import (
 // only where an expression reads them.
 type finisher struct {
 	s    *Sink
-	want *plan.Wanted
+	want *plan.GroupPushdown
 	n    int
 	in   column.Batch // keys and results of all groups; nil where not needed yet
 }
@@ -23,7 +23,7 @@ type finisher struct {
 // finishGroups emits the wanted groups: keys, then results. The one group
 // without keys is always given, since the receiver would take none for an empty
 // table.
-func (s *Sink) finishGroups(want *plan.Wanted, emit func(*column.Batch) error) error {
+func (s *Sink) finishGroups(want *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	f := &finisher{s: s, want: want, n: s.table.n}
 	f.in = column.Batch{N: f.n, Cols: make([]*column.Vector, len(s.op.Outs)+len(s.aggs))}
 	var rows []uint32
@@ -145,7 +145,7 @@ func (f *finisher) first(rows []uint32) ([]uint32, error) {
 // exactOrder reports whether groups are ordered by one whole number alone, of which words
 // tell the order. Of equal groups any will do then: often all are, as when rows are
 // counted by a key.
-func exactOrder(want *plan.Wanted) bool {
+func exactOrder(want *plan.GroupPushdown) bool {
 	k := want.OrderBy[0].Expr.Type().Kind()
 	return len(want.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
 }

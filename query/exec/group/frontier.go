@@ -24,7 +24,7 @@ type frontier struct {
 const maxFrontier = 1 << 16
 
 // newFrontier returns nil where nothing is to be known.
-func newFrontier(want *plan.Wanted) *frontier {
+func newFrontier(want *plan.GroupPushdown) *frontier {
 	if want == nil || want.Limit < 1 || want.Limit > maxFrontier || len(want.OrderBy) == 0 {
 		return nil
 	}

@@ -42,7 +42,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -330,7 +330,7 @@ func (b *Broker) beat(registered *bool) error {
 	defer cancel()
 	if !*registered {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, plan.FragmentVersion
+		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
 		inst.SegmentFormat = segment.FormatVersion // it tells which tiers this broker knows
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {

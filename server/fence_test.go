@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
 // A server whose state is older than the one that a query was planned with refuses it,
@@ -42,7 +43,7 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 	if _, err := ask(); !errors.Is(err, plan.ErrFenced) || sqlerr.Code(err) != sqlerr.IOError || !strings.Contains(err.Error(), c.id) {
 		t.Errorf("error %v", err)
 	}
-	raw, err := plan.EncodeFragment(f)
+	raw, err := fragcodec.Encode(f)
 	if err != nil {
 		t.Fatal(err)
 	}

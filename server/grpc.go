@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
 // grpcServer is the query service over the network: fragments in, Arrow IPC
@@ -39,7 +40,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return err
 	}
-	f, err := plan.DecodeFragment(r.Fragment)
+	f, err := fragcodec.Decode(r.Fragment)
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}

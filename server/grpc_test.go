@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -107,7 +108,7 @@ func testQueryService(t *testing.T) {
 	leaf, names := c.leaf()
 	request := func(f *plan.Fragment) *pb.QueryRequest {
 		t.Helper()
-		raw, err := plan.EncodeFragment(f)
+		raw, err := fragcodec.Encode(f)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -175,7 +176,7 @@ func testFragmentsEnd(t *testing.T) {
 	ask := func(ctx context.Context, timeout time.Duration) (answer, error) {
 		t.Helper()
 		// The segment never comes, so the fragment waits for it.
-		raw, err := plan.EncodeFragment(&plan.Fragment{Leaf: leaf, Segments: []string{"x"}, TimeoutMicros: timeout.Microseconds()})
+		raw, err := fragcodec.Encode(&plan.Fragment{Leaf: leaf, Segments: []string{"x"}, TimeoutMicros: timeout.Microseconds()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -63,7 +63,7 @@ func (s *Server) beat(told *registration) error {
 	defer cancel()
 	if now := (registration{true, s.claims.starting.Load() || s.claims.leaving.Load()}); *told != now {
 		inst := proto.Clone(s.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
+		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, fragcodec.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -181,7 +182,7 @@ func search(b *testing.B, seg segment.Segment, asked [][]float32, f filter, want
 	var leaves []*plan.Leaf
 	for i, q := range asked {
 		vector := strings.ReplaceAll(strings.Trim(fmt.Sprint(q), "[]"), " ", ",")
-		leaf, err := plan.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE %s ORDER BY l2_distance(v, '{%s}') LIMIT %d", f.sql(i), vector, k))
+		leaf, err := compiler.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE %s ORDER BY l2_distance(v, '{%s}') LIMIT %d", f.sql(i), vector, k))
 		must(b, err)
 		leaves = append(leaves, leaf)
 	}

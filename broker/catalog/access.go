@@ -13,6 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // Viewer is the session of every query that reads the catalog. Rights is not part of fn.Session
@@ -177,7 +179,7 @@ func (s *snapshot) withSources(id uint32) []uint32 {
 		if text == "" {
 			continue
 		}
-		names, _ := plan.TableNames(text) // the controller has refused what is no SQL
+		names, _ := sqltree.TableNames(text) // the controller has refused what is no SQL
 		for _, e := range s.entries {
 			if schema.Mentioned(names, e.name) && !slices.Contains(ids, ObjectID(e.oid)) {
 				ids = s.withUsed(append(ids, ObjectID(e.oid)))
@@ -211,7 +213,7 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 	if rule, ok := o.rules.Load(text); ok {
 		return rule.(*plan.RowRule), nil
 	}
-	rule, _, err := plan.ReadRule(text, t)
+	rule, _, err := sqlbind.ReadRule(text, t)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -225,7 +226,7 @@ func query(c *Catalog, text string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, err := plan.Prepare(ctx, &stmts[0], plan.Options{Catalog: c, SearchPath: []string{"public"}})
+	q, err := compiler.Prepare(ctx, &stmts[0], plan.Options{Catalog: c, SearchPath: []string{"public"}})
 	if err != nil {
 		return nil, fmt.Errorf("prepare: %w", err)
 	}

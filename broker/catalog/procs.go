@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -65,7 +65,7 @@ var procs = sync.OnceValue(func() *procTable {
 				variadic: f.Variadic, volatile: string("isv"[f.Volatility])})
 		}
 	}
-	for _, name := range append(agg.Names(), plan.ComposedAggregates()...) {
+	for _, name := range append(agg.Names(), sqlbind.ComposedAggregates()...) {
 		p.addDocumented(name, "a")
 	}
 	for _, name := range window.Names() {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // What tables say of rows that SQL writes: defaults and CHECK constraints.
@@ -82,7 +82,7 @@ func (c *Catalog) check(oid uint32) *schema.Check {
 // checkColumns returns the numbers of the columns that a constraint is about.
 func checkColumns(e *entry, c *schema.Check) []int16 {
 	out := []int16{}
-	for _, i := range plan.ReferencedFields(e.table.Schema, c.Expression) {
+	for _, i := range storedexpr.ReferencedFields(e.table.Schema, c.Expression) {
 		out = append(out, int16(i+1))
 	}
 	return out
@@ -113,7 +113,7 @@ func checkConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 // objectsOf returns the object ids of the sequences and user functions that a stored expression
 // uses. Calls are matched by name, so a function that has overloads is not found.
 func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
-	sequenceNames, functionNames := plan.ReferencedObjects(expression)
+	sequenceNames, functionNames := storedexpr.ReferencedObjects(expression)
 	for _, name := range sequenceNames {
 		if oid, ok := c.LookupRegclass(nil, name); ok && !slices.Contains(sequences, oid) {
 			sequences = append(sequences, oid)

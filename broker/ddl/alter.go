@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // Alter carries out one command of ALTER TABLE.
@@ -116,7 +117,7 @@ func (t *Table) prove(k schema.Check) {
 }
 
 func (t *Table) usesChangedColumn(k schema.Check) bool {
-	return slices.ContainsFunc(t.changed, func(column string) bool { return plan.ReferencesColumn(column, k.Expression) })
+	return slices.ContainsFunc(t.changed, func(column string) bool { return storedexpr.ReferencesColumn(column, k.Expression) })
 }
 
 func (t *Table) proofOf(k schema.Check) Proof {
@@ -258,7 +259,7 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 func (t *Table) remove(i int) {
 	name := t.Schema.Fields[i].Name
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
-	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return plan.ReferencesColumn(name, k.Expression) })
+	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return storedexpr.ReferencesColumn(name, k.Expression) })
 	t.forgetKeys(name)
 	t.forget(name)
 	upsert, _ := t.config["upsertConfig"].(map[string]any)
@@ -370,7 +371,7 @@ func (t *Table) Replace(x Rewrite) {
 // type, which is what ALTER … TYPE does without USING.
 func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
 	if c := n.GetTypeCast(); c != nil {
-		if to, err := plan.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
+		if to, err := typecheck.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
 			return false
 		}
 		n = c.Arg
@@ -393,14 +394,16 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	if err := t.Schema.Rename(i, now, plan.RenameColumns); err != nil {
+	if err := t.Schema.Rename(i, now, storedexpr.RenameColumns); err != nil {
 		return err
 	}
 	if err := t.checkNames(); err != nil {
 		return err
 	}
 	t.Renamed[now] = was
-	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameInConfig(doc, was, now, plan.RenameColumns) })
+	return t.editConfig(func(doc []byte) ([]byte, error) {
+		return schema.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
+	})
 }
 
 // reset takes options back to what they are without having been set.

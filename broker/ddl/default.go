@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -59,7 +60,7 @@ func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 // redundantCast reports whether a literal has the same value in a column of type typ with and
 // without a cast.
 func redundantCast(literal string, cast *pg.TypeName, typ schema.Type) bool {
-	via, err := plan.TypeOf(cast, fn.Postgres)
+	via, err := typecheck.TypeOf(cast, fn.Postgres)
 	if err != nil {
 		return false
 	}
@@ -142,7 +143,7 @@ func (t *Table) check(c *pg.Constraint) error {
 // checkName makes up a name as PostgreSQL does: with the column, if it is about one.
 func (t *Table) checkName(k *schema.Check) string {
 	about := ""
-	if fields := plan.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
+	if fields := storedexpr.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
 		about = t.Schema.Fields[fields[0]].Name + "_"
 	}
 	return t.freeName(about + "check")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // generated is schema.Field.Identity of a column that is GENERATED ALWAYS AS (expression) STORED; its Computed is the
@@ -39,7 +39,7 @@ func (t *Table) checkGenerated() error {
 		if !Generated(f) {
 			continue
 		}
-		for _, k := range plan.ReferencedFields(t.Schema, f.Computed) {
+		for _, k := range storedexpr.ReferencedFields(t.Schema, f.Computed) {
 			if other := &t.Schema.Fields[k]; Generated(other) {
 				return sqlerr.New("42P17", "cannot use generated column %q in column generation expression", other.Name)
 			}
@@ -50,7 +50,7 @@ func (t *Table) checkGenerated() error {
 
 // DependsOn tells whether a generated column is computed of another one.
 func DependsOn(f *schema.Field, column string) bool {
-	return Generated(f) && plan.ReferencesColumn(column, f.Computed)
+	return Generated(f) && storedexpr.ReferencesColumn(column, f.Computed)
 }
 
 // dropGenerated drops the generated columns that a column is needed for, or refuses to.

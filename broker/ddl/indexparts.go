@@ -7,7 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // Indexes belong to columns. A condition on an expression over a single column is evaluated once for each of its
@@ -46,7 +46,7 @@ func (t *Table) specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex,
 // describe keeps what an index is of, and which columns that names.
 func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
-	for _, i := range plan.ReferencedFields(s, special.Expressions()...) {
+	for _, i := range storedexpr.ReferencedFields(s, special.Expressions()...) {
 		x.Names[s.Fields[i].Name] = s.Fields[i].ID
 	}
 }
@@ -64,7 +64,7 @@ func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
 		}
 	}
 	rename := func(text string) string {
-		if renamed, err := plan.RenameColumns(text, schema.ColumnExpression, names); err == nil {
+		if renamed, err := storedexpr.RenameColumns(text, schema.ColumnExpression, names); err == nil {
 			return renamed
 		}
 		return text // An absent predicate does not parse. Everything else did when it was stored.
@@ -110,7 +110,7 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 
 // serve gives the only column of an expression the index by which its rows are found.
 func (t *Table) serve(x *Index, part string) error {
-	fields := plan.ReferencedFields(t.Schema, part)
+	fields := storedexpr.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {
 		t.notice("queries will evaluate " + part + " for each row because an expression over multiple columns cannot be indexed")
 	}

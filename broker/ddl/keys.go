@@ -9,7 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // Keys returns by what no two rows of the table may be alike.
@@ -171,14 +171,14 @@ func (t *Table) forgetKeys(column string) {
 		delete(t.config, "uniqueKey")
 	}
 	s.Uniques = slices.DeleteFunc(slices.Clone(s.Uniques), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) })
-	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) })
+	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool { return storedexpr.ReferencesColumn(column, x.Expressions()...) })
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
 // keyed tells whether a column is a part of a key.
 func (t *Table) keyed(column string) bool {
 	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
-		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) }) ||
+		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return storedexpr.ReferencesColumn(column, x.Expressions()...) }) ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // Table is the definition of a table while it is made or changed.
@@ -300,7 +300,7 @@ func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {
 	if isSerial(c.TypeName) {
 		return serials[c.TypeName.Names[0].GetString_().GetSval()], nil
 	}
-	typ, err := plan.TypeOf(c.TypeName, fn.Postgres)
+	typ, err := typecheck.TypeOf(c.TypeName, fn.Postgres)
 	if err != nil {
 		return typ, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -291,7 +292,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 				a.addNotice(n)
 			}
 		case f.mediaType == linesType:
-			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most, !plan.StatementsReadOnly(stmts), commit)
+			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most, !sqltree.StatementsReadOnly(stmts), commit)
 		default:
 			err = f.send(out, res, a.warnings, commit)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -19,13 +20,13 @@ type block struct {
 	segs []listed
 	rows int64
 	// ranges are summed up when the first filter asks.
-	ranges plan.RangeFunc
+	ranges pruning.RangeFunc
 }
 
 // blockColumn is what holds for a column in a block.
 type blockColumn struct {
 	id    uint32
-	known plan.Range
+	known pruning.Range
 }
 
 // newBlocks cuts sealed segments into blocks of one partition each. Those that the
@@ -58,14 +59,14 @@ func newBlock(segs []listed, was *block) *block {
 	for i := range segs {
 		rows += int64(segs[i].seg.Rows)
 	}
-	return &block{segs, rows, func(c *plan.LeafCol) plan.Range {
+	return &block{segs, rows, func(c *plan.LeafCol) pruning.Range {
 		if c.ID == 0 {
-			return plan.Unbounded
+			return pruning.Unbounded
 		}
 		known := columns()
 		i, ok := slices.BinarySearchFunc(known, c.ID, func(x blockColumn, id uint32) int { return cmp.Compare(x.id, id) })
 		if !ok {
-			return plan.Range{HasNulls: true, AllNull: true}
+			return pruning.Range{HasNulls: true, AllNull: true}
 		}
 		return known[i].known
 	}}
@@ -111,7 +112,7 @@ func holds(segs []listed, id uint32) func(column.Value) bool {
 }
 
 // union returns what holds for the rows of both ranges.
-func union(a, b plan.Range) plan.Range {
+func union(a, b pruning.Range) pruning.Range {
 	nulls := a.HasNulls || b.HasNulls
 	switch {
 	case a.AllNull:
@@ -121,7 +122,7 @@ func union(a, b plan.Range) plan.Range {
 		a.HasNulls = true
 		return a
 	case !a.HasRange || !b.HasRange || a.Type != b.Type:
-		return plan.Range{HasNulls: nulls}
+		return pruning.Range{HasNulls: nulls}
 	}
 	if segment.Compare(b.Min, a.Min) < 0 {
 		a.Min = b.Min

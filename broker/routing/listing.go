@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -32,7 +33,7 @@ type listing struct {
 type listed struct {
 	seg    *pb.Segment
 	stats  *segment.Stats
-	ranges plan.RangeFunc // of stats
+	ranges pruning.RangeFunc // of stats
 }
 
 // class puts segments in the order of a listing.
@@ -121,9 +122,9 @@ func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing 
 func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int64) {
 	from := 0
 	for _, b := range x.blocks {
-		if plan.CanMatch(leaf, b.ranges) {
+		if pruning.CanMatch(leaf, b.ranges) {
 			for i := range b.segs {
-				if plan.CanMatch(leaf, b.segs[i].ranges) {
+				if pruning.CanMatch(leaf, b.segs[i].ranges) {
 					f(from + i)
 				} else {
 					pruned++
@@ -158,12 +159,12 @@ type statsKey struct {
 
 type knownStats struct {
 	stats  *segment.Stats
-	ranges plan.RangeFunc
+	ranges pruning.RangeFunc
 }
 
 // get returns the statistics of a segment, nil when they cannot be read (then
 // it is not pruned).
-func (c *statsCache) get(seg *pb.Segment) (*segment.Stats, plan.RangeFunc) {
+func (c *statsCache) get(seg *pb.Segment) (*segment.Stats, pruning.RangeFunc) {
 	key := statsKey{seg.Name, seg.Crc}
 	c.mu.RLock()
 	k, ok := c.m[key]
@@ -172,7 +173,7 @@ func (c *statsCache) get(seg *pb.Segment) (*segment.Stats, plan.RangeFunc) {
 		return k.stats, k.ranges
 	}
 	if s, err := segment.DecodeStats(seg.ColumnStats); err == nil {
-		k = knownStats{s, plan.StatsRanges(s)}
+		k = knownStats{s, pruning.StatsRanges(s)}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

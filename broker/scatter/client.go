@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -137,9 +138,9 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 // request returns a fragment as this server reads it.
 func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
 	own := *f
-	own.Version = plan.CommonFragment(r.inst.FragmentVersion)
-	raw, err := plan.EncodeFragment(&own)
-	if errors.Is(err, plan.ErrFragment) {
+	own.Version = fragcodec.CommonFragment(r.inst.FragmentVersion)
+	raw, err := fragcodec.Encode(&own)
+	if errors.Is(err, fragcodec.ErrFragment) {
 		return nil, r.refused(err.Error())
 	}
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -116,7 +117,7 @@ func TestRemoteAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
-		if f, err := plan.DecodeFragment(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
+		if f, err := fragcodec.Decode(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
 			t.Errorf("request %v, %v", r, err)
 		}
 		for _, c := range []*pb.QueryChunk{{Batch: oneRow("a")}, {Batch: oneRow("b")}, {Stats: stats}} {

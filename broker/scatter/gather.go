@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -22,7 +23,7 @@ var _ session.Exchanger = (*runner)(nil)
 
 // Exchanging implements session.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
-	if !plan.ServersExchange(r.FragmentVersion(tables)) {
+	if !fragcodec.ServersExchange(r.FragmentVersion(tables)) {
 		return 0
 	}
 	return len(r.s.router.Asked(r.pinned(), tables))

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -112,7 +113,7 @@ func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horiz
 			continue
 		}
 		if hold.Where != "" {
-			cond, err := plan.FilteredLeafOf(ctx, leaf.Table, hold.Where)
+			cond, err := compiler.FilteredLeafOf(ctx, leaf.Table, hold.Where)
 			if err != nil || cond == nil || !leaf.ImpliesFilterOf(cond) {
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -31,7 +32,7 @@ func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
 			return false
 		}
 	}
-	return plan.ServersSendSides(r.FragmentVersion(tables))
+	return fragcodec.ServersSendSides(r.FragmentVersion(tables))
 }
 
 // NoteSides implements rel.Leaves.

@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -215,11 +216,11 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 
 // FragmentVersion implements session.LeafRunner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
-	version := plan.FragmentVersion
+	version := fragcodec.FragmentVersion
 	for _, instance := range r.s.router.Asked(r.pinned(), tables) {
 		srv, err := r.s.servers.Server(r.pinned(), instance)
 		if old, ok := srv.(*remote); ok && err == nil {
-			version = min(version, plan.CommonFragment(old.inst.FragmentVersion))
+			version = min(version, fragcodec.CommonFragment(old.inst.FragmentVersion))
 		}
 	}
 	return version

@@ -8,6 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
 // bound puts parameters into the plan of a statement. Where servers of an older release
@@ -32,10 +34,10 @@ func (s *Session) joined(r *Result, p *Prepared, params []column.Value) (plan.No
 	if err != nil || len(p.query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	if s.settings.known().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
+	if s.settings.known().leafJoins && fragcodec.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
 		return root, nil
 	}
-	return plan.WithoutLeafJoins(root), nil
+	return distribute.WithoutLeafJoins(root), nil
 }
 
 // bind asks the cluster's rules about a statement, puts its parameters into its plan,

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -80,7 +81,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
-		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return plan.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
+		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
 			return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
@@ -122,7 +123,7 @@ func selectAll(name string) *pg.Node {
 // readersOf counts who reads a query of WITH: others of them, or the statement behind.
 func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 	for _, o := range append(others, last) {
-		if plan.Mentions(o, name) {
+		if sqltree.Mentions(o, name) {
 			n++
 		}
 	}
@@ -133,7 +134,7 @@ func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 	readers := []*pg.Node{n}
 	for _, c := range slices.Backward(known) {
-		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return plan.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
+		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return sqltree.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
 			readers, out = append(readers, c), append(out, c)
 		}
 	}
@@ -148,7 +149,7 @@ func (c *combined) add(ctx context.Context, s *Session, p *Prepared, name string
 		with := withOf(n)
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
 	}
-	params, given := plan.Params(n), slices.Clone(*types)
+	params, given := sqltree.Params(n), slices.Clone(*types)
 	for i := range slices.Max(append(params, 0)) {
 		if !slices.Contains(params, i+1) { // others tell its type
 			setParam(&given, i+1, schema.Text)

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -82,7 +83,7 @@ func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definit
 	}
 	for _, n := range c.Parameters {
 		a := n.GetFunctionParameter()
-		typ, err := plan.TypeOf(a.ArgType, fn.Postgres)
+		typ, err := typecheck.TypeOf(a.ArgType, fn.Postgres)
 		if err != nil {
 			return nil, err
 		}
@@ -106,7 +107,7 @@ func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definit
 	}
 	if c.ReturnType != nil && len(def.Columns) == 0 {
 		def.Set = c.ReturnType.Setof
-		typ, err := plan.TypeOf(&pg.TypeName{Names: c.ReturnType.Names, Typmods: c.ReturnType.Typmods, ArrayBounds: c.ReturnType.ArrayBounds,
+		typ, err := typecheck.TypeOf(&pg.TypeName{Names: c.ReturnType.Names, Typmods: c.ReturnType.Typmods, ArrayBounds: c.ReturnType.ArrayBounds,
 			Location: c.ReturnType.Location}, fn.Postgres)
 		if err != nil {
 			return nil, err
@@ -204,7 +205,7 @@ func (s *Session) functionOf(f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 		if !f.ArgsUnspecified {
 			var want []catalog.Column
 			for _, a := range f.Objargs {
-				t, err := plan.TypeOf(a.GetTypeName(), fn.Postgres)
+				t, err := typecheck.TypeOf(a.GetTypeName(), fn.Postgres)
 				if err != nil {
 					return nil, err
 				}

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // createSequence carries out CREATE SEQUENCE.
@@ -111,7 +111,7 @@ func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list
 	typ := schema.Int64
 	if d := given["as"]; d != nil {
 		var err error
-		if typ, err = plan.TypeOf(d.Arg.GetTypeName(), fn.Postgres); err != nil {
+		if typ, err = typecheck.TypeOf(d.Arg.GetTypeName(), fn.Postgres); err != nil {
 			return err
 		}
 		if !typ.IsInteger() {

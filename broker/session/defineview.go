@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -89,7 +90,7 @@ func (s *Session) recorder() *recorder {
 }
 
 // lookAt plans a query to learn its columns, in a catalog.
-func (s *Session) lookAt(ctx context.Context, stmt *sql.Statement, c plan.Catalog) (*plan.Query, error) {
+func (s *Session) lookAt(ctx context.Context, stmt *sql.Statement, c plan.Catalog) (*compiler.Query, error) {
 	return s.compile(ctx, stmt, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
@@ -155,7 +156,7 @@ func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (strin
 type viewDefinition struct {
 	def   catalog.Definition
 	stmt  *sql.Statement
-	query *plan.Query
+	query *compiler.Query
 	reads *recorder
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -256,7 +257,7 @@ func New(cfg Config) *Engine {
 	}
 	e := &Engine{
 		gate: resource.NewGate(),
-		cfg:  cfg, now: cfg.Now, plans: newRecent[planKey, *plan.Query](cfg.PlanCacheSize),
+		cfg:  cfg, now: cfg.Now, plans: newRecent[planKey, *compiler.Query](cfg.PlanCacheSize),
 		texts: newRecent[textKey, []Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]*runningQuery{}, lastPID: 1000,
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -35,5 +36,5 @@ func (s *Session) exchanged(r *Result, root plan.Node) plan.Node {
 	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
 		return root
 	}
-	return plan.Distribute(root, plan.ExchangeOptions{Statistics: s.eng.cfg.Statistics, Dialect: k.dialect, Always: always, Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: s.eng.cfg.Statistics, Dialect: k.dialect, Always: always, Finished: e.Finished})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -161,18 +162,18 @@ func (s *Session) runExplain(ctx context.Context, r *Result, p *Prepared, params
 	if err != nil {
 		return err
 	}
-	var extra plan.ExplainOptions
+	var extra planprint.ExplainOptions
 	var tail []string
 	if p.explain.analyze {
 		if extra, tail, err = s.analyze(r, p, root); err != nil {
 			return err
 		}
 	}
-	return r.explained(p, plan.ExplainTree(root, s.explainedWith(r, p.explain, extra)), tail)
+	return r.explained(p, planprint.ExplainTree(root, s.explainedWith(r, p.explain, extra)), tail)
 }
 
 // explainedWith completes what is told of plans beside what ANALYZE has learnt.
-func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.ExplainOptions) plan.ExplainOptions {
+func (s *Session) explainedWith(r *Result, o *explainOptions, extra planprint.ExplainOptions) planprint.ExplainOptions {
 	if r.hides || o.write != nil && s.rights().Key() != "" { // estimates and pruning go by all rows
 		return extra
 	}
@@ -200,7 +201,7 @@ func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.Explain
 }
 
 // explained makes a description the rows of the result.
-func (r *Result) explained(p *Prepared, tree *plan.Explained, tail []string) error {
+func (r *Result) explained(p *Prepared, tree *planprint.Explained, tail []string) error {
 	r.tag, r.columns = "EXPLAIN", p.Columns
 	text, err := p.explain.print(tree, tail)
 	if err != nil {
@@ -215,11 +216,11 @@ func (r *Result) explained(p *Prepared, tree *plan.Explained, tail []string) err
 }
 
 // print returns the rows of EXPLAIN: a plan, and lines about the execution as a whole.
-func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, error) {
+func (o *explainOptions) print(tree *planprint.Explained, tail []string) ([]string, error) {
 	if o.format == "text" {
 		return append(tree.Text(), tail...), nil
 	}
-	all := append(plan.Properties{{Name: "Plan", Value: tree.Properties()}}, plan.NamedLines(tail)...)
+	all := append(planprint.Properties{{Name: "Plan", Value: tree.Properties()}}, planprint.NamedLines(tail)...)
 	switch o.format {
 	case "yaml":
 		return []string{all.YAML()}, nil
@@ -231,19 +232,19 @@ func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, e
 }
 
 // analyze runs a plan to its end and returns the lines per leaf and at the end.
-func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
+func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (planprint.ExplainOptions, []string, error) {
 	start := s.eng.now()
 	var done actual
 	rows, err := s.runPlan(r, p, root, rel.Env{OnDone: done.add})
 	if err != nil {
-		return plan.ExplainOptions{}, nil, err
+		return planprint.ExplainOptions{}, nil, err
 	}
 	defer rows.Close()
 	n := 0
 	for {
 		b, err := rows.Next()
 		if err != nil {
-			return plan.ExplainOptions{}, nil, err
+			return planprint.ExplainOptions{}, nil, err
 		}
 		if b == nil {
 			break
@@ -265,7 +266,7 @@ func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (plan.ExplainO
 	}
 	tail = append(tail, fmt.Sprintf("Execution Time: %.3f ms", float64(took)/float64(time.Millisecond)))
 	rows.Close() // which tells what the operators did
-	return plan.ExplainOptions{LeafLines: func(l *plan.Leaf) []string { return st.Leaves[l] }, Actual: done.of}, tail, nil
+	return planprint.ExplainOptions{LeafLines: func(l *plan.Leaf) []string { return st.Leaves[l] }, Actual: done.of}, tail, nil
 }
 
 // actual is what the operators of a plan did.
@@ -286,7 +287,7 @@ func (a *actual) add(n plan.Node, s rel.Stats) {
 }
 
 // of returns what an operator did.
-func (a *actual) of(n plan.Node) (plan.Actual, bool) {
+func (a *actual) of(n plan.Node) (planprint.Actual, bool) {
 	s, ok := a.m[n]
-	return plan.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
+	return planprint.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
 }

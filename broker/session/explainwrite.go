@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
 )
 
 // prepareExplainWrite prepares EXPLAIN of a statement that writes. Only with ANALYZE it is carried out.
@@ -46,7 +47,7 @@ func (s *Session) explainWrite(ctx context.Context, r *Result, p *Prepared, para
 	} else {
 		s.arm(ctx, r, p.Text(), false)
 	}
-	t := writeTree{s: s, r: r, params: params, opt: s.explainedWith(r, p.explain, plan.ExplainOptions{})}
+	t := writeTree{s: s, r: r, params: params, opt: s.explainedWith(r, p.explain, planprint.ExplainOptions{})}
 	root, err := t.of(w)
 	if err != nil {
 		return err
@@ -59,18 +60,18 @@ type writeTree struct {
 	s      *Session
 	r      *Result
 	params []column.Value
-	opt    plan.ExplainOptions
+	opt    planprint.ExplainOptions
 }
 
 // of describes a statement, or a query.
-func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
+func (t *writeTree) of(p *Prepared) (*planprint.Explained, error) {
 	switch w := p.writing.(type) {
 	case nil:
 		root, err := t.s.bound(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
 		if err != nil {
 			return nil, err
 		}
-		e := plan.ExplainTree(root, t.opt)
+		e := planprint.ExplainTree(root, t.opt)
 		nameWith(e)
 		return e, nil
 	case *insertion:
@@ -96,7 +97,7 @@ func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
 }
 
 // nameWith names the rows of other parts of a statement as its WITH does.
-func nameWith(e *plan.Explained) {
+func nameWith(e *planprint.Explained) {
 	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
 		e.Title = "CTE Scan on " + name
 	}
@@ -106,28 +107,28 @@ func nameWith(e *plan.Explained) {
 }
 
 // change describes an operator that writes the rows of a query to a table; nil are rows of VALUES.
-func (t *writeTree) change(verb string, table *schema.Table, query *Prepared) (*plan.Explained, error) {
-	input := &plan.Explained{Title: "Result"}
+func (t *writeTree) change(verb string, table *schema.Table, query *Prepared) (*planprint.Explained, error) {
+	input := &planprint.Explained{Title: "Result"}
 	if query != nil {
 		var err error
 		if input, err = t.of(query); err != nil {
 			return nil, err
 		}
 	}
-	out := &plan.Explained{Title: verb + " on " + nameIn(table.Name), Inputs: []*plan.Explained{input}}
+	out := &planprint.Explained{Title: verb + " on " + nameIn(table.Name), Inputs: []*planprint.Explained{input}}
 	if t.opt.Costs {
 		if input.Cost == nil {
-			input.Cost = &plan.Cost{Total: 0.01, Rows: 1}
+			input.Cost = &costmodel.Cost{Total: 0.01, Rows: 1}
 		}
-		out.Cost = &plan.Cost{Startup: input.Cost.Startup, Total: input.Cost.Total}
+		out.Cost = &costmodel.Cost{Startup: input.Cost.Startup, Total: input.Cost.Total}
 	}
 	return out, nil
 }
 
 // parts describes a statement over those in its WITH.
-func (t *writeTree) parts(c *combined) (*plan.Explained, error) {
-	var out *plan.Explained
-	var with []*plan.Explained
+func (t *writeTree) parts(c *combined) (*planprint.Explained, error) {
+	var out *planprint.Explained
+	var with []*planprint.Explained
 	for _, x := range c.parts {
 		e, err := t.of(x.Prepared)
 		if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
 )
 
 // PlanOf returns the plan with which a statement without parameters runs, and whether
@@ -14,5 +14,5 @@ func PlanOf(s *Session, p *Prepared) (text string, shared bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	return strings.Join(plan.Explain(root, plan.ExplainOptions{}), "\n"), p.constants != nil, nil
+	return strings.Join(planprint.Explain(root, planprint.ExplainOptions{}), "\n"), p.constants != nil, nil
 }

@@ -17,8 +17,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -187,7 +189,7 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: fn.Styles{Order: fn.OrderDMY}},
 	} {
 		ctx.Context = r.ctx
-		leaf, err := plan.FilteredLeafOf(&ctx, t, where)
+		leaf, err := compiler.FilteredLeafOf(&ctx, t, where)
 		if err != nil {
 			return err
 		}
@@ -201,7 +203,7 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 			}
 		}
 		words = append(words, plan.ExprString(leaf.Filter))
-		foreign = foreign || plan.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
+		foreign = foreign || norm.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
 	}
 	switch {
 	case words[0] != words[1]:

@@ -16,8 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 )
 
 // guard tells the planner what a statement of a session may see. Every query is planned with one, also those inside of
@@ -219,7 +221,7 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
 	filters, err := g.s.filtersOf(g.ctx, o)
 	for _, text := range filters {
-		rule, simple, err := plan.ReadRule(text, t)
+		rule, simple, err := sqlbind.ReadRule(text, t)
 		if err == nil && !simple {
 			err = sqlerr.Unsupported("a subquery")
 		}
@@ -328,7 +330,7 @@ type watched struct {
 }
 
 // watch lets a result end when what it reads may not be seen any more.
-func (s *Session) watch(r *Result, q *plan.Query) error {
+func (s *Session) watch(r *Result, q *compiler.Query) error {
 	a, k := s.acts(), s.settings.known()
 	if q.PolicyReads && (k.snapshot != "" || k.systemTime != nil || k.validTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
@@ -429,12 +431,12 @@ func (s *Session) rulesFor(ctx context.Context, p *Prepared, t *schema.Table, co
 	if shared != nil {
 		own = *shared
 	}
-	own.policy, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, s.guardOf(ctx, p.stmt))
+	own.policy, err = compiler.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, s.guardOf(ctx, p.stmt))
 	return &own, err
 }
 
 // checkPolicy refuses rows for which the policies of a table are not true.
-func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *column.Batch) error {
+func checkPolicy(ctx *fn.Context, policy *compiler.Query, t *schema.Table, rows *column.Batch) error {
 	root, err := policy.Bind(ctx, nil)
 	if err != nil {
 		return err

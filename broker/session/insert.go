@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -162,7 +163,7 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 	}
 	for _, cte := range n.WithClause.GetCtes() {
 		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
-		if n.OnConflictClause != nil && plan.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
+		if n.OnConflictClause != nil && sqltree.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
 			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // valueRows are the rows of VALUES. Each value becomes one of its column by itself, as in
@@ -47,7 +47,7 @@ func plainValues(sel *pg.SelectStmt) bool {
 // any number of rows.
 func valuesReturnSet(sel *pg.SelectStmt) bool {
 	return slices.ContainsFunc(sel.ValuesLists, func(row *pg.Node) bool {
-		return slices.ContainsFunc(row.GetList().GetItems(), plan.ReturnsSet)
+		return slices.ContainsFunc(row.GetList().GetItems(), sqltree.ReturnsSet)
 	})
 }
 

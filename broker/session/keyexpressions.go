@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -216,7 +216,7 @@ func sameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) (
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, sql.Equal(plan.Qualify(e, target, anyColumn), plan.Qualify(e, other, anyColumn)))
+		out = append(out, sql.Equal(sqltree.Qualify(e, target, anyColumn), sqltree.Qualify(e, other, anyColumn)))
 	}
 	if x.Where == "" {
 		return out, nil
@@ -225,7 +225,7 @@ func sameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) (
 	if err != nil {
 		return nil, err
 	}
-	return append(out, plan.Qualify(e, target, anyColumn)), nil
+	return append(out, sqltree.Qualify(e, target, anyColumn)), nil
 }
 
 func anyColumn(string) bool { return true }
@@ -237,7 +237,7 @@ func readExpression(text string) (*pg.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.WithoutPositions(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
+	return sqltree.WithoutPositions(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
 }
 
 // readColumnExpression is readExpression for an expression over the columns of a table. Names in a

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -67,7 +67,7 @@ func (s *Session) newKeysOf(r *Result, t *schema.Table, set []string) *newKeys {
 	}
 	for i := range t.Schema.UniqueIndexes {
 		x := &t.Schema.UniqueIndexes[i]
-		if set == nil || slices.ContainsFunc(set, func(name string) bool { return plan.ReferencesColumn(name, x.Expressions()...) }) {
+		if set == nil || slices.ContainsFunc(set, func(name string) bool { return storedexpr.ReferencesColumn(name, x.Expressions()...) }) {
 			k.addIndex(x)
 		}
 	}

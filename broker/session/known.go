@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 // known are the settings that every statement asks for, in the form in which it needs
@@ -22,7 +23,7 @@ type known struct {
 	readOnly                      bool // transaction_read_only
 	serializable                  bool // transaction_isolation
 	keepSubqueries                bool
-	disabledRules                 plan.Rules
+	disabledRules                 optrule.Set
 	exchange                      string           // auto, on or off
 	consistency                   string           // read_consistency
 	snapshot, past                string           // past is that of systemTime
@@ -51,7 +52,7 @@ func (s *settings) known() *known {
 		level, _ := s.get("transaction_isolation")
 		k.serializable = level == "serializable"
 		rules, _ := s.get("disabled_planner_rules")
-		k.disabledRules, _ = plan.ParseRules(rules) // validated when it was set
+		k.disabledRules, _ = optrule.Parse(rules) // validated when it was set
 		k.zone, _ = s.get("timezone")
 		k.exchange, _ = s.get("exchange")
 		k.consistency, _ = s.get("read_consistency")

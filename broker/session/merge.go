@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -123,10 +123,10 @@ func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.
 	both := func(column string) bool { return table.Index(column) >= 0 }
 	out := &pg.MergeWhenClause{MatchKind: c.MatchKind, CommandType: c.CommandType, Override: c.Override, TargetList: c.TargetList}
 	if c.Condition != nil {
-		out.Condition = plan.Qualify(c.Condition, name, both)
+		out.Condition = sqltree.Qualify(c.Condition, name, both)
 	}
 	for _, v := range c.Values {
-		out.Values = append(out.Values, plan.Qualify(v, name, both))
+		out.Values = append(out.Values, sqltree.Qualify(v, name, both))
 	}
 	return out
 }

@@ -6,8 +6,10 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 // planKey is everything that a plan depends on.
@@ -26,7 +28,7 @@ type planKey struct {
 	explaining explaining
 	// keepSubqueries is plan.Options.KeepSubqueries.
 	keepSubqueries bool
-	disabledRules  plan.Rules
+	disabledRules  optrule.Set
 	past           string // the setting system_time: the columns of temporal tables are those of then
 }
 
@@ -45,14 +47,14 @@ func packTypes(types []schema.Type) string {
 
 // planCache keeps the plans used last; plans are shared and never changed
 // (plan.Query.Bind copies).
-type planCache = recent[planKey, *plan.Query]
+type planCache = recent[planKey, *compiler.Query]
 
 // maxCachedText bounds the text of a cached statement, in bytes: longer ones are
 // generated, and hardly come again.
 const maxCachedText = 32 << 10
 
 // putPlan keeps a plan.
-func putPlan(c *planCache, k planKey, q *plan.Query) {
+func putPlan(c *planCache, k planKey, q *compiler.Query) {
 	if len(k.text) > maxCachedText {
 		return
 	}

@@ -7,17 +7,17 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/compiler"
 )
 
 func TestPlanCacheKeepsTheLatest(t *testing.T) {
-	c := newRecent[planKey, *plan.Query](2)
+	c := newRecent[planKey, *compiler.Query](2)
 	key := func(text string) planKey { return planKey{text: text} }
-	a, b := &plan.Query{}, &plan.Query{}
+	a, b := &compiler.Query{}, &compiler.Query{}
 	c.put(key("a"), a)
 	c.put(key("b"), b)
 	c.get(key("a"))
-	c.put(key("c"), &plan.Query{})
+	c.put(key("c"), &compiler.Query{})
 	if c.get(key("a")) != a || c.get(key("b")) != nil {
 		t.Error("the plan used least recently should have gone")
 	}

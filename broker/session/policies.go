@@ -16,7 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -145,7 +147,7 @@ func (s *Session) putPolicy(ctx context.Context, r *Result, t policyTable, old *
 
 // tryRule plans an expression of a policy, and notes the columns that it reads.
 func (s *Session) tryRule(ctx context.Context, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
-	rule, simple, err := plan.ReadRule(text, t)
+	rule, simple, err := sqlbind.ReadRule(text, t)
 	if err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (s *Session) tryRule(ctx context.Context, t *schema.Table, p *access.Policy
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	_, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
+	_, err = compiler.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
 	return err
 }
 

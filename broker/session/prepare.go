@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -27,8 +28,8 @@ type Prepared struct {
 	// Columns describes the rows; nil for statements that return none.
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
-	query      *plan.Query  // SELECT and EXPLAIN
-	names      plan.Catalog // that query was planned in, if it is not the session's
+	query      *compiler.Query // SELECT and EXPLAIN
+	names      plan.Catalog    // that query was planned in, if it is not the session's
 	explain    *explainOptions
 	define     definition // of a statement that changes definitions, else nil
 	catalog    uint64     // version that query was planned against
@@ -272,12 +273,12 @@ func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
 	}
 }
 
-func (s *Session) plan(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
+func (s *Session) plan(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool) (*compiler.Query, error) {
 	return s.planIn(ctx, stmt, types, keepSubqueries, s.names())
 }
 
 // planIn is plan for names that a catalog resolves.
-func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
+func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*compiler.Query, error) {
 	start := s.eng.now()
 	ctx, done, err := s.prepares(ctx, stmt.Text[stmt.Offset:stmt.End])
 	if err != nil {

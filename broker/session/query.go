@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -19,8 +20,8 @@ import (
 // internal/importrules enforce both rules.
 
 // compile plans a query.
-func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options) (*plan.Query, error) {
-	return plan.Prepare(s.FnContext(ctx), stmt, opt)
+func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options) (*compiler.Query, error) {
+	return compiler.Prepare(s.FnContext(ctx), stmt, opt)
 }
 
 // runPlan starts the operators of root, which is a bound plan of p. It supplies env.Leaves and

@@ -12,24 +12,27 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // rules are what a table says of rows that are written to it: defaults that are computed, and
 // CHECK constraints. They are read once per definition and shared by all sessions.
 type rules struct {
-	catalog  uint64              // version by which names were resolved
-	path     string              // and the search path: by another one a default may call somebody else's function
-	defaults map[int]*plan.Query // by field
+	catalog  uint64                  // version by which names were resolved
+	path     string                  // and the search path: by another one a default may call somebody else's function
+	defaults map[int]*compiler.Query // by field
 	checks   []rowCheck
 	// generated are the expressions of generated columns, by field.
 	generated map[int]*rowExpr
 	keys      map[string]*keyRule // of unique indexes by their names
 	// policy is what the policies of one session ask of a row, nil for nothing. Rules with one are not shared.
-	policy *plan.Query
+	policy *compiler.Query
 }
 
 // rowCheck is a CHECK constraint.
@@ -106,7 +109,7 @@ func hasRules(s *schema.Schema) bool {
 }
 
 func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error) {
-	r := &rules{defaults: map[int]*plan.Query{}}
+	r := &rules{defaults: map[int]*compiler.Query{}}
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if f.Computed == "" {
@@ -171,7 +174,7 @@ func (r *rules) readGenerated(ctx context.Context, s *Session, t *schema.Table, 
 	if err == nil {
 		err = mayStore(f, x.expr.Type(), -1)
 	}
-	if err == nil && plan.DependsOnSession(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
+	if err == nil && norm.DependsOnSession(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
 		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("The expression depends on session settings, such as the time zone.")
 	}
 	if err != nil {
@@ -254,7 +257,7 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	if err != nil {
 		return nil, err
 	}
-	x.mutable = plan.MutableFunction(q.Root)
+	x.mutable = storedexpr.MutableFunction(q.Root)
 	x.sideEffects = q.Unchecked
 	return x, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -24,7 +25,7 @@ func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.N
 			if err != nil {
 				return nil, err
 			}
-			return s.runPlan(r, p, s.exchanged(r, plan.WithoutLeafJoins(root)), env)
+			return s.runPlan(r, p, s.exchanged(r, distribute.WithoutLeafJoins(root)), env)
 		}
 		if !p.query.Unnested || !aboutValues(why) {
 			return nil, why

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 // settingKind says how the text of a setting is read.
@@ -348,7 +348,7 @@ func (d *setting) read(v string) (string, error) {
 	case settingFixed:
 		return d.normaliseFixed(v, bad)
 	case settingRules:
-		rules, err := plan.ParseRules(v)
+		rules, err := optrule.Parse(v)
 		return rules.String(), err
 	case settingMoment:
 		_, err := readMoment(v)

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -44,7 +44,7 @@ func (s *Session) prepareInner(ctx context.Context, p *Prepared, n *pg.Node, beh
 func (s *Session) storeNamed(ctx context.Context, p *Prepared, n *pg.PrepareStmt) error {
 	types := make([]schema.Type, len(n.Argtypes))
 	for i, a := range n.Argtypes {
-		t, err := plan.TypeOf(a.GetTypeName(), s.dialect())
+		t, err := typecheck.TypeOf(a.GetTypeName(), s.dialect())
 		if err != nil {
 			return err
 		}

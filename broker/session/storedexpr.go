@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // bindDefinition binds the stored expressions of a new or changed table and checks its options.
@@ -37,7 +38,7 @@ func (s *Session) bindDefinition(ctx context.Context, t *ddl.Table, old *schema.
 		}
 		added = append(added, i)
 		var err error
-		if f.Computed, err = plan.BindSequences(f.Computed, func(name string) (string, error) { return s.qualifySequence(ctx, t, name) }); err != nil {
+		if f.Computed, err = storedexpr.BindSequences(f.Computed, func(name string) (string, error) { return s.qualifySequence(ctx, t, name) }); err != nil {
 			return err
 		}
 	}
@@ -89,7 +90,7 @@ func (s *Session) bindUniqueIndexes(ctx context.Context, t *ddl.Table, old *sche
 				return err
 			case x.mutable != "":
 				return ddl.MutableIndex(x.mutable)
-			case plan.DependsOnSession(x.expr):
+			case norm.DependsOnSession(x.expr):
 				return ddl.MutableIndex(text)
 			}
 		}

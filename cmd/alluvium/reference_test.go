@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -119,7 +119,7 @@ func compareNames(t *testing.T, where string, existing, described []string) {
 }
 
 func checkFunctionsDescribed(t *testing.T) {
-	aggregates := slices.Concat(agg.Names(), plan.ComposedAggregates(), window.Names())
+	aggregates := slices.Concat(agg.Names(), sqlbind.ComposedAggregates(), window.Names())
 	existing := slices.Clone(aggregates)
 	for _, name := range fn.Names() {
 		if len(fn.Overloads(name)) > 0 {

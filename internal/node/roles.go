@@ -27,7 +27,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/match"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/server"
@@ -94,8 +95,8 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		PreviewRecord: transform.Preview,
-		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
-		RenameColumns: plan.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
+		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: sqltree.TableNames, ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
+		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, CheckDisk: n.disk.check,
 	})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -137,7 +138,7 @@ func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 // holdsByBounds tells that a condition over one column of whole numbers is true for all rows of a
 // segment, as the bounds of a time mostly are. Planning then needs nothing of that column.
 func (q *query) holdsByBounds(cond plan.Expr, cols []int, m *segment.Metadata) bool {
-	return len(cols) == 1 && isWhole(q.Leaf.Cols[cols[0]].Type.Kind()) && plan.MustMatch(q.Leaf, cond, plan.MetadataRanges(m))
+	return len(cols) == 1 && isWhole(q.Leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(q.Leaf, cond, pruning.MetadataRanges(m))
 }
 
 // reads tells that a segment is remote and not ruled out by its metadata.

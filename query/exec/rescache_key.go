@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -85,13 +86,13 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 	for _, name := range [...]string{"float_sum", "vector_index", "vector_ef_search"} {
 		key = append(append(key, r.opt.Settings[name]...), 0)
 	}
-	key, err := plan.AppendLeaf(key, r.partLeaf)
+	key, err := fragcodec.AppendLeaf(key, r.partLeaf)
 	if err != nil {
 		return false
 	}
 	n := len(key)
 	if r.opt.Wanted != nil {
-		if key, err = plan.AppendPushdown(key, r.opt.Wanted); err != nil {
+		if key, err = fragcodec.AppendPushdown(key, r.opt.Wanted); err != nil {
 			return false
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -27,9 +28,9 @@ func (r *cachedRun) window() *cachedRun {
 	held := make([]uint64, len(r.sealed)) // a bit per condition
 	all := uint64(0)
 	for i, s := range r.sealed {
-		ranges := plan.MetadataRanges(s.Metadata())
+		ranges := pruning.MetadataRanges(s.Metadata())
 		for c, cond := range conds {
-			if plan.MustMatch(r.leaf, cond, ranges) {
+			if pruning.MustMatch(r.leaf, cond, ranges) {
 				held[i] |= 1 << c
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -121,7 +122,7 @@ func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 		return nil, nil, err
 	}
 	ctx := testContext()
-	q, err := plan.Prepare(ctx, &stmts[0], plan.Options{Catalog: ssbCatalog{}})
+	q, err := compiler.Prepare(ctx, &stmts[0], plan.Options{Catalog: ssbCatalog{}})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -34,7 +35,7 @@ type Condition struct {
 // means by now().
 func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 	ctx := fn.Context{Context: context.Background(), NowMicros: now}
-	leaf, err := plan.LeafOf(&ctx, t, "SELECT _seq FROM t WHERE ("+where+"\n)")
+	leaf, err := compiler.LeafOf(&ctx, t, "SELECT _seq FROM t WHERE ("+where+"\n)")
 	if err != nil {
 		return nil, err
 	}

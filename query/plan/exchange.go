@@ -62,15 +62,10 @@ func Operators(n Node) []Node {
 	return out
 }
 
-// newRedistribute sends the rows of n by some keys.
-func newRedistribute(n Node, keys []Expr) *Redistribute {
-	return &Redistribute{Input: n, Keys: keys, Out: n.Columns()}
-}
-
 // TablesBelow returns the ids of the tables that are read below an operator.
 func TablesBelow(n Node) []uint32 {
 	ids := map[uint32]bool{}
-	eachLeaf(n, map[*CTE]bool{}, func(l *Leaf) {
+	EachLeaf(n, map[*CTE]bool{}, func(l *Leaf) {
 		ids[l.Table.ID] = true
 		if l.Offline != nil {
 			ids[l.Offline.ID] = true

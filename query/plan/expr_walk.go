@@ -1,121 +1,247 @@
 package plan
 
-// childless provides the child methods for expressions that walks do not enter.
-type childless struct{}
+import "slices"
 
-func (childless) Children() ([]Expr, bool) { return nil, false }
-func (childless) WithChildren([]Expr) Expr { panic("plan: the expression has no children") }
+// Walk calls f for each node of e in preorder, and skips the children of a node for which f returns
+// false. It does not enter subquery plans. e may be nil.
+func Walk(e Expr, f func(Expr) bool) {
+	if e == nil || !f(e) {
+		return
+	}
+	EachChild(e, func(c Expr) { Walk(c, f) })
+}
 
-// inTurn returns a rewrite function that ignores its argument and yields the list in order.
-func inTurn(list []Expr) func(Expr) Expr {
-	return func(Expr) Expr {
-		next := list[0]
-		list = list[1:]
-		return next
+// EachChild calls f for the direct children of e.
+func EachChild(e Expr, f func(Expr)) {
+	switch e := e.(type) {
+	case *Call:
+		each(e.Args, f)
+	case *Cast:
+		f(e.Arg)
+	case *And:
+		each(e.Args, f)
+	case *Or:
+		each(e.Args, f)
+	case *Not:
+		f(e.Arg)
+	case *IsNull:
+		f(e.Arg)
+	case *In:
+		f(e.Arg)
+	case *Case:
+		for i := range e.Whens {
+			f(e.Whens[i].Cond)
+			f(e.Whens[i].Then)
+		}
+		if e.Else != nil {
+			f(e.Else)
+		}
+	case *Array:
+		each(e.Elems, f)
+	case *Let:
+		f(e.Value)
+		f(e.Body)
+	case *Subquery:
+		if e.Arg != nil {
+			f(e.Arg)
+		}
+	case *ColRef, *Const: // the common leaves skip the interface check
+	case LogicalExpr:
+		if children, outer := e.Children(); !outer {
+			each(children, f)
+		}
 	}
 }
 
-// String returns the column name.
-func (e *columnVar) String() string { return e.rel.cols[e.col].name }
-
-// Children implements plan.LogicalExpr.
-func (e *aggExpr) Children() (children []Expr, outer bool) {
-	if c := &e.call; c.Params == nil && c.Filter == nil && c.OrderBy == nil {
-		return c.Args, false
+func each(list []Expr, f func(Expr)) {
+	for _, e := range list {
+		f(e)
 	}
-	e.call.eachExpr(func(c Expr) { children = append(children, c) })
-	return children, false
 }
 
-// WithChildren implements plan.LogicalExpr.
-func (e *aggExpr) WithChildren(children []Expr) Expr {
-	call, _ := rewriteAgg(&e.call, inTurn(children))
-	return &aggExpr{call: call, typ: e.typ, loc: e.loc}
-}
-
-// Children implements plan.LogicalExpr.
-func (e *outerAgg) Children() (children []Expr, outer bool) {
-	children, _ = e.agg.Children()
-	return children, true
-}
-
-// WithChildren implements plan.LogicalExpr.
-func (e *outerAgg) WithChildren(children []Expr) Expr {
-	return &outerAgg{of: e.of, agg: e.agg.WithChildren(children).(*aggExpr)}
-}
-
-// Children implements plan.LogicalExpr.
-func (e *windowExpr) Children() (children []Expr, outer bool) {
-	e.EachExpr(func(c Expr) { children = append(children, c) })
-	return children, false
-}
-
-// WithChildren implements plan.LogicalExpr.
-func (e *windowExpr) WithChildren(children []Expr) Expr {
-	call, _ := e.rewritten(inTurn(children))
-	return &windowExpr{WindowCall: call}
-}
-
-// Children implements plan.LogicalExpr.
-func (e *subqueryExpr) Children() (children []Expr, outer bool) {
-	if e.arg == nil {
-		return nil, false
+// EachExpr calls f for the expressions of an aggregation.
+func (c *AggCall) EachExpr(f func(Expr)) {
+	each(c.Args, f)
+	each(c.Params, f)
+	if c.Filter != nil {
+		f(c.Filter)
 	}
-	return []Expr{e.arg}, false
+	for i := range c.OrderBy {
+		f(c.OrderBy[i].Expr)
+	}
 }
 
-// WithChildren implements plan.LogicalExpr.
-func (e *subqueryExpr) WithChildren(children []Expr) Expr {
-	c := *e
-	c.arg = children[0]
+// Contains reports whether f is true for any node of e.
+func Contains(e Expr, f func(Expr) bool) bool {
+	found := false
+	Walk(e, func(x Expr) bool {
+		found = found || f(x)
+		return !found
+	})
+	return found
+}
+
+// Rewrite applies f top-down. If f returns a different expression, that replaces the node and is
+// not visited. e is not modified, and unchanged subtrees are shared.
+func Rewrite(e Expr, f func(Expr) Expr) Expr {
+	if e == nil {
+		return nil
+	}
+	if x := f(e); x != e {
+		return x
+	}
+	return RewriteChildren(e, func(c Expr) Expr { return Rewrite(c, f) })
+}
+
+// RewriteUp applies f bottom-up: f sees each node after its children have been rewritten.
+func RewriteUp(e Expr, f func(Expr) Expr) Expr {
+	if e == nil {
+		return nil
+	}
+	return f(RewriteChildren(e, func(c Expr) Expr { return RewriteUp(c, f) }))
+}
+
+// RewriteChildren applies f to the direct children of e. It returns e if nothing changed.
+func RewriteChildren(e Expr, f func(Expr) Expr) Expr {
+	switch e := e.(type) {
+	case *Call:
+		if args, changed := RewriteList(e.Args, f); changed {
+			return &Call{Fn: e.Fn, Args: args, Typ: e.Typ}
+		}
+	case *Cast:
+		if a := f(e.Arg); a != e.Arg {
+			return &Cast{Arg: a, Typ: e.Typ}
+		}
+	case *And:
+		if args, changed := RewriteList(e.Args, f); changed {
+			return &And{Args: args}
+		}
+	case *Or:
+		if args, changed := RewriteList(e.Args, f); changed {
+			return &Or{Args: args}
+		}
+	case *Not:
+		if a := f(e.Arg); a != e.Arg {
+			return &Not{Arg: a}
+		}
+	case *IsNull:
+		if a := f(e.Arg); a != e.Arg {
+			return &IsNull{Arg: a, Negated: e.Negated}
+		}
+	case *In:
+		if a := f(e.Arg); a != e.Arg {
+			return &In{Arg: a, List: e.List, HasNull: e.HasNull, Negated: e.Negated}
+		}
+	case *Case:
+		return rewriteCase(e, f)
+	case *Array:
+		if elems, changed := RewriteList(e.Elems, f); changed {
+			return &Array{Elems: elems, Typ: e.Typ}
+		}
+	case *Let:
+		if value, body := f(e.Value), f(e.Body); value != e.Value || body != e.Body {
+			return &Let{Var: e.Var, Value: value, Body: body}
+		}
+	case *Subquery:
+		if e.Arg != nil {
+			if a := f(e.Arg); a != e.Arg {
+				c := *e
+				c.Arg = a
+				return &c
+			}
+		}
+	case *ColRef, *Const: // the common leaves skip the interface check
+	case LogicalExpr:
+		children, _ := e.Children()
+		if children, changed := RewriteList(children, f); changed {
+			return e.WithChildren(children)
+		}
+	}
+	return e
+}
+
+func RewriteList(list []Expr, f func(Expr) Expr) ([]Expr, bool) {
+	var out []Expr
+	for i, e := range list {
+		x := f(e)
+		if x != e && out == nil {
+			out = slices.Clone(list)
+		}
+		if out != nil {
+			out[i] = x
+		}
+	}
+	if out == nil {
+		return list, false
+	}
+	return out, true
+}
+
+func rewriteCase(e *Case, f func(Expr) Expr) Expr {
+	c := Case{Whens: slices.Clone(e.Whens), Else: e.Else, Typ: e.Typ}
+	changed := false
+	for i, w := range e.Whens {
+		c.Whens[i] = When{Cond: f(w.Cond), Then: f(w.Then)}
+		changed = changed || c.Whens[i] != w
+	}
+	if e.Else != nil {
+		c.Else = f(e.Else)
+		changed = changed || c.Else != e.Else
+	}
+	if !changed {
+		return e
+	}
 	return &c
 }
 
-// Equal implements plan.LogicalExpr.
-func (e *columnVar) Equal(other Expr) bool {
-	o, ok := other.(*columnVar)
-	return ok && e.rel == o.rel && e.col == o.col
+func RewriteAgg(c *AggCall, f func(Expr) Expr) (AggCall, bool) {
+	out := *c
+	args, changed := RewriteList(c.Args, f)
+	out.Args = args
+	params, paramsChanged := RewriteList(c.Params, f)
+	out.Params, changed = params, changed || paramsChanged
+	if c.Filter != nil {
+		out.Filter = f(c.Filter)
+		changed = changed || out.Filter != c.Filter
+	}
+	keys, keysChanged := RewriteKeys(c.OrderBy, f)
+	out.OrderBy = keys
+	return out, changed || keysChanged
 }
 
-// Equal implements plan.LogicalExpr.
-func (e *groupingExpr) Equal(other Expr) bool {
-	o, ok := other.(*groupingExpr)
-	return ok && equalLists(e.args, o.args)
+func RewriteKeys(keys []SortKey, f func(Expr) Expr) ([]SortKey, bool) {
+	var out []SortKey
+	for i, k := range keys {
+		x := f(k.Expr)
+		if x != k.Expr && out == nil {
+			out = slices.Clone(keys)
+		}
+		if out != nil {
+			out[i].Expr = x
+		}
+	}
+	if out == nil {
+		return keys, false
+	}
+	return out, true
 }
 
-// Equal implements plan.LogicalExpr.
-func (e *groupRef) Equal(other Expr) bool {
-	o, ok := other.(*groupRef)
-	return ok && e.body == o.body && e.index == o.index
+// shiftColumns adds an offset to every column index in e.
+func shiftColumns(e Expr, by int) Expr {
+	return Rewrite(e, func(e Expr) Expr {
+		if c, ok := e.(*ColRef); ok {
+			return &ColRef{Index: c.Index + by, Name: c.Name, Typ: c.Typ}
+		}
+		return e
+	})
 }
 
-// Equal implements plan.LogicalExpr.
-func (e *aggExpr) Equal(other Expr) bool {
-	o, ok := other.(*aggExpr)
-	return ok && equalAgg(&e.call, &o.call)
+// Renumber replaces each column index i in e with at[i].
+func Renumber(e Expr, at []int) Expr {
+	return Rewrite(e, func(x Expr) Expr {
+		if c, ok := x.(*ColRef); ok && at[c.Index] != c.Index {
+			return &ColRef{Index: at[c.Index], Name: c.Name, Typ: c.Typ}
+		}
+		return x
+	})
 }
-
-// Equal implements plan.LogicalExpr.
-func (e *outerAgg) Equal(other Expr) bool {
-	o, ok := other.(*outerAgg)
-	return ok && e.of == o.of && SameExpr(e.agg, o.agg)
-}
-
-// Equal implements plan.LogicalExpr.
-func (e *windowExpr) Equal(other Expr) bool {
-	o, ok := other.(*windowExpr)
-	return ok && e.SameCall(&o.WindowCall)
-}
-
-// Equal implements plan.LogicalExpr.
-func (e *subqueryExpr) Equal(other Expr) bool {
-	o, ok := other.(*subqueryExpr)
-	return ok && e.kind == o.kind && SameExpr(e.arg, o.arg) &&
-		(e.query == o.query || e.syntax != nil && o.syntax != nil && e.scope == o.scope && sameSyntax(e.syntax, o.syntax))
-}
-
-// Equal implements plan.LogicalExpr.
-func (e setNumber) Equal(other Expr) bool { return other == Expr(e) }
-
-// Equal implements plan.LogicalExpr.
-func (e *recordExpr) Equal(other Expr) bool { return other == Expr(e) }

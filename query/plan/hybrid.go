@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// dayMicros is one day in microseconds, the unit of a segment's time bounds for date columns.
-const dayMicros = 86_400_000_000
+// DayMicros is one day in microseconds, the unit of a segment's time bounds for date columns.
+const DayMicros = 86_400_000_000
 
 // On returns a copy of a hybrid table's leaf that scans only its OFFLINE or REALTIME table. Both
 // tables have the same column IDs.
@@ -54,7 +54,7 @@ func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols
-	offline.Filter, realtime.Filter = addConjunct(l.Filter, upTo), addConjunct(l.Filter, behind)
+	offline.Filter, realtime.Filter = AddConjunct(l.Filter, upTo), AddConjunct(l.Filter, behind)
 	return []*Leaf{offline, realtime}, nil
 }
 
@@ -84,8 +84,8 @@ func (l *Leaf) timeRef(i int) *ColRef {
 // boundaryValue returns a time of a segment as a value of the time column.
 func boundaryValue(t schema.Type, at int64) column.Value {
 	if t.ID == schema.TypeDate {
-		days := at / dayMicros
-		if at%dayMicros < 0 {
+		days := at / DayMicros
+		if at%DayMicros < 0 {
 			days--
 		}
 		at = days
@@ -98,22 +98,11 @@ func boundaryValue(t schema.Type, at int64) column.Value {
 
 func compareTime(op string, l *Leaf, i int, bound column.Value) (Expr, error) {
 	args := []Expr{l.timeRef(i), &Const{Value: bound}}
-	f, err := resolveExact(op, exprTypes(args), fn.Postgres)
+	f, err := ResolveExact(op, ExprTypes(args), fn.Postgres)
 	if err != nil {
 		return nil, err
 	}
 	return &Call{Fn: f, Args: args, Typ: schema.Bool}, nil
-}
-
-// addConjunct returns filter AND cond. filter may be nil, and is not modified.
-func addConjunct(filter, cond Expr) Expr {
-	switch f := filter.(type) {
-	case nil:
-		return cond
-	case *And:
-		return &And{Args: append(f.Args[:len(f.Args):len(f.Args)], cond)}
-	}
-	return &And{Args: []Expr{filter, cond}}
 }
 
 // DescribeHybrid returns the EXPLAIN lines for the result of Leaf.SplitHybrid.

@@ -7,11 +7,11 @@
 package plan
 
 import (
-	"context"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 // OutCol describes an output column.
@@ -62,10 +62,10 @@ type Leaf struct {
 	Sample *Sample
 	Cols   []LeafCol
 	Filter Expr // nil: all rows; over the table's own columns
-	// hasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
-	hasPolicy bool
-	// rules are the statement's optimizer rules, for normalizing Filter again at run time.
-	rules ruleConfig
+	// HasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
+	HasPolicy bool
+	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
+	Rules optrule.Config
 	// Joins and After, a condition over all columns, apply to what passes Filter.
 	Joins     []LeafJoin
 	After     Expr
@@ -268,15 +268,15 @@ type CTE struct {
 	// row.
 	Correlated bool
 	Out        []OutCol
-	// original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
-	original *CTE
+	// Original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
+	Original *CTE
 }
 
 // Identity returns the same pointer for a CTE and all its copies. A plan may contain several, because
 // Distribute does not rewrite subqueries, and they must share one result.
 func (c *CTE) Identity() *CTE {
-	if c.original != nil {
-		return c.original
+	if c.Original != nil {
+		return c.Original
 	}
 	return c
 }
@@ -292,75 +292,72 @@ type CTEScan struct {
 	Out       []OutCol
 }
 
-// Virtual is a table whose rows the broker generates on demand.
-type Virtual struct {
-	Schema string
-	Name   string
-	OID    uint32
-	Cols   []OutCol
-	// Scan returns the rows; need lists the wanted columns (the others may be
-	// empty NULL vectors). The result has all columns.
-	Scan func(ctx *fn.Context, need []int) (*column.Batch, error)
-	// Batches, if set, is used instead of Scan. It returns an iterator that yields nil at the end.
-	// If the iterator itself is nil, Scan is used.
-	Batches func(ctx *fn.Context, need []int) func() (*column.Batch, error)
-	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
-	// can be nil.
-	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
-	// Numbered adds the hidden columns _segment and _row after Cols.
-	Numbered bool
-	// Replacing adds the hidden column xmax after Cols.
-	Replacing bool
-	// Find, if set, returns a superset of the rows whose column col has one of the keys, or nil if
-	// it cannot look them up. need is as for Scan.
-	Find func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error)
-	// Keys returns all string keys of a column, so that a predicate can select among them, or nil.
-	// It is set together with Find.
-	Keys func(col int) *column.Vector
-	// Finds reports whether Find supports a column. It is set together with Find.
-	Finds func(col int) bool
-	// Rows and Distinct estimate the row count and a column's distinct count. They are set together
-	// with Find.
-	Rows     func() int
-	Distinct func(col int) int
+// Sample describes a TABLESAMPLE clause.
+type Sample struct {
+	// Share is the fraction of rows to read, from 0 to 1.
+	Share float64
+	// Blocks selects whole blocks of rows (SYSTEM) instead of single rows (BERNOULLI).
+	Blocks bool
+	// Seed makes the sample repeatable. Zero draws a new sample on every run.
+	Seed uint64
 }
 
-// Relation is a resolved name in FROM: a stored table, a virtual table or a view.
-type Relation struct {
-	Table   *schema.Table
-	Offline *schema.Table // as in Leaf
-	OID     uint32
-	RowType uint32 // OID of the row type, or 0
-	Virtual *Virtual
-	View    *View
-	// Schema is the one that an unqualified name was found in, "" for public.
-	Schema string
-	// Columns, if set, restricts Table to the columns that a stored definition references, under
-	// their names at definition time.
-	Columns []KnownColumn
-	// Name, if set, overrides the name of Table as the column qualifier.
-	Name string
-	// Of, if set, is the table whose rows and column order Virtual has.
-	Of *schema.Table
-	// Refused, if set, is the error that any read of the relation currently fails with.
-	Refused error
+// String is the sample as EXPLAIN shows it.
+func (s *Sample) String() string {
+	method := "bernoulli"
+	if s.Blocks {
+		method = "system"
+	}
+	out := method + " (" + strconv.FormatFloat(s.Share*100, 'g', -1, 64) + ")"
+	if s.Seed != 0 {
+		out += " REPEATABLE"
+	}
+	return out
 }
 
-// KnownColumn is a table column under the name that a stored definition uses.
-type KnownColumn struct {
-	ID   uint32
-	Name string
+// GapFill adds a row for each time bucket that is missing from a series. An added row has the
+// series columns and the time, and NULL elsewhere. The output is ordered by series and time.
+type GapFill struct {
+	Input Node
+	// Time is the column with the bucket start, and Width is the bucket width.
+	Time  int
+	Width Expr
+	// Series lists the columns that identify a series. If it is empty, there is one series.
+	Series []int
+	// From and To bound the time range; nil means the range of the input. To is exclusive unless
+	// ToLast is set.
+	From, To Expr
+	ToLast   bool
 }
 
-// Catalog resolves names for the planner. It is implemented by the broker.
-type Catalog interface {
-	// Relation resolves a table name; schemaName is "" if it is unqualified. A quoted name must
-	// match exactly. An unquoted name also matches in lower case, or else the only case-insensitive
-	// match. The result is (nil, nil) if there is no such relation.
-	Relation(ctx context.Context, schemaName, name string, quoted bool) (*Relation, error)
-	// RelationNames lists known names, for "did you mean".
-	RelationNames() []string
-	// Functions returns the user-defined functions with a name; schemaName is "" for an
-	// unqualified one.
-	Functions(schemaName, name string) []*Function
+// Columns implements Node.
+func (n *GapFill) Columns() []OutCol { return n.Input.Columns() }
+
+// Inputs implements Node.
+func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
+
+// BarrierOffset is the OFFSET 0 that keeps operators from being pushed into a security barrier.
+var BarrierOffset = &Const{Value: column.IntValue(schema.Int64, 0)}
+
+func ColumnRefs(n Node) []Expr {
+	out := make([]Expr, len(n.Columns()))
+	for i := range out {
+		out[i] = ColumnRef(n, i)
+	}
+	return out
+}
+
+func ColumnRef(n Node, i int) *ColRef {
+	c := n.Columns()[i]
+	return &ColRef{Index: i, Name: c.Name, Typ: c.Type}
+}
+
+// StateColumns returns the columns that hold the partial states of aggs.
+func StateColumns(aggs []AggCall) (out []OutCol) {
+	for i := range aggs {
+		for _, t := range aggs[i].Spec.StateTypes() {
+			out = append(out, OutCol{Type: t})
+		}
+	}
+	return out
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // Stage is the part of a plan between two exchanges. A server runs it over rows that other servers
@@ -57,112 +56,26 @@ type Receiver struct {
 	Stage    string // Stage.ID
 }
 
-func (w *encoder) exchange(f *Fragment, version uint32) {
-	if version < exchangeFragment {
-		if f.Stage != nil || f.Send != nil {
-			w.err = olderThan(exchangeFragment, "exchanges")
-		}
-		return
-	}
-	w.bool(f.Stage != nil)
-	if s := f.Stage; s != nil {
-		w.string(s.ID)
-		w.node(s.Root)
-		w.uvarint(uint64(len(s.Senders)))
-		for _, n := range s.Senders {
-			w.uvarint(uint64(n))
-		}
-	}
-	w.bool(f.Send != nil)
-	if s := f.Send; s != nil {
-		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
-			w.err = olderThan(structuredKeyFragment, "exchanges by jsonb or record keys")
-		}
-		w.uvarint(uint64(s.Port))
-		w.exprs(s.Keys)
-		w.uvarint(uint64(len(s.To)))
-		for _, r := range s.To {
-			w.string(r.Instance)
-			w.string(r.Stage)
-		}
-		w.split(s.Split)
-	}
+// Inputs lists the build sides that a server receives from other servers. It builds their hash
+// tables before it runs the leaf.
+type Inputs struct {
+	ID    string  // as Stage.ID
+	Sides []Input // by port
 }
 
-// hasStructuredType reports whether e is a jsonb value, a record, or an array of either.
-func hasStructuredType(e Expr) bool { return kernel.IsStructured(schema.Type{ID: e.Type().ID}) }
-
-func (d *decoder) exchange(f *Fragment) {
-	if d.bool() {
-		s := &Stage{ID: d.string(), Root: d.node()}
-		for range d.length(1) {
-			s.Senders = append(s.Senders, int(d.uint32()))
-		}
-		if f.Stage = s; d.err == nil && len(Ports(s.Root)) != len(s.Senders) {
-			d.fail("input count %d does not match sender count %d", len(Ports(s.Root)), len(s.Senders))
-		}
-	}
-	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
-		d.fail("a fragment must contain either a table scan or a stage, but not both")
-	}
-	if !d.bool() || d.err != nil {
-		return
-	}
-	if f.Stage != nil {
-		d.cols = inputCols(f.Stage.Root)
-	} else {
-		d.cols = inputCols(f.Leaf)
-	}
-	s := &Send{Port: int(d.uint32()), Keys: d.exprs()}
-	for range d.length(2) {
-		s.To = append(s.To, Receiver{Instance: d.string(), Stage: d.string()})
-	}
-	if f.Send = s; len(s.To) == 0 {
-		d.fail("output has no receivers")
-	}
-	s.Split = d.split(s)
+// Input is a build side that other servers send.
+type Input struct {
+	Join    int // index in Leaf.Joins
+	Senders int // number of sending fragments
+	Types   []schema.Type
 }
 
-func (w *encoder) split(s *Split) {
-	if s == nil {
-		w.uvarint(0)
-		return
-	}
-	w.uvarint(uint64(len(s.Owners)))
-	w.uvarint(uint64(s.Key))
-	for _, o := range s.Owners {
-		w.uvarint(uint64(o))
-	}
-	for _, b := range s.Bounds {
-		w.varint(b)
-	}
+// RangeFilter selects the rows whose integer column Col is in one of the ranges, which are sorted
+// and disjoint.
+type RangeFilter struct {
+	Col int
+	In  []Interval
 }
 
-func (d *decoder) split(send *Send) *Split {
-	n := d.length(1)
-	if n == 0 {
-		return nil
-	}
-	s := &Split{Key: int(d.uint32())}
-	for range n {
-		s.Owners = append(s.Owners, int(d.uint32()))
-	}
-	for range n - 1 {
-		s.Bounds = append(s.Bounds, d.varint())
-	}
-	if s.Key >= len(send.Keys) || slices.Max(s.Owners) >= len(send.To) || !slices.IsSorted(s.Bounds) {
-		d.fail("invalid range partitioning: key index %d, %d keys, %d receivers", s.Key, len(send.Keys), len(send.To))
-	}
-	return s
-}
-
-// inputCols describes the columns of an operator to the expressions above it.
-func inputCols(of ...Node) []LeafCol {
-	var out []LeafCol
-	for _, n := range of {
-		for _, c := range n.Columns() {
-			out = append(out, LeafCol{Name: c.Name, Type: c.Type})
-		}
-	}
-	return out
-}
+// Interval is an inclusive range of integers.
+type Interval struct{ Min, Max int64 }

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -62,31 +61,8 @@ type TimePoint struct {
 	Expr Expr
 }
 
-// temporalColumns are the pseudocolumns of temporal tables, except _valid_from and _valid_to, whose
-// type depends on the table.
-var temporalColumns = map[string]schema.Type{
-	"_sys_from": schema.Int64, "_sys_to": schema.Int64, // commit numbers; _sys_to is NULL for a current version
-	"_sys_from_at": schema.TimestampTZ, "_sys_to_at": schema.TimestampTZ, // commit timestamps
-	"_asserted_at": schema.TimestampTZ, "_commit": schema.Int64, "_op": schema.Int32,
-}
-
-// pseudoColumn returns the type of a pseudo column of a table.
-func pseudoColumn(t *schema.Table, name string) (schema.Type, bool) {
-	if typ, ok := pseudoColumns[name]; ok {
-		return typ, true
-	}
-	if t.Temporal() == nil {
-		return schema.Type{}, false
-	}
-	if name == "_valid_from" || name == "_valid_to" {
-		return t.ValidType(), true
-	}
-	typ, ok := temporalColumns[name]
-	return typ, ok
-}
-
-// clone returns a copy whose expressions can be replaced. It returns nil for nil.
-func (t *Temporal) clone() *Temporal {
+// Clone returns a copy whose expressions can be replaced. It returns nil for nil.
+func (t *Temporal) Clone() *Temporal {
 	if t == nil {
 		return nil
 	}
@@ -100,8 +76,8 @@ func (t *Temporal) clone() *Temporal {
 	return &out
 }
 
-// eachSlot calls f with a pointer to each expression, including nil ones. t may be nil.
-func (t *Temporal) eachSlot(f func(*Expr)) {
+// EachSlot calls f with a pointer to each expression, including nil ones. t may be nil.
+func (t *Temporal) EachSlot(f func(*Expr)) {
 	if t == nil {
 		return
 	}
@@ -122,7 +98,7 @@ func (l *Leaf) ForPruning() *Leaf {
 		return l
 	}
 	key := func(e Expr) bool {
-		return !contains(e, func(x Expr) bool {
+		return !Contains(e, func(x Expr) bool {
 			c, ok := x.(*ColRef)
 			return ok && !t.InKey(l.Cols[c.Index].Name)
 		})
@@ -134,7 +110,7 @@ func (l *Leaf) ForPruning() *Leaf {
 		}
 	}
 	out := *l
-	out.Filter = conjoin(keep)
+	out.Filter = Conjoin(keep)
 	return &out
 }
 
@@ -178,89 +154,4 @@ func (c *TimeClause) String() string {
 // String formats the point for EXPLAIN.
 func (p TimePoint) String() string {
 	return [...]string{sql.PointTime: "", sql.PointVersion: "version ", sql.PointTag: "tag "}[p.Kind] + ExprString(p.Expr)
-}
-
-// temporalFragment is the first version in which leaves read temporal tables.
-const temporalFragment = 6
-
-// Tags that start the optional temporal section of a leaf. knownMark is a flag for tables with
-// expired history. The tags must differ from the first byte of a sample, which can occur at the
-// same position.
-const (
-	temporalMark = 1 + iota
-	changesMark
-	shadowedMark
-	forgottenMark
-	perCommitMark
-	knownMark = 8
-)
-
-// temporal appends the temporal section of a leaf, if it has one.
-func (w *encoder) temporal(t *Temporal) {
-	switch {
-	case t == nil:
-		return
-	case w.version < temporalFragment:
-		w.err = errOldTemporal
-		return
-	}
-	mark, known := uint64(temporalMark), t.Base > 0 || t.Known != (TimeSpan{})
-	switch {
-	case t.System.Changes:
-		mark = changesMark
-	case t.System.Shadowed:
-		mark = shadowedMark
-	case t.System.Forgotten:
-		mark = forgottenMark
-	case t.System.PerCommit && w.version < perCommitFragment:
-		w.err = errOldPerCommit
-		return
-	case t.System.PerCommit:
-		mark = perCommitMark
-	}
-	if known {
-		mark |= knownMark
-	}
-	if (known || t.System.Forgotten) && w.version < horizonFragment {
-		w.err = errOldHorizon
-		return
-	}
-	w.uvarint(mark)
-	for _, r := range []TimeSpan{t.System, t.Valid} {
-		w.bool(r.AsOf)
-		w.varint(r.From)
-		w.varint(r.To)
-	}
-	if known {
-		w.uvarint(t.Base)
-		w.varint(t.Known.From)
-		w.varint(t.Known.To)
-	}
-}
-
-func (d *decoder) temporal() *Temporal {
-	if d.version < temporalFragment || len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
-		return nil
-	}
-	mark, t := d.uvarint(), &Temporal{}
-	kind := mark &^ knownMark
-	t.System.Changes, t.System.Shadowed, t.System.Forgotten = kind == changesMark, kind == shadowedMark, kind == forgottenMark
-	t.System.PerCommit = kind == perCommitMark
-	for _, r := range []*TimeSpan{&t.System, &t.Valid} {
-		r.AsOf, r.From, r.To = d.bool(), d.varint(), d.varint()
-	}
-	if mark&knownMark != 0 {
-		t.Base, t.Known.From, t.Known.To = d.uvarint(), d.varint(), d.varint()
-	}
-	return t
-}
-
-// lowerTimes lowers the expressions of the time clauses, in place.
-func (p *planner) lowerTimes(t *Temporal, outer *outerLink) (err error) {
-	t.eachSlot(func(e *Expr) {
-		if *e != nil && err == nil {
-			*e, err = p.lower(*e, newLayout(nil, outer))
-		}
-	})
-	return err
 }

@@ -50,8 +50,8 @@ type FrameBound struct {
 	At Expr
 }
 
-// defaultFrame is RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
-var defaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
+// DefaultFrame is RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
+var DefaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
 
 // eachSlot calls f with a pointer to each expression, including nil ones.
 func (c *WindowCall) eachSlot(f func(*Expr)) {
@@ -90,7 +90,7 @@ func (c *WindowCall) EachExpr(f func(Expr)) {
 
 // SameOrder reports whether two calls see the rows in the same order.
 func (c *WindowCall) SameOrder(o *WindowCall) bool {
-	return equalLists(c.PartitionBy, o.PartitionBy) && equalKeys(c.OrderBy, o.OrderBy)
+	return EqualLists(c.PartitionBy, o.PartitionBy) && equalKeys(c.OrderBy, o.OrderBy)
 }
 
 // clone copies the call and the slices of its expressions.
@@ -98,14 +98,14 @@ func (c *WindowCall) clone() WindowCall {
 	out := *c
 	out.Args = slices.Clone(c.Args)
 	if c.Agg != nil {
-		out.Agg = &copyAggs([]AggCall{*c.Agg})[0]
+		out.Agg = &CopyAggs([]AggCall{*c.Agg})[0]
 	}
 	out.PartitionBy, out.OrderBy = slices.Clone(c.PartitionBy), slices.Clone(c.OrderBy)
 	return out
 }
 
-// rewritten returns the call with f applied to its expressions.
-func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
+// Rewritten returns the call with f applied to its expressions.
+func (c *WindowCall) Rewritten(f func(Expr) Expr) (WindowCall, bool) {
 	out, changed := c.clone(), false
 	out.eachSlot(func(e *Expr) {
 		if *e == nil {
@@ -118,21 +118,34 @@ func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
 	return out, changed
 }
 
-// windowExpr is a window function, to be computed by an operator below.
-type windowExpr struct{ WindowCall }
-
-// Type implements Expr.
-func (e *windowExpr) Type() schema.Type { return e.Typ }
-
 // SameCall reports whether two calls compute the same function over the same window.
 func (c *WindowCall) SameCall(o *WindowCall) bool {
-	if c.Func != o.Func || c.IgnoreNulls != o.IgnoreNulls || (c.Agg == nil) != (o.Agg == nil) || c.Agg != nil && !equalAgg(c.Agg, o.Agg) {
+	if c.Func != o.Func || c.IgnoreNulls != o.IgnoreNulls || (c.Agg == nil) != (o.Agg == nil) || c.Agg != nil && !EqualAgg(c.Agg, o.Agg) {
 		return false
 	}
-	return equalLists(c.Args, o.Args) && c.SameOrder(o) && c.Frame.equal(&o.Frame)
+	return EqualLists(c.Args, o.Args) && c.SameOrder(o) && c.Frame.equal(&o.Frame)
 }
 
 func (f *WindowFrame) equal(o *WindowFrame) bool {
 	same := func(a, b FrameBound) bool { return a.Kind == b.Kind && SameExpr(a.Offset, b.Offset) }
 	return f.Mode == o.Mode && f.Exclude == o.Exclude && same(f.Start, o.Start) && same(f.End, o.End)
 }
+
+// WindowTop allows a Window to drop the rows for which the ranking function Calls[Call] exceeds
+// Most.
+type WindowTop struct {
+	Call int
+	Most int64
+}
+
+// PartitionTopN allows a leaf to return only the first Rows rows by OrderBy of each partition, plus
+// their peers if Ties is set. The expressions refer to Leaf.Cols.
+type PartitionTopN struct {
+	PartitionBy []Expr
+	OrderBy     []SortKey
+	Rows        int64
+	Ties        bool
+}
+
+// MaxPartitionTopN is the largest PartitionTopN.Rows.
+const MaxPartitionTopN = 1000

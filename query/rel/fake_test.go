@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -206,7 +207,7 @@ func bind(ctx *fn.Context, text string) (plan.Node, error) {
 	}
 	patient := *ctx // the time of a test is that of its execution
 	patient.Context = context.Background()
-	q, err := plan.Prepare(&patient, &stmts[0], plan.Options{Catalog: newTestCatalog(), Dialect: ctx.Dialect})
+	q, err := compiler.Prepare(&patient, &stmts[0], plan.Options{Catalog: newTestCatalog(), Dialect: ctx.Dialect})
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // hooks computes the subqueries and outer references of expressions that
@@ -98,7 +99,7 @@ func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	out := mapLeaf(n, settle)
 	out.Of = n
 	if failed == nil {
-		plan.NormalizeFilter(h.q.ctx, out)
+		norm.NormalizeFilter(h.q.ctx, out)
 	}
 	return out, failed
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -66,10 +67,10 @@ type metric struct {
 func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 	ctx := &fn.Context{Context: context.Background()}
 	text := "SELECT " + m.String() + " FROM t"
-	leaf, err := plan.LeafOf(ctx, t, text)
+	leaf, err := compiler.LeafOf(ctx, t, text)
 	if err != nil { // some aggregations, such as SUMMV, only Pinot's dialect has
 		pinot := &fn.Context{Context: ctx.Context, Dialect: fn.Pinot}
-		if l, other := plan.PinotLeafOf(pinot, t, text); other == nil {
+		if l, other := compiler.PinotLeafOf(pinot, t, text); other == nil {
 			ctx, leaf, err = pinot, l, nil
 		}
 	}

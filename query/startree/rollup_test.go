@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -22,7 +23,7 @@ func planned(t *testing.T, text string) plan.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q, err := plan.Prepare(&fn.Context{Context: context.Background()}, &stmts[0], plan.Options{Catalog: plan.OneTable{Table: sales}})
+	q, err := compiler.Prepare(&fn.Context{Context: context.Background()}, &stmts[0], plan.Options{Catalog: plan.OneTable{Table: sales}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,13 +14,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // rule is an expression of the config.
 type rule struct {
 	where   string // in the config, for errors
 	name    string // of what it computes; "" for the filter
-	expr    *plan.RowExpr
+	expr    *sqlbind.RowExpr
 	dialect fn.Dialect
 	// always tells that it is computed although the record has a value of that name.
 	always bool
@@ -117,9 +119,9 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 	if r.dialect == fn.Postgres {
 		kind = schema.ColumnExpression
 	}
-	text, err := plan.RenameColumns(text, kind, renames)
+	text, err := storedexpr.RenameColumns(text, kind, renames)
 	if err == nil {
-		r.expr, err = plan.ParseRowExpr(text, r.dialect)
+		r.expr, err = sqlbind.ParseRowExpr(text, r.dialect)
 	}
 	if err != nil {
 		c.fail(r.describe(), err)

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // compileToRun is compile for a pipeline that is given records, and so needs the keys of pseudonyms.
@@ -87,7 +87,7 @@ func checkTreatedColumns(t *schema.Table) error {
 		}
 	}
 	for _, p := range t.Config.Ingestion.Privacy {
-		if p.Treatment != "" && plan.ReferencesColumn(p.Column, expressions...) {
+		if p.Treatment != "" && storedexpr.ReferencesColumn(p.Column, expressions...) {
 			return fmt.Errorf("ingestionConfig.privacyConfigs: column %q cannot have a treatment: it is used by a CHECK constraint or generated column, which would see different values on insert and on update", p.Column)
 		}
 	}

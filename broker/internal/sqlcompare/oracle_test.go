@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 var oracleTime = flag.Duration("oracle-time", 0, "run each oracle test for this long, starting at -seed, or at a fresh seed if that is 0")
@@ -189,7 +190,7 @@ func (o *oracle) check(t *testing.T, statement *Syntax, written string, seed uin
 	if o.findings >= maxFindings {
 		return
 	}
-	subset := plan.Rules(rand.New(rand.NewPCG(seed, 41)).Uint64()) & plan.AllRules
+	subset := optrule.Set(rand.New(rand.NewPCG(seed, 41)).Uint64()) & optrule.All
 	outcomes := o.run(statement, written, subset)
 	o.count(outcomes)
 	kind := disagreement(outcomes)
@@ -227,9 +228,9 @@ func (o *oracle) count(outcomes []outcome) {
 	}
 }
 
-func (o *oracle) run(statement *Syntax, written string, subset plan.Rules) []outcome {
+func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []outcome {
 	var outcomes []outcome
-	for _, disabled := range []plan.Rules{plan.AllRules, 0, subset} {
+	for _, disabled := range []optrule.Set{optrule.All, 0, subset} {
 		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
 		a := o.ours.ask(set)
 		if a.Error == "" {

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -171,7 +172,7 @@ func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 		name := fmt.Sprint("server", i)
 		names = append(names, name)
 		f[name] = &node{r: r, fleet: f, name: name, tables: map[uint32]*schema.Table{}, segs: map[string]segment.Segment{}}
-		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: name, Role: pb.Role_ROLE_SERVER, FragmentVersion: plan.FragmentVersion}}})
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: name, Role: pb.Role_ROLE_SERVER, FragmentVersion: fragcodec.FragmentVersion}}})
 	}
 	known := map[uint32]bool{}
 	for i := 0; i < len(leaves); i++ {
@@ -204,11 +205,11 @@ func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 
 // Execute implements scatter.Server.
 func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-	raw, err := plan.EncodeFragment(sent)
+	raw, err := fragcodec.Encode(sent)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	f, err := plan.DecodeFragment(raw)
+	f, err := fragcodec.Decode(raw)
 	if err != nil {
 		return stats.Leaf{}, fmt.Errorf("a fragment cannot be read: %w", err)
 	}

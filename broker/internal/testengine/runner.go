@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -44,7 +45,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 func (r *runner) Repeats([]uint32) {}
 
 // FragmentVersion implements session.LeafRunner.
-func (r *runner) FragmentVersion([]uint32) uint32 { return plan.FragmentVersion }
+func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {

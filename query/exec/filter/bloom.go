@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -29,7 +30,7 @@ func BloomsMatch(t *scan.Task, seg segment.Segment) (bool, error) {
 		}
 		filters[i] = f
 	}
-	return plan.CanMatch(t.Leaf, bloomRanges(t, seg.Metadata(), filters)), nil
+	return pruning.CanMatch(t.Leaf, bloomRanges(t, seg.Metadata(), filters)), nil
 }
 
 // hasBlooms reports whether a column of the leaf has a filter in the segment.
@@ -41,9 +42,9 @@ func hasBlooms(t *scan.Task, m *segment.Metadata) bool {
 }
 
 // bloomRanges adds to the bounds of columns what their filters know.
-func bloomRanges(t *scan.Task, m *segment.Metadata, filters []segment.BloomFilter) plan.RangeFunc {
-	ranges := plan.MetadataRanges(m)
-	return func(c *plan.LeafCol) plan.Range {
+func bloomRanges(t *scan.Task, m *segment.Metadata, filters []segment.BloomFilter) pruning.RangeFunc {
+	ranges := pruning.MetadataRanges(m)
+	return func(c *plan.LeafCol) pruning.Range {
 		r := ranges(c)
 		for i := range t.Leaf.Cols {
 			if f := filters[i]; f != nil && t.Leaf.Cols[i].ID == c.ID {

@@ -3,6 +3,7 @@ package filter
 import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -16,5 +17,5 @@ func describe(e plan.Expr, neg bool) string {
 
 // CanMatch reports whether a segment may hold a row that passes the filter.
 func CanMatch(t *scan.Task, m *segment.Metadata) bool {
-	return plan.CanMatch(t.Leaf, plan.MetadataRanges(m))
+	return pruning.CanMatch(t.Leaf, pruning.MetadataRanges(m))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -123,7 +124,7 @@ func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key ma
 		return key, false
 	}
 	cond := ctx.AppendKey(nil)
-	cond, err := plan.AppendExpr(cond, e)
+	cond, err := fragcodec.AppendExpr(cond, e)
 	key.typ, key.cond = c.Type, string(cond)
 	return key, err == nil
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -106,7 +107,7 @@ func run(ctx *fn.Context, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	q, err := plan.Prepare(ctx, &stmts[0], plan.Options{Catalog: noCatalog{}, Dialect: ctx.Dialect})
+	q, err := compiler.Prepare(ctx, &stmts[0], plan.Options{Catalog: noCatalog{}, Dialect: ctx.Dialect})
 	if err != nil {
 		return "", err
 	}

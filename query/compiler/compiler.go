@@ -1,0 +1,146 @@
+package compiler
+
+import (
+	"maps"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
+	"github.com/alluviumdb/alluvium/query/plan/finalize"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/physical"
+	"github.com/alluviumdb/alluvium/query/plan/rewrite"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Query is a planned statement. It is immutable and safe for concurrent use:
+// Bind copies what it changes.
+type Query struct {
+	// Root may still hold parameters and functions of the statement's time or
+	// session; Bind makes it ready to run.
+	Root       plan.Node
+	Columns    []plan.OutCol
+	ParamTypes []schema.Type
+	// Unnested is true if the plan may evaluate expressions for rows that the query as written
+	// never reaches, for example after decorrelation. If such a plan fails, the caller retries with
+	// Options.KeepSubqueries to find out whether the error is real.
+	Unnested bool
+
+	// Exchanges is true if distributing the plan is expected to add exchanges.
+	Exchanges bool
+
+	// Repeated lists the IDs of the tables that may be scanned more than once. All scans of such a
+	// table must see the same snapshot.
+	Repeated []uint32
+
+	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
+	// horizon of a temporal table.
+	Uncacheable bool
+	// Written is true if the query reads a table that has no stream.
+	Written bool
+	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
+	NestedLocking bool
+	// Reads lists the OIDs of the relations that Options.Guard checked. Hides is true if policies
+	// or masks hide rows or values, and PolicyReads is true if they read tables to do so.
+	Reads              []uint32
+	Hides, PolicyReads bool
+	// Unchecked lists the calls with side effects of a query that was planned without a Guard, so
+	// that sessions which share the plan can check them.
+	Unchecked []plan.SideEffect
+
+	ahead   []plan.Expr // constants that Bind evaluates before any row is read; see package rls
+	dynamic bool        // Bind has something to substitute or fold
+	joins   []uint32    // IDs of the tables that have leaf joins
+	sizes   costmodel.TableSizes
+	rules   optrule.Config
+}
+
+// JoinsInLeaves returns the IDs of the tables whose leaves contain joins.
+func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
+
+// Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
+func Prepare(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (q *Query, err error) {
+	defer sqlbind.RecoverPanic(&err)
+	ctx = norm.FoldContext(ctx)
+	ctx.Dialect = opt.Dialect
+	bound, err := sqlbind.Statement(ctx, stmt, opt)
+	if err != nil {
+		return nil, err
+	}
+	return optimize(ctx, bound, opt)
+}
+
+// Bind substitutes parameters and folds what is constant for one execution:
+// the statement's time, the session. params must have a value per parameter,
+// of the types of ParamTypes.
+func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err error) {
+	defer sqlbind.RecoverPanic(&err)
+	if len(params) != len(q.ParamTypes) {
+		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
+			len(params), len(q.ParamTypes))
+	}
+	if !q.dynamic {
+		return q.Root, nil
+	}
+	return finalize.ForExecution(ctx, q.Root, params, q.ahead, q.rules)
+}
+
+func enabledRules(o *plan.Options) optrule.Config {
+	if o.KeepSubqueries {
+		return optrule.Config{Disabled: o.DisabledRules | optrule.Speculative}
+	}
+	return optrule.Config{Disabled: o.DisabledRules}
+}
+
+// optimize runs the passes that follow binding.
+func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
+	rules := enabledRules(&opt)
+	rewrite.Simplify(ctx, b.Query, rules)
+	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, rules)
+	if err := ctx.Canceled(); err != nil {
+		return nil, err
+	}
+	p, err := physical.Build(ctx, b.Query, opt.Statistics, rules)
+	if err != nil {
+		return nil, err
+	}
+	if err := ctx.Canceled(); err != nil {
+		return nil, err
+	}
+	root, err := finalize.ForCache(ctx, p.Root, rules)
+	if err != nil {
+		return nil, err
+	}
+	exchanges, consulted := distribute.NeedsExchanges(root, opt)
+	maps.Copy(p.Sizes, consulted)
+	q := &Query{
+		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
+		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
+		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, rules: rules,
+		Unnested: unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
+		NestedLocking: b.NestedLocking,
+	}
+	if p.HasLeafJoins {
+		q.joins = joinTables(root)
+	}
+	return q, nil
+}
+
+// PrepareRule plans a query that selects the policy predicate from a table or, if masked is a
+// column ID, that column's mask.
+func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (q *Query, err error) {
+	defer sqlbind.RecoverPanic(&err)
+	c := norm.FoldContext(ctx)
+	c.Dialect = fn.Postgres
+	bound, err := sqlbind.Policy(c, table, x, masked, guard)
+	if err != nil {
+		return nil, err
+	}
+	return optimize(c, bound, plan.Options{})
+}

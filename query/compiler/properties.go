@@ -1,0 +1,106 @@
+package compiler
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// rescannedTables returns the IDs of the tables that several leaves read, or that one leaf may read
+// repeatedly.
+func rescannedTables(root plan.Node) (out []uint32) {
+	var once []uint32
+	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, again bool) {
+		ids := []uint32{l.Table.ID}
+		if l.Offline != nil {
+			ids = append(ids, l.Offline.ID)
+		}
+		for _, id := range ids {
+			if (again || slices.Contains(once, id)) && !slices.Contains(out, id) {
+				out = append(out, id)
+			}
+			once = append(once, id)
+		}
+	})
+	return out
+}
+
+// ReadsTables reports whether the query reads a stored table, including in subqueries.
+func (q *Query) ReadsTables() (reads bool) {
+	plan.EachLeafIn(q.Root, map[*plan.CTE]bool{}, false, func(*plan.Leaf, bool) { reads = true })
+	return reads
+}
+
+// readsStreamlessTable reports whether a plan reads a table that has no stream.
+func readsStreamlessTable(root plan.Node) (yes bool) {
+	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {
+		yes = yes || l.Table.Config == nil || l.Table.Config.Stream == nil
+	})
+	return yes
+}
+
+// staleFactor is the factor by which a table can grow or shrink before its plans are stale.
+const staleFactor = 2
+
+// Stale reports whether a table has grown or shrunk enough that the query should be re-planned. A
+// plan that does not depend on statistics is never stale.
+func (q *Query) Stale(of plan.StatisticsOf) bool {
+	for id, was := range q.sizes {
+		now := costmodel.TableRows(of, id)
+		if now > was*staleFactor || now < was/staleFactor {
+			return true
+		}
+	}
+	return false
+}
+
+// isDynamic reports whether a plan has parameters, or expressions that are
+// constant only within one execution.
+func isDynamic(n plan.Node, seen map[*plan.CTE]bool) bool {
+	for _, e := range plan.NodeExprs(n) {
+		if plan.Contains(e, func(x plan.Expr) bool {
+			switch x := x.(type) {
+			case *plan.Param:
+				return true
+			case *plan.Call:
+				return (x.Fn.Volatility == fn.Stable || x.Fn.NeedsSession) && norm.FoldsAtBind(x)
+			case *plan.Cast:
+				return norm.FoldsAtBind(x)
+			case *plan.Subquery:
+				return isDynamic(x.Plan, seen)
+			}
+			return false
+		}) {
+			return true
+		}
+	}
+	for _, i := range n.Inputs() {
+		if isDynamic(i, seen) {
+			return true
+		}
+	}
+	if s, ok := n.(*plan.CTEScan); ok && !seen[s.CTE] {
+		seen[s.CTE] = true
+		return isDynamic(s.CTE, seen)
+	}
+	return false
+}
+
+// joinTables returns the sorted IDs of the tables whose leaves have joins.
+func joinTables(root plan.Node) []uint32 {
+	ids := map[uint32]bool{}
+	plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		if len(l.Joins) == 0 {
+			return
+		}
+		ids[l.Table.ID] = true
+		if l.Offline != nil {
+			ids[l.Offline.ID] = true
+		}
+	})
+	return slices.Sorted(maps.Keys(ids))
+}

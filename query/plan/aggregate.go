@@ -1,0 +1,60 @@
+package plan
+
+import "github.com/alluviumdb/alluvium/internal/column"
+
+// SetParams sets the direct arguments of the aggregate. While an argument is not constant yet, Spec
+// holds a NULL of its type, because the result type depends on it.
+func (c *AggCall) SetParams(params []Expr) error {
+	vals, known := constValues(params)
+	if known {
+		c.Params = nil
+		return c.Spec.SetParams(vals)
+	}
+	c.Params = params
+	c.Spec.Params = vals
+	return nil
+}
+
+func constValues(list []Expr) (vals []column.Value, known bool) {
+	known = true
+	for _, e := range list {
+		if k, ok := e.(*Const); ok {
+			vals = append(vals, k.Value)
+			continue
+		}
+		known = false
+		vals = append(vals, column.NullValue(e.Type()))
+	}
+	return vals, known
+}
+
+// PartialAggs returns the aggregate calls that produce the states in the output of n, or others if
+// it finds none. Only those calls get their parameters bound.
+func PartialAggs(n Node, others []AggCall) []AggCall {
+	switch n := n.(type) {
+	case *Leaf:
+		return n.Aggs
+	case *Aggregate:
+		return n.Aggs
+	case *Project:
+		return PartialAggs(n.Input, others)
+	case *SetOp:
+		return PartialAggs(n.Left, others)
+	}
+	return others
+}
+
+// GroupPushdown is the HAVING and top-N pushdown into a MergeAgg. It is only a hint: extra groups
+// may be returned, because the operators above still filter, sort and limit. Expressions refer to
+// the output of the MergeAgg.
+type GroupPushdown struct {
+	// Having, if set, is true for every needed group.
+	Having Expr
+	// Limit, if not negative, is the number of groups needed: the first by OrderBy, or any if
+	// OrderBy is empty.
+	OrderBy []SortKey
+	Limit   int64
+}
+
+// AllGroups returns the GroupPushdown that keeps every group.
+func AllGroups() GroupPushdown { return GroupPushdown{Limit: -1} }

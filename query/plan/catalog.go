@@ -1,0 +1,190 @@
+package plan
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Overlay is a catalog that adds relations to another catalog, for example the rows that a
+// statement has written. Everything else resolves as in Base.
+type Overlay struct {
+	Base Catalog
+	// Relations are found by their exact, unqualified names, and hide relations of Base. Use
+	// sql.HiddenName for the names if the client wrote any part of the statement.
+	Relations map[string]*Relation
+}
+
+// Relation implements Catalog.
+func (o Overlay) Relation(ctx context.Context, schemaName, name string, quoted bool) (*Relation, error) {
+	if r := o.Relations[name]; r != nil && schemaName == "" {
+		return r, nil
+	}
+	return o.Base.Relation(ctx, schemaName, name, quoted)
+}
+
+// RelationNames implements Catalog. The added relations are internal, so they are not suggested.
+func (o Overlay) RelationNames() []string { return o.Base.RelationNames() }
+
+// Functions implements Catalog.
+func (o Overlay) Functions(schemaName, name string) []*Function {
+	return o.Base.Functions(schemaName, name)
+}
+
+// EmptyCatalog is a catalog without relations and functions. Test doubles can embed it.
+type EmptyCatalog struct{}
+
+// Relation implements Catalog.
+func (EmptyCatalog) Relation(context.Context, string, string, bool) (*Relation, error) {
+	return nil, nil
+}
+
+// RelationNames implements Catalog.
+func (EmptyCatalog) RelationNames() []string { return nil }
+
+// Functions implements Catalog.
+func (EmptyCatalog) Functions(string, string) []*Function { return nil }
+
+// Virtual is a table whose rows the broker generates on demand.
+type Virtual struct {
+	Schema string
+	Name   string
+	OID    uint32
+	Cols   []OutCol
+	// Scan returns the rows; need lists the wanted columns (the others may be
+	// empty NULL vectors). The result has all columns.
+	Scan func(ctx *fn.Context, need []int) (*column.Batch, error)
+	// Batches, if set, is used instead of Scan. It returns an iterator that yields nil at the end.
+	// If the iterator itself is nil, Scan is used.
+	Batches func(ctx *fn.Context, need []int) func() (*column.Batch, error)
+	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
+	// can be nil.
+	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
+	// Numbered adds the hidden columns _segment and _row after Cols.
+	Numbered bool
+	// Replacing adds the hidden column xmax after Cols.
+	Replacing bool
+	// Find, if set, returns a superset of the rows whose column col has one of the keys, or nil if
+	// it cannot look them up. need is as for Scan.
+	Find func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error)
+	// Keys returns all string keys of a column, so that a predicate can select among them, or nil.
+	// It is set together with Find.
+	Keys func(col int) *column.Vector
+	// Finds reports whether Find supports a column. It is set together with Find.
+	Finds func(col int) bool
+	// Rows and Distinct estimate the row count and a column's distinct count. They are set together
+	// with Find.
+	Rows     func() int
+	Distinct func(col int) int
+}
+
+// Relation is a resolved name in FROM: a stored table, a virtual table or a view.
+type Relation struct {
+	Table   *schema.Table
+	Offline *schema.Table // as in Leaf
+	OID     uint32
+	RowType uint32 // OID of the row type, or 0
+	Virtual *Virtual
+	View    *View
+	// Schema is the one that an unqualified name was found in, "" for public.
+	Schema string
+	// Columns, if set, restricts Table to the columns that a stored definition references, under
+	// their names at definition time.
+	Columns []KnownColumn
+	// Name, if set, overrides the name of Table as the column qualifier.
+	Name string
+	// Of, if set, is the table whose rows and column order Virtual has.
+	Of *schema.Table
+	// Refused, if set, is the error that any read of the relation currently fails with.
+	Refused error
+}
+
+// KnownColumn is a table column under the name that a stored definition uses.
+type KnownColumn struct {
+	ID   uint32
+	Name string
+}
+
+// Catalog resolves names for the planner. It is implemented by the broker.
+type Catalog interface {
+	// Relation resolves a table name; schemaName is "" if it is unqualified. A quoted name must
+	// match exactly. An unquoted name also matches in lower case, or else the only case-insensitive
+	// match. The result is (nil, nil) if there is no such relation.
+	Relation(ctx context.Context, schemaName, name string, quoted bool) (*Relation, error)
+	// RelationNames lists known names, for "did you mean".
+	RelationNames() []string
+	// Functions returns the user-defined functions with a name; schemaName is "" for an
+	// unqualified one.
+	Functions(schemaName, name string) []*Function
+}
+
+func (r *Relation) Qualifier() string {
+	if r.Name != "" {
+		return r.Name
+	}
+	if r.Table != nil {
+		_, name := schema.SplitSchema(r.Table.Name)
+		return name
+	}
+	return r.Virtual.Name
+}
+
+// View is a relation that a query defines. It is planned as a subquery.
+type View struct {
+	Schema, Name string
+	OID          uint32
+	// Stmt is the view's query. Catalog resolves its names as of the view's creation.
+	Stmt    *sql.Statement
+	Catalog Catalog
+	// Names overrides the column names of the query.
+	Names []string
+	// Barrier and Invoker are the options security_barrier and security_invoker.
+	Barrier, Invoker bool
+}
+
+// Function is a user-defined SQL function. The binder inlines its body.
+type Function struct {
+	Schema, Name string
+	OID          uint32
+	Args         []FunctionArg
+	Returns      schema.Type
+	// Set is true for a set-returning function. Its columns are Cols or, if Cols is empty, one
+	// column named after the function.
+	Set     bool
+	Cols    []OutCol
+	Stmt    *sql.Statement
+	Catalog Catalog
+}
+
+// FunctionArg is a parameter of a Function.
+type FunctionArg struct {
+	Name string // "" for an unnamed parameter
+	Type schema.Type
+	// Default is "SELECT default_value", or nil for a required parameter.
+	Default *sql.Statement
+}
+
+// Definition returns the table whose columns a relation has, nil if there is none.
+func (r *Relation) Definition() *schema.Table {
+	if r.Table != nil {
+		return r.Table
+	}
+	return r.Of
+}
+
+// OneTable is a catalog that resolves every name to the same table.
+type OneTable struct{ Table *schema.Table }
+
+// Relation implements Catalog.
+func (c OneTable) Relation(context.Context, string, string, bool) (*Relation, error) {
+	return &Relation{Table: c.Table}, nil
+}
+
+// RelationNames implements Catalog.
+func (OneTable) RelationNames() []string { return nil }
+
+// Functions implements Catalog. Servers plan with OneTable, and they have no user-defined functions.
+func (OneTable) Functions(string, string) []*Function { return nil }

@@ -1,0 +1,358 @@
+package costmodel
+
+import (
+	"math"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// cardinality is the estimated row count and column statistics of an operator's output.
+type cardinality struct {
+	Rows float64
+	Cols []columnEstimate
+}
+
+// columnEstimate holds the estimated statistics of one column.
+type columnEstimate struct {
+	Distinct float64 // 0 if unknown
+	nulls    float64 // fraction of the rows
+	ranged   bool    // lo and hi bound the values, on the scale of numberOf
+	lo, hi   float64
+	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
+}
+
+// DistinctOf returns the estimated number of distinct values of column i, at most the row count.
+func (p *cardinality) DistinctOf(i int) float64 {
+	if i >= len(p.Cols) || p.Cols[i].Distinct == 0 {
+		return max(p.Rows/10, 1)
+	}
+	return max(min(p.Cols[i].Distinct, p.Rows), 1)
+}
+
+// scale applies a selectivity that is independent of the columns.
+func (p *cardinality) scale(share float64) {
+	before := max(p.Rows, 1)
+	p.Rows = max(p.Rows*share, 1)
+	for i := range p.Cols {
+		c := &p.Cols[i]
+		if c.Distinct == 0 || share >= 1 {
+			continue
+		}
+		// A value disappears only if all its rows are filtered out.
+		perValue := max(before/c.Distinct, 1)
+		c.Distinct = max(c.Distinct*(1-math.Pow(1-share, perValue)), 1)
+	}
+}
+
+// Estimator derives cardinalities from table statistics and memoizes them. It is not safe for
+// concurrent use.
+type Estimator struct {
+	stats plan.StatisticsOf
+	z     *norm.Normalizer // nil if the predicates are already normalized
+	memo  map[plan.Node]*cardinality
+	Sizes TableSizes // row counts of the tables consulted so far
+}
+
+func NewEstimator(of plan.StatisticsOf, z *norm.Normalizer) *Estimator {
+	return &Estimator{stats: of, z: z, memo: map[plan.Node]*cardinality{}, Sizes: TableSizes{}}
+}
+
+// Cardinality returns the estimate for an operator. The caller must not modify it.
+func (e *Estimator) Cardinality(n plan.Node) *cardinality {
+	if p := e.memo[n]; p != nil {
+		return p
+	}
+	p := e.estimate(n)
+	p.Rows = max(p.Rows, 1)
+	for len(p.Cols) < len(n.Columns()) {
+		p.Cols = append(p.Cols, columnEstimate{})
+	}
+	e.memo[n] = p
+	return p
+}
+
+func (e *Estimator) estimate(n plan.Node) *cardinality {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return e.leaf(n)
+	case *plan.MergeAgg:
+		return e.merged(n)
+	case *plan.Aggregate:
+		in := e.Cardinality(n.Input)
+		out := e.groups(in, n.GroupBy, 0)
+		if !n.Partial {
+			out.Cols = append(out.Cols, aggregateEstimates(in, out.Rows, n.Aggs)...)
+		}
+		return out
+	case *plan.Filter:
+		return e.Filter(e.copyOf(n.Input), n.Cond)
+	case *plan.Project:
+		in := e.Cardinality(n.Input)
+		return &cardinality{Rows: in.Rows, Cols: exprEstimates(in, n.Exprs)}
+	case *plan.Sort:
+		return e.first(n.Input, n.Limit)
+	case *plan.Limit:
+		if k, ok := plan.ConstInt(n.Count); ok {
+			return e.first(n.Input, k)
+		}
+		return e.Cardinality(n.Input)
+	case *plan.Distinct:
+		in := e.copyOf(n.Input)
+		in.Rows = GroupCount(in, plan.ColumnRefs(n.Input))
+		return in
+	case *plan.Join:
+		return e.join(n)
+	case *plan.SetOp:
+		l, r := e.copyOf(n.Left), e.Cardinality(n.Right)
+		if n.Kind == plan.SetUnion {
+			l.Rows += r.Rows
+			l.clearColumns()
+		}
+		return l
+	case *plan.Values:
+		return &cardinality{Rows: float64(len(n.Rows))}
+	case *plan.CTE:
+		if n.Plan != nil {
+			return e.Cardinality(n.Plan)
+		}
+	case *plan.CTEScan:
+		if n.CTE.Plan != nil {
+			return e.Cardinality(n.CTE.Plan)
+		}
+	case *plan.Gather:
+		return e.Cardinality(n.Input)
+	case *plan.Redistribute:
+		if n.Input != nil {
+			return e.Cardinality(n.Input)
+		}
+	case *plan.Window, *plan.GapFill:
+		return e.copyOf(n.Inputs()[0])
+	case *plan.VirtualScan:
+		return e.Filter(e.Virtual(n.Rel), n.Filter)
+	}
+	return &cardinality{Rows: CatalogRows} // functions, recursion
+}
+
+// CatalogRows is the default row count of functions and virtual tables.
+const CatalogRows = 1000
+
+// Virtual estimates an unfiltered virtual table.
+func (e *Estimator) Virtual(r *plan.Virtual) *cardinality {
+	if r.Rows == nil {
+		return &cardinality{Rows: CatalogRows}
+	}
+	p := &cardinality{Rows: max(float64(r.Rows()), 1), Cols: make([]columnEstimate, len(r.Cols))}
+	for i := range p.Cols {
+		p.Cols[i].Distinct = float64(r.Distinct(i))
+	}
+	return p
+}
+
+// copyOf returns a mutable copy of an operator's estimate.
+func (e *Estimator) copyOf(n plan.Node) *cardinality {
+	in := e.Cardinality(n)
+	return &cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
+}
+
+// clearColumns drops the column statistics.
+func (p *cardinality) clearColumns() {
+	for i := range p.Cols {
+		p.Cols[i] = columnEstimate{}
+	}
+}
+
+func (e *Estimator) first(n plan.Node, limit int64) *cardinality {
+	p := e.copyOf(n)
+	if limit >= 0 && float64(limit) < p.Rows {
+		p.scale(float64(limit) / p.Rows)
+	}
+	return p
+}
+
+// AfterJoins estimates the rows of a leaf after its filters and joins, indexed like Leaf.Cols.
+func (e *Estimator) AfterJoins(l *plan.Leaf) *cardinality {
+	p := e.Table(l)
+	if l.Sample != nil {
+		p.scale(l.Sample.Share)
+	}
+	p = e.Filter(p, l.Filter)
+	for i := range l.Joins {
+		e.leafJoin(p, l, i)
+	}
+	return e.Filter(p, l.After)
+}
+
+func (e *Estimator) leaf(l *plan.Leaf) *cardinality {
+	p := e.AfterJoins(l)
+	if l.Aggregate {
+		return e.groups(p, l.GroupBy, len(plan.LeafColumns(l))-len(l.GroupBy))
+	}
+	out := &cardinality{Rows: p.Rows, Cols: exprEstimates(p, l.Output)}
+	if l.Limit >= 0 {
+		out.Rows = min(out.Rows, float64(l.Limit))
+	}
+	return out
+}
+
+// Table estimates the unfiltered table of a leaf, indexed like Leaf.Cols.
+func (e *Estimator) Table(l *plan.Leaf) *cardinality {
+	p := &cardinality{Cols: make([]columnEstimate, len(l.Cols))}
+	ids := []uint32{l.Table.ID}
+	if l.Offline != nil {
+		ids = append(ids, l.Offline.ID)
+	}
+	for _, id := range ids {
+		rows := TableRows(e.stats, id)
+		e.Sizes[id] = rows
+		var s plan.Statistics
+		if e.stats != nil {
+			s = e.stats(id)
+		}
+		for i := range l.Cols {
+			if c := &l.Cols[i]; s != nil && c.ID != 0 {
+				p.Cols[i].merge(s.Column(c.ID), rows, p.Rows)
+			}
+		}
+		p.Rows += rows
+	}
+	return p
+}
+
+// merge adds the statistics of one physical table with the given row count. others is the row count
+// merged so far, from the other table of a hybrid table.
+func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
+	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls}
+	if s.HasRange {
+		lo, ok1 := numberOf(s.Min)
+		hi, ok2 := numberOf(s.Max)
+		half.ranged, half.lo, half.hi = ok1 && ok2, lo, hi
+	}
+	if others == 0 {
+		*c = half
+		return
+	}
+	c.Distinct = max(c.Distinct, half.Distinct)
+	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
+	c.ranged = c.ranged && half.ranged
+	c.lo, c.hi = min(c.lo, half.lo), max(c.hi, half.hi)
+}
+
+// merged estimates the output of a MergeAgg.
+func (e *Estimator) merged(n *plan.MergeAgg) *cardinality {
+	in := e.Cardinality(n.Input)
+	if n.Groups == 0 && n.GroupingSets == nil {
+		return &cardinality{Rows: 1}
+	}
+	out := &cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols[:min(n.Groups, len(in.Cols))]...)}
+	if len(n.GroupingSets) > 0 {
+		out.Rows *= float64(len(n.GroupingSets))
+	}
+	from := n.Input
+	if r, ok := from.(*plan.Redistribute); ok {
+		from = r.Input
+	}
+	if l, ok := from.(*plan.Leaf); ok && len(out.Cols) == n.Groups {
+		out.Cols = append(out.Cols, aggregateEstimates(e.AfterJoins(l), in.Rows, l.Aggs)...)
+	}
+	return out
+}
+
+// aggregateEstimates estimates the result columns of aggregates.
+func aggregateEstimates(in *cardinality, groups float64, aggs []plan.AggCall) []columnEstimate {
+	out := make([]columnEstimate, len(aggs))
+	rows := in.Rows / max(groups, 1)
+	for i := range aggs {
+		a := &aggs[i]
+		if a.Filter != nil || a.Spec.Distinct {
+			continue
+		}
+		switch a.Spec.Name {
+		case "count":
+			out[i].mean = rows
+		case "sum":
+			if c, ok := a.Args[0].(*plan.ColRef); ok && c.Index < len(in.Cols) && in.Cols[c.Index].ranged {
+				out[i].mean = max(rows*(in.Cols[c.Index].lo+in.Cols[c.Index].hi)/2, 0)
+			}
+		}
+	}
+	return out
+}
+
+func (e *Estimator) groups(in *cardinality, by []plan.Expr, results int) *cardinality {
+	out := &cardinality{Rows: 1, Cols: make([]columnEstimate, len(by)+results)}
+	if len(by) > 0 {
+		out.Rows = GroupCount(in, by)
+		copy(out.Cols, exprEstimates(in, by))
+	}
+	return out
+}
+
+// GroupCount estimates the number of distinct combinations of the expressions.
+func GroupCount(in *cardinality, by []plan.Expr) float64 {
+	n := 1.0
+	for _, g := range by {
+		n *= DistinctValues(in, g)
+	}
+	return max(min(n, in.Rows), 1)
+}
+
+// DistinctValues estimates the number of distinct values of an expression over p.
+func DistinctValues(p *cardinality, e plan.Expr) float64 {
+	if c, ok := plan.BareColumn(e); ok {
+		return p.DistinctOf(c.Index)
+	}
+	n := 1.0
+	plan.Walk(e, func(x plan.Expr) bool {
+		if c, ok := x.(*plan.ColRef); ok {
+			n *= p.DistinctOf(c.Index)
+		}
+		return true
+	})
+	return min(n, max(p.Rows, 1))
+}
+
+func exprEstimates(in *cardinality, exprs []plan.Expr) []columnEstimate {
+	out := make([]columnEstimate, len(exprs))
+	for i, e := range exprs {
+		if c, ok := plan.BareColumn(e); ok && c.Index < len(in.Cols) {
+			out[i] = in.Cols[c.Index]
+			continue
+		}
+		out[i].Distinct = DistinctValues(in, e)
+	}
+	return out
+}
+
+// numberOf maps a value to a float in an order-preserving way, for interpolation within ranges.
+func numberOf(v column.Value) (x float64, ok bool) {
+	if v.Null {
+		return 0, false
+	}
+	switch v.Type.Kind() {
+	case schema.KindBool, schema.KindInt32, schema.KindInt64:
+		x = float64(v.I)
+		switch v.Type.ID {
+		case schema.TypeDate:
+			x *= plan.DayMicros
+		case schema.TypeNumeric:
+			x /= math.Pow10(int(v.Type.Scale))
+		}
+		return x, true
+	case schema.KindFloat32, schema.KindFloat64:
+		return v.F, !math.IsNaN(v.F) && !math.IsInf(v.F, 0)
+	case schema.KindDecimal:
+		return v.D.Float64(), v.B == nil
+	case schema.KindBytes:
+		for i := range 8 {
+			x *= 256
+			if i < len(v.B) {
+				x += float64(v.B[i])
+			}
+		}
+		return x, true
+	}
+	return 0, false
+}

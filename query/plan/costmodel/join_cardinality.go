@@ -1,0 +1,77 @@
+package costmodel
+
+import "github.com/alluviumdb/alluvium/query/plan"
+
+// JoinSelectivity returns the selectivity of an equi-join from the distinct key counts of its
+// inputs. It assumes that the smaller key set is contained in the larger (Selinger et al., 1979).
+func JoinSelectivity(left, right float64) float64 { return 1 / max(left, right, 1) }
+
+// leafJoin applies join i of a leaf to p.
+func (e *Estimator) leafJoin(p *cardinality, l *plan.Leaf, i int) {
+	j := &l.Joins[i]
+	if j.Build == nil {
+		return
+	}
+	build := e.Cardinality(j.Build)
+	left, right := 1.0, 1.0
+	for k, key := range j.Keys {
+		left *= DistinctValues(p, key)
+		right *= build.DistinctOf(j.BuildKeys[k])
+	}
+	share := JoinSelectivity(min(left, p.Rows), min(right, build.Rows))
+	e.applyJoin(p, build, j.Kind, share, min(left, p.Rows), min(right, build.Rows))
+	for c := range l.Cols {
+		if lc := &l.Cols[c]; lc.Join == uint32(i+1) && int(lc.BuildCol) < len(build.Cols) {
+			p.Cols[c] = build.Cols[lc.BuildCol]
+		}
+	}
+	if j.Residual != nil && (j.Kind == plan.JoinInner || j.Kind == plan.JoinSemi) {
+		p.scale(e.Selectivity(p, j.Residual))
+	}
+}
+
+// applyJoin turns p, the estimate of the left input, into that of the join, without adding the
+// right columns. share is the join selectivity, and left and right are the distinct key counts.
+func (e *Estimator) applyJoin(p, build *cardinality, kind plan.JoinKind, share, left, right float64) {
+	before := p.Rows
+	some := min(right/max(left, 1), 1) // fraction of left rows that have a match
+	switch kind {
+	case plan.JoinSemi:
+		p.scale(some)
+	case plan.JoinAnti:
+		p.scale(max(1-some, 0.05))
+	case plan.JoinCross:
+		p.Rows *= build.Rows
+	default:
+		p.scale(some)
+		p.Rows = max(before*build.Rows*share, 1)
+		if kind == plan.JoinLeft || kind == plan.JoinFull {
+			p.Rows = max(p.Rows, before)
+		}
+		if kind == plan.JoinRight || kind == plan.JoinFull {
+			p.Rows = max(p.Rows, build.Rows)
+		}
+	}
+}
+
+func (e *Estimator) join(n *plan.Join) *cardinality {
+	p, right := e.copyOf(n.Left), e.Cardinality(n.Right)
+	ld, rd := 1.0, 1.0
+	for i := range n.LeftKeys {
+		ld *= DistinctValues(p, n.LeftKeys[i])
+		rd *= DistinctValues(right, n.RightKeys[i])
+	}
+	ld, rd = min(ld, p.Rows), min(rd, right.Rows)
+	kind := n.Kind
+	if len(n.LeftKeys) == 0 && kind == plan.JoinInner {
+		kind = plan.JoinCross
+	}
+	e.applyJoin(p, right, kind, JoinSelectivity(ld, rd), ld, rd)
+	if n.Kind != plan.JoinSemi && n.Kind != plan.JoinAnti {
+		p.Cols = append(p.Cols[:len(n.Left.Columns()):len(n.Left.Columns())], right.Cols...)
+	}
+	if n.Residual != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross) {
+		return e.Filter(p, n.Residual)
+	}
+	return p
+}

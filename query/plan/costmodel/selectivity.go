@@ -1,0 +1,214 @@
+package costmodel
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Default selectivities, for predicates without usable statistics.
+const (
+	RangeSelectivity   = 1.0 / 3
+	likeSelectivity    = 0.05 // a pattern that begins with a wildcard
+	prefixSelectivity  = 0.02
+	defaultSelectivity = 0.5
+	minSelectivity     = 1e-9
+)
+
+// Filter applies a predicate to p, in place, and returns p.
+func (e *Estimator) Filter(p *cardinality, cond plan.Expr) *cardinality {
+	if cond == nil {
+		return p
+	}
+	if e.z != nil {
+		if e.z.Dialect == fn.Pinot {
+			cond = plan.StripDefaults(cond, plan.AnyColumn)
+		}
+		cond = e.z.Expr(cond)
+	}
+	for _, c := range plan.Conjuncts(cond) {
+		share := e.Selectivity(p, c)
+		restrictColumn(p, c, share)
+		p.scale(share)
+	}
+	return p
+}
+
+// restrictColumn updates the statistics of the column of a single-column predicate.
+func restrictColumn(p *cardinality, cond plan.Expr, share float64) {
+	col := -1
+	plan.Walk(cond, func(x plan.Expr) bool {
+		if c, ok := x.(*plan.ColRef); ok {
+			if col >= 0 && col != c.Index {
+				col = len(p.Cols)
+			} else {
+				col = c.Index
+			}
+		}
+		return true
+	})
+	if col < 0 || col >= len(p.Cols) || p.Cols[col].Distinct == 0 {
+		return
+	}
+	c := &p.Cols[col]
+	// The subsequent call of scale assumes that rows are spread evenly over the remaining values.
+	c.Distinct = max(c.Distinct*share, 1)
+	if lo, hi, ok := boundsOf(cond); ok && c.ranged {
+		c.lo, c.hi = max(c.lo, lo), min(c.hi, hi)
+	}
+}
+
+// boundsOf returns the bounds that a comparison puts on its column.
+func boundsOf(cond plan.Expr) (lo, hi float64, ok bool) {
+	call, isCall := cond.(*plan.Call)
+	if !isCall || len(call.Args) != 2 {
+		return 0, 0, false
+	}
+	k, isConst := call.Args[1].(*plan.Const)
+	if _, isCol := call.Args[0].(*plan.ColRef); !isCol || !isConst {
+		return 0, 0, false
+	}
+	x, ok := numberOf(k.Value)
+	const all = 1e300
+	switch call.Fn.Name {
+	case "=":
+		return x, x, ok
+	case "<", "<=":
+		return -all, x, ok
+	case ">", ">=":
+		return x, all, ok
+	}
+	return 0, 0, false
+}
+
+// Selectivity estimates the fraction of rows that satisfy a predicate.
+func (e *Estimator) Selectivity(p *cardinality, cond plan.Expr) float64 {
+	return min(max(selectivityOf(p, cond), minSelectivity), 1)
+}
+
+func selectivityOf(p *cardinality, cond plan.Expr) float64 {
+	switch c := cond.(type) {
+	case *plan.Const:
+		if c.Value.Null || c.Value.I == 0 {
+			return 0
+		}
+		return 1
+	case *plan.And:
+		s := 1.0
+		for _, a := range c.Args {
+			s *= selectivityOf(p, a)
+		}
+		return s
+	case *plan.Or:
+		s := 1.0
+		for _, a := range c.Args {
+			s *= 1 - selectivityOf(p, a)
+		}
+		return 1 - s
+	case *plan.Not:
+		return 1 - selectivityOf(p, c.Arg)
+	case *plan.IsNull:
+		return nullSelectivity(p, c)
+	case *plan.In:
+		s := min(float64(c.List.N)/DistinctValues(p, c.Arg), 1)
+		if c.Negated {
+			return 1 - s
+		}
+		return s
+	case *plan.Call:
+		return callSelectivity(p, c)
+	}
+	return defaultSelectivity
+}
+
+func nullSelectivity(p *cardinality, c *plan.IsNull) float64 {
+	s := 0.01
+	if ref, ok := c.Arg.(*plan.ColRef); ok && ref.Index < len(p.Cols) {
+		s = p.Cols[ref.Index].nulls
+	}
+	if c.Negated {
+		return 1 - s
+	}
+	return s
+}
+
+func callSelectivity(p *cardinality, c *plan.Call) float64 {
+	if len(c.Args) != 2 {
+		return defaultSelectivity
+	}
+	switch c.Fn.Name {
+	case "=":
+		return JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
+	case "<>":
+		return 1 - JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
+	case "~~", "~~*":
+		if isExact(c.Args[1], "%_\\") {
+			return JoinSelectivity(DistinctValues(p, c.Args[0]), 1)
+		}
+		return patternSelectivity(c)
+	case "~":
+		return regexSelectivity(p, c)
+	case "!~~", "!~~*":
+		return 1 - patternSelectivity(c)
+	case "<", "<=", ">", ">=":
+		return boundSelectivity(p, c)
+	}
+	return defaultSelectivity
+}
+
+// isExact reports whether a pattern is a constant without metacharacters.
+func isExact(pattern plan.Expr, special string) bool {
+	k, ok := pattern.(*plan.Const)
+	return ok && !k.Value.Null && !bytes.ContainsAny(k.Value.B, special)
+}
+
+// regexSelectivity treats ^(name)$, which psql uses to look up names, as an equality.
+func regexSelectivity(p *cardinality, c *plan.Call) float64 {
+	k, ok := c.Args[1].(*plan.Const)
+	if !ok {
+		return defaultSelectivity
+	}
+	text, whole := bytes.CutPrefix(k.Value.B, []byte("^("))
+	text, end := bytes.CutSuffix(text, []byte(")$"))
+	switch {
+	case whole && end && !bytes.ContainsAny(text, `.[]()|*+?{}^$\`):
+		return JoinSelectivity(DistinctValues(p, c.Args[0]), 1)
+	case bytes.HasPrefix(k.Value.B, []byte("^")):
+		return prefixSelectivity
+	}
+	return defaultSelectivity
+}
+
+func patternSelectivity(c *plan.Call) float64 {
+	if k, ok := c.Args[1].(*plan.Const); ok && len(plan.LikePrefix(k.Value.B)) > 0 {
+		return prefixSelectivity
+	}
+	return likeSelectivity
+}
+
+// boundSelectivity assumes a uniform distribution between a column's bounds, and an exponential one
+// for sums and counts.
+func boundSelectivity(p *cardinality, c *plan.Call) float64 {
+	ref, isCol := c.Args[0].(*plan.ColRef)
+	k, isConst := c.Args[1].(*plan.Const)
+	if !isCol || !isConst || ref.Index >= len(p.Cols) {
+		return RangeSelectivity
+	}
+	col := &p.Cols[ref.Index]
+	x, ok := numberOf(k.Value)
+	below := 0.0
+	switch {
+	case ok && col.mean > 0:
+		below = 1 - math.Exp(-max(x, 0)/col.mean)
+	case !ok || !col.ranged || col.hi <= col.lo:
+		return RangeSelectivity
+	default:
+		below = min(max((x-col.lo)/(col.hi-col.lo), 0), 1)
+	}
+	if c.Fn.Name[0] == '>' {
+		return 1 - below
+	}
+	return below
+}

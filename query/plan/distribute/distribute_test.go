@@ -1,0 +1,71 @@
+package distribute_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+)
+
+// WithoutLeafJoins removes all leaf joins, keeps the output columns, and does not modify its input.
+func TestWithoutLeafJoins(t *testing.T) {
+	c, s := plantest.TPCH()
+	for _, text := range []string{
+		"select o_orderdate, sum(l_quantity) from orders, lineitem where l_orderkey = o_orderkey and o_custkey in (select c_custkey from customer) group by 1 order by 2 limit 5",
+		"select (select count(*) from customer join nation on c_nationkey = n_nationkey), r_name from region",
+		"with t as materialized (select s_suppkey from supplier join nation on s_nationkey = n_nationkey) select count(*) from t a, t b where a.s_suppkey = b.s_suppkey",
+		"select c_custkey from customer left join orders on c_custkey = o_custkey and o_totalprice > c_acctbal where o_orderkey is null limit 3",
+	} {
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(q.JoinsInLeaves()) == 0 {
+			t.Errorf("%s: no leaf joins", text)
+		}
+		before := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n")
+		bare := distribute.WithoutLeafJoins(q.Root)
+		plantest.EachNode(bare, func(n plan.Node) {
+			if l, ok := n.(*plan.Leaf); ok && (len(l.Joins) > 0 || l.After != nil) {
+				t.Errorf("%s: a leaf joins:\n%s", text, strings.Join(planprint.Explain(bare, planprint.ExplainOptions{}), "\n"))
+			}
+		})
+		if after := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n"); after != before {
+			t.Errorf("%s: the plan was\n%s\nand is\n%s", text, before, after)
+		}
+		if plantest.ColumnsText(bare.Columns()) != plantest.ColumnsText(q.Root.Columns()) {
+			t.Errorf("%s: columns %v, want %v", text, plantest.ColumnsText(bare.Columns()), plantest.ColumnsText(q.Root.Columns()))
+		}
+		if distribute.WithoutLeafJoins(bare) != bare {
+			t.Errorf("%s: a plan without joins in leaves is copied", text)
+		}
+	}
+}
+
+// An exchange is added only for large inputs that are not already partitioned suitably.
+func TestDistributeByCost(t *testing.T) {
+	f := func(text string, gathers, exchanges int) {
+		t.Helper()
+		root := plantest.Distributed(t, text, false)
+		g, r := 0, 0
+		plantest.EachNode(root, func(n plan.Node) {
+			switch n.(type) {
+			case *plan.Gather:
+				g++
+			case *plan.Redistribute:
+				r++
+			}
+		})
+		if g != gathers || r != exchanges {
+			t.Errorf("%s: %d gathers of %d exchanges, want %d of %d:\n%s", text, g, r, gathers, exchanges, strings.Join(planprint.Explain(root, planprint.ExplainOptions{}), "\n"))
+		}
+	}
+	f("select n_name, count(*) from nation group by 1", 0, 0)
+	f("select l_returnflag, count(*) from lineitem group by 1", 0, 0)
+	f("select l_orderkey, sum(l_quantity) from lineitem group by 1 having sum(l_quantity) > 300", 1, 1)
+	f("select a.k, a.n, b.n from (select l_orderkey k, count(*) n from lineitem group by 1) a full join (select l_orderkey k, sum(l_tax) n from lineitem group by 1) b on a.k = b.k", 1, 2)
+	f("select c_name from customer where c_custkey = 5", 0, 0)
+}

@@ -1,0 +1,59 @@
+package plan
+
+import (
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func ConstText(e Expr) string {
+	k, ok := e.(*Const)
+	if !ok || k.Value.Null || !k.Value.Type.IsText() {
+		return ""
+	}
+	return string(k.Value.B)
+}
+
+func IsRowID(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn.Name == fn.RowIDName && len(c.Args) == 2
+}
+
+func IsVolatileCall(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn.Volatility == fn.Volatile
+}
+
+// IsTrue reports whether a condition is the constant true.
+func IsTrue(e Expr) bool {
+	c, ok := e.(*Const)
+	return ok && c.Value.Type == schema.Bool && !c.Value.Null && c.Value.I != 0
+}
+
+func IsSetCall(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn.Set
+}
+
+func ConstInt(e Expr) (int64, bool) {
+	c, ok := e.(*Const)
+	if !ok || c.Value.Null {
+		return 0, false
+	}
+	return c.Value.I, true
+}
+
+// NilIfNull returns nil if e is a NULL constant, and e otherwise.
+func NilIfNull(e Expr) Expr {
+	if c, ok := e.(*Const); ok && c.Value.Null {
+		return nil
+	}
+	return e
+}
+
+func ExprTypes(list []Expr) []schema.Type {
+	out := make([]schema.Type, len(list))
+	for i, e := range list {
+		out[i] = e.Type()
+	}
+	return out
+}

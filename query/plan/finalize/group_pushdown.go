@@ -1,0 +1,66 @@
+package finalize
+
+import (
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// pushHaving pushes a filter into the MergeAgg below it.
+func pushHaving(f *plan.Filter, d fn.Dialect) {
+	if m, ok := f.Input.(*plan.MergeAgg); ok && m.GroupingSets == nil && norm.LeafSafe(f.Cond, d) {
+		m.Pushdown.Having = f.Cond
+	}
+}
+
+// pushGroupTopN pushes a top-N into the MergeAgg at or below n. keys refer to the columns of n.
+func pushGroupTopN(n plan.Node, keys []plan.SortKey, limit int64, d fn.Dialect) {
+	var m *plan.MergeAgg
+	for m == nil {
+		switch x := n.(type) {
+		case *plan.Project:
+			if keys = keysBelow(keys, x.Exprs); keys == nil {
+				return
+			}
+			n = x.Input
+		case *plan.Filter:
+			if below, ok := x.Input.(*plan.MergeAgg); !ok || below.Pushdown.Having != x.Cond {
+				return
+			}
+			n = x.Input
+		case *plan.MergeAgg:
+			m = x
+		default:
+			return
+		}
+	}
+	if m.GroupingSets != nil {
+		return
+	}
+	for _, k := range keys {
+		if !norm.LeafSafe(k.Expr, d) {
+			return
+		}
+	}
+	m.Pushdown.OrderBy, m.Pushdown.Limit = keys, limit
+}
+
+// keysBelow returns keys over the columns of a projection as keys over its
+// input; nil where rows are multiplied or a key is not a column.
+func keysBelow(keys []plan.SortKey, exprs []plan.Expr) []plan.SortKey {
+	for _, e := range exprs {
+		if plan.IsSetCall(e) {
+			return nil
+		}
+	}
+	out := make([]plan.SortKey, len(keys))
+	for i, k := range keys {
+		c, ok := k.Expr.(*plan.ColRef)
+		if !ok {
+			return nil
+		}
+		out[i] = k
+		out[i].Expr = exprs[c.Index]
+	}
+	return out
+}

@@ -1,0 +1,89 @@
+package finalize
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
+)
+
+// failByConstants lists the functions whose failure depends only on their constant arguments.
+var failByConstants = map[string]bool{
+	"~~": true, "!~~": true, "~~*": true, "!~~*": true, "~": true, "!~": true, "~*": true, "!~*": true,
+	"date_trunc": true, "date_part": true, "extract": true, "text_match": true,
+}
+
+// computeAhead evaluates constants and returns the first error.
+func (f *finalizer) computeAhead(list []plan.Expr) error {
+	for _, e := range list {
+		if _, err := norm.Evaluate(f.z.Ctx, f.values(e), true); err != nil {
+			return err
+		}
+	}
+	return f.err
+}
+
+// protectPolicy makes a leaf evaluate non-leakproof predicates only after the leakproof ones, which
+// include the policy. It also keeps slow expressions from seeing hidden values.
+func (f *finalizer) protectPolicy(l *plan.Leaf) {
+	var safe, leaky, last []plan.Expr
+	filter := l.Filter
+	l.Filter = nil
+	plan.ReplaceExprs(l, f.forcePerRow)
+	for _, c := range plan.Conjuncts(filter) {
+		switch {
+		case soundSimilarity(c): // servers search among the rows that pass all other predicates
+			last = append(last, c)
+		case rls.Leakproof(c, f.cannotFail):
+			safe = append(safe, f.forcePerRow(c))
+		default:
+			leaky = append(leaky, f.forcePerRow(c))
+		}
+	}
+	if len(leaky) > 0 && len(safe) > 0 {
+		behind := &plan.Case{Whens: []plan.When{{Cond: plan.Conjoin(slices.Clone(safe)), Then: plan.Conjoin(leaky)}}, Else: plan.BoolConst(false), Typ: schema.Bool}
+		leaky = []plan.Expr{behind}
+	}
+	l.Filter = plan.Conjoin(slices.Concat(safe, leaky, last))
+}
+
+// soundSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
+func soundSimilarity(e plan.Expr) bool {
+	if !plan.IsSimilarity(e) {
+		return false
+	}
+	_, err := plan.Similarity(e)
+	return err == nil
+}
+
+// cannotFail is the callback for rls.Leakproof in a bound plan. Subqueries are constants by the
+// time the filter runs. A call in failByConstants is tested with a dummy value.
+func (f *finalizer) cannotFail(e plan.Expr) bool {
+	if _, ok := e.(*plan.Subquery); ok {
+		return true
+	}
+	call, ok := e.(*plan.Call)
+	if !ok || !failByConstants[call.Fn.Name] {
+		return false
+	}
+	trial, values := &plan.Call{Fn: call.Fn, Typ: call.Typ}, 0
+	for i, a := range call.Args {
+		k, constant := a.(*plan.Const)
+		switch {
+		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`): // LIKE fails only if matching reaches the trailing escape
+			return false
+		case constant:
+		case i > 0 && a.Type().IsText(), a.Type().List, a.Type().ID == schema.TypeNumeric, !rls.Leakproof(a, f.cannotFail):
+			return false
+		default:
+			a, values = &plan.Const{Value: column.Value{Type: a.Type()}}, values+1
+		}
+		trial.Args = append(trial.Args, a)
+	}
+	_, err := norm.Evaluate(f.z.Ctx, trial, true)
+	return values == 1 && err == nil
+}

@@ -1,0 +1,95 @@
+package finalize
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Timing side channels. Servers evaluate a single-column expression for every dictionary value,
+// including those of hidden rows. An expression that is slow for chosen values, such as
+// md5(repeat('x', CASE WHEN name LIKE 'A%' THEN 50000000 END)), would reveal whether they exist.
+// Under a policy, potentially expensive expressions are therefore evaluated per visible row.
+
+const (
+	// usualSize is the assumed size of a column value, which an attacker does not control.
+	usualSize = 32
+	// quickWork is the work allowed per hidden value, in steps of about a nanosecond.
+	quickWork = 1 << 20
+)
+
+// modest lists common functions whose result is at most twice as long as their arguments.
+// modestKinds lists name prefixes of such functions.
+var (
+	modest = strings.Fields(`+ - * / % abs round trunc floor ceil || concat coalesce nullif least greatest lower upper initcap
+		substr substring left right trim btrim ltrim rtrim split_part splitpart regexpextract -> ->> #> #>> md5 sha256 encode convert_to
+		to_char todatetime datetimeconvert tostring date_part extract`)
+	modestKinds = []string{"jsonextract", "jsonpath", plan.SubscriptName}
+)
+
+// replacing lists the functions that can substitute one argument for each byte of another.
+var replacing = []string{"replace", "regexp_replace", "regexpreplace"}
+
+// workBound is an upper bound for one evaluation: the result size, in bytes or elements, and the
+// work.
+type workBound struct{ size, work float64 }
+
+func boundWork(e plan.Expr) workBound {
+	var sum, work, largest, second float64
+	plan.EachChild(e, func(c plan.Expr) {
+		x := boundWork(c)
+		sum, work = sum+x.size, work+x.work
+		largest, second = max(largest, x.size), max(second, min(largest, x.size))
+	})
+	size := math.Inf(1)
+	switch x := e.(type) {
+	case *plan.Const:
+		if x.Value.List != nil {
+			return workBound{size: float64(x.Value.List.MemoryBytes()) / 8}
+		}
+		return workBound{size: float64(max(len(x.Value.B), 1))}
+	case *plan.In:
+		return workBound{1, work + sum}
+	case *plan.ColRef, *plan.Subquery, *plan.OuterRef:
+		return workBound{size: usualSize}
+	case *plan.Case:
+		return workBound{largest, work}
+	case *plan.Call:
+		switch name := x.Fn.Name; {
+		case slices.Contains(replacing, name):
+			size = sum + largest*second
+		case slices.Contains(modest, name) || slices.ContainsFunc(modestKinds, func(k string) bool { return strings.HasPrefix(name, k) }):
+			size = 2 * sum
+		}
+	case *plan.Cast:
+		if _, column := x.Arg.(*plan.ColRef); column || !x.Arg.Type().IsText() || x.Typ.IsText() { // '1e100000' is a long number
+			size = sum + usualSize
+		}
+	default:
+		size = sum
+	}
+	if t := e.Type(); t.Kind() != schema.KindBytes && t.Kind() != schema.KindList && t.ID != schema.TypeNumeric {
+		size = 1
+	}
+	// Pattern matching and edit distances cost the product of the lengths.
+	return workBound{size, work + size + largest*max(second, 1)}
+}
+
+// forcePerRow makes a potentially slow expression volatile. Servers never evaluate volatile
+// expressions on dictionaries, segment constants or star-trees.
+func (f *finalizer) forcePerRow(e plan.Expr) plan.Expr {
+	if boundWork(e).work <= quickWork || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
+		return e
+	}
+	random, _, err := fn.Resolve("random", nil, f.z.Dialect)
+	if err != nil {
+		f.err = err
+		return e
+	}
+	always := &plan.IsNull{Arg: &plan.Call{Fn: random, Typ: schema.Float64}, Negated: true}
+	return &plan.Case{Whens: []plan.When{{Cond: always, Then: e}}, Typ: e.Type()}
+}

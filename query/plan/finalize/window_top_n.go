@@ -1,0 +1,102 @@
+package finalize
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// pushPartitionTopN pushes the top-N of a Window into the leaf below it.
+func pushPartitionTopN(n *plan.Window, d fn.Dialect) {
+	leaf, ok := n.Input.(*plan.Leaf)
+	c := &n.Calls[n.Top.Call]
+	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Most < 1 || n.Top.Most > plan.MaxPartitionTopN {
+		return
+	}
+	f := &plan.PartitionTopN{Rows: n.Top.Most, Ties: c.Func == "rank"}
+	for _, e := range c.PartitionBy {
+		f.PartitionBy = append(f.PartitionBy, plan.OverLeaf(leaf, e))
+	}
+	for _, k := range c.OrderBy {
+		k.Expr = plan.OverLeaf(leaf, k.Expr)
+		f.OrderBy = append(f.OrderBy, k)
+		ok = ok && norm.LeafSafe(k.Expr, d)
+	}
+	for _, e := range f.PartitionBy {
+		ok = ok && norm.LeafSafe(e, d)
+	}
+	if ok {
+		leaf.First = f
+	}
+}
+
+// pushRankFilter pushes a filter such as rank <= n into the Window below it. This is correct only
+// if no function of the Window depends on later rows.
+func pushRankFilter(f *plan.Filter, d fn.Dialect) {
+	for _, cond := range plan.Conjuncts(f.Cond) {
+		ref, most, ok := rankBound(cond)
+		if !ok {
+			continue
+		}
+		n, col := f.Input, ref.Index
+		for {
+			p, isProject := n.(*plan.Project)
+			if !isProject || slices.ContainsFunc(p.Exprs, plan.IsSetCall) {
+				break
+			}
+			below, isCol := p.Exprs[col].(*plan.ColRef)
+			if !isCol {
+				return
+			}
+			n, col = p.Input, below.Index
+		}
+		w, isWindow := n.(*plan.Window)
+		if !isWindow {
+			return
+		}
+		if call := col - len(w.Input.Columns()); call >= 0 && onlyRanks(w) && (w.Top == nil || most < w.Top.Most) {
+			w.Top = &plan.WindowTop{Call: call, Most: most}
+			pushPartitionTopN(w, d)
+		}
+	}
+}
+
+// onlyRanks reports whether all functions rank rows in one order.
+func onlyRanks(n *plan.Window) bool {
+	for i := range n.Calls {
+		c := &n.Calls[i]
+		switch {
+		case c.Agg != nil, !c.SameOrder(&n.Calls[0]):
+			return false
+		case c.Func != "row_number" && c.Func != "rank" && c.Func != "dense_rank":
+			return false
+		}
+	}
+	return true
+}
+
+// rankBound matches a predicate that puts a constant upper bound on a column.
+func rankBound(e plan.Expr) (ref *plan.ColRef, most int64, ok bool) {
+	c, isCall := e.(*plan.Call)
+	if !isCall || len(c.Args) != 2 {
+		return nil, 0, false
+	}
+	op, col, bound := c.Fn.Name, c.Args[0], c.Args[1]
+	if _, isConst := col.(*plan.Const); isConst {
+		op, col, bound = plan.CommutedBounds[op], bound, col
+	}
+	ref, isRef := col.(*plan.ColRef)
+	k, isConst := bound.(*plan.Const)
+	if !isRef || !isConst || k.Value.Null || !k.Value.Type.IsInteger() {
+		return nil, 0, false
+	}
+	switch op {
+	case "=", "<=":
+		return ref, k.Value.I, true
+	case "<":
+		return ref, k.Value.I - 1, true
+	}
+	return nil, 0, false
+}

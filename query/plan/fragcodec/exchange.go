@@ -1,0 +1,211 @@
+package fragcodec
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+func (w *encoder) exchange(f *plan.Fragment, version uint32) {
+	if version < exchangeFragment {
+		if f.Stage != nil || f.Send != nil {
+			w.err = olderThan(exchangeFragment, "exchanges")
+		}
+		return
+	}
+	w.bool(f.Stage != nil)
+	if s := f.Stage; s != nil {
+		w.string(s.ID)
+		w.node(s.Root)
+		w.uvarint(uint64(len(s.Senders)))
+		for _, n := range s.Senders {
+			w.uvarint(uint64(n))
+		}
+	}
+	w.bool(f.Send != nil)
+	if s := f.Send; s != nil {
+		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
+			w.err = olderThan(structuredKeyFragment, "exchanges by jsonb or record keys")
+		}
+		w.uvarint(uint64(s.Port))
+		w.exprs(s.Keys)
+		w.uvarint(uint64(len(s.To)))
+		for _, r := range s.To {
+			w.string(r.Instance)
+			w.string(r.Stage)
+		}
+		w.split(s.Split)
+	}
+}
+
+// hasStructuredType reports whether e is a jsonb value, a record, or an array of either.
+func hasStructuredType(e plan.Expr) bool { return kernel.IsStructured(schema.Type{ID: e.Type().ID}) }
+
+func (d *decoder) exchange(f *plan.Fragment) {
+	if d.bool() {
+		s := &plan.Stage{ID: d.string(), Root: d.node()}
+		for range d.length(1) {
+			s.Senders = append(s.Senders, int(d.uint32()))
+		}
+		if f.Stage = s; d.err == nil && len(plan.Ports(s.Root)) != len(s.Senders) {
+			d.fail("input count %d does not match sender count %d", len(plan.Ports(s.Root)), len(s.Senders))
+		}
+	}
+	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
+		d.fail("a fragment must contain either a table scan or a stage, but not both")
+	}
+	if !d.bool() || d.err != nil {
+		return
+	}
+	if f.Stage != nil {
+		d.cols = inputCols(f.Stage.Root)
+	} else {
+		d.cols = inputCols(f.Leaf)
+	}
+	s := &plan.Send{Port: int(d.uint32()), Keys: d.exprs()}
+	for range d.length(2) {
+		s.To = append(s.To, plan.Receiver{Instance: d.string(), Stage: d.string()})
+	}
+	if f.Send = s; len(s.To) == 0 {
+		d.fail("output has no receivers")
+	}
+	s.Split = d.split(s)
+}
+
+func (w *encoder) split(s *plan.Split) {
+	if s == nil {
+		w.uvarint(0)
+		return
+	}
+	w.uvarint(uint64(len(s.Owners)))
+	w.uvarint(uint64(s.Key))
+	for _, o := range s.Owners {
+		w.uvarint(uint64(o))
+	}
+	for _, b := range s.Bounds {
+		w.varint(b)
+	}
+}
+
+func (d *decoder) split(send *plan.Send) *plan.Split {
+	n := d.length(1)
+	if n == 0 {
+		return nil
+	}
+	s := &plan.Split{Key: int(d.uint32())}
+	for range n {
+		s.Owners = append(s.Owners, int(d.uint32()))
+	}
+	for range n - 1 {
+		s.Bounds = append(s.Bounds, d.varint())
+	}
+	if s.Key >= len(send.Keys) || slices.Max(s.Owners) >= len(send.To) || !slices.IsSorted(s.Bounds) {
+		d.fail("invalid range partitioning: key index %d, %d keys, %d receivers", s.Key, len(send.Keys), len(send.To))
+	}
+	return s
+}
+
+// inputCols describes the columns of an operator to the expressions above it.
+func inputCols(of ...plan.Node) []plan.LeafCol {
+	var out []plan.LeafCol
+	for _, n := range of {
+		for _, c := range n.Columns() {
+			out = append(out, plan.LeafCol{Name: c.Name, Type: c.Type})
+		}
+	}
+	return out
+}
+
+// inputs appends the exchange fields that version 7 added.
+func (w *encoder) inputs(f *plan.Fragment, version uint32) {
+	var near []*plan.RangeFilter
+	if f.Send != nil {
+		near = f.Send.Filters
+	}
+	if version < sidesFragment {
+		if f.Inputs != nil || near != nil {
+			w.err = olderThan(sidesFragment, "build sides exchanged between servers")
+		}
+		return
+	}
+	w.bool(f.Inputs != nil)
+	if in := f.Inputs; in != nil {
+		w.string(in.ID)
+		w.uvarint(uint64(len(in.Sides)))
+		for _, s := range in.Sides {
+			w.uvarint(uint64(s.Join))
+			w.uvarint(uint64(s.Senders))
+			w.uvarint(uint64(len(s.Types)))
+			for _, t := range s.Types {
+				w.typ(t)
+			}
+		}
+	}
+	w.uvarint(uint64(len(near)))
+	for _, n := range near {
+		w.bool(n != nil)
+		if n == nil {
+			continue
+		}
+		w.uvarint(uint64(n.Col))
+		w.uvarint(uint64(len(n.In)))
+		for _, r := range n.In {
+			w.varint(r.Min)
+			w.varint(r.Max)
+		}
+	}
+}
+
+func (d *decoder) inputs(f *plan.Fragment) {
+	if d.bool() {
+		f.Inputs = &plan.Inputs{ID: d.string()}
+		for range d.length(3) {
+			s := plan.Input{Join: int(d.uint32()), Senders: int(d.uint32())}
+			for range d.length(1) {
+				s.Types = append(s.Types, d.typ())
+			}
+			if d.err == nil && (f.Leaf == nil || s.Join >= len(f.Leaf.Joins) || slices.ContainsFunc(f.Leaf.Joins[s.Join].BuildKeys, func(k int) bool { return k >= len(s.Types) })) {
+				d.fail("invalid input for join %d", s.Join)
+			}
+			f.Inputs.Sides = append(f.Inputs.Sides, s)
+		}
+	}
+	n := d.length(1)
+	if n == 0 || d.err != nil {
+		return
+	}
+	if f.Send == nil || f.Leaf == nil || n != len(f.Send.To) {
+		d.fail("invalid local receiver count %d", n)
+		return
+	}
+	for range n {
+		f.Send.Filters = append(f.Send.Filters, d.rangeFilter(f.Leaf.Out))
+	}
+}
+
+// rangeFilter decodes a receiver's filter over rows with the given columns.
+func (d *decoder) rangeFilter(cols []plan.OutCol) *plan.RangeFilter {
+	if !d.bool() {
+		return nil
+	}
+	n := &plan.RangeFilter{Col: int(d.uint32())}
+	for range d.length(2) {
+		n.In = append(n.In, plan.Interval{Min: d.varint(), Max: d.varint()})
+	}
+	apart := slices.IsSortedFunc(n.In, func(a, b plan.Interval) int {
+		if a.Min <= b.Max {
+			return -1
+		}
+		return 1
+	})
+	if d.err == nil && (n.Col >= len(cols) || !isIntegerKind(cols[n.Col].Type) || !apart) {
+		d.fail("invalid co-location column %d", n.Col)
+	}
+	return n
+}
+
+func isIntegerKind(t schema.Type) bool {
+	return t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64
+}

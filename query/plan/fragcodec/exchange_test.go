@@ -1,0 +1,163 @@
+package fragcodec
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+)
+
+// stagesOf returns the fragments of the stages of a plan, as a broker would send them.
+func stagesOf(root plan.Node) (out []*plan.Fragment) {
+	id := 0
+	var add func(n plan.Node, by *plan.Redistribute)
+	add = func(n plan.Node, by *plan.Redistribute) {
+		id++
+		f := &plan.Fragment{Stage: &plan.Stage{ID: "stage " + strconv.Itoa(id), Root: n}}
+		if by != nil {
+			f.Send = &plan.Send{Port: by.Port, Keys: by.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}}}
+			f.Send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
+		}
+		out = append(out, f)
+		for _, p := range plan.Ports(n) {
+			f.Stage.Senders = append(f.Stage.Senders, 2)
+			if l, ok := p.Input.(*plan.Leaf); ok {
+				out = append(out, &plan.Fragment{Leaf: l, Segments: []string{"s"}, Send: &plan.Send{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}}})
+			} else {
+				add(p.Input, p)
+			}
+		}
+	}
+	plantest.EachNode(root, func(n plan.Node) {
+		if g, ok := n.(*plan.Gather); ok {
+			add(g.Input, nil)
+		}
+	})
+	return out
+}
+
+var exchangedSQL = []string{
+	"select o_orderkey, sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey group by o_orderkey having sum(l_quantity) > 300 order by 2 desc limit 10",
+	"select l_partkey, l_suppkey, count(*), avg(l_discount) from lineitem group by 1, 2",
+	"select o_orderpriority, count(distinct l_suppkey) from orders left join lineitem on l_orderkey = o_orderkey and l_shipdate > o_orderdate where o_totalprice > 5 group by 1",
+	"select distinct c_name, p_name from customer join orders on c_custkey = o_custkey join lineitem on o_orderkey = l_orderkey join part on p_partkey = l_partkey",
+	"select a.k, b.n from (select l_suppkey k, count(*) n from lineitem group by 1) a full join (select ps_suppkey k, count(*) n from partsupp group by 1) b on a.k = b.k",
+	"select count(*) from orders where exists (select 1 from lineitem where l_orderkey = o_orderkey and l_commitdate < l_receiptdate)",
+}
+
+func TestStagesRoundTrip(t *testing.T) {
+	for _, text := range exchangedSQL {
+		stages := stagesOf(plantest.Distributed(t, text, true))
+		if len(stages) < 2 {
+			t.Errorf("%s: nothing is exchanged:\n%s", text, strings.Join(planprint.Explain(plantest.Distributed(t, text, true), planprint.ExplainOptions{}), "\n"))
+		}
+		for _, f := range stages {
+			raw, err := Encode(f)
+			if err != nil {
+				t.Fatalf("%s: %v", text, err)
+			}
+			back, err := Decode(raw)
+			if err != nil {
+				t.Fatalf("%s: %v", text, err)
+			}
+			again, err := Encode(back)
+			if err != nil || !bytes.Equal(raw, again) {
+				t.Errorf("%s: written otherwise after reading: %v", text, err)
+			}
+			if f.Stage == nil {
+				continue
+			}
+			types := func(cols []plan.OutCol) string {
+				bare := make([]plan.OutCol, len(cols))
+				for i, c := range cols {
+					bare[i].Type = c.Type
+				}
+				return plantest.ColumnsText(bare)
+			}
+			if got, want := types(back.Stage.Root.Columns()), types(f.Stage.Root.Columns()); got != want {
+				t.Errorf("%s: columns %s, want %s", text, got, want)
+			}
+			for n := range raw { // must fail, not panic
+				if _, err := Decode(raw[:n]); err == nil {
+					t.Fatalf("%s: %d of %d bytes are a fragment", text, n, len(raw))
+				}
+			}
+			old := *f
+			if old.Version = exchangeFragment - 1; ServersExchange(old.Version) {
+				t.Error("an older release exchanges")
+			}
+			if _, err := Encode(&old); err == nil {
+				t.Errorf("%s: a stage for an older release", text)
+			}
+		}
+	}
+}
+
+// sideFragments returns the fragments that receive and send a build side.
+func sideFragments(t *testing.T) []*plan.Fragment {
+	t.Helper()
+	c, s := plantest.TPCH()
+	q, err := plantest.PrepareSQL(t, "select sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey where o_totalprice > 5", plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf := q.Root.(*plan.MergeAgg).Input.(*plan.Leaf)
+	from := leaf.Joins[0].Build.(*plan.Leaf)
+	to := []plan.Receiver{{Instance: "server", Stage: "q.0"}, {Instance: "other", Stage: "q.1"}}
+	return []*plan.Fragment{
+		{Leaf: leaf, Segments: []string{"s"}, Inputs: &plan.Inputs{ID: "q.0", Sides: []plan.Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
+		{Leaf: from, Segments: []string{"s"}, Send: &plan.Send{To: to, Filters: []*plan.RangeFilter{nil, {In: []plan.Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
+	}
+}
+
+func TestInputsAreWritten(t *testing.T) {
+	for _, f := range sideFragments(t) {
+		raw, err := Encode(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := Decode(raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(got.Inputs, f.Inputs) || f.Send != nil && !reflect.DeepEqual(got.Send.Filters, f.Send.Filters) {
+			t.Errorf("got %+v %+v, want %+v %+v", got.Inputs, got.Send, f.Inputs, f.Send)
+		}
+		f.Version = sidesFragment - 1
+		if _, err := Encode(f); !errors.Is(err, ErrFragment) {
+			t.Errorf("written for a release that knows nothing of it: %v", err)
+		}
+	}
+}
+
+func TestInputsAreChecked(t *testing.T) {
+	f := func(what string, change func(gets, gives *plan.Fragment)) {
+		t.Helper()
+		list := sideFragments(t)
+		change(list[0], list[1])
+		for _, f := range list {
+			raw, err := Encode(f)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err = Decode(raw); err != nil {
+				return
+			}
+		}
+		t.Errorf("%s: it was read", what)
+	}
+	f("no such join", func(gets, _ *plan.Fragment) { gets.Inputs.Sides[0].Join = 1 })
+	f("the key is missing", func(gets, _ *plan.Fragment) { gets.Inputs.Sides[0].Types = nil })
+	f("too few receivers", func(_, gives *plan.Fragment) { gives.Send.To = gives.Send.To[:1] })
+	f("no such column", func(_, gives *plan.Fragment) { gives.Send.Filters[1].Col = 1 })
+	f("ranges in disorder", func(_, gives *plan.Fragment) {
+		gives.Send.Filters[1].In = []plan.Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}}
+	})
+}

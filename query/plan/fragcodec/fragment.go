@@ -1,0 +1,198 @@
+package fragcodec
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// ErrFragment reports a malformed fragment or an unsupported version.
+var ErrFragment = errors.New("malformed query fragment")
+
+// Encode serializes a fragment: the version, the dialect, the length-prefixed leaf, and
+// then the other fields. Maps are sorted by key, so equal fragments yield equal bytes.
+func Encode(f *plan.Fragment) ([]byte, error) {
+	version := f.Version
+	if version == 0 {
+		version = FragmentVersion
+	}
+	if err := checkVersion(version); err != nil {
+		return nil, err
+	}
+	var leaf []byte
+	if f.Stage == nil {
+		var err error
+		if leaf, err = appendLeaf(nil, f.Leaf, version); err != nil {
+			return nil, err
+		}
+	}
+	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
+	w.byte(byte(version))
+	w.byte(byte(f.Dialect))
+	w.uvarint(uint64(len(leaf)))
+	w.dst = append(w.dst, leaf...)
+	w.strings(f.Segments)
+	if version >= 3 {
+		w.strings(f.Consuming)
+	}
+	if version >= 4 {
+		w.marks(f.Seen)
+	}
+	w.varint(f.NowMicros)
+	w.string(f.Zone)
+	w.string(f.User)
+	w.settings(f.Settings)
+	w.bool(f.Trace)
+	w.varint(f.MemoryLimit)
+	w.varint(f.TimeoutMicros)
+	w.marks(f.Snapshot)
+	w.bool(f.Pushdown != nil)
+	if f.Pushdown != nil {
+		w.pushdown(f.Pushdown)
+	}
+	w.exchange(f, version)
+	w.inputs(f, version)
+	return w.dst, w.err
+}
+
+// Decode reads what Encode wrote.
+func Decode(src []byte) (*plan.Fragment, error) {
+	d := decoder{src: src}
+	version := uint32(d.byte())
+	if err := checkVersion(version); err != nil {
+		return nil, err
+	}
+	d.dialect = fn.Dialect(d.byte())
+	if d.dialect > fn.Pinot {
+		d.fail("unknown dialect %d", d.dialect)
+	}
+	f := &plan.Fragment{Version: version, Dialect: d.dialect}
+	if raw := d.take(d.length(1)); len(raw) > 0 || version < exchangeFragment {
+		leaf := decoder{src: raw, dialect: d.dialect, version: version}
+		f.Leaf = leaf.leaf()
+		d.finishPart(&leaf)
+	}
+	f.Segments = d.strings()
+	if version >= 3 {
+		f.Consuming = d.strings()
+	}
+	if version >= 4 {
+		f.Seen = d.marks()
+	}
+	f.NowMicros = d.varint()
+	f.Zone, f.User = d.string(), d.string()
+	f.Settings = d.settings()
+	f.Trace = d.bool()
+	f.MemoryLimit, f.TimeoutMicros = d.varint(), d.varint()
+	f.Snapshot = d.marks()
+	if d.bool() && d.err == nil {
+		if f.Leaf == nil {
+			d.fail("top-N pushdown requires a table scan")
+			return nil, d.err
+		}
+		f.Pushdown = d.pushdown(f.Leaf)
+	}
+	if version >= exchangeFragment {
+		d.exchange(f)
+	}
+	if version >= sidesFragment && d.err == nil {
+		d.inputs(f)
+	}
+	if len(d.src) != 0 {
+		d.fail("%d trailing bytes", len(d.src))
+	}
+	if d.err != nil {
+		return nil, d.err
+	}
+	return f, nil
+}
+
+// finishPart checks that a nested decoder consumed its input, and adopts its error.
+func (d *decoder) finishPart(part *decoder) {
+	if part.err == nil && len(part.src) != 0 {
+		part.fail("%d trailing bytes after the leaf", len(part.src))
+	}
+	if part.err != nil && d.err == nil {
+		d.err = part.err
+	}
+}
+
+func (w *encoder) settings(m map[string]string) {
+	keys := make([]string, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	w.uvarint(uint64(len(keys)))
+	for _, k := range keys {
+		w.string(k)
+		w.string(m[k])
+	}
+}
+
+func (d *decoder) settings() map[string]string {
+	n := d.length(2)
+	if n == 0 {
+		return nil
+	}
+	m := make(map[string]string, n)
+	prev := ""
+	for i := range n {
+		k := d.string()
+		if i > 0 && k <= prev {
+			d.fail("settings are not sorted by name")
+		}
+		prev = k
+		m[k] = d.string()
+	}
+	return m
+}
+
+func (w *encoder) marks(list []plan.SnapshotMark) {
+	w.uvarint(uint64(len(list)))
+	for _, m := range list {
+		w.uvarint(uint64(m.Partition))
+		w.uvarint(m.Seq)
+	}
+}
+
+func (d *decoder) marks() (out []plan.SnapshotMark) {
+	for range d.length(2) {
+		out = append(out, plan.SnapshotMark{Partition: d.uint32(), Seq: d.uvarint()})
+	}
+	return out
+}
+
+func (w *encoder) strings(list []string) {
+	w.uvarint(uint64(len(list)))
+	for _, s := range list {
+		w.string(s)
+	}
+}
+
+func (d *decoder) strings() []string {
+	n := d.length(1)
+	if n == 0 {
+		return nil
+	}
+	out := make([]string, 0, n)
+	for range n {
+		out = append(out, d.string())
+	}
+	return out
+}
+
+func (w *encoder) byte(b byte)      { w.dst = append(w.dst, b) }
+func (w *encoder) uvarint(x uint64) { w.dst = binary.AppendUvarint(w.dst, x) }
+func (w *encoder) varint(x int64)   { w.dst = binary.AppendVarint(w.dst, x) }
+func (w *encoder) string(s string)  { w.uvarint(uint64(len(s))); w.dst = append(w.dst, s...) }
+func (w *encoder) bool(b bool) {
+	if b {
+		w.byte(1)
+	} else {
+		w.byte(0)
+	}
+}

@@ -1,0 +1,84 @@
+package fragcodec
+
+import (
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Tags that start the optional temporal section of a leaf. knownMark is a flag for tables with
+// expired history. The tags must differ from the first byte of a sample, which can occur at the
+// same position.
+const (
+	temporalMark = 1 + iota
+	changesMark
+	shadowedMark
+	forgottenMark
+	perCommitMark
+	knownMark = 8
+)
+
+// temporal appends the temporal section of a leaf, if it has one.
+func (w *encoder) temporal(t *plan.Temporal) {
+	switch {
+	case t == nil:
+		return
+	case w.version < temporalFragment:
+		w.err = errOldTemporal
+		return
+	}
+	mark, known := uint64(temporalMark), t.Base > 0 || t.Known != (plan.TimeSpan{})
+	switch {
+	case t.System.Changes:
+		mark = changesMark
+	case t.System.Shadowed:
+		mark = shadowedMark
+	case t.System.Forgotten:
+		mark = forgottenMark
+	case t.System.PerCommit && w.version < perCommitFragment:
+		w.err = errOldPerCommit
+		return
+	case t.System.PerCommit:
+		mark = perCommitMark
+	}
+	if known {
+		mark |= knownMark
+	}
+	if (known || t.System.Forgotten) && w.version < horizonFragment {
+		w.err = errOldHorizon
+		return
+	}
+	w.uvarint(mark)
+	for _, r := range []plan.TimeSpan{t.System, t.Valid} {
+		w.bool(r.AsOf)
+		w.varint(r.From)
+		w.varint(r.To)
+	}
+	if known {
+		w.uvarint(t.Base)
+		w.varint(t.Known.From)
+		w.varint(t.Known.To)
+	}
+}
+
+func (d *decoder) temporal() *plan.Temporal {
+	if d.version < temporalFragment || len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
+		return nil
+	}
+	mark, t := d.uvarint(), &plan.Temporal{}
+	kind := mark &^ knownMark
+	t.System.Changes, t.System.Shadowed, t.System.Forgotten = kind == changesMark, kind == shadowedMark, kind == forgottenMark
+	t.System.PerCommit = kind == perCommitMark
+	for _, r := range []*plan.TimeSpan{&t.System, &t.Valid} {
+		r.AsOf, r.From, r.To = d.bool(), d.varint(), d.varint()
+	}
+	if mark&knownMark != 0 {
+		t.Base, t.Known.From, t.Known.To = d.uvarint(), d.varint(), d.varint()
+	}
+	return t
+}
+
+var errOldHorizon = sqlerr.New(sqlerr.FeatureNotSupported, "all servers must be upgraded before this query can read a temporal table whose history has partly expired")
+
+var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference in FOR SYSTEM_TIME AS OF is not supported until all servers have been upgraded")
+
+var errOldTemporal = sqlerr.New(sqlerr.FeatureNotSupported, "reading temporal tables is not supported until all servers have been upgraded")

@@ -1,0 +1,122 @@
+package plan
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// multiValueIntrinsic instantiates a predicate over the elements of a Pinot multi-value column, or
+// returns nil.
+func multiValueIntrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
+	if len(args) < 2 || args[0].Kind() != schema.KindList {
+		return nil
+	}
+	elem := args[0].Elem()
+	if name == BetweenName {
+		if len(args) != 3 || args[1] != elem || args[2] != elem {
+			return nil
+		}
+		return betweenFunc(args)
+	}
+	op, ok := strings.CutPrefix(name, AnyElementPrefix)
+	if !ok || len(args) != 2 {
+		return nil
+	}
+	types := []schema.Type{elem, args[1]}
+	f, castTo, err := fn.Resolve(op, types, d)
+	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
+		return nil
+	}
+	return AnyElementFunc(name, f, args)
+}
+
+// AnyElementFunc returns a function (array, x) that tests whether f(element, x) holds for any
+// element.
+func AnyElementFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
+	return &fn.Func{
+		Name: name, Args: args, Ret: schema.Bool, NullCall: true,
+		Volatility: f.Volatility, NeedsSession: f.NeedsSession,
+		Eval: func(ctx *fn.Context, in []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+			out.Reset(schema.Bool)
+			q := quantifier{ctx: ctx, f: f, swap: true}
+			for i := range n {
+				if sel != nil && !sel.Get(i) {
+					out.AppendNull()
+					continue
+				}
+				v, err := q.row(in[1].Value(i), in[0].Value(i))
+				if err != nil {
+					return err
+				}
+				out.Append(v)
+			}
+			return nil
+		},
+	}
+}
+
+// betweenFunc returns a function that tests whether any element is between two values.
+func betweenFunc(args []schema.Type) *fn.Func {
+	return &fn.Func{
+		Name: BetweenName, Args: args, Ret: schema.Bool,
+		Eval: func(_ *fn.Context, in []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+			out.Reset(schema.Bool)
+			for i := range n {
+				out.Append(anyBetween(in[0].Value(i), in[1].Value(i), in[2].Value(i)))
+			}
+			return nil
+		},
+	}
+}
+
+// anyBetween returns NULL if no element matches and some element is NULL.
+func anyBetween(array, lo, hi column.Value) column.Value {
+	if array.Null || lo.Null || hi.Null {
+		return column.NullValue(schema.Bool)
+	}
+	unknown := false
+	for i := range array.List.N {
+		v := array.List.Value(i)
+		switch {
+		case v.Null:
+			unknown = true
+		case fn.CompareValues(v, lo) >= 0 && fn.CompareValues(v, hi) <= 0:
+			return column.BoolValue(true)
+		}
+	}
+	if unknown {
+		return column.NullValue(schema.Bool)
+	}
+	return column.BoolValue(false)
+}
+
+// BetweenName names the function that tests whether any element is between two values.
+const BetweenName = AnyPrefix + "between"
+
+// AnyElementPrefix starts the name of a function (array, x) that tests "element op x" for any
+// element.
+const AnyElementPrefix = AnyPrefix + "of "
+
+// FilterMVPrefix starts the function name of FILTERMV(list, 'v > 1'). The predicate's source text
+// follows, so that a server can rebuild the function from its name.
+const FilterMVPrefix = "elements where "
+
+// elementName names the marker function for an element of a grouped multi-value column. It is never
+// evaluated, and is volatile so that no rule moves it.
+const elementName = "element of"
+
+func ElementOf(list Expr) Expr {
+	t := list.Type()
+	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{
+		Name: elementName, Args: []schema.Type{t}, Ret: t.Elem(), Volatility: fn.Volatile,
+		Eval: func(*fn.Context, []*column.Vector, int, column.Bitmap, *column.Vector) error {
+			return sqlerr.Unsupported("using an element of a multi-value column outside the query that groups by the column")
+		},
+	}}
+}
+
+func IsElement(e Expr) bool { c, ok := e.(*Call); return ok && c.Fn.Name == elementName }

@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"errors"
+
+	"github.com/alluviumdb/alluvium/query/join"
+)
+
+// LeafJoin is a broadcast hash join that runs on the server that scans the leaf. Rows that pass
+// Leaf.Filter go through Leaf.Joins in order and then through Leaf.After, before they are grouped,
+// sorted or returned.
+//
+// The leaf is the left, probe side. Kind is JoinInner, JoinLeft, JoinSemi or JoinAnti. Build
+// columns appear in Leaf.Cols with LeafCol.Join set. Keys can reference the columns of earlier
+// joins, and Residual also those of this join.
+type LeafJoin struct {
+	Kind JoinKind
+	// Build is the plan of the build side, which runs before the leaf. It is nil on a server.
+	Build Node
+	// Keys equal the columns BuildKeys of Build.
+	Keys      []Expr
+	BuildKeys []int
+	// Residual is an additional join predicate, or nil.
+	Residual Expr
+	// NullAware makes JoinAnti mean NOT IN: a NULL on either side keeps a row out,
+	// unless Build has no rows.
+	NullAware bool
+	// Table is the hash table, once Build has run.
+	Table *join.Table
+	// From, if set, replaces Table: the servers that run this leaf send the build rows directly to
+	// the probing servers.
+	From *Leaf
+}
+
+// HasColumns reports whether the joined rows have the columns of Build.
+func (j *LeafJoin) HasColumns() bool { return j.Kind == JoinInner || j.Kind == JoinLeft }
+
+// ErrSideTooLarge is wrapped by the error of a leaf whose build side is too large to broadcast. The
+// caller can retry with distribute.WithoutLeafJoins.
+var ErrSideTooLarge = errors.New("the build side of a join exceeds the maximum message size")

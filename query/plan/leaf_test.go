@@ -1,0 +1,80 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+)
+
+func TestTimeRangeIsSound(t *testing.T) {
+	g := plantest.NewRandomFilters(10)
+	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "i", Type: schema.Int64}}}
+	tbl := &schema.Table{Schema: s, Config: &schema.TableConfig{TimeColumn: "i"}}
+	z := norm.Normalizer{Ctx: plantest.NewContext(), Dialect: fn.Postgres, Stable: true}
+	bounded := 0
+	for range 20_000 {
+		leaf := &plan.Leaf{Table: tbl, Cols: g.Cols, Filter: z.Expr(g.Condition(2))}
+		from, to, ok := plan.TimeRange(leaf)
+		if !ok {
+			continue
+		}
+		bounded++
+		row := g.Row()
+		if plantest.IsYes(plantest.Truth(t, leaf.Filter, row)) && (row[0].Null || row[0].I < from || row[0].I > to) {
+			t.Fatalf("%s: [%d, %d] leaves out %v", plan.ExprString(leaf.Filter), from, to, row[0])
+		}
+	}
+	if bounded < 500 {
+		t.Errorf("only %d filters bound the time", bounded)
+	}
+}
+
+// TestSplitByRanges checks the filters of the two leaves.
+func TestSplitByRanges(t *testing.T) {
+	c, s := plantest.TPCH()
+	q, err := plantest.PrepareSQL(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf := q.Root.(*plan.MergeAgg).Input.(*plan.Leaf)
+	own, common, err := leaf.SplitByRanges(leaf.GroupColumn(0), []plan.Interval{{Min: 5, Max: 5}, {Min: 10, Max: 20}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const tax = "((l_tax)::numeric > 0) AND "
+	if got, want := plan.ExprString(own.Filter), "("+tax+"(l_orderkey <> 5) AND ((l_orderkey < 10) OR (l_orderkey > 20)))"; got != want {
+		t.Errorf("the first reads where %s, want %s", got, want)
+	}
+	if got, want := plan.ExprString(common.Filter), "("+tax+"((l_orderkey = 5) OR ((l_orderkey >= 10) AND (l_orderkey <= 20))))"; got != want {
+		t.Errorf("the other reads where %s, want %s", got, want)
+	}
+}
+
+// TestGroupColumn traces a group key to a table column, including through an equi-join.
+func TestGroupColumn(t *testing.T) {
+	c, s := plantest.TPCH()
+	f := func(text, want string) {
+		t.Helper()
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf := q.Root.(*plan.MergeAgg).Input.(*plan.Leaf)
+		got := ""
+		if i := leaf.GroupColumn(0); i >= 0 {
+			got = leaf.Cols[i].Name
+		}
+		if got != want {
+			t.Errorf("%s: groups go by %q, want %q", text, got, want)
+		}
+	}
+	f("select l_orderkey, count(*) from lineitem group by 1", "l_orderkey")
+	f("select l_orderkey + 1, count(*) from lineitem group by 1", "")
+	f("select o_orderkey, count(*) from lineitem join orders on l_orderkey = o_orderkey group by 1", "l_orderkey")
+	f("select o_custkey, count(*) from lineitem join orders on l_orderkey = o_orderkey group by 1", "")
+	f("select o_orderkey, count(*) from lineitem left join orders on l_orderkey = o_orderkey group by 1", "")
+}

@@ -1,0 +1,129 @@
+package logical
+
+import (
+	"reflect"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// clauses is a set of the optional parts of a query. Each rule lists the clauses under which it is
+// known to be correct and leaves any other query alone, so a new clause disables every rule until
+// the rule has been reviewed for it.
+type clauses uint32
+
+const (
+	ClauseWith clauses = 1 << iota
+	ClauseOrderBy
+	ClauseLimit
+	ClauseOffset
+	ClauseBarrier  // a security barrier
+	ClauseGrouping // GROUP BY or an aggregate
+	ClauseGroupingSets
+	ClauseHaving
+	ClauseOuterAggregate // a subquery contains an aggregate that belongs to this query
+	ClauseGapFill        // time_bucket_gapfill
+	clausePinotGapFill
+	ClauseWindow
+	ClauseQualify     // also FETCH FIRST ... WITH TIES
+	ClauseSetFunction // a set-returning function that is evaluated in the select list
+	ClauseDistinct
+	ClauseDistinctOn
+
+	// clauseUnknown is a field that query.clauses does not classify. No rule accepts it.
+	clauseUnknown
+)
+
+// Only reports whether the query has no clauses other than the allowed ones.
+func (q *Query) Only(allowed clauses) bool { return q.clauses()&^allowed == 0 }
+
+// SelectWith returns the body of q if q is a SELECT with only the allowed clauses, else nil.
+func (q *Query) SelectWith(allowed clauses) *SelectBody {
+	if b, ok := q.Body.(*SelectBody); ok && q.Only(allowed) {
+		return b
+	}
+	return nil
+}
+
+// clauses returns the clauses of the query, not those of its subqueries. It clears each field that it
+// has classified in a copy, and whatever remains set is unknown.
+func (q *Query) clauses() clauses {
+	rest := *q
+	rest.Body, rest.Cols = nil, nil
+	c := takeList(&rest.CTEs, ClauseWith) | takeList(&rest.Order, ClauseOrderBy) |
+		take(&rest.Limit, ClauseLimit) | take(&rest.Offset, ClauseOffset) |
+		take(&rest.Barrier, ClauseBarrier) | take(&rest.Fenced, ClauseBarrier) | unknownIn(&rest)
+	switch b := q.Body.(type) {
+	case *SelectBody:
+		return c | b.Clauses()
+	case *SetBody:
+		rest := *b
+		rest.Kind, rest.All, rest.Left, rest.Right = 0, false, nil, nil
+		return c | unknownIn(&rest)
+	case *ValuesBody:
+		return c
+	}
+	return c | clauseUnknown
+}
+
+func (b *SelectBody) Clauses() clauses {
+	rest := *b
+	rest.From, rest.Targets = nil, nil
+	c := take(&rest.Grouped, ClauseGrouping) | takeList(&rest.GroupBy, ClauseGrouping) |
+		takeList(&rest.GroupingSets, ClauseGroupingSets) | take(&rest.Having, ClauseHaving) |
+		take(&rest.AggOwner, ClauseOuterAggregate) | take(&rest.Gaps, ClauseGapFill) |
+		take(&rest.PinotGaps, clausePinotGapFill) | take(&rest.Qualify, ClauseQualify) |
+		take(&rest.Distinct, ClauseDistinct) | takeList(&rest.DistinctOn, ClauseDistinctOn) |
+		takeList(&rest.Order, ClauseOrderBy) | unknownIn(&rest)
+	b.EachOutput(func(e plan.Expr) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			if _, ok := x.(*WindowExpr); ok {
+				c |= ClauseWindow
+			} else if plan.IsSetCall(x) {
+				c |= ClauseSetFunction
+			}
+			return true
+		})
+	})
+	return c
+}
+
+// Plain reports whether the join is fully described by its kind, inputs and condition.
+func (j *JoinItem) Plain() bool {
+	rest := *j
+	rest.Kind, rest.Left, rest.Right, rest.On = 0, nil, nil, nil
+	rest.Sequenced, rest.Tolerance = false, nil // the binder has turned both into conditions
+	return unknownIn(&rest) == 0
+}
+
+// take clears a field and returns c if the field was set.
+func take[T comparable](field *T, c clauses) clauses {
+	var zero T
+	if *field == zero {
+		return 0
+	}
+	*field = zero
+	return c
+}
+
+// takeList is take for a slice.
+func takeList[T any](field *[]T, c clauses) clauses {
+	if len(*field) == 0 {
+		c = 0
+	}
+	*field = nil
+	return c
+}
+
+// unknownIn returns clauseUnknown if a field of the struct is set.
+func unknownIn[T any](rest *T) clauses {
+	if reflect.ValueOf(rest).Elem().IsZero() {
+		return 0
+	}
+	return clauseUnknown
+}
+
+// RewritableOutput are the clauses that stay correct when RewriteOutput replaces expressions by
+// others with the same values.
+const RewritableOutput = ClauseWith | ClauseOrderBy | ClauseLimit | ClauseOffset | ClauseBarrier |
+	ClauseGrouping | ClauseHaving | ClauseWindow | ClauseQualify | ClauseSetFunction | ClauseDistinct |
+	ClauseDistinctOn

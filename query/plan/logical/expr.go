@@ -1,0 +1,163 @@
+package logical
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// The expressions in this file exist only in a logical query, where columns have no positions yet.
+// The physical planner replaces all of them.
+
+// ColumnVar is a column of a relation of the range table.
+type ColumnVar struct {
+	childless
+	Rel *Relation
+	Col int
+	Typ schema.Type
+	Loc int
+}
+
+// AggExpr is an aggregation, to be computed by an operator below.
+type AggExpr struct {
+	Call plan.AggCall
+	Typ  schema.Type
+	Loc  int
+}
+
+// SubqueryExpr is a subquery that is bound but not planned: its plan depends on the
+// columns of the operator that evaluates it.
+type SubqueryExpr struct {
+	Kind plan.SubqueryKind
+	// Query is shared by all copies of the expression, such as a group key and the output that repeats
+	// it. A rule must overwrite *query and keep the pointer, so that the copies remain equal.
+	Query *Query
+	Arg   plan.Expr
+	Op    *OpInfo
+	Typ   schema.Type
+	// Syntax and scope identify the source of the subquery. Subqueries with the same syntax in the
+	// same scope are equal.
+	Syntax *pg.SubLink
+	Scope  any
+	// Fetched marks a policy's value set, which must become a constant in the leaf's filter; see
+	// package rls.
+	Fetched bool
+}
+
+// GroupRef references a group key of a query with grouping sets. It is NULL in the sets that omit
+// the key.
+type GroupRef struct {
+	childless
+	Body  *SelectBody
+	Index int
+	Typ   schema.Type
+}
+
+// RecordExpr is a row constructor, a whole-row reference or a composite function result. The binder
+// either decomposes it into fields or converts it with rowValue.
+type RecordExpr struct {
+	childless
+	Names  []string
+	Fields []plan.Expr
+	// Nullable is true if an outer join can NULL-extend the row.
+	Nullable bool
+	Typ      schema.Type // the table's row type, or the zero Type
+}
+
+func (e *ColumnVar) Type() schema.Type    { return e.Typ }
+func (e *AggExpr) Type() schema.Type      { return e.Typ }
+func (e *SubqueryExpr) Type() schema.Type { return e.Typ }
+func (e *RecordExpr) Type() schema.Type   { return recordType(e.Typ) }
+
+func (e *GroupRef) Type() schema.Type { return e.Typ }
+
+// recordType returns row if it is set, and the anonymous record type otherwise.
+func recordType(row schema.Type) schema.Type {
+	if row.ID == schema.TypeInvalid {
+		return fn.RecordType
+	}
+	return row
+}
+
+// WindowExpr is a window function, to be computed by an operator below.
+type WindowExpr struct{ plan.WindowCall }
+
+// Type implements Expr.
+func (e *WindowExpr) Type() schema.Type { return e.Typ }
+
+// MaxCopiedNodes bounds the nodes that a rule may add to a query by replacing column references
+// with the expression that computes the column. Without a bound, n nested subqueries that each
+// compute x + x would yield 2^n nodes.
+const MaxCopiedNodes = 4096
+
+// SubstitutedSize returns the number of nodes that e has once each column reference is replaced
+// with an expression of columnSize nodes.
+func SubstitutedSize(e plan.Expr, columnSize func(*ColumnVar) int) int {
+	n := 0
+	plan.Walk(e, func(x plan.Expr) bool {
+		if v, ok := x.(*ColumnVar); ok {
+			n += columnSize(v)
+		} else {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+func NodeCount(e plan.Expr) int { return SubstitutedSize(e, func(*ColumnVar) int { return 1 }) }
+
+// AtLocation gives a column reference another position.
+func AtLocation(e plan.Expr, loc int) plan.Expr {
+	if v, ok := e.(*ColumnVar); ok {
+		c := *v
+		c.Loc = loc
+		return &c
+	}
+	return e
+}
+
+// OpInfo is a comparison that is resolved for given types.
+type OpInfo struct {
+	Fn *fn.Func
+	// Right is the type to which the right side must be cast.
+	Right schema.Type
+}
+
+func HasSubExpr(e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*SubqueryExpr); return ok })
+}
+
+// Immovable reports whether the node e must be evaluated at the query level where it is written.
+func Immovable(e plan.Expr) bool {
+	switch e := e.(type) {
+	case *plan.Call:
+		return e.Fn.Set || e.Fn.Volatility == fn.Volatile
+	case *AggExpr, *WindowExpr, *GroupingExpr, SetNumber:
+		return true
+	}
+	return false
+}
+
+type VarKey struct {
+	Rel *Relation
+	Col int
+}
+
+func ExprName(e plan.Expr) string {
+	if v, ok := e.(*ColumnVar); ok {
+		return v.Rel.Cols[v.Col].Name
+	}
+	if g, ok := e.(*GroupRef); ok {
+		return ExprName(g.Body.GroupBy[g.Index])
+	}
+	if a, ok := e.(*AggExpr); ok {
+		return a.Call.Spec.Name
+	}
+	if _, ok := e.(SetNumber); ok {
+		return "grouping set"
+	}
+	return ""
+}

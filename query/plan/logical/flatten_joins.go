@@ -1,0 +1,136 @@
+package logical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// Flatten merges inner joins and nested groups into one list of items and one list of predicates.
+// It first reduces outer joins under NULL-rejecting predicates.
+func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromItem, []plan.Expr) {
+	var out []FromItem
+	conds := slices.Clone(where)
+	for i := 0; i < len(items); i++ {
+		switch it := items[i].(type) {
+		case *FromGroup:
+			items = slices.Concat(items[:i], it.Items, items[i+1:])
+			conds = append(conds, it.Where...)
+			i--
+		case *JoinItem:
+			join := *it
+			if rules.Enabled(optrule.ReduceOuterJoin) {
+				join.Kind = reduceJoin(it, conds)
+			}
+			if join.flattens() && rules.Enabled(optrule.FlattenJoins) {
+				items = slices.Concat(items[:i], []FromItem{it.Left, it.Right}, items[i+1:])
+				conds = append(conds, it.On...)
+				i--
+				continue
+			}
+			out = append(out, &join)
+		default:
+			out = append(out, it)
+		}
+	}
+	return out, conds
+}
+
+// flattens reports whether the join is no more than a product with a filter.
+func (j JoinItem) flattens() bool {
+	j.KeepOuter = false // it only keeps an outer join from being reduced
+	return j.Kind == plan.JoinInner && j.Plain() && !slices.ContainsFunc(j.On, HasVolatile)
+}
+
+// reduceJoin returns the kind to which the predicates above an outer join reduce it.
+func reduceJoin(j *JoinItem, conds []plan.Expr) plan.JoinKind {
+	if j.KeepOuter {
+		return j.Kind
+	}
+	left, right := false, false // a predicate rejects the NULL-extended rows of that side
+	l, r := RelsOf(j.Left), RelsOf(j.Right)
+	for _, c := range conds {
+		left = left || rejectsNulls(c, l)
+		right = right || rejectsNulls(c, r)
+	}
+	switch {
+	case j.Kind == plan.JoinLeft && right, j.Kind == plan.JoinRight && left, j.Kind == plan.JoinFull && left && right:
+		return plan.JoinInner
+	case j.Kind == plan.JoinFull && left:
+		return plan.JoinLeft
+	case j.Kind == plan.JoinFull && right:
+		return plan.JoinRight
+	}
+	return j.Kind
+}
+
+// rejectsNulls reports whether c cannot be true when all columns of rels are NULL.
+func rejectsNulls(c plan.Expr, rels RelSet) bool {
+	switch c := c.(type) {
+	case *plan.IsNull:
+		return c.Negated && IsStrictIn(c.Arg, rels)
+	case *plan.And:
+		return slices.ContainsFunc(c.Args, func(e plan.Expr) bool { return rejectsNulls(e, rels) })
+	case *plan.Or:
+		return !slices.ContainsFunc(c.Args, func(e plan.Expr) bool { return !rejectsNulls(e, rels) })
+	case *plan.Not:
+		return IsStrictIn(c.Arg, rels)
+	}
+	return IsStrictIn(c, rels)
+}
+
+// IsStrictIn reports whether e is NULL whenever all columns of rels are NULL.
+func IsStrictIn(e plan.Expr, rels RelSet) bool {
+	switch e := e.(type) {
+	case *ColumnVar:
+		return rels[e.Rel]
+	case *plan.Call:
+		if e.Fn.NullCall || e.Fn.Set {
+			return false
+		}
+		return slices.ContainsFunc(e.Args, func(a plan.Expr) bool { return IsStrictIn(a, rels) })
+	case *plan.Cast:
+		return IsStrictIn(e.Arg, rels)
+	case *plan.In:
+		return IsStrictIn(e.Arg, rels)
+	case *plan.Not:
+		return IsStrictIn(e.Arg, rels)
+	}
+	return false
+}
+
+// EquiJoinKeys matches a hashable equality between two sets of relations and returns the operand of
+// each.
+func EquiJoinKeys(c plan.Expr, lrels, rrels RelSet) (l, r plan.Expr, ok bool) {
+	eq, isCall := c.(*plan.Call)
+	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {
+		return nil, nil, false
+	}
+	a, b := eq.Args[0], eq.Args[1]
+	if !plan.Hashable(a.Type(), b.Type()) || plan.Contains(c, func(e plan.Expr) bool { _, sub := e.(*SubqueryExpr); return sub || Immovable(e) }) {
+		return nil, nil, false
+	}
+	aRels, bRels := lrels.Union(rrels).Used(a), lrels.Union(rrels).Used(b)
+	if len(aRels) == 0 || len(bRels) == 0 {
+		return nil, nil, false
+	}
+	switch {
+	case lrels.ContainsAll(aRels) && rrels.ContainsAll(bRels):
+		return a, b, true
+	case lrels.ContainsAll(bRels) && rrels.ContainsAll(aRels):
+		return b, a, true
+	}
+	return nil, nil, false
+}
+
+// EqualColumns matches a = b for two columns of the same hashable type.
+func EqualColumns(c plan.Expr) (a, b *ColumnVar, ok bool) {
+	eq, isCall := c.(*plan.Call)
+	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {
+		return nil, nil, false
+	}
+	a, isCol := eq.Args[0].(*ColumnVar)
+	b, isCol2 := eq.Args[1].(*ColumnVar)
+	return a, b, isCol && isCol2 && a.Typ == b.Typ && plan.Hashable(a.Typ, b.Typ)
+}

@@ -1,0 +1,107 @@
+package logical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// GroupingExpr is a GROUPING(…) call. The binder replaces it once GROUP BY is bound.
+type GroupingExpr struct {
+	childless
+	Args []plan.Expr
+	Loc  int
+}
+
+// SetNumber is the number of the grouping set that a row belongs to.
+type SetNumber struct{ childless }
+
+func (*GroupingExpr) Type() schema.Type { return schema.Int32 }
+
+func (SetNumber) Type() schema.Type { return schema.Int32 }
+
+// GroupingValue is the value of GROUPING per grouping set: a bit per argument,
+// the last one lowest, which is set when the set lacks the argument.
+func (b *SelectBody) GroupingValue(g *GroupingExpr) (plan.Expr, error) {
+	at := make([]int, len(g.Args))
+	for i, a := range g.Args {
+		at[i] = slices.IndexFunc(b.GroupBy, func(e plan.Expr) bool { return plan.SameExpr(e, a) })
+		if at[i] < 0 {
+			return nil, sqlerr.New(sqlerr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").At(g.Loc)
+		}
+	}
+	number := func(n int64) *plan.Const { return &plan.Const{Value: column.IntValue(schema.Int32, n)} }
+	if b.GroupingSets == nil {
+		return number(0), nil
+	}
+	sets := map[int64]*column.Vector{}
+	var values []int64
+	for i, set := range b.GroupingSets {
+		v := int64(0)
+		for _, k := range at {
+			v <<= 1
+			if !slices.Contains(set, k) {
+				v |= 1
+			}
+		}
+		if sets[v] == nil {
+			sets[v] = column.New(schema.Int32, 1)
+			values = append(values, v)
+		}
+		sets[v].Append(column.IntValue(schema.Int32, int64(i)))
+	}
+	last := len(values) - 1
+	if last == 0 {
+		return number(values[0]), nil
+	}
+	c := &plan.Case{Typ: schema.Int32, Else: number(values[last])}
+	for _, v := range values[:last] {
+		c.Whens = append(c.Whens, plan.When{Cond: &plan.In{Arg: SetNumber{}, List: sets[v]}, Then: number(v)})
+	}
+	return c, nil
+}
+
+// OverGroups rewrites an expression over input rows to one over groups. A constant counts as a
+// group key only if it is the very node that GROUP BY names.
+func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
+	if _, ok := e.(*AggExpr); ok {
+		return e
+	}
+	for i, g := range b.GroupBy {
+		if _, isConst := g.(*plan.Const); e == g || !isConst && plan.SameExpr(e, g) {
+			return &GroupRef{Body: b, Index: i, Typ: g.Type()}
+		}
+	}
+	if s, ok := e.(*SubqueryExpr); ok {
+		Substitute(s.Query, func(x plan.Expr) plan.Expr {
+			switch x := x.(type) {
+			case *ColumnVar:
+				return b.OverGroups(x)
+			case *OuterAgg: // reads the input rows; returning a copy keeps substitute out of it
+				return &OuterAgg{Of: x.Of, Agg: x.Agg}
+			}
+			return x
+		})
+	}
+	if r, ok := e.(*RecordExpr); ok {
+		fields, _ := plan.RewriteList(r.Fields, b.OverGroups)
+		return &RecordExpr{Names: r.Names, Fields: fields, Typ: r.Typ}
+	}
+	return plan.RewriteChildren(e, b.OverGroups)
+}
+
+// NeedsSetNumber reports whether an expression above the aggregation reads the grouping set number.
+func (b *SelectBody) NeedsSetNumber() bool {
+	found := false
+	note := func(e plan.Expr) {
+		found = found || plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(SetNumber); return ok })
+	}
+	b.EachOutput(note)
+	if b.Having != nil {
+		note(b.Having)
+	}
+	return found
+}

@@ -1,0 +1,232 @@
+package logical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Query is a bound SELECT, VALUES or set operation, with its WITH, ORDER BY and LIMIT clauses.
+// Rewrites modify it in place.
+type Query struct {
+	Body          body
+	Cols          []OutputColumn
+	Order         []SetKey // of a set operation or VALUES; a SELECT has its own
+	Limit, Offset plan.Expr
+	CTEs          []*CTEDef
+	// Barrier marks a security barrier, into which only leakproof predicates may be pushed. Fenced
+	// also keeps physical operators out. See package rls.
+	Barrier, Fenced bool
+}
+
+// OutputColumn is an output column. A record column has its fields in hidden
+// columns from record.first on.
+type OutputColumn struct {
+	Name   string
+	Typ    schema.Type
+	hidden bool
+	Record *recordInfo
+}
+
+// SetKey is an ORDER BY item by output column.
+type SetKey struct {
+	Col              int
+	Desc, NullsFirst bool
+}
+
+// body is a SelectBody, a ValuesBody or a SetBody.
+type body interface{ isBody() }
+
+// SelectBody is a SELECT.
+type SelectBody struct {
+	From         *FromGroup
+	Grouped      bool // GROUP BY, HAVING or an aggregation
+	GroupBy      []plan.Expr
+	GroupingSets [][]int // grouping sets over GroupBy, nil for plain grouping
+	Having       plan.Expr
+	Qualify      plan.Expr // filter after the window functions
+	Targets      []Target
+	Distinct     bool        // DISTINCT
+	DistinctOn   []plan.Expr // DISTINCT ON
+	Order        []plan.SortKey
+	Gaps         *GapFill // time_bucket_gapfill, or nil
+	PinotGaps    *PinotGaps
+	AggOwner     *aggOwner // set if subqueries contain aggregates of this SELECT
+}
+
+// Target is an output expression.
+type Target struct {
+	Name   string
+	Expr   plan.Expr
+	Hidden bool
+}
+
+// ValuesBody is VALUES.
+type ValuesBody struct{ Rows [][]plan.Expr }
+
+// SetBody is UNION, INTERSECT or EXCEPT.
+type SetBody struct {
+	Kind        plan.SetOpKind
+	All         bool
+	Left, Right *Query
+}
+
+func (*SelectBody) isBody() {}
+func (*ValuesBody) isBody() {}
+func (*SetBody) isBody()    {}
+
+// CTEDef is a common table expression.
+type CTEDef struct {
+	Name         string
+	Cols         []OutputColumn
+	Query        *Query // for a recursive CTE, the non-recursive term
+	Step         *Query
+	Recursive    bool
+	All          bool
+	Materialized bool // MATERIALIZED was written
+	Refs         int
+	PeriodScans  int // its temporal scans that are not AS OF one valid time
+}
+
+// FromItem is a part of FROM.
+type FromItem interface{ isFrom() }
+
+// RelItem is one relation.
+type RelItem struct{ Rel *Relation }
+
+// JoinItem is an explicit JOIN.
+type JoinItem struct {
+	Kind        plan.JoinKind
+	Left, Right FromItem
+	On          []plan.Expr
+	Asof        bool           // ASOF JOIN; kind is JoinInner or JoinLeft
+	Sequenced   bool           // SEQUENCED JOIN, likewise
+	Tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
+	KeepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
+}
+
+// FromGroup is the cross product of its items, filtered by predicates.
+type FromGroup struct {
+	Items []FromItem
+	Where []plan.Expr
+}
+
+func (*RelItem) isFrom()   {}
+func (*JoinItem) isFrom()  {}
+func (*FromGroup) isFrom() {}
+
+// VisibleCols returns the columns that are not hidden.
+func (q *Query) VisibleCols() []OutputColumn {
+	for i, c := range q.Cols {
+		if c.hidden {
+			return q.Cols[:i]
+		}
+	}
+	return q.Cols
+}
+
+// SelectAll returns a query that reads all columns of the CTE.
+func (c *CTEDef) SelectAll() *Query {
+	c.Refs++
+	rel := &Relation{Name: c.Name, CTE: c}
+	rel.AddColumns(c.Cols)
+	return SelectFrom(rel, c.Cols)
+}
+
+// NoName is the name of an output column that has none.
+const NoName = "?column?"
+
+// SelectFrom returns SELECT * FROM rel, where rel has the given columns.
+func SelectFrom(rel *Relation, cols []OutputColumn) *Query {
+	body := &SelectBody{From: &FromGroup{Items: []FromItem{&RelItem{Rel: rel}}}}
+	for i, c := range cols {
+		v := &ColumnVar{Rel: rel, Col: i, Typ: c.Typ, Loc: -1}
+		body.Targets = append(body.Targets, Target{Name: c.Name, Expr: v, Hidden: c.hidden})
+	}
+	return &Query{Body: body, Cols: slices.Clone(cols)}
+}
+
+// GapFill is GROUP BY time_bucket_gapfill(…) of a SELECT.
+type GapFill struct {
+	Group    int // index of the bucket among the group keys
+	From, To plan.Expr
+	ToLast   bool
+}
+
+// PinotGaps is Pinot's GAPFILL(time, format, start, end, granularity, FILL(column, mode)…,
+// TIMESERIESON(column…)) of a select list. Rows are added to the output for the buckets in
+// which a series has none; those outside of start and end are dropped.
+type PinotGaps struct {
+	// Exprs holds the time expression, its bucket start in milliseconds, the series columns, and
+	// the FILL_PREVIOUS_VALUE columns, in that order.
+	Exprs    []plan.Expr
+	Series   int
+	From, To plan.Expr // epoch milliseconds
+	Step     int64
+	// Back converts MillisColumn to the format of the time expression.
+	Back plan.Expr
+	Loc  int
+}
+
+// MillisColumn is a placeholder for the bucket start until its column index is known.
+var MillisColumn = &plan.ColRef{Typ: schema.Int64}
+
+// RewriteOutput applies f to all expressions above the aggregation, including HAVING.
+func (b *SelectBody) RewriteOutput(f func(plan.Expr) plan.Expr) {
+	b.Targets, b.Order = slices.Clone(b.Targets), slices.Clone(b.Order)
+	for i := range b.Targets {
+		b.Targets[i].Expr = f(b.Targets[i].Expr)
+	}
+	for i := range b.Order {
+		b.Order[i].Expr = f(b.Order[i].Expr)
+	}
+	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, f)
+	b.Having, b.Qualify = f(b.Having), f(b.Qualify)
+}
+
+// Aggregates lists the distinct aggregations of a SELECT.
+func (b *SelectBody) Aggregates() []*AggExpr {
+	var out []*AggExpr
+	var seen []plan.Expr
+	var index ExprIndex
+	add := func(a *AggExpr) {
+		if index.Find(seen, a) < 0 {
+			out, seen = append(out, a), append(seen, a)
+		}
+	}
+	note := func(e plan.Expr) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			switch x := x.(type) {
+			case *AggExpr:
+				add(x)
+				return false
+			case *SubqueryExpr:
+				b.eachOuterAgg(x, add)
+			}
+			return true
+		})
+	}
+	b.EachOutput(note)
+	if b.Having != nil {
+		note(b.Having)
+	}
+	return out
+}
+
+// EachOutput calls f for the expressions of the select list, ORDER BY, DISTINCT ON and QUALIFY.
+func (b *SelectBody) EachOutput(f func(plan.Expr)) {
+	for _, t := range b.Targets {
+		f(t.Expr)
+	}
+	for _, k := range b.Order {
+		f(k.Expr)
+	}
+	for _, e := range b.DistinctOn {
+		f(e)
+	}
+	if b.Qualify != nil {
+		f(b.Qualify)
+	}
+}

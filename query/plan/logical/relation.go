@@ -1,0 +1,357 @@
+package logical
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Relation is an entry of the range table: something in FROM that has columns.
+// Exactly one of table, query, cte and call is set.
+type Relation struct {
+	Name string
+	Cols []relationColumn
+
+	Table   *plan.Relation // a stored or virtual table
+	Query   *Query         // a subquery
+	CTE     *CTEDef
+	Call    *plan.Call // a function; cols are its columns, and the ordinality
+	Ordinal bool
+	// scalar is true if the function is not set-returning.
+	scalar bool
+
+	// fields maps the field indexes of a stored table to columns. Columns are added on first
+	// reference, because a table can have thousands.
+	fields map[int]int
+	Sample *plan.Sample // of a stored table
+	AsOf   string       // the snapshot that a stored table is read as of, "" for none
+	// Temporal is set only for a temporal table.
+	Temporal *plan.Temporal
+	// ReadsTemporal is true if the relation reads a temporal table at more than one valid time.
+	ReadsTemporal bool
+	// Events is true if a temporal table is read as its raw event log.
+	Events bool
+	// Defaulted is true if NULLs are read as Pinot's default values.
+	Defaulted bool
+	// Restricted is true if a Guard restricts the relation, HasPolicy if it hides rows, and Target
+	// if the statement writes to it.
+	Restricted, HasPolicy, Target bool
+	// RowType is the type of the relation's rows if that has a name, else the zero Type.
+	RowType schema.Type
+}
+
+// relationColumn is a column of a relation.
+type relationColumn struct {
+	Name string
+	Typ  schema.Type
+	// Source is the column of a table: a field of a stored one, a position in
+	// a virtual one; -1 with pseudo set for a pseudo column.
+	Source int
+	Pseudo string
+	// TableOID and AttNum are the column's origin, as reported to clients.
+	TableOID uint32
+	AttNum   int16
+	// record is set for a composite column, whose fields are hidden columns.
+	record   *recordInfo
+	Hidden   bool // not part of * and not found by name
+	Stored   bool // read without Pinot's default
+	Unmasked bool // for references at OwnLocation
+}
+
+// recordInfo says where the fields of a record column are.
+type recordInfo struct {
+	names    []string
+	first    int
+	nullable bool
+	typ      schema.Type // as in RecordExpr
+}
+
+func NewTableRelation(r *plan.Relation, name string) *Relation {
+	rel := &Relation{Name: name, Table: r}
+	if r.Table != nil {
+		rel.fields = map[int]int{}
+		if r.Columns != nil {
+			rel.restrictColumns(r.Columns)
+		}
+		return rel
+	}
+	for i, c := range r.Virtual.Cols {
+		rel.Cols = append(rel.Cols, relationColumn{Name: c.Name, Typ: c.Type, Source: i, TableOID: c.TableOID, AttNum: c.AttNum})
+	}
+	n := len(r.Virtual.Cols)
+	if r.Virtual.Replacing {
+		rel.Cols = append(rel.Cols, relationColumn{Name: "xmax", Typ: schema.Type{ID: schema.TypeXID}, Source: n, Pseudo: "xmax", Hidden: true})
+	}
+	if r.Virtual.Numbered {
+		rel.Cols = append(rel.Cols, relationColumn{Name: "_segment", Typ: schema.Text, Source: n, Pseudo: "_segment", Hidden: true},
+			relationColumn{Name: "_row", Typ: schema.Int64, Source: n + 1, Pseudo: "_row", Hidden: true})
+	}
+	return rel
+}
+
+// restrictColumns limits a relation to the given columns and names. Dropped columns are skipped.
+func (r *Relation) restrictColumns(columns []plan.KnownColumn) {
+	for _, c := range columns {
+		if i := r.Table.Table.Schema.IndexID(c.ID); i >= 0 {
+			r.Cols[r.FieldColumn(i)].Name = c.Name
+		}
+	}
+	r.fields = nil
+}
+
+// FieldColumn returns the column for a field of a stored table.
+func (r *Relation) FieldColumn(i int) int {
+	if c, ok := r.fields[i]; ok {
+		return c
+	}
+	f := &r.Table.Table.Schema.Fields[i]
+	r.Cols = append(r.Cols, relationColumn{Name: f.Name, Typ: f.Type, Source: i, TableOID: r.Table.OID, AttNum: int16(i + 1)})
+	r.fields[i] = len(r.Cols) - 1
+	return len(r.Cols) - 1
+}
+
+// PseudoColumn returns the pseudo column of that name.
+func (r *Relation) PseudoColumn(name string) (int, bool) {
+	t, ok := pseudoColumn(r.Table.Table, name)
+	if !ok {
+		return 0, false
+	}
+	for i := range r.Cols {
+		if r.Cols[i].Pseudo == name {
+			return i, true
+		}
+	}
+	r.Cols = append(r.Cols, relationColumn{Name: name, Typ: t, Source: -1, Pseudo: name, Hidden: true})
+	return len(r.Cols) - 1, true
+}
+
+// Visible returns the columns that * stands for.
+func (r *Relation) Visible() []int {
+	var out []int
+	if r.fields != nil {
+		for i := range r.Table.Table.Schema.Fields {
+			out = append(out, r.FieldColumn(i))
+		}
+		return out
+	}
+	for i := range r.Cols {
+		if !r.Cols[i].Hidden {
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+// MatchKind is the quality of a name match.
+type MatchKind uint8
+
+const (
+	NoMatch        MatchKind = iota
+	caseMatch                // differs by case only
+	ExactMatch               // exact, or lower case for an unquoted name
+	AmbiguousMatch           // ambiguous
+)
+
+// Find looks up a column.
+func (r *Relation) Find(id sql.Ident) (int, MatchKind) {
+	if r.fields == nil {
+		c, m := FindName(len(r.Cols), func(i int) (string, bool) { return r.Cols[i].Name, !r.Cols[i].Hidden }, id)
+		if m == NoMatch {
+			if at := slices.IndexFunc(r.Cols, func(c relationColumn) bool { return c.Hidden && c.Pseudo != "" && c.Pseudo == id.Name }); at >= 0 {
+				return at, ExactMatch
+			}
+		}
+		return c, m
+	}
+	i, err := r.Table.Table.Schema.Lookup(id.Name, id.Quoted)
+	switch {
+	case errors.Is(err, schema.ErrAmbiguousName):
+		return 0, AmbiguousMatch
+	case err == nil && i >= 0:
+		m := caseMatch
+		if n := r.Table.Table.Schema.Fields[i].Name; n == id.Name || n == strings.ToLower(id.Name) {
+			m = ExactMatch
+		}
+		return r.FieldColumn(i), m
+	}
+	if c, ok := r.PseudoColumn(id.Name); ok {
+		return c, ExactMatch
+	}
+	return 0, NoMatch
+}
+
+// FindName searches n names. It prefers an exact match, after lowercasing an unquoted identifier.
+// An unquoted identifier also matches case-insensitively.
+func FindName(n int, at func(int) (name string, ok bool), id sql.Ident) (int, MatchKind) {
+	want := id.Name
+	if !id.Quoted {
+		want = strings.ToLower(want)
+	}
+	found, best := 0, NoMatch
+	for i := range n {
+		name, ok := at(i)
+		if !ok {
+			continue
+		}
+		m := NoMatch
+		switch {
+		case name == want:
+			m = ExactMatch
+		case !id.Quoted && strings.EqualFold(name, want):
+			m = caseMatch
+		}
+		switch {
+		case m == NoMatch || m < best:
+		case m == best || best == AmbiguousMatch && m == ExactMatch:
+			best = AmbiguousMatch
+		default:
+			found, best = i, m
+		}
+	}
+	return found, best
+}
+
+// Names lists the column names of a relation, for "did you mean".
+func (r *Relation) Names() []string {
+	var out []string
+	if r.fields != nil {
+		for i := range r.Table.Table.Schema.Fields {
+			out = append(out, r.Table.Table.Schema.Fields[i].Name)
+		}
+		return out
+	}
+	for i := range r.Cols {
+		if !r.Cols[i].Hidden {
+			out = append(out, r.Cols[i].Name)
+		}
+	}
+	return out
+}
+
+// Rename gives the visible columns of a relation the names of an alias list.
+func (r *Relation) Rename(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	vis := r.Visible()
+	if len(names) > len(vis) {
+		return sqlerr.New(sqlerr.InvalidColumnReference, "table %q has %d columns available but %d columns specified",
+			r.Name, len(vis), len(names))
+	}
+	for i, n := range names {
+		r.Cols[vis[i]].Name = n
+	}
+	if r.fields != nil {
+		// The names now differ from the schema, so lookups must use the column list.
+		r.fields = nil
+	}
+	return nil
+}
+
+// Ref is a reference to a column.
+func (r *Relation) Ref(col, loc int) plan.Expr {
+	if loc == plan.OwnLocation && r.Restricted && r.Table != nil && (r.Target || r.Cols[col].Pseudo != "") {
+		col = r.unmaskedColumn(col)
+	}
+	c := &r.Cols[col]
+	if c.record != nil {
+		rec := &RecordExpr{Names: c.record.names, Nullable: c.record.nullable, Typ: c.record.typ}
+		for i := range c.record.names {
+			rec.Fields = append(rec.Fields, r.Ref(c.record.first+i, loc))
+		}
+		return rec
+	}
+	v := &ColumnVar{Rel: r, Col: col, Typ: c.Typ, Loc: loc}
+	if array, ok := c.Typ.Array(); ok {
+		return &plan.Cast{Arg: v, Typ: array}
+	}
+	return v
+}
+
+func NewQueryRelation(name string, q *Query) *Relation {
+	rel := &Relation{Name: name, Query: q}
+	rel.AddColumns(q.Cols)
+	return rel
+}
+
+func (r *Relation) AddColumns(cols []OutputColumn) {
+	for _, c := range cols {
+		r.Cols = append(r.Cols, relationColumn{Name: c.Name, Typ: c.Typ, Hidden: c.hidden, record: c.Record})
+	}
+}
+
+// NewFunctionRelation makes a function a relation. A single result column is named after the
+// relation, unless the function names it, as jsonb_array_elements does.
+func NewFunctionRelation(name string, c *plan.Call, ordinality bool) *Relation {
+	rel := &Relation{Name: name, Call: c, Ordinal: ordinality, scalar: !c.Fn.Set}
+	switch {
+	case len(c.Fn.SetCols) > 1:
+		for _, s := range c.Fn.SetCols {
+			rel.Cols = append(rel.Cols, relationColumn{Name: s.Name, Typ: s.Type})
+		}
+	case len(c.Fn.SetCols) == 1 && c.Fn.SetCols[0].Name != c.Fn.Name:
+		rel.Cols = append(rel.Cols, relationColumn{Name: c.Fn.SetCols[0].Name, Typ: c.Typ})
+	default:
+		rel.Cols = append(rel.Cols, relationColumn{Name: name, Typ: c.Typ})
+	}
+	if ordinality {
+		rel.Cols = append(rel.Cols, relationColumn{Name: "ordinality", Typ: schema.Int64})
+	}
+	return rel
+}
+
+// ColumnID returns the table or view column ID of column col, or 0 for a pseudocolumn.
+func (r *Relation) ColumnID(col int) uint32 {
+	switch c := &r.Cols[col]; {
+	case r.Table == nil: // a view
+		return uint32(col + 1)
+	case c.Pseudo != "":
+		return 0
+	default:
+		return r.Table.Definition().Schema.Fields[c.Source].ID
+	}
+}
+
+// StoredColumn returns the column that reads a table field without Pinot's default values.
+func (r *Relation) StoredColumn(field int) int {
+	if r.fields != nil {
+		r.FieldColumn(field)
+	}
+	if i := slices.IndexFunc(r.Cols, func(c relationColumn) bool { return c.Source == field && c.Pseudo == "" && c.Stored == r.Defaulted }); i >= 0 {
+		return i
+	}
+	f := &r.Table.Definition().Schema.Fields[field]
+	r.Cols = append(r.Cols, relationColumn{Name: f.Name, Typ: f.Type, Source: field, Hidden: true, Stored: r.Defaulted})
+	return len(r.Cols) - 1
+}
+
+// unmaskedColumn returns the hidden duplicate of a column that references at OwnLocation use.
+func (r *Relation) unmaskedColumn(col int) int {
+	twin := r.Cols[col]
+	twin.Unmasked, twin.Hidden = true, true
+	if !slices.Contains(r.Cols, twin) {
+		r.Cols = append(r.Cols, twin)
+	}
+	return slices.Index(r.Cols, twin)
+}
+
+func (r *Relation) LeafCol(i int) plan.LeafCol {
+	c := &r.Cols[i]
+	if c.Pseudo == schema.OpColumn && r.Events {
+		return plan.LeafCol{ID: schema.OpColumnID, Name: c.Pseudo, Type: c.Typ}
+	}
+	switch c.Pseudo {
+	case "":
+	case "_sys_from_at", "_sys_to_at": // the column type selects commit timestamps instead of commit numbers
+		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: strings.TrimSuffix(c.Pseudo, "_at")}
+	default:
+		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: c.Pseudo}
+	}
+	f := &r.Table.Table.Schema.Fields[c.Source]
+	return plan.LeafCol{ID: f.ID, Name: f.Name, Type: c.Typ}
+}

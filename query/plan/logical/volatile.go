@@ -1,0 +1,79 @@
+package logical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// A volatile function, such as random() or nextval(), must run once for each row that reaches the
+// place where it is written. Neither the binder nor a rule may copy a call or move it across an
+// operator that changes the number of rows.
+
+// IsVolatile reports whether a query or one of its subqueries calls a volatile function. A CTE that
+// the query only reads does not count, because all readers share its result.
+func IsVolatile(q *Query) bool {
+	found := false
+	EachQueryExpr(q, func(e plan.Expr) { found = found || plan.IsVolatileCall(e) })
+	return found
+}
+
+// HasVolatile is IsVolatile for an expression. Pinot's marker for the elements of a multi-value
+// column is declared volatile only to keep it from being folded, and does not count.
+func HasVolatile(e plan.Expr) bool {
+	found := false
+	WalkDeep(e, func(x plan.Expr) { found = found || plan.IsVolatileCall(x) && !plan.IsElement(x) })
+	return found
+}
+
+// SharedOperands collects the operands that the expansion of a construct, such as NULLIF or a row
+// comparison, mentions more than once.
+type SharedOperands struct{ lets []plan.Let }
+
+// Share returns an expression for the value of e that may be copied: a variable if e is volatile,
+// otherwise e.
+func (s *SharedOperands) Share(e plan.Expr) plan.Expr {
+	if r, ok := e.(*RecordExpr); ok {
+		row := *r
+		row.Fields, _ = plan.RewriteList(r.Fields, s.Share)
+		return &row
+	}
+	if !HasVolatile(e) {
+		return e
+	}
+	v := &plan.Variable{Typ: e.Type()}
+	s.lets = append(s.lets, plan.Let{Var: v, Value: e})
+	return v
+}
+
+// Bind defines the variables around body. Operands are evaluated in the order in which they were
+// shared.
+func (s *SharedOperands) Bind(body plan.Expr) plan.Expr {
+	for _, let := range slices.Backward(s.lets) {
+		let.Body = body
+		body = &let
+	}
+	return body
+}
+
+// CoalesceOf expands COALESCE to a CASE, so that later arguments are evaluated lazily.
+func CoalesceOf(args []plan.Expr, t schema.Type) plan.Expr {
+	if len(args) == 1 {
+		return args[0]
+	}
+	out := &plan.Case{Typ: t, Else: args[len(args)-1]}
+	for i, a := range args[:len(args)-1] {
+		var operand SharedOperands
+		if v := operand.Share(a); len(operand.lets) > 0 {
+			rest := operand.Bind(CoalesceOf(append([]plan.Expr{v}, args[i+1:]...), t))
+			if i == 0 {
+				return rest
+			}
+			out.Else = rest
+			break
+		}
+		out.Whens = append(out.Whens, plan.When{Cond: &plan.IsNull{Arg: a, Negated: true}, Then: a})
+	}
+	return out
+}

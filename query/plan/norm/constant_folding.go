@@ -1,0 +1,382 @@
+package norm
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// errNotConstant is returned by evaluate for an expression that is not known
+// yet.
+var errNotConstant = errors.New("not constant")
+
+// Evaluate computes a constant expression, and fails for any other. If stable is set, it also calls
+// functions that are constant within one execution.
+func Evaluate(ctx *fn.Context, e plan.Expr, stable bool) (column.Value, error) {
+	ev := evaluator{ctx: ctx, stable: stable}
+	return ev.value(e)
+}
+
+// evaluator computes constant expressions.
+type evaluator struct {
+	ctx    *fn.Context
+	stable bool
+}
+
+func (ev *evaluator) value(e plan.Expr) (column.Value, error) {
+	switch e := e.(type) {
+	case *plan.Const:
+		return e.Value, nil
+	case *plan.Call:
+		return ev.call(e)
+	case *plan.Cast:
+		return ev.cast(e)
+	case *plan.And:
+		return ev.logic(e.Args, false)
+	case *plan.Or:
+		return ev.logic(e.Args, true)
+	case *plan.Not:
+		v, err := ev.value(e.Arg)
+		if err != nil || v.Null {
+			return v, err
+		}
+		return column.BoolValue(v.I == 0), nil
+	case *plan.IsNull:
+		v, err := ev.value(e.Arg)
+		return column.BoolValue(v.Null != e.Negated), err
+	case *plan.In:
+		return ev.in(e)
+	case *plan.Case:
+		return ev.caseOf(e)
+	case *plan.Array:
+		return ev.array(e)
+	}
+	return column.Value{}, errNotConstant
+}
+
+func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
+	if !ev.foldable(e.Fn) {
+		return column.Value{}, errNotConstant
+	}
+	args := make([]*column.Vector, len(e.Args))
+	null := false
+	for i, a := range e.Args {
+		v, err := ev.value(a)
+		if err != nil {
+			return v, err
+		}
+		null = null || v.Null
+		args[i] = column.NewConst(v, 1)
+	}
+	if null && !e.Fn.NullCall {
+		return column.NullValue(e.Typ), nil
+	}
+	out := column.New(e.Typ, 1)
+	if err := e.Fn.Eval(ev.ctx, args, 1, nil, out); err != nil {
+		return column.Value{}, err
+	}
+	if out.MemoryBytes() > maxFolded {
+		return column.Value{}, errNotConstant
+	}
+	v := out.Value(0)
+	v.Type = e.Typ
+	return v, nil
+}
+
+const (
+	// foldBytes limits the memory of constant folding. Larger expressions are evaluated at run time
+	// and charged to the statement.
+	foldBytes = 64 << 20
+	// maxFolded limits the bytes of a folded value, because the plan may be cached.
+	maxFolded = 64 << 10
+)
+
+// FoldContext returns a copy of ctx with the memory budget for constant folding.
+func FoldContext(ctx *fn.Context) *fn.Context {
+	c := *ctx
+	c.Memory = resource.NewAccount(foldBytes)
+	return &c
+}
+
+func (ev *evaluator) foldable(f *fn.Func) bool {
+	if f.Set || f.Eval == nil || f.Volatility == fn.Volatile {
+		return false
+	}
+	if f.NeedsSession {
+		return ev.stable && ev.ctx.Session != nil
+	}
+	return ev.stable || f.Volatility == fn.Immutable
+}
+
+func (ev *evaluator) cast(e *plan.Cast) (column.Value, error) {
+	v, err := ev.value(e.Arg)
+	if err != nil {
+		return v, err
+	}
+	if v.Null {
+		return column.NullValue(e.Typ), nil
+	}
+	if !ev.stable && !immutableCast(v, e.Typ) || ev.ctx.Session == nil && sessionCast(v.Type, e.Typ) {
+		return v, errNotConstant
+	}
+	out, err := fn.CastValue(ev.ctx, v, e.Typ)
+	out.Type = e.Typ
+	return out, err
+}
+
+// immutableCast reports whether a conversion depends on nothing but the value.
+func immutableCast(v column.Value, to schema.Type) bool {
+	if v.Type.IsText() && HasClock(to) && RelativeTime(v.B) {
+		return false
+	}
+	return !settingsCast(v.Type, to)
+}
+
+// settingsCast reports whether a conversion depends on settings of the session.
+func settingsCast(from, to schema.Type) bool {
+	return zoneCast(from, to) || sessionCast(from, to) || to.IsText() && styledText(from)
+}
+
+// styledText reports whether the text of a type depends on a setting such as
+// DateStyle.
+func styledText(t schema.Type) bool {
+	switch t.ID {
+	case schema.TypeDate, schema.TypeTimestamp, schema.TypeInterval, schema.TypeFloat32, schema.TypeFloat64, schema.TypeBytea:
+		return true
+	}
+	return false
+}
+
+// HasClock reports whether type t accepts relative input such as 'now'.
+func HasClock(t schema.Type) bool {
+	e := t.Elem()
+	return e.IsTime() || e.ID == schema.TypeTime
+}
+
+// DependsOnSession reports whether the value of an expression depends on session settings, such as
+// the time zone.
+func DependsOnSession(e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool {
+		switch x := x.(type) {
+		case *plan.Call:
+			if x.Fn.Name == "||" { // converts its operands to text
+				return slices.ContainsFunc(x.Args, func(a plan.Expr) bool { return styledText(a.Type()) || zoneCast(a.Type(), schema.Text) })
+			}
+			return x.Fn.Volatility != fn.Immutable || x.Fn.NeedsSession
+		case *plan.Cast:
+			return settingsCast(x.Arg.Type(), x.Typ)
+		}
+		return false
+	})
+}
+
+// zoneCast reports whether a conversion depends on the session's time zone.
+func zoneCast(from, to schema.Type) bool {
+	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ)
+}
+
+// RelativeTime reports whether a literal contains now, today, tomorrow or yesterday.
+func RelativeTime(b []byte) bool {
+	notLetter := func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }
+	for _, w := range bytes.FieldsFunc(b, notLetter) {
+		switch strings.ToLower(string(w)) {
+		case "now", "today", "tomorrow", "yesterday":
+			return true
+		}
+	}
+	return false
+}
+
+// sessionCast reports whether a cast needs a catalog lookup.
+func sessionCast(from, to schema.Type) bool {
+	return IsReg(from.ID) != IsReg(to.ID) && (from.IsText() || to.IsText() || from.List || to.List)
+}
+
+func IsReg(id schema.TypeID) bool {
+	return id != schema.TypeOID && schema.Type{ID: id}.IsOID()
+}
+
+// logic evaluates AND (absorbing is false) or OR (absorbing is true).
+func (ev *evaluator) logic(args []plan.Expr, absorbing bool) (column.Value, error) {
+	out := column.BoolValue(!absorbing)
+	var failed error
+	for _, a := range args {
+		v, err := ev.value(a)
+		switch {
+		case err != nil:
+			failed = err
+		case v.Null:
+			out = column.NullValue(schema.Bool)
+		case (v.I != 0) == absorbing:
+			return column.BoolValue(absorbing), nil
+		}
+	}
+	return out, failed
+}
+
+func (ev *evaluator) in(e *plan.In) (column.Value, error) {
+	v, err := ev.value(e.Arg)
+	if err != nil || v.Null {
+		return column.NullValue(schema.Bool), err
+	}
+	for i := range e.List.N {
+		if fn.CompareValues(v, e.List.Value(i)) == 0 {
+			return column.BoolValue(!e.Negated), nil
+		}
+	}
+	if e.HasNull {
+		return column.NullValue(schema.Bool), nil
+	}
+	return column.BoolValue(e.Negated), nil
+}
+
+func (ev *evaluator) caseOf(e *plan.Case) (column.Value, error) {
+	for _, w := range e.Whens {
+		c, err := ev.value(w.Cond)
+		if err != nil {
+			return c, err
+		}
+		if !c.Null && c.I != 0 {
+			return ev.retyped(w.Then, e.Typ)
+		}
+	}
+	if e.Else == nil {
+		return column.NullValue(e.Typ), nil
+	}
+	return ev.retyped(e.Else, e.Typ)
+}
+
+func (ev *evaluator) retyped(e plan.Expr, t schema.Type) (column.Value, error) {
+	v, err := ev.value(e)
+	v.Type = t
+	return v, err
+}
+
+func (ev *evaluator) array(e *plan.Array) (column.Value, error) {
+	list := column.New(e.Typ.Elem(), len(e.Elems))
+	for _, x := range e.Elems {
+		v, err := ev.value(x)
+		if err != nil {
+			return v, err
+		}
+		list.Append(v)
+	}
+	if e.Typ.More > 0 {
+		if err := fn.CheckShape(list); err != nil {
+			return column.Value{}, err
+		}
+	}
+	return column.Value{Type: e.Typ, List: list}, nil
+}
+
+// Fold replaces the constant parts of an expression by their values. Parts
+// whose evaluation fails stay: the error is raised if a row reaches them.
+func Fold(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
+	return plan.RewriteUp(e, func(x plan.Expr) plan.Expr { return FoldOne(ctx, x, stable) })
+}
+
+// FoldOne folds an expression whose children are already folded.
+func FoldOne(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
+	switch x := e.(type) {
+	case *plan.Const, *plan.ColRef, *logical.ColumnVar, *plan.Param, *plan.OuterRef:
+		return e
+	case *plan.And:
+		return sameLogic(e, x.Args, plan.FoldLogic(x.Args, false))
+	case *plan.Or:
+		return sameLogic(e, x.Args, plan.FoldLogic(x.Args, true))
+	case *plan.Case:
+		return foldCase(x)
+	case *plan.Call:
+		if !x.Fn.NullCall && !x.Fn.Set && slices.ContainsFunc(x.Args, isNullConst) {
+			return &plan.Const{Value: column.NullValue(x.Typ)} // strict function
+		}
+	}
+	if !constParts(e) {
+		return e
+	}
+	v, err := Evaluate(ctx, e, stable)
+	if err != nil {
+		return e
+	}
+	return &plan.Const{Value: v}
+}
+
+func isNullConst(e plan.Expr) bool {
+	c, ok := e.(*plan.Const)
+	return ok && c.Value.Null
+}
+
+func constParts(e plan.Expr) bool {
+	ok := true
+	plan.EachChild(e, func(c plan.Expr) {
+		_, isConst := c.(*plan.Const)
+		ok = ok && isConst
+	})
+	switch e.(type) {
+	case *plan.Call, *plan.Cast, *plan.Not, *plan.IsNull, *plan.In, *plan.Array:
+		return ok
+	}
+	return false
+}
+
+// sameLogic returns e instead of its folded form if that is no different.
+func sameLogic(e plan.Expr, args []plan.Expr, folded plan.Expr) plan.Expr {
+	var now []plan.Expr
+	switch x := folded.(type) {
+	case *plan.And:
+		now = x.Args
+	case *plan.Or:
+		now = x.Args
+	}
+	if slices.Equal(args, now) {
+		return e
+	}
+	return folded
+}
+
+// foldCase drops branches that are never or always taken.
+func foldCase(e *plan.Case) plan.Expr {
+	var whens []plan.When
+	for _, w := range e.Whens {
+		c, ok := w.Cond.(*plan.Const)
+		if !ok {
+			whens = append(whens, w)
+			continue
+		}
+		if c.Value.Null || c.Value.I == 0 {
+			continue
+		}
+		if len(whens) == 0 {
+			return retype(w.Then, e.Typ)
+		}
+		return &plan.Case{Whens: whens, Else: w.Then, Typ: e.Typ}
+	}
+	switch {
+	case len(whens) == 0 && e.Else == nil:
+		return &plan.Const{Value: column.NullValue(e.Typ)}
+	case len(whens) == 0:
+		return retype(e.Else, e.Typ)
+	case len(whens) == len(e.Whens):
+		return e
+	}
+	return &plan.Case{Whens: whens, Else: e.Else, Typ: e.Typ}
+}
+
+// retype gives a constant the type t of the expression that it replaces. Other expressions differ
+// from t by at most a modifier and are returned unchanged.
+func retype(e plan.Expr, t schema.Type) plan.Expr {
+	if c, ok := e.(*plan.Const); ok && c.Value.Type != t && c.Value.Type.Kind() == t.Kind() {
+		v := c.Value
+		v.Type = t
+		return &plan.Const{Value: v}
+	}
+	return e
+}

@@ -1,0 +1,283 @@
+package norm
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// Normalizer rewrites predicates to the forms that executors and pruning recognize: column op
+// constant, IN lists, and NOT pushed inward. Stable also folds the functions that are constant
+// within one execution.
+type Normalizer struct {
+	Ctx     *fn.Context
+	Dialect fn.Dialect
+	Stable  bool
+	Rules   optrule.Config
+}
+
+// Expr folds constants in e and normalizes its predicates.
+func (z *Normalizer) Expr(e plan.Expr) plan.Expr {
+	return plan.RewriteUp(e, func(x plan.Expr) plan.Expr { return z.one(FoldOne(z.Ctx, x, z.Stable)) })
+}
+
+// NormalizeFilter brings the filter into the form that executors and pruning know, after constants
+// have replaced its subqueries and outer references.
+func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) {
+	z := Normalizer{Ctx: FoldContext(ctx), Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
+	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
+}
+
+// OnlyTrue simplifies a predicate for which FALSE and NULL are equivalent. For example, x IS TRUE
+// becomes x.
+func (z *Normalizer) OnlyTrue(e plan.Expr) plan.Expr {
+	switch x := e.(type) {
+	case *plan.And:
+		args, changed := plan.RewriteList(x.Args, z.OnlyTrue)
+		if !changed {
+			return e
+		}
+		return plan.FoldLogic(args, false)
+	case *plan.Case:
+		if c, ok := isTrueTest(x); ok {
+			return z.OnlyTrue(c)
+		}
+	}
+	return e
+}
+
+// isTrueTest recognises CASE WHEN c THEN true ELSE false END.
+func isTrueTest(e *plan.Case) (plan.Expr, bool) {
+	if len(e.Whens) != 1 || !plan.IsTrue(e.Whens[0].Then) {
+		return nil, false
+	}
+	c, ok := e.Else.(*plan.Const)
+	if e.Else == nil || ok && (c.Value.Null || c.Value.I == 0) {
+		return e.Whens[0].Cond, true
+	}
+	return nil, false
+}
+
+// one normalizes an expression whose children are already normalized.
+func (z *Normalizer) one(e plan.Expr) plan.Expr {
+	switch x := e.(type) {
+	case *plan.Not:
+		return z.not(x)
+	case *plan.Or:
+		return z.mergeEquals(x.Args, "=", false, e)
+	case *plan.And:
+		return z.mergeEquals(x.Args, "<>", true, e)
+	case *plan.Call:
+		if len(x.Args) == 2 {
+			return z.binary(x)
+		}
+	case *plan.In:
+		return z.in(x)
+	}
+	return e
+}
+
+// not moves a negation inwards.
+func (z *Normalizer) not(e *plan.Not) plan.Expr {
+	if !z.Rules.Enabled(optrule.PushNot) {
+		return e
+	}
+	switch x := e.Arg.(type) {
+	case *plan.Not:
+		return x.Arg
+	case *plan.IsNull:
+		return &plan.IsNull{Arg: x.Arg, Negated: !x.Negated}
+	case *plan.In:
+		return &plan.In{Arg: x.Arg, List: x.List, HasNull: x.HasNull, Negated: !x.Negated}
+	case *plan.And:
+		return z.one(plan.FoldLogic(z.notAll(x.Args), true))
+	case *plan.Or:
+		return z.one(plan.FoldLogic(z.notAll(x.Args), false))
+	case *plan.Call:
+		if c := z.operator(plan.NegatedOperators[x.Fn.Name], x.Args); c != nil {
+			return c
+		}
+	}
+	return e
+}
+
+func (z *Normalizer) notAll(args []plan.Expr) []plan.Expr {
+	out := make([]plan.Expr, len(args))
+	for i, a := range args {
+		out[i] = z.one(FoldOne(z.Ctx, &plan.Not{Arg: a}, z.Stable))
+	}
+	return out
+}
+
+// operator builds a Boolean operator call without casts. It returns nil if no overload matches.
+func (z *Normalizer) operator(name string, args []plan.Expr) plan.Expr {
+	if name == "" || len(args) != 2 {
+		return nil
+	}
+	f, err := plan.ResolveExact(name, plan.ExprTypes(args), z.Dialect)
+	if err != nil || f.ResultType(plan.ExprTypes(args)) != schema.Bool {
+		return nil
+	}
+	return &plan.Call{Fn: f, Args: args, Typ: schema.Bool}
+}
+
+// binary puts the constant of a comparison on the right, moves casts from the
+// column to the constant, and makes a list of = ANY (constant array).
+func (z *Normalizer) binary(e *plan.Call) plan.Expr {
+	switch e.Fn.Name {
+	case plan.AnyPrefix + "=":
+		return z.anyOf(e, false)
+	case plan.AllPrefix + "<>":
+		return z.anyOf(e, true)
+	}
+	if plan.CommutedOperators[e.Fn.Name] == "" {
+		return e
+	}
+	_, lconst := e.Args[0].(*plan.Const)
+	_, rconst := e.Args[1].(*plan.Const)
+	if lconst && !rconst {
+		if c, ok := z.operator(plan.CommutedOperators[e.Fn.Name], []plan.Expr{e.Args[1], e.Args[0]}).(*plan.Call); ok {
+			e, rconst = c, true
+		}
+	}
+	if k, ok := e.Args[1].(*plan.Const); ok && !k.Value.Null && e.Fn.Name == "=" && plan.IsRowID(e.Args[0]) {
+		return z.rowWithID(e, k.Value.I)
+	}
+	cast, isCast := e.Args[0].(*plan.Cast)
+	if k, ok := e.Args[1].(*plan.Const); ok && rconst && isCast && !k.Value.Null {
+		if x := z.unwrapCast(e, cast, k.Value); x != nil {
+			return x
+		}
+	}
+	return e
+}
+
+// anyOf converts x = ANY (constant array) and x <> ALL (constant array) to IN lists.
+func (z *Normalizer) anyOf(e *plan.Call, negated bool) plan.Expr {
+	k, ok := e.Args[1].(*plan.Const)
+	if !ok || k.Value.Null || plan.OrderClass(e.Args[0].Type()) == 0 || !plan.SameOrder(e.Args[0].Type(), k.Value.Type.Elem()) {
+		return e
+	}
+	values := make([]column.Value, k.Value.List.N)
+	for i := range values {
+		values[i] = k.Value.List.Value(i)
+	}
+	return z.in(plan.NewIn(e.Args[0], values, negated).(*plan.In))
+}
+
+// in simplifies an IN list that is empty, has one value, or tests a cast.
+func (z *Normalizer) in(e *plan.In) plan.Expr {
+	if e.List.N == 0 && !e.HasNull {
+		return plan.BoolConst(e.Negated)
+	}
+	if cast, ok := e.Arg.(*plan.Cast); ok {
+		if x := z.unwrapCastIn(e, cast); x != nil {
+			return x
+		}
+	}
+	if e.List.N == 1 && !e.HasNull {
+		op := "="
+		if e.Negated {
+			op = "<>"
+		}
+		if c := z.operator(op, []plan.Expr{e.Arg, &plan.Const{Value: e.List.Value(0)}}); c != nil {
+			return c
+		}
+	}
+	return e
+}
+
+// mergeEquals merges comparisons of one expression with constants into a
+// list: = joined by OR, <> joined by AND.
+func (z *Normalizer) mergeEquals(args []plan.Expr, op string, neg bool, whole plan.Expr) plan.Expr {
+	if !z.Rules.Enabled(optrule.MergeComparisons) {
+		return whole
+	}
+	type entry struct {
+		arg    plan.Expr
+		values []column.Value
+		at     int // position in out
+		n      int
+	}
+	var entries []*entry
+	var compared []plan.Expr
+	var index logical.ExprIndex
+	out := make([]plan.Expr, 0, len(args))
+	for _, a := range args {
+		arg, values, ok := equalsList(a, op, neg)
+		if !ok {
+			out = append(out, a)
+			continue
+		}
+		var found *entry
+		if k := index.Find(compared, arg); k >= 0 {
+			found = entries[k]
+		}
+		if found == nil {
+			compared = append(compared, arg)
+			entries = append(entries, &entry{arg: arg, values: values, at: len(out), n: 1})
+			out = append(out, a)
+			continue
+		}
+		found.values = append(found.values, values...)
+		found.n++
+	}
+	if len(out) == len(args) {
+		return whole
+	}
+	for _, en := range entries {
+		if en.n > 1 {
+			out[en.at] = z.in(plan.NewIn(en.arg, en.values, neg).(*plan.In))
+		}
+	}
+	return plan.FoldLogic(out, !neg)
+}
+
+// equalsList matches x op constant and x [NOT] IN (constants).
+func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values []column.Value, ok bool) {
+	switch x := e.(type) {
+	case *plan.Call:
+		if x.Fn.Name != op || len(x.Args) != 2 {
+			return nil, nil, false
+		}
+		k, ok := x.Args[1].(*plan.Const)
+		if !ok || k.Value.Null || plan.OrderClass(x.Args[0].Type()) == 0 || !plan.SameOrder(x.Args[0].Type(), k.Value.Type) {
+			return nil, nil, false
+		}
+		return x.Args[0], []column.Value{k.Value}, true
+	case *plan.In:
+		if x.Negated != neg || x.HasNull {
+			return nil, nil, false
+		}
+		for i := range x.List.N {
+			values = append(values, x.List.Value(i))
+		}
+		return x.Arg, values, true
+	}
+	return nil, nil, false
+}
+
+// rowWithID rewrites ctid = constant to predicates on the partition and the sequence number.
+func (z *Normalizer) rowWithID(e *plan.Call, id int64) plan.Expr {
+	partition, seq, ok := fn.RowOf(id)
+	if !ok {
+		return e
+	}
+	of := e.Args[0].(*plan.Call).Args
+	p := z.operator("=", []plan.Expr{of[0], &plan.Const{Value: column.IntValue(schema.Int32, partition)}})
+	s := z.operator("=", []plan.Expr{of[1], &plan.Const{Value: column.IntValue(schema.Int64, seq)}})
+	return plan.FoldLogic([]plan.Expr{FoldOne(z.Ctx, p, z.Stable), s}, false)
+}
+
+func (z *Normalizer) OnlyTrueOrNil(e plan.Expr) plan.Expr {
+	if e == nil {
+		return nil
+	}
+	if e = z.OnlyTrue(e); plan.IsTrue(e) {
+		return nil
+	}
+	return e
+}

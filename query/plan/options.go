@@ -1,0 +1,47 @@
+package plan
+
+import (
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// PinotRules are the Pinot query options that change the meaning of a statement. They apply only in
+// Pinot's dialect.
+type PinotRules struct {
+	// Defaults reads NULL as the column's default value, as Pinot does without enableNullHandling.
+	// It must not be set for statements that write what they read.
+	Defaults bool
+	// Multistage is useMultistageEngine: there is no default LIMIT, and integer arithmetic stays
+	// integral. It is implied for queries that only that engine supports.
+	Multistage bool
+}
+
+// Options configure the planning of a statement.
+type Options struct {
+	Catalog Catalog
+	Dialect fn.Dialect
+	// SearchPath lists the schemas in which Catalog looks up unqualified names. A cached plan
+	// depends on it.
+	SearchPath []string
+	// ParamTypes are the declared parameter types. One without a type
+	// (schema.TypeInvalid or TypeUnknown) or beyond the end is inferred.
+	ParamTypes []schema.Type
+	// Guard enforces privileges and row-level security. Nil allows everything.
+	Guard Guard
+	// DefaultLimit is the LIMIT of a query without one; 0 means none.
+	DefaultLimit int64
+	// Pinot holds the query options of Pinot's dialect.
+	Pinot PinotRules
+	// Statistics provides table statistics. It may be nil.
+	Statistics StatisticsOf
+	// KeepSubqueries disables decorrelation and the other rules that can raise a spurious error.
+	KeepSubqueries bool
+	// DisabledRules are the optimizer rules that must not run.
+	DisabledRules optrule.Set
+	// SystemTime applies to temporal tables without a FOR SYSTEM_TIME clause; nil means the
+	// present. TableAt returns the schema that a temporal table had at a constant point in time. If
+	// TableAt is nil, the current schema is used.
+	SystemTime *TimeClause
+	TableAt    func(ctx *fn.Context, t *schema.Table, at TimePoint) (*schema.Table, error)
+}

@@ -1,0 +1,234 @@
+package optrule
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Set is a set of optimizer rules. A rule is an optional rewrite: a query returns the same rows
+// with any set of rules disabled.
+type Set uint64
+
+// The rules, roughly in the order in which they run, with their preconditions. The clauses that a
+// rule accepts are listed next to its code; see logical.Clauses.
+const (
+	// InlineCTE replaces a reference to a CTE by its query. The CTE is referenced once, and is
+	// not recursive, MATERIALIZED or volatile.
+	InlineCTE Set = 1 << iota
+	// PullUpSubquery merges a subquery in FROM into its parent. The subquery only filters and
+	// projects, is not volatile, and defines no correlated CTE. On the nullable side of an outer
+	// join it outputs only columns of its own relations. See puller.mergeable for the conditions on
+	// how the parent uses the outputs.
+	PullUpSubquery
+	// PushPredicate moves a WHERE predicate into the subquery whose columns it reads. The
+	// predicate is not volatile, has no subquery, and reads only outputs that are constant within
+	// each group and window partition. The subquery has no LIMIT, OFFSET, DISTINCT ON, grouping sets
+	// or gap filling. Only leakproof predicates pass a security barrier. The predicate grows by at
+	// most MaxCopiedNodes. If the subquery matches rows by equality, the predicate treats equal
+	// values, such as 1 and 1.0, alike.
+	PushPredicate
+	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
+	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
+	PruneColumns
+	// SimplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS
+	// subquery that has no aggregation, OFFSET or set-returning function.
+	SimplifyExists
+	// EagerAggregation aggregates the right side of a LEFT JOIN before the join. The join is an
+	// equi-join, and only count, sum, min and max read the right side, with arguments that are NULL
+	// for a NULL-extended row.
+	EagerAggregation
+	// EagerKeyAggregation aggregates by a join key before an inner join that adds several text
+	// columns to the group key. Only count, sum, min and max read the aggregated tables.
+	EagerKeyAggregation
+	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
+	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
+	SplitAggregation
+	// DecorrelateScalar turns a scalar subquery into a left join. The subquery is not volatile,
+	// is correlated only by equalities in WHERE, and is a plain lookup, an aggregation without
+	// GROUP BY and HAVING, or has LIMIT 1.
+	DecorrelateScalar
+	// DecorrelateExists turns EXISTS into a left join with the subquery's keys. The subquery is
+	// not volatile, only filters, and is correlated by equalities and at most one inequality.
+	DecorrelateExists
+	// DecorrelateQuantified turns ANY and ALL into left joins. The subquery is not volatile,
+	// only filters, and is correlated only by equalities in WHERE.
+	DecorrelateQuantified
+	// DecorrelateArray turns ARRAY(subquery) into a left join with array_agg, under the
+	// conditions of DecorrelateQuantified and without DISTINCT.
+	DecorrelateArray
+	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
+	// subqueries that only filter apply. The query is uncorrelated, or has only GROUP BY and HAVING
+	// and is correlated by equalities, whose columns are added to the group key.
+	WrapSubquery
+	// FlattenJoins merges inner joins into the surrounding product. The join is no ASOF join
+	// and its condition is not volatile.
+	FlattenJoins
+	// ReduceOuterJoin turns an outer join into an inner or one-sided join under a predicate that
+	// rejects its NULL-extended rows.
+	ReduceOuterJoin
+	// PushJoinPredicate moves WHERE predicates to the preserved side of an outer join, and ON
+	// predicates to its nullable side. The predicate is not volatile.
+	PushJoinPredicate
+	// FactorOr extracts the conjuncts that all arms of an OR share, and derives a filter for each
+	// table from the arms. The OR is not volatile and has no subquery.
+	FactorOr
+	// SemiJoin turns IN, EXISTS and NOT EXISTS in WHERE into a semi or anti join. The subquery
+	// only filters, is correlated only in WHERE, and shares an equality with the outer query. If it is
+	// correlated, its predicates are not volatile.
+	SemiJoin
+	// NotInJoin extends SemiJoin to an uncorrelated NOT IN, as a NULL-aware anti join.
+	NotInJoin
+	// PropagateEqualities builds equivalence classes from equi-join predicates between columns
+	// of the same type, and copies comparisons with constants to all columns of a class.
+	PropagateEqualities
+	// ReorderJoins orders inner joins by cost. No input is lateral.
+	ReorderJoins
+	// SemiJoinReduction filters the right side of a join by the keys of the left side, which is
+	// read a second time. The second read must return the same keys; see repeatable and
+	// needsAllMatches.
+	SemiJoinReduction
+	// DistinctSemiKeys removes duplicate keys from the right side of a semi or anti join that has
+	// no residual predicate.
+	DistinctSemiKeys
+	// LeafJoin runs an uncorrelated inner, left, semi or anti equi-join in the leaf that is its
+	// left side. Servers can evaluate its keys and predicate.
+	LeafJoin
+	// PrecomputeSubquery evaluates an uncorrelated, non-volatile subquery before the scan whose
+	// filter contains it.
+	PrecomputeSubquery
+	// ParameterizeScan rescans a large table for each outer row, with the outer values as
+	// constants in its filter.
+	ParameterizeScan
+	// DistinctToGroup turns SELECT DISTINCT over tables into GROUP BY. The query has no
+	// aggregation or window function, and its outputs are not volatile, set-returning or subqueries.
+	DistinctToGroup
+	// ShareSums computes sum(a + c) from sum(a) and count(a). a is a smallint column and c is
+	// small enough to rule out an overflow.
+	ShareSums
+	// PartialAggregation aggregates in leaves. Servers can evaluate all keys and arguments, and
+	// no aggregate has ORDER BY.
+	PartialAggregation
+	// PushIntoUnion applies projections, partial aggregation and limits to each branch of a
+	// UNION ALL whose branches are all plain scans with the same column types.
+	PushIntoUnion
+	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
+	// projections without set-returning functions.
+	PushLimit
+	// PushHaving lets servers drop finished groups by HAVING. There are no grouping sets.
+	PushHaving
+	// WindowTopN keeps only the first rows of each window partition under an upper bound on a
+	// rank. All window functions of the query are ranks over the same window.
+	WindowTopN
+	// UnwrapCast compares a column with a constant in the column's own type. The cast on the
+	// column preserves every value; see preservesValues.
+	UnwrapCast
+	// PushNot moves NOT inwards by De Morgan's laws and negated operators.
+	PushNot
+	// MergeComparisons turns comparisons of one non-volatile expression with constants into an
+	// IN list.
+	MergeComparisons
+
+	// All is the set of all rules.
+	All Set = 1<<iota - 1
+)
+
+// Speculative may evaluate an expression for rows that the query as written never reaches, and
+// so raise a spurious error. Options.KeepSubqueries disables them.
+const Speculative = EagerAggregation | EagerKeyAggregation | SplitAggregation |
+	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
+	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
+
+var ruleNames = map[Set]string{
+	InlineCTE:             "inline_cte",
+	PullUpSubquery:        "pull_up_subquery",
+	PushPredicate:         "push_predicate",
+	PruneColumns:          "prune_columns",
+	SimplifyExists:        "simplify_exists",
+	EagerAggregation:      "eager_aggregation",
+	EagerKeyAggregation:   "eager_key_aggregation",
+	SplitAggregation:      "split_aggregation",
+	DecorrelateScalar:     "decorrelate_scalar",
+	DecorrelateExists:     "decorrelate_exists",
+	DecorrelateQuantified: "decorrelate_quantified",
+	DecorrelateArray:      "decorrelate_array",
+	WrapSubquery:          "wrap_subquery",
+	FlattenJoins:          "flatten_joins",
+	ReduceOuterJoin:       "reduce_outer_join",
+	PushJoinPredicate:     "push_join_predicate",
+	FactorOr:              "factor_or",
+	SemiJoin:              "semi_join",
+	NotInJoin:             "not_in_join",
+	PropagateEqualities:   "propagate_equalities",
+	ReorderJoins:          "reorder_joins",
+	SemiJoinReduction:     "semi_join_reduction",
+	DistinctSemiKeys:      "distinct_semi_keys",
+	LeafJoin:              "leaf_join",
+	PrecomputeSubquery:    "precompute_subquery",
+	ParameterizeScan:      "parameterize_scan",
+	DistinctToGroup:       "distinct_to_group",
+	ShareSums:             "share_sums",
+	PartialAggregation:    "partial_aggregation",
+	PushIntoUnion:         "push_into_union",
+	PushLimit:             "push_limit",
+	PushHaving:            "push_having",
+	WindowTopN:            "window_top_n",
+	UnwrapCast:            "unwrap_cast",
+	PushNot:               "push_not",
+	MergeComparisons:      "merge_comparisons",
+}
+
+// allRulesName stands for All in a list of rules.
+const allRulesName = "all"
+
+// Parse parses a comma-separated list of rule names, in which "all" means every rule. An
+// unknown name is an error with SQLSTATE 22023.
+func Parse(list string) (Set, error) {
+	var set Set
+	for name := range strings.SplitSeq(list, ",") {
+		name = strings.ToLower(strings.TrimSpace(name))
+		named := rulesNamed(name)
+		if named == 0 && name != "" {
+			return 0, sqlerr.New(sqlerr.InvalidParameter, "unrecognized planner rule %q", name).
+				WithHint("Available rules: %s.", strings.Join(All.Names(), ", "))
+		}
+		set |= named
+	}
+	return set, nil
+}
+
+func rulesNamed(name string) Set {
+	if name == allRulesName {
+		return All
+	}
+	for rule, n := range ruleNames {
+		if n == name {
+			return rule
+		}
+	}
+	return 0
+}
+
+// Names returns the names of the rules in the set.
+func (r Set) Names() []string {
+	var names []string
+	for rule := Set(1); rule <= All; rule <<= 1 {
+		if r&rule != 0 {
+			names = append(names, ruleNames[rule])
+		}
+	}
+	return names
+}
+
+// String returns the set in the form that Parse reads.
+func (r Set) String() string {
+	if r == All {
+		return allRulesName
+	}
+	return strings.Join(r.Names(), ",")
+}
+
+// Config says which rules may run. Its zero value enables all of them.
+type Config struct{ Disabled Set }
+
+func (c Config) Enabled(rule Set) bool { return c.Disabled&rule == 0 }

@@ -1,0 +1,159 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// equivalenceClass is a set of columns that inner join predicates make equal: a = b AND b = c
+// yields {a, b, c}. Any two members can join their relations, so the join order does not depend on
+// how the predicates are written.
+//
+// A held column has a use count that keeps it in the output of its subtree. One held column per
+// subtree suffices until the whole class is joined.
+type equivalenceClass struct {
+	eq   *plan.Call // one of the original predicates
+	vars []*logical.ColumnVar
+	held []bool
+}
+
+// buildClasses moves the column equalities from j.joins into equivalence classes. It propagates
+// constant bounds within each class, and compares members of the same item in that item's filter.
+func (j *joiner) buildClasses() {
+	var rest []plan.Expr
+	for _, c := range j.joins {
+		a, b, ok := logical.EqualColumns(c)
+		if !ok || j.itemOf(a) == j.itemOf(b) {
+			rest = append(rest, c)
+			continue
+		}
+		j.unite(c.(*plan.Call), a, b)
+	}
+	j.joins = rest
+	for _, k := range j.classes {
+		j.propagateBounds(k)
+		k.held = make([]bool, len(k.vars))
+		for i, v := range k.vars {
+			first := slices.IndexFunc(k.vars, func(o *logical.ColumnVar) bool { return j.itemOf(o) == j.itemOf(v) })
+			if first < i {
+				c := k.between(k.vars[first], v)
+				j.own[j.itemOf(v)] = append(j.own[j.itemOf(v)], c)
+				j.p.uses.Hold(c)
+				continue
+			}
+			k.held[i] = true
+			j.p.uses.Add(v, 1)
+		}
+	}
+}
+
+// unite merges the classes of two columns.
+func (j *joiner) unite(c *plan.Call, a, b *logical.ColumnVar) {
+	j.p.uses.Drop(c)
+	ka, kb := j.classOf(a), j.classOf(b)
+	switch {
+	case ka == nil && kb == nil:
+		j.classes = append(j.classes, &equivalenceClass{eq: c, vars: []*logical.ColumnVar{a, b}})
+	case ka == nil:
+		kb.vars = append(kb.vars, a)
+	case kb == nil:
+		ka.vars = append(ka.vars, b)
+	case ka != kb:
+		ka.vars = append(ka.vars, kb.vars...)
+		j.classes = slices.DeleteFunc(j.classes, func(k *equivalenceClass) bool { return k == kb })
+	}
+}
+
+func (j *joiner) classOf(v *logical.ColumnVar) *equivalenceClass {
+	for _, k := range j.classes {
+		if slices.ContainsFunc(k.vars, func(o *logical.ColumnVar) bool { return plan.SameExpr(o, v) }) {
+			return k
+		}
+	}
+	return nil
+}
+
+// itemOf returns the item that a column belongs to.
+func (j *joiner) itemOf(v *logical.ColumnVar) int {
+	return slices.IndexFunc(j.rels, func(r logical.RelSet) bool { return r[v.Rel] })
+}
+
+// between returns the condition that two columns of the class are equal.
+func (k *equivalenceClass) between(a, b *logical.ColumnVar) plan.Expr {
+	return &plan.Call{Fn: k.eq.Fn, Args: []plan.Expr{a, b}, Typ: k.eq.Typ}
+}
+
+// propagateBounds copies comparisons with constants to all columns of a class.
+func (j *joiner) propagateBounds(k *equivalenceClass) {
+	type found struct {
+		v    *logical.ColumnVar
+		cond plan.Expr
+	}
+	var list []found
+	for _, v := range k.vars {
+		for _, c := range j.own[j.itemOf(v)] {
+			if boundsOnly(c, v) {
+				list = append(list, found{v, c})
+			}
+		}
+	}
+	for _, f := range list {
+		for _, v := range k.vars {
+			if plan.SameExpr(v, f.v) {
+				continue
+			}
+			c := plan.Rewrite(f.cond, func(x plan.Expr) plan.Expr {
+				if plan.SameExpr(x, f.v) {
+					return v
+				}
+				return x
+			})
+			i := j.itemOf(v)
+			if !slices.ContainsFunc(j.own[i], func(o plan.Expr) bool { return plan.SameExpr(o, c) }) {
+				j.own[i] = append(j.own[i], c)
+				j.p.uses.Hold(c)
+			}
+		}
+	}
+}
+
+// boundsOnly reports whether c compares v with values that are constant during one execution.
+func boundsOnly(c plan.Expr, v *logical.ColumnVar) bool {
+	switch c := c.(type) {
+	case *plan.In:
+		return plan.SameExpr(c.Arg, v)
+	case *plan.Call:
+		return len(c.Args) == 2 && plan.IsComparison(c.Fn.Name) && c.Fn.Name != "<>" &&
+			(plan.SameExpr(c.Args[0], v) && norm.FoldsAtBind(c.Args[1]) || plan.SameExpr(c.Args[1], v) && norm.FoldsAtBind(c.Args[0]))
+	}
+	return false
+}
+
+// joinPredicate returns the equality that joins two subtrees, or nil if one has no member of the
+// class. The predicate takes over the use counts of both columns. The left column stays held if
+// other members remain to be joined.
+func (k *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logical.UseCounts) plan.Expr {
+	l, r, others := -1, -1, false
+	for i, v := range k.vars {
+		switch {
+		case !k.held[i]:
+		case left[v.Rel]:
+			l = i
+		case right[v.Rel]:
+			r = i
+		default:
+			others = true
+		}
+	}
+	if l < 0 || r < 0 {
+		return nil
+	}
+	k.held[r], k.held[l] = false, others
+	if others {
+		uses.Add(k.vars[l], 1)
+	}
+	return k.between(k.vars[l], k.vars[r])
+}

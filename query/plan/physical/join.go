@@ -1,0 +1,388 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// joiner plans an inner join of any number of FROM items.
+type joiner struct {
+	p     *planner
+	outer *outerLink
+	items []logical.FromItem
+	rels  []logical.RelSet // relations of each item
+	deps  []logical.RelSet // siblings that an item refers to laterally
+	local logical.RelSet   // all relations of the group
+
+	own     [][]plan.Expr // single-item predicates, by item
+	joins   []plan.Expr   // predicates on several items
+	tops    []plan.Expr   // predicates on no item
+	semis   []*plannedSemi
+	classes []*equivalenceClass
+}
+
+// planFrom plans a list of FROM items and their predicates.
+func (p *planner) planFrom(items []logical.FromItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
+	items, where = logical.Flatten(items, where, p.rules)
+	if p.rules.Enabled(optrule.FactorOr) {
+		where = factorOrs(where, p.uses)
+	}
+	j := joiner{p: p, outer: outer, items: items, local: logical.RelSet{}}
+	for _, it := range items {
+		r := logical.RelsOf(it)
+		j.rels = append(j.rels, r)
+		j.local = j.local.Union(r)
+	}
+	for _, it := range items {
+		j.deps = append(j.deps, logical.DependsOn(it, j.local))
+	}
+	j.own = make([][]plan.Expr, len(items))
+	for _, c := range where {
+		j.place(c)
+	}
+	return j.plan()
+}
+
+// place classifies a predicate by the items that it references.
+func (j *joiner) place(c plan.Expr) {
+	if s, ok := logical.MatchSemiJoin(c, j.local, j.p.rules); ok {
+		j.semis = append(j.semis, &plannedSemi{SemiJoinSpec: s})
+		return
+	}
+	used := j.local.Used(c)
+	if len(used) == 0 && (len(j.items) == 0 || !norm.FoldsAtBind(c)) {
+		j.tops = append(j.tops, c)
+		return
+	}
+	for i, r := range j.rels {
+		if r.ContainsAll(used) {
+			j.own[i] = append(j.own[i], c)
+			return
+		}
+	}
+	j.joins = append(j.joins, c)
+}
+
+func (j *joiner) plan() (plan.Node, *layout, error) {
+	var n plan.Node
+	var l *layout
+	var err error
+	if j.keepsWrittenOrder() {
+		n, l, err = j.inOrder()
+	} else {
+		n, l, err = j.byCost()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, s := range j.semis {
+		if n, l, err = j.semi(n, l, s); err != nil {
+			return nil, nil, err
+		}
+	}
+	n, err = j.p.filter(n, l, j.tops)
+	return n, l, err
+}
+
+// keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
+// items, one is lateral, or all are virtual tables without lookups.
+func (j *joiner) keepsWrittenOrder() bool {
+	if len(j.items) < 2 || len(j.items) > maxOrdered || !j.p.rules.Enabled(optrule.ReorderJoins) {
+		return true
+	}
+	choice := false
+	for i, it := range j.items {
+		if len(j.deps[i]) > 0 {
+			return true
+		}
+		logical.EachRelation(it, func(r *logical.Relation) {
+			choice = choice || r.Table == nil || r.Table.Table != nil || r.Table.Virtual != nil && r.Table.Virtual.Finds != nil
+		})
+	}
+	return !choice
+}
+
+// inOrder joins the items as they are written.
+func (j *joiner) inOrder() (plan.Node, *layout, error) {
+	n, l := oneRow(), newLayout(nil, j.outer)
+	have := logical.RelSet{}
+	left := make([]int, len(j.items))
+	for i := range left {
+		left[i] = i
+	}
+	for first := true; len(left) > 0; first = false {
+		k := j.pick(left, have)
+		i := left[k]
+		left = slices.Delete(left, k, k+1)
+		var err error
+		if n, l, err = j.add(n, l, i, have, first); err != nil {
+			return nil, nil, err
+		}
+		have = have.Union(j.rels[i])
+	}
+	return n, l, nil
+}
+
+// pick chooses the next item in FROM order, preferring one that avoids a cross join.
+func (j *joiner) pick(left []int, have logical.RelSet) int {
+	fallback := -1
+	used := make([]logical.RelSet, len(j.joins))
+	for i, c := range j.joins {
+		used[i] = j.local.Used(c)
+	}
+	for k, i := range left {
+		if !have.ContainsAll(j.deps[i]) {
+			continue
+		}
+		if fallback < 0 {
+			fallback = k
+		}
+		if len(have) == 0 || len(used) == 0 {
+			break
+		}
+		for _, u := range used {
+			if j.rels[i].Intersects(u) && u.Within(have, j.rels[i]) {
+				return k
+			}
+		}
+	}
+	// Lateral references form no cycles, so one item is always free.
+	return max(fallback, 0)
+}
+
+// add joins item i to the plan built so far.
+func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first bool) (plan.Node, *layout, error) {
+	outer := j.outer
+	lateral := len(j.deps[i]) > 0
+	if lateral {
+		outer = &outerLink{layout: l}
+	}
+	rn, rl, err := j.p.item(j.items[i], j.own[i], outer)
+	if err != nil {
+		return nil, nil, err
+	}
+	if first {
+		return rn, rl, nil
+	}
+	with := have.Union(j.rels[i])
+	var conds, rest []plan.Expr
+	for _, c := range j.joins {
+		if with.ContainsAll(j.local.Used(c)) {
+			conds = append(conds, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	j.joins = rest
+	join, out, err := j.p.join(plan.JoinInner, n, l, have, rn, rl, j.rels[i], conds)
+	if err != nil {
+		return nil, nil, err
+	}
+	if lateral {
+		join.Lateral = true
+		join.KeysToResidual()
+		return join, out, nil
+	}
+	fused, out := j.p.fuse(join, out)
+	return fused, out, nil
+}
+
+// join builds a Join and splits its predicates into keys and a residual.
+func (p *planner) join(kind plan.JoinKind, ln plan.Node, ll *layout, lrels logical.RelSet, rn plan.Node, rl *layout, rrels logical.RelSet, conds []plan.Expr) (*plan.Join, *layout, error) {
+	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
+	// The right input of a lateral join is one level deeper, but its keys belong to the join. Like all
+	// expressions of an operator, they count outer references from the operator's own level.
+	if rl.outer != ll.outer {
+		rl = newLayout(rl.exprs, ll.outer)
+	}
+	out := &plan.Join{Kind: kind, Left: ln, Right: rn, Out: append(slices.Clone(ln.Columns()), rn.Columns()...)}
+	var residual []plan.Expr
+	for _, c := range conds {
+		l, r, ok := logical.EquiJoinKeys(c, lrels, rrels)
+		if !ok {
+			x, err := p.lower(c, both)
+			if err != nil {
+				return nil, nil, err
+			}
+			residual = append(residual, x)
+			continue
+		}
+		lk, err := p.lower(l, ll)
+		if err != nil {
+			return nil, nil, err
+		}
+		rk, err := p.lower(r, rl)
+		if err != nil {
+			return nil, nil, err
+		}
+		out.LeftKeys, out.RightKeys = append(out.LeftKeys, lk), append(out.RightKeys, rk)
+	}
+	for _, c := range conds {
+		p.uses.Release(c, lrels, rrels)
+	}
+	out.Residual = plan.Conjoin(residual)
+	if kind == plan.JoinInner && len(conds) == 0 {
+		out.Kind = plan.JoinCross
+	}
+	return out, both, nil
+}
+
+// item plans one item and the conditions on it alone.
+func (p *planner) item(it logical.FromItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
+	switch it := it.(type) {
+	case *logical.RelItem:
+		return p.scan(it.Rel, where, outer)
+	case *logical.JoinItem:
+		if it.Asof || it.Kind == plan.JoinSemi || it.Kind == plan.JoinAnti {
+			return p.extendedJoin(it, where, outer)
+		}
+		return p.outerJoin(it, where, outer)
+	}
+	g := it.(*logical.FromGroup)
+	return p.planFrom(g.Items, append(slices.Clone(g.Where), where...), outer)
+}
+
+// pushesPastJoin reports whether a predicate may be evaluated on an input of a join.
+func (p *planner) pushesPastJoin(c plan.Expr) bool {
+	return p.rules.Enabled(optrule.PushJoinPredicate) && !logical.HasVolatile(c)
+}
+
+// outerJoin plans LEFT, RIGHT and FULL JOIN, and an inner join that was not flattened. Conditions of
+// WHERE move to the side whose rows are kept, those of ON to the side whose rows are not. In an
+// inner join, both kinds can become join keys or move to either side.
+func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
+	lrels, rrels := logical.RelsOf(j.Left), logical.RelsOf(j.Right)
+	all := lrels.Union(rrels)
+	var lown, rown, on, above []plan.Expr
+	conds, inner := slices.Clip(j.On), j.Kind == plan.JoinInner
+	for _, c := range where {
+		used := all.Used(c)
+		switch {
+		case !p.pushesPastJoin(c):
+			above = append(above, c)
+		case inner && !logical.HasSubExpr(c):
+			conds = append(conds, c)
+		case j.Kind == plan.JoinLeft && lrels.ContainsAll(used):
+			lown = append(lown, c)
+		case j.Kind == plan.JoinRight && rrels.ContainsAll(used):
+			rown = append(rown, c)
+		default:
+			above = append(above, c)
+		}
+	}
+	for _, c := range conds {
+		used := all.Used(c)
+		switch {
+		case len(used) == 0 || !p.pushesPastJoin(c):
+			on = append(on, c)
+		case (inner || j.Kind == plan.JoinLeft) && rrels.ContainsAll(used):
+			rown = append(rown, c)
+		case (inner || j.Kind == plan.JoinRight) && lrels.ContainsAll(used):
+			lown = append(lown, c)
+		default:
+			on = append(on, c)
+		}
+	}
+	ln, ll, err := p.planFrom([]logical.FromItem{j.Left}, lown, outer)
+	if err != nil {
+		return nil, nil, err
+	}
+	router := outer
+	lateral := len(logical.DependsOn(j.Right, lrels)) > 0
+	if lateral {
+		router = &outerLink{layout: ll}
+	}
+	rn, rl, err := p.planFrom([]logical.FromItem{j.Right}, rown, router)
+	if err != nil {
+		return nil, nil, err
+	}
+	if j.Kind == plan.JoinRight && !lateral && plan.IsPlainScan(rn) && p.rules.Enabled(optrule.LeafJoin) {
+		j = &logical.JoinItem{Kind: plan.JoinLeft, Left: j.Right, Right: j.Left, On: j.On}
+		ln, ll, lrels, rn, rl, rrels = rn, rl, rrels, ln, ll, lrels
+	}
+	join, l, err := p.join(j.Kind, ln, ll, lrels, rn, rl, rrels, on)
+	if err != nil {
+		return nil, nil, err
+	}
+	if lateral {
+		join.Lateral = true
+		join.KeysToResidual()
+		n, err := p.filter(join, l, above)
+		return n, l, err
+	}
+	n, l := p.fuse(join, l)
+	n, err = p.filter(n, l, above)
+	return n, l, err
+}
+
+// chooseSides selects the build side and the lookup side of a join that runs on the broker.
+func (p *planner) chooseSides(j *plan.Join) *plan.Join {
+	j.Lookup = p.lookupSide(j)
+	j.BuildLeft = j.Lookup == plan.NoSide && !j.Lateral && !j.NullAware && j.Asof == nil && len(j.LeftKeys) > 0 && !hasSubquery(j.Residual) &&
+		p.est.Cardinality(j.Left).Rows*2 < p.est.Cardinality(j.Right).Rows
+	return j
+}
+
+// hasSubquery reports whether e has a subquery. Its plan references the joined columns by position,
+// so the sides cannot be swapped.
+func hasSubquery(e plan.Expr) bool {
+	return plan.Contains(e, func(e plan.Expr) bool { _, ok := e.(*plan.Subquery); return ok })
+}
+
+// extendedJoin plans ASOF, SEMI and ANTI JOIN. Predicates on the right side alone are applied
+// before matching.
+func (p *planner) extendedJoin(j *logical.JoinItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
+	lrels, rrels := logical.RelsOf(j.Left), logical.RelsOf(j.Right)
+	all := lrels.Union(rrels)
+	if len(logical.DependsOn(j.Right, lrels)) > 0 {
+		return nil, nil, sqlerr.Unsupported("LATERAL in an ASOF, SEMI or ANTI JOIN")
+	}
+	keepsAll := j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti // left rows that fail ON are preserved
+	var lown, rown, on, above []plan.Expr
+	for _, c := range where {
+		if lrels.ContainsAll(all.Used(c)) && p.pushesPastJoin(c) {
+			lown = append(lown, c)
+		} else {
+			above = append(above, c)
+		}
+	}
+	for _, c := range j.On {
+		used := all.Used(c)
+		switch {
+		case len(used) > 0 && rrels.ContainsAll(used):
+			rown = append(rown, c)
+		case len(used) > 0 && lrels.ContainsAll(used) && !keepsAll:
+			lown = append(lown, c)
+		default:
+			on = append(on, c)
+		}
+	}
+	ln, ll, err := p.planFrom([]logical.FromItem{j.Left}, lown, outer)
+	if err != nil {
+		return nil, nil, err
+	}
+	rn, rl, err := p.planFrom([]logical.FromItem{j.Right}, rown, outer)
+	if err != nil {
+		return nil, nil, err
+	}
+	join, l, err := p.join(j.Kind, ln, ll, lrels, rn, rl, rrels, on)
+	if err != nil {
+		return nil, nil, err
+	}
+	var n plan.Node = join
+	if j.Asof {
+		if err := join.ExtractAsof(); err != nil {
+			return nil, nil, err
+		}
+	} else {
+		join.Out = join.Out[:len(ln.Columns())]
+		n, l = p.fuse(join, ll)
+	}
+	n, err = p.filter(n, l, above)
+	return n, l, err
+}

@@ -1,0 +1,245 @@
+package physical
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+)
+
+// itemSet is a bit set of join inputs.
+type itemSet uint64
+
+const (
+	// exhaustive is the largest join that is ordered by dynamic programming. Larger joins are
+	// ordered greedily.
+	exhaustive = 8
+	// maxOrdered is the largest join that is reordered at all.
+	maxOrdered = 48
+)
+
+// Join costs. The unit is one probe of a small hash table.
+const (
+	costBuild   = 10.0 // producing, sending and inserting a build row
+	costRow     = 0.5  // an output row
+	costBroker  = 20.0 // a row that is joined at the broker rather than in a leaf
+	costPair    = 0.5  // a pair of rows in a nested loop
+	smallTable  = 50_000
+	mediumTable = 1_000_000
+	// costStage is the latency of a leaf that waits for a build side with joins of its own.
+	costStage = 25_000.0
+	// costMoreKeys is the cost factor of a multi-column key. A single-column key is probed once per
+	// dictionary value and filters the scan.
+	costMoreKeys = 6.0
+)
+
+// maxBuildRows is the largest estimated build side that is broadcast to leaves.
+const maxBuildRows = 1 << 25
+
+// joinTree is a tree of hash joins. probe and build are nil for a single input.
+type joinTree struct {
+	set          itemSet
+	probe, build *joinTree
+	cost         float64
+	leaf         bool // the join runs inside a leaf
+}
+
+// joinEdge is an edge of the join graph. An equi-join edge has a key for each side, and an
+// equivalence class has one for each item.
+type joinEdge struct {
+	set         itemSet
+	selectivity float64 // selectivity; 0 for an equi-join
+	keys        []joinKey
+}
+
+type joinKey struct {
+	set        itemSet
+	distinct   float64
+	lookupRows float64 // rows per lookup key; 0 if lookups are unsupported
+}
+
+// orderer searches for the cheapest order of an inner join.
+type orderer struct {
+	rows  []float64 // output rows of each item
+	reads []float64 // rows scanned for each item
+	leaf  []bool    // whether the item is a leaf that may take joins
+	edges []joinEdge
+	memo  map[itemSet]float64
+}
+
+// order returns the cheapest tree that is found.
+func (o *orderer) order() *joinTree {
+	o.memo = map[itemSet]float64{}
+	if len(o.rows) <= exhaustive {
+		return o.enumerate()
+	}
+	return o.greedy()
+}
+
+func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaf: o.leaf[i]} }
+
+// enumerate finds the cheapest bushy tree by dynamic programming over subsets.
+func (o *orderer) enumerate() *joinTree {
+	full := itemSet(1)<<len(o.rows) - 1
+	best := make([]*joinTree, full+1)
+	for i := range o.rows {
+		best[1<<i] = o.single(i)
+	}
+	for set := itemSet(1); set <= full; set++ {
+		if best[set] != nil {
+			continue
+		}
+		// On a tie, the first item stays on the probe side.
+		for probe := set & -set; probe != set; probe = (probe - set) & set {
+			o.try(&best[set], best[probe], best[set^probe])
+		}
+	}
+	return best[full]
+}
+
+// try replaces *best if joining probe and build is cheaper.
+func (o *orderer) try(best **joinTree, probe, build *joinTree) {
+	cost, leaf := o.cost(probe, build)
+	if *best == nil || cost < (*best).cost {
+		*best = &joinTree{set: probe.set | build.set, probe: probe, build: build, cost: cost, leaf: leaf}
+	}
+}
+
+// greedy repeatedly joins the cheapest pair of trees. Cross joins come last: they are cheap for
+// small tables, but multiply the cost of all later joins.
+func (o *orderer) greedy() *joinTree {
+	var left []*joinTree
+	for i := range o.rows {
+		left = append(left, o.single(i))
+	}
+	for len(left) > 1 {
+		probe, build, least, withKey := 0, 0, math.Inf(1), false
+		for i := range left {
+			for k := range left {
+				if i == k {
+					continue
+				}
+				_, _, keyed := o.matches(left[i].set, left[k].set)
+				// The cost of the subtrees is sunk.
+				cost, _ := o.cost(left[i], left[k])
+				cost -= left[i].cost + left[k].cost
+				if keyed && !withKey || keyed == withKey && cost < least {
+					probe, build, least, withKey = i, k, cost, keyed
+				}
+			}
+		}
+		var next *joinTree
+		o.try(&next, left[probe], left[build])
+		left[probe] = next
+		left = slices.Delete(left, build, build+1)
+	}
+	return left[0]
+}
+
+// cost returns what a join and all that is below it cost, and whether it runs inside
+// of a leaf.
+func (o *orderer) cost(probe, build *joinTree) (cost float64, leaf bool) {
+	p, b, out := o.size(probe.set), o.size(build.set), o.size(probe.set|build.set)
+	cost = probe.cost + build.cost + b*costBuild + out*costRow
+	if _, _, keyed := o.matches(probe.set, build.set); !keyed {
+		return cost + (p+b)*costBroker + p*b*costPair, false
+	}
+	cost += p * probeCost(b) * o.keyCost(probe.set, build.set)
+	if build.probe != nil {
+		cost += costStage
+	}
+	if leaf = probe.leaf && b <= maxBuildRows; !leaf {
+		cost += (p + b + out) * costBroker
+	}
+	return cost, leaf
+}
+
+// keyCost returns the probe cost factor for the number of key columns.
+func (o *orderer) keyCost(probe, build itemSet) float64 {
+	keys := 0
+	for i := range o.edges {
+		if _, _, ok := o.edges[i].sides(probe, build); ok {
+			keys++
+		}
+	}
+	if keys > 1 {
+		return costMoreKeys
+	}
+	return 1
+}
+
+// probeCost grows as the hash table outgrows the CPU caches.
+func probeCost(rows float64) float64 {
+	switch {
+	case rows <= smallTable:
+		return 1
+	case rows <= mediumTable:
+		return 2
+	}
+	return 4
+}
+
+// size estimates the rows of a join. It always adds the smallest item last, so that the estimate is
+// independent of the join order.
+func (o *orderer) size(set itemSet) float64 {
+	if set&(set-1) == 0 {
+		return o.rows[bits.TrailingZeros64(uint64(set))]
+	}
+	if n, ok := o.memo[set]; ok {
+		return n
+	}
+	last, least := 0, math.Inf(1)
+	for s := set; s != 0; s &= s - 1 {
+		if i := bits.TrailingZeros64(uint64(s)); o.rows[i] < least {
+			last, least = i, o.rows[i]
+		}
+	}
+	rest := set &^ (1 << last)
+	keys, share, keyed := o.matches(rest, 1<<last)
+	n := o.size(rest) * least * share
+	if keyed {
+		n *= keys
+	}
+	n = max(n, 1)
+	o.memo[set] = n
+	return n
+}
+
+// matches returns the selectivities of the equi-join keys and of the other predicates between a and
+// b, and whether there is a key.
+func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
+	left, right, share := 1.0, 1.0, 1.0
+	for i := range o.edges {
+		e := &o.edges[i]
+		if e.set&a == 0 || e.set&b == 0 {
+			continue
+		}
+		if l, r, ok := e.sides(a, b); ok {
+			left, right, keyed = left*l, right*r, true
+		} else if e.set&^(a|b) == 0 && e.selectivity > 0 {
+			share *= e.selectivity
+		}
+	}
+	return costmodel.JoinSelectivity(min(left, o.size(a)), min(right, o.size(b))), share, keyed
+}
+
+// sides returns the distinct key count on each side of an equi-join edge.
+func (e *joinEdge) sides(a, b itemSet) (left, right float64, ok bool) {
+	for _, k := range e.keys {
+		switch {
+		case k.set&^a == 0:
+			left = least(left, k.distinct)
+		case k.set&^b == 0:
+			right = least(right, k.distinct)
+		}
+	}
+	return left, right, left > 0 && right > 0
+}
+
+func least(have, next float64) float64 {
+	if have == 0 {
+		return next
+	}
+	return min(have, next)
+}

@@ -1,0 +1,45 @@
+package physical
+
+import (
+	"testing"
+)
+
+// TestManyTablesJoinByKeys checks that the greedy search avoids cross joins of small tables,
+// although each is locally cheapest.
+func TestManyTablesJoinByKeys(t *testing.T) {
+	o := &orderer{rows: []float64{1_000_000}, leaf: []bool{true}}
+	for i := range exhaustive + 2 {
+		o.rows, o.leaf = append(o.rows, float64(1+10*i)), append(o.leaf, true)
+		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: 1000}, {set: 2 << i, distinct: float64(1 + 10*i)}}})
+	}
+	var visit func(*joinTree)
+	visit = func(tree *joinTree) {
+		if tree.probe == nil {
+			return
+		}
+		if _, _, keyed := o.matches(tree.probe.set, tree.build.set); !keyed {
+			t.Errorf("%b and %b are joined without a key", tree.probe.set, tree.build.set)
+		}
+		visit(tree.probe)
+		visit(tree.build)
+	}
+	tree := o.order()
+	visit(tree)
+	if tree.set != 1<<len(o.rows)-1 {
+		t.Errorf("%b are joined of %d tables", tree.set, len(o.rows))
+	}
+}
+
+// TestStarsAreReadOnce checks that a star join probes each dimension separately. A cross product of
+// the dimensions is small, but its multi-column key cannot filter the scan.
+func TestStarsAreReadOnce(t *testing.T) {
+	o := &orderer{rows: []float64{600_000, 120, 8, 2191}, leaf: []bool{true, true, true, true}}
+	for i, distinct := range []float64{3000, 200, 2406} {
+		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: distinct}, {set: 2 << i, distinct: o.rows[i+1]}}})
+	}
+	for tree := o.order(); tree.probe != nil; tree = tree.probe {
+		if tree.probe.set&1 == 0 || tree.build.probe != nil {
+			t.Errorf("%b are probed with %b", tree.build.set, tree.probe.set)
+		}
+	}
+}

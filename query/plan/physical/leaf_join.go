@@ -1,0 +1,134 @@
+package physical
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// fuse pushes a join into the leaf on its left, if servers can run it. l is the join's layout. The
+// returned layout omits the columns that are no longer used.
+//
+// A join with a correlated input is not pushed, so that the other input is read only once.
+func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
+	if p.rules.Enabled(optrule.SemiJoinReduction) {
+		p.reduceRightSide(j)
+	}
+	if p.rules.Enabled(optrule.DistinctSemiKeys) {
+		p.distinctKeys(j)
+	}
+	if !p.rules.Enabled(optrule.LeafJoin) || !plan.IsPlainScan(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.Cardinality(j.Right).Rows > maxBuildRows || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
+		return p.chooseSides(j), l
+	}
+	leaf := *j.Left.(*plan.Leaf)
+	build, keys := p.buildSide(j)
+	f := leafFuser{leaf: &leaf, left: j.Left.(*plan.Leaf), build: build, cols: map[int]int{}}
+	f.leaf.Cols = slices.Clip(leaf.Cols)
+	lj := plan.LeafJoin{Kind: j.Kind, Build: build, BuildKeys: keys, NullAware: j.NullAware}
+	for _, k := range j.LeftKeys {
+		lj.Keys = append(lj.Keys, f.expr(k))
+	}
+	lj.Residual = f.expr(j.Residual)
+	for _, e := range append(slices.Clone(lj.Keys), lj.Residual) {
+		if e != nil && !norm.LeafSafe(e, p.dialect) {
+			return p.chooseSides(j), l
+		}
+	}
+	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
+	var kept []plan.Expr
+	for i, e := range l.exprs {
+		if v, ok := e.(*logical.ColumnVar); ok && p.uses.Count(v.Rel, v.Col) <= 0 {
+			continue
+		}
+		kept = append(kept, e)
+		c := j.Out[i]
+		leaf.Output = append(leaf.Output, f.column(i))
+		leaf.OutNames = append(leaf.OutNames, c.Name)
+		leaf.Out = append(leaf.Out, c)
+	}
+	leaf.Joins = append(slices.Clip(leaf.Joins), lj)
+	leaf.DropUnread()
+	p.fused = true
+	return &leaf, newLayout(kept, l.outer)
+}
+
+// leafKind reports whether leaves do joins of that kind.
+func leafKind(j *plan.Join) bool {
+	switch j.Kind {
+	case plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:
+		return !j.Lateral && j.Asof == nil
+	}
+	return false
+}
+
+// buildSide returns the right side of a join with its keys among its columns.
+func (p *planner) buildSide(j *plan.Join) (plan.Node, []int) {
+	cols := j.Right.Columns()
+	exprs, out := plan.ColumnRefs(j.Right), slices.Clone(cols)
+	keys := make([]int, len(j.RightKeys))
+	for i, k := range j.RightKeys {
+		if c, ok := k.(*plan.ColRef); ok {
+			keys[i] = c.Index
+			continue
+		}
+		keys[i] = len(exprs)
+		exprs = append(exprs, k)
+		out = append(out, plan.OutCol{Name: "key" + strconv.Itoa(i+1), Type: k.Type()})
+	}
+	if len(exprs) == len(cols) {
+		return j.Right, keys
+	}
+	return p.project(j.Right, exprs, out), keys
+}
+
+// leafFuser rewrites expressions over a join's columns to expressions over the leaf's columns.
+type leafFuser struct {
+	leaf  *plan.Leaf // receives the referenced build columns
+	left  *plan.Leaf // the leaf before the join
+	build plan.Node
+	cols  map[int]int // build column to index in leaf.Cols
+}
+
+func (f *leafFuser) expr(e plan.Expr) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if c, ok := x.(*plan.ColRef); ok {
+			return f.column(c.Index)
+		}
+		return x
+	})
+}
+
+// column returns column i of the join.
+func (f *leafFuser) column(i int) plan.Expr {
+	if i < len(f.left.Output) {
+		return f.left.Output[i]
+	}
+	i -= len(f.left.Output)
+	c := f.build.Columns()[i]
+	at, ok := f.cols[i]
+	if !ok {
+		at = len(f.leaf.Cols)
+		f.cols[i] = at
+		f.leaf.Cols = append(f.leaf.Cols, plan.LeafCol{Name: c.Name, Type: c.Type, Join: uint32(len(f.left.Joins) + 1), BuildCol: uint32(i)})
+	}
+	return &plan.ColRef{Index: at, Name: c.Name, Typ: c.Type}
+}
+
+// filterAfter pushes a predicate into Leaf.After of a leaf with joins. It returns nil if that is
+// impossible.
+func (p *planner) filterAfter(n plan.Node, cond plan.Expr) plan.Node {
+	if !plan.IsPlainScan(n) || len(n.(*plan.Leaf).Joins) == 0 {
+		return nil
+	}
+	leaf := *n.(*plan.Leaf)
+	cond = plan.OverLeaf(&leaf, cond)
+	if !norm.LeafSafe(cond, p.dialect) {
+		return nil
+	}
+	leaf.After = plan.AddConjunct(leaf.After, cond)
+	return &leaf
+}

@@ -1,0 +1,427 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/rewrite"
+)
+
+// Plan is the output of physical planning.
+type Plan struct {
+	Root plan.Node
+	// Sizes holds the row counts of the tables whose statistics were consulted.
+	Sizes costmodel.TableSizes
+	// HasLeafJoins is true if a join was pushed into a leaf.
+	HasLeafJoins bool
+	// Speculative is true if a subquery is precomputed although its value may not be needed.
+	Speculative bool
+}
+
+// Build converts a logical query, which it may modify, to operators in the dialect of ctx.
+func Build(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) (Plan, error) {
+	p := &planner{
+		ctx: ctx, dialect: ctx.Dialect, rules: rules, uses: logical.CountUses(q),
+		ctes: map[*logical.CTEDef]*cteState{}, subqueries: map[subqueryKey]*plan.Subquery{},
+		est: costmodel.NewEstimator(stats, &norm.Normalizer{Ctx: ctx, Dialect: ctx.Dialect}),
+	}
+	root, err := p.query(q, nil)
+	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused, Speculative: p.eager}, err
+}
+
+// planner turns bound queries into operators.
+type planner struct {
+	ctx     *fn.Context
+	dialect fn.Dialect
+	uses    logical.UseCounts
+	est     *costmodel.Estimator
+	fused   bool // some leaf has joins
+	// ctes holds the planning state of each CTE.
+	ctes       map[*logical.CTEDef]*cteState
+	subqueries map[subqueryKey]*plan.Subquery
+	keys       []*plan.CTE // key sources of semi-join reductions
+	rules      optrule.Config
+	// eager is true if a subquery is precomputed although its value may not be needed.
+	eager bool
+}
+
+// query plans a query. outer links to the enclosing row, or is nil.
+func (p *planner) query(q *logical.Query, outer *outerLink) (plan.Node, error) {
+	for _, c := range q.CTEs {
+		state := p.cte(c)
+		state.node, state.defined = nil, outer
+	}
+	switch b := q.Body.(type) {
+	case *logical.SelectBody:
+		return p.selectPlan(q, b, outer)
+	case *logical.ValuesBody:
+		n, err := p.valuesPlan(q, b, outer)
+		if err != nil {
+			return nil, err
+		}
+		return p.orderAndLimit(n, q, outer)
+	default:
+		n, err := p.setPlan(q, b.(*logical.SetBody), outer)
+		if err != nil {
+			return nil, err
+		}
+		return p.orderAndLimit(n, q, outer)
+	}
+}
+
+func outCols(cols []logical.OutputColumn) []plan.OutCol {
+	out := make([]plan.OutCol, len(cols))
+	for i, c := range cols {
+		out[i] = plan.OutCol{Name: c.Name, Type: c.Typ}
+	}
+	return out
+}
+
+func (p *planner) valuesPlan(q *logical.Query, b *logical.ValuesBody, outer *outerLink) (plan.Node, error) {
+	v := &plan.Values{Out: outCols(q.Cols)}
+	l := newLayout(nil, outer)
+	for _, r := range b.Rows {
+		row, err := p.lowerAll(r, l)
+		if err != nil {
+			return nil, err
+		}
+		v.Rows = append(v.Rows, row)
+	}
+	return v, nil
+}
+
+func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink) (plan.Node, error) {
+	l, err := p.query(b.Left, outer)
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.query(b.Right, outer)
+	if err != nil {
+		return nil, err
+	}
+	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil
+}
+
+// orderAndLimit adds ORDER BY over output columns, LIMIT and OFFSET.
+func (p *planner) orderAndLimit(n plan.Node, q *logical.Query, outer *outerLink) (plan.Node, error) {
+	if len(q.Order) > 0 {
+		s := &plan.Sort{Input: n, Limit: -1}
+		for _, k := range q.Order {
+			s.Keys = append(s.Keys, plan.SortKey{Expr: plan.ColumnRef(n, k.Col), Desc: k.Desc, NullsFirst: k.NullsFirst})
+		}
+		n = s
+	}
+	return p.limit(n, q, outer)
+}
+
+func (p *planner) limit(n plan.Node, q *logical.Query, outer *outerLink) (plan.Node, error) {
+	if q.Fenced {
+		n = &plan.Limit{Input: n, Offset: plan.BarrierOffset}
+	}
+	if q.Limit == nil && q.Offset == nil {
+		return n, nil
+	}
+	l := newLayout(nil, outer)
+	out := &plan.Limit{Input: n}
+	var err error
+	if q.Limit != nil {
+		if out.Count, err = p.lower(q.Limit, l); err != nil {
+			return nil, err
+		}
+	}
+	if q.Offset != nil {
+		out.Offset, err = p.lower(q.Offset, l)
+	}
+	return out, err
+}
+
+// selectPlan plans a SELECT in the order of its clauses.
+func (p *planner) selectPlan(q *logical.Query, b *logical.SelectBody, outer *outerLink) (plan.Node, error) {
+	n, l, err := p.planFrom(b.From.Items, b.From.Where, outer)
+	if err != nil {
+		return nil, err
+	}
+	p.distinctAsGroups(n, q, b)
+	if b.Grouped {
+		if p.rules.Enabled(optrule.ShareSums) && q.Only(rewrite.ShareSumsClauses) {
+			if err := rewrite.ShareSums(b, p.dialect); err != nil {
+				return nil, err
+			}
+		}
+		if n, l, err = p.aggregate(n, l, b); err != nil {
+			return nil, err
+		}
+	}
+	if b.Having != nil { // not split into conjuncts: an AND may itself be a group key
+		if n, err = p.filter(n, l, []plan.Expr{b.Having}); err != nil {
+			return nil, err
+		}
+	}
+	if n, err = p.gaps(n, l, b); err != nil {
+		return nil, err
+	}
+	if n, l, err = p.computeQualified(n, l, b); err != nil {
+		return nil, err
+	}
+	if n, l, err = p.windows(n, l, b); err != nil {
+		return nil, err
+	}
+	if n, l, err = p.computeQualified(n, l, b); err != nil {
+		return nil, err
+	}
+	if b.Qualify != nil {
+		if n, err = p.filter(n, l, []plan.Expr{b.Qualify}); err != nil {
+			return nil, err
+		}
+	}
+	return p.output(n, l, q, b, outer)
+}
+
+// filter adds a Filter for conditions.
+func (p *planner) filter(n plan.Node, l *layout, conds []plan.Expr) (plan.Node, error) {
+	if len(conds) == 0 {
+		return n, nil
+	}
+	list, err := p.lowerAll(conds, l)
+	if err != nil {
+		return nil, err
+	}
+	cond := plan.Conjoin(list)
+	if after := p.filterAfter(n, cond); after != nil {
+		return after, nil
+	}
+	return &plan.Filter{Input: n, Cond: cond}, nil
+}
+
+// windows adds the columns of window functions.
+func (p *planner) windows(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node, *layout, error) {
+	var calls []*logical.WindowExpr
+	b.EachOutput(func(e plan.Expr) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			w, ok := x.(*logical.WindowExpr)
+			if ok && !slices.ContainsFunc(calls, func(o *logical.WindowExpr) bool { return w.Equal(o) }) {
+				calls = append(calls, w)
+			}
+			return !ok
+		})
+	})
+	if len(calls) == 0 {
+		return n, l, nil
+	}
+	w := &plan.Window{Input: n, Out: slices.Clone(n.Columns())}
+	exprs := slices.Clone(l.exprs)
+	for _, c := range calls {
+		var failed error
+		call, _ := c.Rewritten(func(e plan.Expr) plan.Expr {
+			x, err := p.lower(e, l)
+			if err != nil {
+				failed = err
+				return plan.NullExpr
+			}
+			return x
+		})
+		if failed != nil {
+			return nil, nil, failed
+		}
+		w.Calls = append(w.Calls, call)
+		w.Out = append(w.Out, plan.OutCol{Name: c.Func, Type: c.Typ})
+		exprs = append(exprs, c)
+	}
+	return w, newLayout(exprs, l.outer), nil
+}
+
+// output plans the select list, DISTINCT, ORDER BY and LIMIT. Sort keys that are not outputs get
+// extra columns, which are dropped at the end.
+func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.SelectBody, outer *outerLink) (plan.Node, error) {
+	o := outputs{b: b}
+	for _, t := range b.Targets {
+		o.exprs = append(o.exprs, t.Expr)
+		o.out = append(o.out, plan.OutCol{Name: t.Name, Type: t.Expr.Type()})
+	}
+	keys := make([]plan.SortKey, len(b.Order))
+	for i, k := range b.Order {
+		keys[i] = plan.SortKey{Expr: o.ref(k.Expr), Desc: k.Desc, NullsFirst: k.NullsFirst}
+	}
+	var on []plan.Expr
+	for _, e := range b.DistinctOn {
+		on = append(on, o.ref(e))
+	}
+	o.origins()
+	filled := pinotGapColumns(b.PinotGaps, &o)
+	lowered, err := p.lowerAll(o.exprs, l)
+	if err != nil {
+		return nil, err
+	}
+	n = p.project(n, lowered, o.out)
+	if b.PinotGaps != nil {
+		n = planPinotGaps(b.PinotGaps, n, filled)
+	}
+	if b.Distinct {
+		n = &plan.Distinct{Input: n}
+	}
+	if len(keys) > 0 {
+		n = &plan.Sort{Input: n, Keys: keys, Limit: -1}
+	}
+	if on != nil {
+		n = &plan.Distinct{Input: n, On: on}
+	}
+	if n, err = p.limit(n, q, outer); err != nil {
+		return nil, err
+	}
+	return dropColumns(n, len(b.Targets)), nil
+}
+
+// outputs collects the expressions of a select list and its sort keys.
+type outputs struct {
+	b     *logical.SelectBody
+	exprs []plan.Expr
+	out   []plan.OutCol
+	index logical.ExprIndex
+}
+
+// ref returns the column that holds an expression, adding it if need be.
+func (o *outputs) ref(e plan.Expr) plan.Expr {
+	i := o.index.Find(o.exprs, e)
+	if i < 0 {
+		i = len(o.exprs)
+		o.exprs = append(o.exprs, e)
+		o.out = append(o.out, plan.OutCol{Name: logical.ExprName(e), Type: e.Type()})
+	}
+	return &plan.ColRef{Index: i, Name: o.out[i].Name, Typ: e.Type()}
+}
+
+// origins records the source table column of each output column.
+func (o *outputs) origins() {
+	for i, e := range o.exprs {
+		if g, ok := e.(*logical.GroupRef); ok {
+			e = g.Body.GroupBy[g.Index]
+		}
+		if v, ok := e.(*logical.ColumnVar); ok {
+			c := &v.Rel.Cols[v.Col]
+			o.out[i].TableOID, o.out[i].AttNum = c.TableOID, c.AttNum
+		}
+	}
+}
+
+// project adds a projection. It is pushed into leaves if possible, and omitted if it is the
+// identity.
+func (p *planner) project(n plan.Node, exprs []plan.Expr, out []plan.OutCol) plan.Node {
+	if fused := p.inLeaves(n, func(l *plan.Leaf) *plan.Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
+		return fused
+	}
+	if isIdentity(exprs, n.Columns()) && renameColumns(n, out) {
+		return n
+	}
+	return &plan.Project{Input: n, Exprs: exprs, Out: out}
+}
+
+// leafProject moves expressions into a leaf; nil if one of them needs the broker.
+func (p *planner) leafProject(leaf *plan.Leaf, exprs []plan.Expr, out []plan.OutCol) *plan.Leaf {
+	l := *leaf
+	l.Output, l.Out, l.OutNames = make([]plan.Expr, len(exprs)), out, nil
+	for i, e := range exprs {
+		if !fitsOverLeaf(leaf, e) {
+			return nil
+		}
+		if l.Output[i] = plan.OverLeaf(leaf, e); !norm.LeafSafe(l.Output[i], p.dialect) {
+			return nil
+		}
+	}
+	for _, c := range out {
+		l.OutNames = append(l.OutNames, c.Name)
+	}
+	return &l
+}
+
+// isIdentity reports whether exprs select all columns in order.
+func isIdentity(exprs []plan.Expr, cols []plan.OutCol) bool {
+	if len(exprs) != len(cols) {
+		return false
+	}
+	for i, e := range exprs {
+		if c, ok := e.(*plan.ColRef); !ok || c.Index != i {
+			return false
+		}
+	}
+	return true
+}
+
+// renameColumns replaces the output columns of an unshared operator. It reports false if the
+// operator does not support that.
+func renameColumns(n plan.Node, out []plan.OutCol) bool {
+	switch n := n.(type) {
+	case *plan.MergeAgg:
+		n.Out = out
+	case *plan.Aggregate:
+		n.Out = out
+	case *plan.Join:
+		n.Out = out
+	case *plan.VirtualScan:
+		n.Out = out
+	case *plan.FunctionScan:
+		n.Out = out
+	case *plan.CTEScan:
+		n.Out = out
+	default:
+		return false
+	}
+	return true
+}
+
+// dropColumns keeps the first k columns.
+func dropColumns(n plan.Node, k int) plan.Node {
+	cols := n.Columns()
+	if len(cols) == k {
+		return n
+	}
+	pr := &plan.Project{Input: n, Out: slices.Clone(cols[:k])}
+	for i := range k {
+		pr.Exprs = append(pr.Exprs, plan.ColumnRef(n, i))
+	}
+	return pr
+}
+
+// oneRow is the input of a SELECT without FROM.
+func oneRow() plan.Node { return &plan.Values{Rows: [][]plan.Expr{{}}} }
+
+// computeQualified adds a column for each volatile output or sort key that QUALIFY refers to, so that
+// the filter and the output see the same value. Expressions over window functions are left for a
+// second call after the window operator.
+func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node, *layout, error) {
+	if b.Qualify == nil {
+		return n, l, nil
+	}
+	exprs := slices.Clone(l.exprs)
+	pending := func(x plan.Expr) bool { _, ok := x.(*logical.WindowExpr); return ok && l.find(x) < 0 }
+	b.EachOutput(func(e plan.Expr) {
+		if e != b.Qualify && logical.HasVolatile(e) && !plan.Contains(e, pending) && !slices.Contains(exprs, e) &&
+			plan.Contains(b.Qualify, func(x plan.Expr) bool { return plan.SameExpr(x, e) }) {
+			exprs = append(exprs, e)
+		}
+	})
+	added, err := p.lowerAll(exprs[len(l.exprs):], l)
+	if err != nil || len(added) == 0 {
+		return n, l, err
+	}
+	out := &plan.Project{Input: n, Exprs: append(plan.ColumnRefs(n), added...), Out: slices.Clone(n.Columns())}
+	for _, e := range added {
+		out.Out = append(out.Out, plan.OutCol{Type: e.Type()})
+	}
+	return out, newLayout(exprs, l.outer), nil
+}
+
+// fitsOverLeaf reports whether OverLeaf would add at most MaxCopiedNodes to e.
+func fitsOverLeaf(leaf *plan.Leaf, e plan.Expr) bool {
+	added := 0
+	return !plan.Contains(e, func(x plan.Expr) bool {
+		if c, ok := x.(*plan.ColRef); ok && x != e { // a bare reference only moves the expression
+			added += logical.NodeCount(leaf.Output[c.Index]) - 1
+		}
+		return added > logical.MaxCopiedNodes
+	})
+}

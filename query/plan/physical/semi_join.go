@@ -1,0 +1,110 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// plannedSemi is a semi join with the plan of its subquery.
+type plannedSemi struct {
+	logical.SemiJoinSpec
+	node   plan.Node // once it is planned
+	layout *layout
+}
+
+// planSemi plans the subquery of a condition.
+func (j *joiner) planSemi(s *plannedSemi) (err error) {
+	if s.node == nil {
+		s.node, s.layout, err = j.p.planFrom(s.Items, s.Inner, j.outer)
+	}
+	return err
+}
+
+// semi adds a semi or anti join on top of n.
+func (j *joiner) semi(n plan.Node, l *layout, s *plannedSemi) (plan.Node, *layout, error) {
+	if err := j.planSemi(s); err != nil {
+		return nil, nil, err
+	}
+	join, _, err := j.p.join(s.Kind, n, l, j.local, s.node, s.layout, s.Rels, s.Conds)
+	if err != nil {
+		return nil, nil, err
+	}
+	join.Out, join.NullAware = join.Out[:len(n.Columns())], s.NullAware
+	n, l = j.p.fuse(join, l)
+	return n, l, nil
+}
+
+// earlySemiRatio is the largest ratio of subquery rows to item rows at which a semi join runs
+// before the other joins.
+const earlySemiRatio = 0.2
+
+// pushSemiJoins applies selective semi joins directly to their item. The others run after all
+// joins, when fewer rows remain.
+func (j *joiner) pushSemiJoins(parts []subplan) error {
+	var late []*plannedSemi
+	for _, s := range j.semis {
+		if err := j.planSemi(s); err != nil {
+			return err
+		}
+		i := j.semiJoinItem(s)
+		if i < 0 || s.Kind == plan.JoinAnti || j.p.est.Cardinality(s.node).Rows > j.p.est.Cardinality(parts[i].node).Rows*earlySemiRatio {
+			late = append(late, s)
+			continue
+		}
+		var err error
+		if parts[i].node, parts[i].layout, err = j.semi(parts[i].node, parts[i].layout, s); err != nil {
+			return err
+		}
+	}
+	j.semis = late
+	return nil
+}
+
+// semiJoinItem returns the only item that a semi join references, or -1.
+func (j *joiner) semiJoinItem(s *plannedSemi) int {
+	used := logical.RelSet{}
+	for _, c := range s.Conds {
+		used = used.Union(j.local.Used(c))
+	}
+	return slices.IndexFunc(j.rels, func(r logical.RelSet) bool { return r.ContainsAll(used) })
+}
+
+const (
+	// fewDistinct is the largest ratio of distinct keys to rows at which deduplication pays off.
+	fewDistinct = 0.5
+	// manySemiRows is the smallest input that is worth deduplicating.
+	manySemiRows = 10_000
+)
+
+// distinctKeys deduplicates the right side of a semi or anti join if most of its keys repeat.
+func (p *planner) distinctKeys(j *plan.Join) {
+	if j.Kind != plan.JoinSemi && j.Kind != plan.JoinAnti || j.Residual != nil || len(j.RightKeys) == 0 || !plan.IsPlainScan(j.Right) {
+		return
+	}
+	in := p.est.Cardinality(j.Right)
+	if in.Rows < manySemiRows || costmodel.GroupCount(in, j.RightKeys) > fewDistinct*in.Rows {
+		return
+	}
+	cols := j.Right.Columns()
+	var out []plan.OutCol
+	for _, k := range j.RightKeys {
+		c, ok := k.(*plan.ColRef)
+		if !ok || in.Cols[c.Index].Distinct == 0 { // no statistics
+			return
+		}
+		out = append(out, cols[c.Index])
+	}
+	leaf := p.leafAggregate(j.Right.(*plan.Leaf), j.RightKeys, nil, out)
+	if leaf == nil {
+		return
+	}
+	leaf.DropUnread()
+	j.Right = &plan.MergeAgg{Input: leaf, Groups: len(out), Pushdown: plan.AllGroups(), Out: out}
+	j.RightKeys = slices.Clone(j.RightKeys)
+	for i := range out {
+		j.RightKeys[i] = plan.ColumnRef(j.Right, i)
+	}
+}

@@ -1,0 +1,301 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// Semi-join reduction. A decorrelated subquery aggregates its whole table even if the outer query
+// needs few keys: TPC-H Q17 needs 200 parts of 200,000. The leaf that reads the right side's key
+// therefore gets a semi join with the left side's keys. The keys come from the cheapest source: a
+// build side of the left input with the same key, or a second scan of the left input. This is
+// correct for inner, left, semi and anti joins, which ignore unmatched right rows.
+
+// Approximate costs in nanoseconds per row. Only their ratios matter.
+const (
+	scanNanos     = 2         // scanning a row
+	probeNanos    = 15        // probing in a leaf
+	rowNanos      = 40        // aggregating or returning a row
+	groupNanos    = 150       // merging a group or inserting it into a hash table
+	minSavedNanos = 1_000_000 // minimum total saving
+)
+
+// reduceRightSide applies semi-join reduction if it is estimated to pay off.
+func (p *planner) reduceRightSide(j *plan.Join) {
+	if !leafKind(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) || needsAllMatches(j) {
+		return
+	}
+	var best *reduction
+	for i, k := range j.RightKeys {
+		c, ok := k.(*plan.ColRef)
+		if !ok {
+			continue
+		}
+		t, ok := p.target(j.Right, c.Index)
+		if !ok {
+			continue
+		}
+		for _, s := range p.keySources(j.Left, j.LeftKeys[i]) {
+			if n := p.weigh(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) && repeatable(s) {
+				best = n
+			}
+		}
+	}
+	if best != nil {
+		j.Right = withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
+		p.fused = true
+	}
+}
+
+// needsAllMatches reports whether reduction could change the result. NOT IN must see NULL keys. In
+// a left or anti join, a row ingested between the two scans of the left side would wrongly appear
+// unmatched. Inner and semi joins drop that row, as if it had arrived later.
+func needsAllMatches(j *plan.Join) bool {
+	return j.NullAware || (j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti) && !readsOnlyOffline(j.Left)
+}
+
+// readsOnlyOffline reports whether a plan scans only OFFLINE tables.
+func readsOnlyOffline(n plan.Node) bool {
+	if l, ok := n.(*plan.Leaf); ok && (l.Table.Type != schema.Offline || l.Offline != nil) {
+		return false
+	}
+	return !slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !readsOnlyOffline(in) })
+}
+
+// repeatable reports whether a plan returns the same rows each time it runs over the same data. A
+// sample, a volatile function, and a choice among tied rows (LIMIT, DISTINCT ON, window functions)
+// may not.
+func repeatable(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		if n.Sample != nil {
+			return false
+		}
+	case *plan.Distinct:
+		if n.On != nil {
+			return false
+		}
+	case *plan.Limit:
+		if n.Count != nil || n.Offset != plan.BarrierOffset {
+			return false
+		}
+	case *plan.CTEScan, *plan.Values, *plan.FunctionScan, *plan.Filter, *plan.Project, *plan.Sort, *plan.Join, *plan.SetOp, *plan.Aggregate, *plan.MergeAgg:
+	default:
+		return false
+	}
+	varies := func(e plan.Expr) bool {
+		s, ok := e.(*plan.Subquery)
+		return ok && !repeatable(s.Plan) || plan.IsVolatileCall(e)
+	}
+	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return plan.Contains(e, varies) }) &&
+		!slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !repeatable(in) })
+}
+
+// reduction is a candidate that filters column col by the output of keys.
+type reduction struct {
+	keys plan.Node
+	col  int
+	gain float64
+}
+
+// reductionTarget holds the estimates for the leaf to reduce: its rows, its distinct keys, and the
+// cost of processing the rows.
+type reductionTarget struct{ rows, distinct, cost float64 }
+
+// target estimates the leaf that produces a column of a plan.
+func (p *planner) target(n plan.Node, col int) (t reductionTarget, ok bool) {
+	l, e := sourceLeaf(n, col)
+	if l == nil || !norm.LeafSafe(e, p.dialect) {
+		return t, false
+	}
+	in := p.est.AfterJoins(l)
+	t.rows, t.distinct = in.Rows, min(costmodel.DistinctValues(in, e), in.Rows)
+	t.cost = in.Rows*rowNanos + p.est.Cardinality(l).Rows*groupNanos
+	return t, true
+}
+
+// sourceLeaf returns the leaf to which a filter on column col can be pushed, and the column as an
+// expression over the leaf's columns.
+func sourceLeaf(n plan.Node, col int) (*plan.Leaf, plan.Expr) {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		switch {
+		case n.Aggregate && col < len(n.GroupBy):
+			return n, n.GroupBy[col]
+		case plan.IsPlainScan(n):
+			return n, n.Output[col]
+		}
+	case *plan.MergeAgg:
+		if col < n.Groups && n.GroupingSets == nil {
+			return sourceLeaf(n.Input, col)
+		}
+	case *plan.Aggregate:
+		if col < len(n.GroupBy) && n.GroupingSets == nil {
+			return readInColumn(n.Input, n.GroupBy[col])
+		}
+	case *plan.Project:
+		if !slices.ContainsFunc(n.Exprs, plan.IsSetCall) {
+			return readInColumn(n.Input, n.Exprs[col])
+		}
+	case *plan.Filter:
+		return sourceLeaf(n.Input, col)
+	case *plan.Distinct:
+		if n.On == nil || slices.ContainsFunc(n.On, func(e plan.Expr) bool { c, ok := e.(*plan.ColRef); return ok && c.Index == col }) {
+			return sourceLeaf(n.Input, col)
+		}
+	case *plan.Sort:
+		if n.Limit < 0 {
+			return sourceLeaf(n.Input, col)
+		}
+	}
+	return nil, nil
+}
+
+func readInColumn(n plan.Node, e plan.Expr) (*plan.Leaf, plan.Expr) {
+	if c, ok := e.(*plan.ColRef); ok {
+		return sourceLeaf(n, c.Index)
+	}
+	return nil, nil
+}
+
+// withKeyFilter returns a copy of a plan with a semi join in the leaf that sourceLeaf finds.
+func withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node {
+	if l, ok := n.(*plan.Leaf); ok {
+		_, e := sourceLeaf(n, col)
+		out := *l
+		out.Joins = append(slices.Clip(l.Joins), plan.LeafJoin{Kind: plan.JoinSemi, Build: keys, Keys: []plan.Expr{e}, BuildKeys: []int{0}})
+		return &out
+	}
+	switch x := n.(type) {
+	case *plan.Aggregate:
+		col = x.GroupBy[col].(*plan.ColRef).Index
+	case *plan.Project:
+		col = x.Exprs[col].(*plan.ColRef).Index
+	}
+	out := plan.CopyNode(n)
+	// sourceLeaf descends only through unary operators.
+	_ = plan.EachInput(out, func(in *plan.Node) error {
+		*in = withKeyFilter(*in, col, keys)
+		return nil
+	})
+	if m, ok := out.(*plan.MergeAgg); ok {
+		m.Pushdown = n.(*plan.MergeAgg).Pushdown
+	}
+	return out
+}
+
+// keySources returns single-column plans that each produce a superset of the values of e, an
+// expression over the output of n.
+func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
+	l, ok := n.(*plan.Leaf)
+	if !ok || !plan.IsPlainScan(l) || plan.IsCorrelated(l) {
+		return nil
+	}
+	e = plan.OverLeaf(l, e)
+	var out []plan.Node
+	same := func(lj *plan.LeafJoin, col int) {
+		if b, ok := lj.Build.(*plan.Leaf); ok && plan.IsPlainScan(b) {
+			out = append(out, p.keySources(b, plan.ColumnRef(b, col))...)
+		}
+	}
+	if c, ok := e.(*plan.ColRef); ok && l.Cols[c.Index].Join > 0 {
+		same(&l.Joins[l.Cols[c.Index].Join-1], int(l.Cols[c.Index].BuildCol))
+	}
+	for i := range l.Joins {
+		lj := &l.Joins[i]
+		for k, key := range lj.Keys {
+			if (lj.Kind == plan.JoinInner || lj.Kind == plan.JoinSemi) && plan.SameExpr(key, e) {
+				same(lj, lj.BuildKeys[k])
+			}
+		}
+	}
+	if norm.LeafSafe(e, p.dialect) && (l.Filter != nil || len(l.Joins) > 0) {
+		whole := *l
+		whole.Output, whole.OutNames, whole.Out = []plan.Expr{e}, []string{"key"}, []plan.OutCol{{Name: "key", Type: e.Type()}}
+		less := whole
+		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
+			less.Joins, less.After = l.Joins[:n-1:n-1], nil
+		}
+		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective
+			less.DropUnread()
+			out = append(out, &less)
+		}
+		whole.DropUnread()
+		out = append(out, &whole)
+	}
+	return out
+}
+
+// readsJoin reports whether the output or an earlier join of a leaf reads columns of join n,
+// counted from 1.
+func readsJoin(l *plan.Leaf, n int) bool {
+	of := func(e plan.Expr) bool {
+		return plan.Contains(e, func(x plan.Expr) bool { c, ok := x.(*plan.ColRef); return ok && l.Cols[c.Index].Join == uint32(n) })
+	}
+	if slices.ContainsFunc(l.Output, of) {
+		return true
+	}
+	for i := range l.Joins[:n-1] {
+		if slices.ContainsFunc(l.Joins[i].Keys, of) || of(l.Joins[i].Residual) {
+			return true
+		}
+	}
+	return false
+}
+
+// weigh returns the reduction if its saving sufficiently exceeds its cost, and nil otherwise.
+func (p *planner) weigh(keys plan.Node, t reductionTarget, col int) *reduction {
+	wanted := p.est.Cardinality(keys)
+	share := min(wanted.DistinctOf(0)/max(t.distinct, 1), 1)
+	cost := p.work(keys) + t.rows*probeNanos + wanted.Rows*rowNanos
+	gain := t.cost*(1-share) - cost
+	if gain < minSavedNanos || gain < t.cost/4 {
+		return nil
+	}
+	return &reduction{keys: keys, col: col, gain: gain}
+}
+
+// work estimates the cost of running a plan.
+func (p *planner) work(n plan.Node) float64 {
+	l, ok := n.(*plan.Leaf)
+	if !ok {
+		sum := p.est.Cardinality(n).Rows * rowNanos
+		for _, in := range n.Inputs() {
+			sum += p.work(in)
+		}
+		return sum
+	}
+	in := p.est.Table(l)
+	sum := in.Rows * scanNanos
+	rows := p.est.Filter(in, l.Filter).Rows
+	for i := range l.Joins {
+		sum += rows*probeNanos + p.work(l.Joins[i].Build) + p.est.Cardinality(l.Joins[i].Build).Rows*groupNanos
+	}
+	return sum
+}
+
+// sharedKeyScan wraps a key source in a CTE, so that equal sources run once.
+func (p *planner) sharedKeyScan(keys plan.Node) plan.Node {
+	l := keys.(*plan.Leaf)
+	for _, c := range p.keys {
+		if sameKeys(c.Plan.(*plan.Leaf), l) {
+			return &plan.CTEScan{CTE: c, Out: c.Out}
+		}
+	}
+	c := &plan.CTE{Name: "keys", Plan: l, Out: l.Out}
+	p.keys = append(p.keys, c)
+	return &plan.CTEScan{CTE: c, Out: c.Out}
+}
+
+// sameKeys reports whether two non-aggregating leaves are equivalent.
+func sameKeys(a, b *plan.Leaf) bool {
+	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.HasPolicy == b.HasPolicy &&
+		slices.Equal(a.Cols, b.Cols) && plan.SameExpr(a.Filter, b.Filter) && plan.SameExpr(a.After, b.After) && plan.EqualLists(a.Output, b.Output) &&
+		slices.EqualFunc(a.Joins, b.Joins, func(x, y plan.LeafJoin) bool {
+			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) && plan.EqualLists(x.Keys, y.Keys) && plan.SameExpr(x.Residual, y.Residual) && x.NullAware == y.NullAware
+		})
+}

@@ -1,0 +1,69 @@
+package plantest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
+)
+
+// Distributed returns the plan of a statement for servers that exchange rows.
+func Distributed(t *testing.T, text string, always bool) plan.Node {
+	t.Helper()
+	c, s := TPCH()
+	q, err := PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n")
+	out := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Always: always})
+	if after := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n"); after != before {
+		t.Errorf("%s: the plan was\n%s\nand is\n%s", text, before, after)
+	}
+	if ColumnsText(out.Columns()) != ColumnsText(q.Root.Columns()) {
+		t.Errorf("%s: columns %v, want %v", text, ColumnsText(out.Columns()), ColumnsText(q.Root.Columns()))
+	}
+	return out
+}
+
+func ExplainText(n plan.Node) string {
+	return strings.Join(planprint.Explain(n, planprint.ExplainOptions{}), "\n")
+}
+
+func ColumnsText(cols []plan.OutCol) string {
+	var out []string
+	for _, c := range cols {
+		out = append(out, c.Name+" "+c.Type.String())
+	}
+	return strings.Join(out, ", ")
+}
+
+// EachNode visits a plan with the plans of its subqueries and CTEs.
+func EachNode(n plan.Node, f func(plan.Node)) {
+	seen := map[plan.Node]bool{}
+	var visit func(plan.Node)
+	visit = func(n plan.Node) {
+		if seen[n] {
+			return
+		}
+		seen[n] = true
+		f(n)
+		for _, e := range plan.NodeExprs(n) {
+			plan.Walk(e, func(x plan.Expr) bool {
+				if s, ok := x.(*plan.Subquery); ok {
+					visit(s.Plan)
+				}
+				return true
+			})
+		}
+		for _, i := range n.Inputs() {
+			visit(i)
+		}
+		if s, ok := n.(*plan.CTEScan); ok {
+			visit(s.CTE)
+		}
+	}
+	visit(n)
+}

@@ -1,0 +1,257 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// decorrelator turns correlated subqueries into joins (Kim, 1982; Ganski and Wong, 1987). A
+// subquery that is correlated by equalities becomes a derived table grouped by the inner keys:
+//
+//	SELECT … FROM o WHERE o.x > (SELECT avg(i.y) FROM i WHERE i.k = o.k)
+//	SELECT … FROM o LEFT JOIN (SELECT i.k, avg(i.y) FROM i GROUP BY i.k) d ON d.k = o.k WHERE o.x > d.avg
+//
+// The derived table has one row per key, so the left join neither drops nor duplicates rows.
+// Expressions over the subquery's aggregates stay where the subquery was.
+//
+// The new plan evaluates expressions for keys that no outer row has. If it fails, the session
+// re-plans with Options.KeepSubqueries, so that no spurious error is reported.
+//
+// EXISTS and IN at the top level of WHERE become semi joins in package physical instead.
+type unnester struct {
+	dialect    fn.Dialect
+	statistics plan.StatisticsOf
+	rules      optrule.Config
+	seen       map[*logical.Query]bool
+	changed    bool
+}
+
+// Decorrelate applies decorrelation and eager aggregation to q and all nested queries. It reports
+// whether anything changed.
+func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, rules optrule.Config) bool {
+	u := unnester{dialect: d, statistics: s, rules: rules, seen: map[*logical.Query]bool{}}
+	u.query(q)
+	return u.changed
+}
+
+// query works bottom-up, because decorrelating inner subqueries can enable outer ones.
+func (u *unnester) query(q *logical.Query) {
+	if u.seen[q] {
+		return
+	}
+	u.seen[q] = true
+	q.EachNested(u.query)
+	found := false
+	q.EachSlot(func(e *plan.Expr) {
+		plan.Walk(*e, func(x plan.Expr) bool {
+			if s, ok := x.(*logical.SubqueryExpr); ok {
+				found = true
+				u.query(s.Query)
+			}
+			return true
+		})
+	})
+	b, ok := q.Body.(*logical.SelectBody)
+	if !ok {
+		return
+	}
+	if b.Grouped && q.Only(logical.RewritableOutput|logical.ClauseGapFill) {
+		if u.rules.Enabled(optrule.EagerAggregation) {
+			u.aggregateBeforeLeftJoin(b)
+		}
+		if u.rules.Enabled(optrule.EagerKeyAggregation) {
+			u.aggregateByJoinKey(b)
+		}
+	}
+	if !found || len(b.From.Items) == 0 {
+		return
+	}
+	if u.rules.Enabled(optrule.SplitAggregation) && q.Only(logical.RewritableOutput|logical.ClauseOuterAggregate) {
+		u.splitAggregation(b)
+	}
+	if q.Only(logical.RewritableOutput | logical.ClauseOuterAggregate | logical.ClauseGroupingSets | logical.ClauseGapFill) {
+		j := subJoins{unnester: u, body: b, local: logical.RelsOf(b.From)}
+		j.rewrite()
+	}
+}
+
+// subJoins replaces the subqueries of one SELECT.
+type subJoins struct {
+	*unnester
+	body  *logical.SelectBody
+	local logical.RelSet
+	done  []replacedSub
+	joins []subJoin
+}
+
+// replacedSub is a subquery and its replacement.
+type replacedSub struct {
+	sub *logical.SubqueryExpr
+	by  plan.Expr
+}
+
+// subJoin is a relation to join.
+type subJoin struct {
+	rel *logical.Relation
+	on  []plan.Expr
+}
+
+// rewrite decorrelates the subqueries that are evaluated per input row. Subqueries above the
+// aggregation remain.
+func (j *subJoins) rewrite() {
+	b := j.body
+	for i, c := range b.From.Where {
+		b.From.Where[i] = j.condition(c)
+	}
+	if b.Grouped {
+		groups := slices.Clone(b.GroupBy)
+		for i, g := range b.GroupBy {
+			groups[i] = j.expr(g)
+		}
+		b.RewriteOutput(func(e plan.Expr) plan.Expr { return j.grouped(e, groups) })
+		b.GroupBy = groups
+	} else {
+		b.RewriteOutput(j.expr)
+	}
+	if len(j.joins) > 0 {
+		j.install()
+	}
+}
+
+// expr replaces the subqueries of an expression.
+func (j *subJoins) expr(e plan.Expr) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if s, ok := x.(*logical.SubqueryExpr); ok {
+			return j.subquery(s)
+		}
+		return x
+	})
+}
+
+// grouped decorrelates the subqueries inside the aggregates and group keys of e.
+func (j *subJoins) grouped(e plan.Expr, groups []plan.Expr) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		for i, g := range j.body.GroupBy {
+			if g != groups[i] && plan.SameExpr(g, x) {
+				return groups[i]
+			}
+		}
+		if _, ok := x.(*logical.AggExpr); ok {
+			return j.expr(x)
+		}
+		return x
+	})
+}
+
+// decorrelationRules maps each kind of subquery to the rule that turns it into a join.
+var decorrelationRules = map[plan.SubqueryKind]optrule.Set{
+	plan.SubqueryScalar: optrule.DecorrelateScalar, plan.SubqueryExists: optrule.DecorrelateExists, plan.SubqueryArray: optrule.DecorrelateArray,
+	plan.SubqueryAny: optrule.DecorrelateQuantified, plan.SubqueryAll: optrule.DecorrelateQuantified,
+}
+
+// subquery returns the replacement for s, or s if it cannot be decorrelated.
+func (j *subJoins) subquery(s *logical.SubqueryExpr) plan.Expr {
+	if s.Fetched || !j.rules.Enabled(decorrelationRules[s.Kind]) || logical.IsVolatile(s.Query) || !readsStored(s.Query) {
+		return s
+	}
+	for _, d := range j.done {
+		if d.sub.Equal(s) {
+			return d.by
+		}
+	}
+	by := plan.Expr(s)
+	switch s.Kind {
+	case plan.SubqueryScalar:
+		by = j.scalar(s)
+	case plan.SubqueryExists:
+		by = j.exists(s)
+	case plan.SubqueryArray:
+		by = j.array(s)
+	case plan.SubqueryAny, plan.SubqueryAll:
+		by = j.quantified(s)
+	}
+	j.done = append(j.done, replacedSub{s, by})
+	return by
+}
+
+// readsStored reports whether a query reads a stored table or a CTE. Catalog tables are too small
+// to benefit from a join.
+func readsStored(q *logical.Query) bool {
+	for r := range logical.DefinedIn(q) {
+		if r.Table != nil && r.Table.Table != nil || r.CTE != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// connects reports whether a subquery can become a join with the relations of this
+// SELECT.
+func (j *subJoins) connects(c *correlation) bool {
+	return len(c.residual) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.Used(k.out)) > 0 })
+}
+
+// derive joins the subquery, grouped by its keys and with extra outputs. It returns the derived
+// table and the index of the first extra output.
+func (j *subJoins) derive(c *correlation, outputs []plan.Expr) (*logical.Relation, int) {
+	rel, on, first := c.grouped(outputs)
+	j.add(subJoin{rel, on})
+	return rel, first
+}
+
+func (j *subJoins) add(s subJoin) {
+	j.joins = append(j.joins, s)
+	j.changed = true
+}
+
+// grouped builds a derived table that groups the subquery by its keys. The outputs start at column
+// first, and on holds the join predicates.
+func (c *correlation) grouped(outputs []plan.Expr) (rel *logical.Relation, on []plan.Expr, first int) {
+	b := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}, Grouped: true}
+	q := &logical.Query{Body: b}
+	var groups logical.ExprIndex
+	at := make([]int, len(c.keys))
+	for i, k := range c.keys {
+		if at[i] = groups.Find(b.GroupBy, k.in); at[i] < 0 {
+			at[i] = len(b.GroupBy)
+			b.GroupBy = append(b.GroupBy, k.in)
+		}
+	}
+	for _, e := range slices.Concat(b.GroupBy, outputs) {
+		name := logical.ExprName(e)
+		b.Targets = append(b.Targets, logical.Target{Name: name, Expr: e})
+		q.Cols = append(q.Cols, logical.OutputColumn{Name: name, Typ: e.Type()})
+	}
+	rel = logical.NewQueryRelation("subquery", q)
+	for i, k := range c.keys {
+		on = append(on, k.with(rel.Ref(at[i], -1)))
+	}
+	return rel, on, len(b.GroupBy)
+}
+
+// install adds the joins above FROM. Predicates that do not reference them stay below.
+func (j *subJoins) install() {
+	b := j.body
+	added := logical.RelSet{}
+	for _, s := range j.joins {
+		added[s.rel] = true
+	}
+	inner := &logical.FromGroup{Items: b.From.Items}
+	var rest []plan.Expr
+	for _, c := range b.From.Where {
+		if added.UnusedBy(c) {
+			inner.Where = append(inner.Where, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	it := logical.FromItem(inner)
+	for _, s := range j.joins {
+		it = &logical.JoinItem{Kind: plan.JoinLeft, Left: it, Right: &logical.RelItem{Rel: s.rel}, On: s.on}
+	}
+	b.From = &logical.FromGroup{Items: []logical.FromItem{it}, Where: rest}
+}

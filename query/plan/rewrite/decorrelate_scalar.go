@@ -1,0 +1,180 @@
+package rewrite
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// scalar decorrelates a scalar subquery.
+func (j *subJoins) scalar(s *logical.SubqueryExpr) plan.Expr {
+	q := s.Query
+	b := q.SelectWith(logical.ClauseGrouping | logical.ClauseOrderBy | logical.ClauseDistinct | logical.ClauseLimit)
+	if b == nil || len(b.From.Items) == 0 {
+		return s
+	}
+	c, ok := j.correlate(q, b)
+	switch {
+	case !ok || !j.connects(&c):
+	case q.Only(logical.ClauseOrderBy):
+		return j.singleRow(s, b, &c)
+	case q.Only(logical.ClauseOrderBy|logical.ClauseLimit) && isOne(q.Limit):
+		return j.first(s, b, &c)
+	case q.Only(logical.ClauseGrouping|logical.ClauseOrderBy|logical.ClauseDistinct) && b.Grouped && len(b.GroupBy) == 0:
+		return j.aggregated(s, b, &c)
+	}
+	return s
+}
+
+func isOne(e plan.Expr) bool {
+	if c, ok := e.(*plan.Cast); ok {
+		e = c.Arg
+	}
+	n, ok := plan.ConstInt(e)
+	return ok && n == 1
+}
+
+// aggregated decorrelates (SELECT f(sum(x), …) …). The aggregates are joined, and f stays in
+// the outer query.
+func (j *subJoins) aggregated(s *logical.SubqueryExpr, b *logical.SelectBody, c *correlation) plan.Expr {
+	result := b.Targets[0].Expr
+	aggs := b.Aggregates()
+	outputs := make([]plan.Expr, len(aggs))
+	empty := make([]column.Value, len(aggs))
+	for i, a := range aggs {
+		v, err := emptyResult(a.Call.Spec)
+		if err != nil || !c.inside.Covers(a) || logical.HasSubExpr(a) {
+			return s
+		}
+		outputs[i], empty[i] = a, v
+	}
+	if outsideAggs(result, computedInPlace) {
+		return s
+	}
+	rel, first := j.derive(c, outputs)
+	var index logical.ExprIndex
+	return plan.Rewrite(result, func(x plan.Expr) plan.Expr {
+		if _, isAgg := x.(*logical.AggExpr); !isAgg {
+			return x
+		}
+		i := index.Find(outputs, x)
+		return orEmpty(rel.Ref(first+i, -1), empty[i])
+	})
+}
+
+// outsideAggs reports whether f is true for a node of e that is not inside an aggregate.
+func outsideAggs(e plan.Expr, f func(plan.Expr) bool) bool {
+	found := false
+	plan.Walk(e, func(x plan.Expr) bool {
+		_, isAgg := x.(*logical.AggExpr)
+		found = found || !isAgg && f(x)
+		return !isAgg
+	})
+	return found
+}
+
+// emptyResult returns the result of an aggregate over no rows.
+func emptyResult(s *agg.Spec) (column.Value, error) {
+	acc := s.New()
+	acc.Grow(1)
+	out := column.New(s.ResultType(), 1)
+	if err := acc.Final(0, 1, out); err != nil {
+		return column.Value{}, err
+	}
+	return out.Value(0), nil
+}
+
+// orEmpty substitutes the empty-input result if no group matched, which avoids the COUNT bug. An
+// aggregate that is non-NULL for no rows is never NULL for a group.
+func orEmpty(v plan.Expr, empty column.Value) plan.Expr {
+	if empty.Null {
+		return v
+	}
+	return logical.CoalesceOf([]plan.Expr{v, &plan.Const{Value: empty}}, v.Type())
+}
+
+// singleRow decorrelates (SELECT x …). It joins one value and the row count per key, and fails at
+// run time if a used key has several rows.
+func (j *subJoins) singleRow(s *logical.SubqueryExpr, b *logical.SelectBody, c *correlation) plan.Expr {
+	x := b.Targets[0].Expr
+	if !c.inside.Covers(x) || plan.Contains(x, computedInPlace) {
+		return s
+	}
+	rows, err := countRows(j.dialect)
+	if err != nil {
+		return s
+	}
+	value, err := aggregateOf("any_value", x, -1, j.dialect)
+	if err != nil || value.Type() != x.Type() {
+		return s
+	}
+	rel, first := j.derive(c, []plan.Expr{rows, value})
+	args := []plan.Expr{rel.Ref(first, -1), rel.Ref(first+1, -1)}
+	return &plan.Call{Fn: plan.SingleValueFunc(x.Type()), Args: args, Typ: x.Type()}
+}
+
+func countRows(d fn.Dialect) (plan.Expr, error) {
+	spec, _, err := agg.Resolve("count", nil, false, d)
+	if err != nil {
+		return nil, err
+	}
+	return &logical.AggExpr{Call: plan.AggCall{Spec: spec}, Typ: spec.ResultType(), Loc: -1}, nil
+}
+
+// first decorrelates (SELECT x … ORDER BY y LIMIT 1), using DISTINCT ON the keys.
+func (j *subJoins) first(s *logical.SubqueryExpr, b *logical.SelectBody, c *correlation) plan.Expr {
+	x := b.Targets[0].Expr
+	if !c.inside.Covers(x) || plan.Contains(x, computedInPlace) {
+		return s
+	}
+	for _, k := range b.Order {
+		if !c.inside.Covers(k.Expr) || plan.Contains(k.Expr, computedInPlace) {
+			return s
+		}
+	}
+	d := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}
+	q := &logical.Query{Body: d}
+	for _, k := range c.keys {
+		d.DistinctOn = append(d.DistinctOn, k.in)
+		d.Order = append(d.Order, plan.SortKey{Expr: k.in})
+		d.Targets = append(d.Targets, logical.Target{Name: logical.ExprName(k.in), Expr: k.in})
+		q.Cols = append(q.Cols, logical.OutputColumn{Name: logical.ExprName(k.in), Typ: k.in.Type()})
+	}
+	d.Order = append(d.Order, b.Order...)
+	d.Targets = append(d.Targets, logical.Target{Name: s.Query.Cols[0].Name, Expr: x})
+	q.Cols = append(q.Cols, s.Query.Cols[0])
+	rel := logical.NewQueryRelation("subquery", q)
+	join := subJoin{rel: rel}
+	for i, k := range c.keys {
+		join.on = append(join.on, k.with(rel.Ref(i, -1)))
+	}
+	j.add(join)
+	return rel.Ref(len(c.keys), -1)
+}
+
+// array replaces ARRAY(SELECT x … ORDER BY y).
+func (j *subJoins) array(s *logical.SubqueryExpr) plan.Expr {
+	b := logical.PlainBody(s.Query)
+	if b == nil || b.Distinct {
+		return s
+	}
+	c, ok := j.correlate(s.Query, b)
+	x := b.Targets[0].Expr
+	if !ok || !j.connects(&c) || !c.inside.Covers(x) {
+		return s
+	}
+	for _, k := range b.Order {
+		if !c.inside.Covers(k.Expr) || plan.Contains(k.Expr, computedInPlace) {
+			return s
+		}
+	}
+	list, err := aggregateOf("array_agg", x, -1, j.dialect)
+	if err != nil || list.Type() != s.Typ || x.Type().List {
+		return s
+	}
+	list.(*logical.AggExpr).Call.OrderBy = b.Order
+	rel, first := j.derive(&c, []plan.Expr{list})
+	return orEmpty(rel.Ref(first, -1), column.Value{Type: s.Typ, List: column.New(s.Typ.Elem(), 0)})
+}

@@ -1,0 +1,78 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// Simplify inlines CTEs, pulls up subqueries, pushes predicates down and prunes unused columns, in
+// q and all nested queries.
+func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
+	if b, ok := q.Body.(*logical.SelectBody); ok {
+		b.From.Where = slices.DeleteFunc(b.From.Where, func(e plan.Expr) bool { return plan.IsTrue(norm.Fold(ctx, e, false)) })
+		for merged := true; merged; {
+			if rules.Enabled(optrule.InlineCTE) {
+				inlineCTEs(b.From)
+			}
+			merged = rules.Enabled(optrule.PullUpSubquery) && pullUp(q, b)
+		}
+		if rules.Enabled(optrule.PushPredicate) {
+			pushPredicates(b)
+		}
+		if rules.Enabled(optrule.PruneColumns) {
+			pruneTargets(q, b)
+		}
+	}
+	q.EachSlot(func(e *plan.Expr) {
+		plan.Walk(*e, func(x plan.Expr) bool {
+			if s, ok := x.(*logical.SubqueryExpr); ok {
+				if s.Kind == plan.SubqueryExists && rules.Enabled(optrule.SimplifyExists) {
+					simplifyExists(s.Query)
+				}
+				Simplify(ctx, s.Query, rules)
+			}
+			return true
+		})
+	})
+	q.EachNested(func(c *logical.Query) { Simplify(ctx, c, rules) })
+}
+
+// inlineCTEs turns CTEs with a single reference into derived tables.
+func inlineCTEs(it logical.FromItem) {
+	logical.EachRelation(it, func(r *logical.Relation) {
+		if c := r.CTE; c != nil && c.Refs == 1 && !c.Recursive && !c.Materialized && !logical.IsVolatile(c.Query) {
+			r.Query, r.CTE = c.Query, nil
+			c.Query = emptyQuery()
+		}
+	})
+}
+
+// emptyQuery stands in for a CTE that was inlined.
+func emptyQuery() *logical.Query { return &logical.Query{Body: &logical.ValuesBody{}} }
+
+// simplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS subquery.
+// Aggregating queries are left alone, because aggregation determines the row count.
+func simplifyExists(q *logical.Query) {
+	b := q.SelectWith(logical.ClauseWith | logical.ClauseOrderBy | logical.ClauseLimit | logical.ClauseDistinct | logical.ClauseWindow | logical.ClauseQualify)
+	if b == nil {
+		return
+	}
+	if isOne(q.Limit) {
+		q.Limit = nil
+	}
+	for i := range b.Targets {
+		if plan.Contains(b.Targets[i].Expr, logical.Immovable) {
+			return
+		}
+	}
+	b.Distinct, b.Order = false, nil
+	b.Targets = []logical.Target{{Name: "one", Expr: &plan.Const{Value: column.IntValue(schema.Int32, 1)}}}
+	q.Cols = []logical.OutputColumn{{Name: "one", Typ: schema.Int32}}
+}

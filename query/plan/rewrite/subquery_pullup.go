@@ -1,0 +1,165 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// pullUp merges one level of the subqueries in FROM into the query, and reports whether it merged any.
+func pullUp(q *logical.Query, b *logical.SelectBody) bool {
+	p := subqueryPuller{parent: q, body: b, subst: map[*logical.Relation]*logical.SelectBody{}, sizes: map[*logical.Relation][]int{}}
+	p.item(b.From, false)
+	if len(p.subst) == 0 {
+		return false
+	}
+	q.CTEs = append(q.CTEs, p.ctes...)
+	logical.Substitute(q, p.replace)
+	return true
+}
+
+// subqueryPuller holds the state of one pass of subquery pull-up.
+type subqueryPuller struct {
+	parent *logical.Query
+	body   *logical.SelectBody // of parent
+	subst  map[*logical.Relation]*logical.SelectBody
+	sizes  map[*logical.Relation][]int // nodes of each output of a relation in subst, after substitution
+	uses   logical.UseCounts           // of parent; nil until needed
+	ctes   []*logical.CTEDef
+	// full is true once an output with a subquery is in subst, which ends the pass.
+	full bool
+}
+
+// item returns the replacement for a FROM item. nullable is true on the nullable side of an outer
+// join.
+func (p *subqueryPuller) item(it logical.FromItem, nullable bool) logical.FromItem {
+	switch it := it.(type) {
+	case *logical.RelItem:
+		b := p.mergeable(it.Rel, nullable)
+		if b == nil {
+			return it
+		}
+		p.subst[it.Rel] = b
+		p.full = slices.ContainsFunc(b.Targets, func(t logical.Target) bool { return logical.HasSubExpr(t.Expr) })
+		p.ctes = append(p.ctes, it.Rel.Query.CTEs...)
+		return b.From
+	case *logical.JoinItem:
+		it.Left = p.item(it.Left, nullable || it.Kind == plan.JoinRight || it.Kind == plan.JoinFull)
+		it.Right = p.item(it.Right, nullable || it.Kind == plan.JoinLeft || it.Kind == plan.JoinFull)
+	case *logical.FromGroup:
+		for i := range it.Items {
+			it.Items[i] = p.item(it.Items[i], nullable)
+		}
+	}
+	return it
+}
+
+func (p *subqueryPuller) replace(e plan.Expr) plan.Expr {
+	v, ok := e.(*logical.ColumnVar)
+	if !ok {
+		return e
+	}
+	b := p.subst[v.Rel]
+	if b == nil {
+		return e
+	}
+	// The target may itself come from a subquery that is merged with this one.
+	return logical.SubstituteExpr(logical.AtLocation(b.Targets[v.Col].Expr, v.Loc), p.replace)
+}
+
+// mergeable returns the body of a subquery that can be merged, else nil.
+func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logical.SelectBody {
+	q := rel.Query
+	if q == nil || p.full {
+		return nil
+	}
+	b := q.SelectWith(logical.ClauseWith)
+	if b == nil || nullable && len(b.From.Items) == 0 || logical.IsVolatile(q) {
+		return nil
+	}
+	// A correlated CTE may read a relation of the parent, which the parent's WITH cannot see.
+	if slices.ContainsFunc(q.CTEs, func(c *logical.CTEDef) bool { return !c.IsClosed() }) {
+		return nil
+	}
+	own, pinned := logical.RelsOf(b.From), p.pinnedColumns(rel)
+	for i, t := range b.Targets {
+		v, isVar := t.Expr.(*logical.ColumnVar)
+		switch {
+		case nullable && !(isVar && own[v.Rel]): // the join NULL-extends nothing else
+			return nil
+		case !isVar && pinned[i]:
+			return nil
+		case logical.HasSubExpr(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
+			// Rules change a subquery in place, so it must not be copied. References are counted
+			// only while no substitution is pending.
+			return nil
+		}
+	}
+	if p.feedsVolatileKey(rel) || !p.fitsWhenCopied(rel, b) {
+		return nil
+	}
+	return b
+}
+
+// fitsWhenCopied reports whether the outputs of rel are small enough to be copied to each of their
+// uses. If so, it records their sizes, because a LATERAL subquery may copy them again.
+func (p *subqueryPuller) fitsWhenCopied(rel *logical.Relation, b *logical.SelectBody) bool {
+	sizes := make([]int, len(b.Targets))
+	for i, t := range b.Targets {
+		sizes[i] = logical.SubstitutedSize(t.Expr, func(v *logical.ColumnVar) int {
+			if known := p.sizes[v.Rel]; v.Col < len(known) {
+				return known[v.Col]
+			}
+			return 1
+		})
+		if sizes[i] == 1 {
+			continue
+		}
+		if p.uses == nil {
+			p.uses = logical.CountUses(p.parent)
+		}
+		if (p.uses.Count(rel, i)-1)*sizes[i] > logical.MaxCopiedNodes {
+			return false
+		}
+	}
+	p.sizes[rel] = sizes
+	return true
+}
+
+// pinnedColumns returns the columns of rel that subqueries read after the parent has aggregated. They
+// are looked up among the group keys as columns, so no expression can replace them.
+func (p *subqueryPuller) pinnedColumns(rel *logical.Relation) map[int]bool {
+	if !p.body.Grouped {
+		return nil
+	}
+	pinned := map[int]bool{}
+	note := func(e plan.Expr) {
+		outsideAggs(e, func(x plan.Expr) bool {
+			if s, ok := x.(*logical.SubqueryExpr); ok {
+				logical.EachQueryExpr(s.Query, func(y plan.Expr) {
+					if v, ok := y.(*logical.ColumnVar); ok && v.Rel == rel {
+						pinned[v.Col] = true
+					}
+				})
+			}
+			return false
+		})
+	}
+	p.body.EachOutput(note)
+	note(p.body.Having)
+	return pinned
+}
+
+// feedsVolatileKey reports whether rel is an argument of a volatile call that may be both an output
+// and a key of the parent, as with ORDER BY 1. The two are recognized as one call by their identity,
+// which a substitution in the arguments would destroy.
+func (p *subqueryPuller) feedsVolatileKey(rel *logical.Relation) bool {
+	b, self := p.body, logical.RelSet{rel: true}
+	if len(b.Order)+len(b.GroupBy)+len(b.DistinctOn) == 0 && b.Qualify == nil {
+		return false
+	}
+	return slices.ContainsFunc(b.Targets, func(t logical.Target) bool {
+		return plan.Contains(t.Expr, func(e plan.Expr) bool { return plan.IsVolatileCall(e) && !plan.IsElement(e) && !self.UnusedBy(e) })
+	})
+}

@@ -1,0 +1,60 @@
+package rls
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// neverFail are functions and operators that have a result for all arguments.
+var neverFail = map[string]bool{
+	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true, plan.AnyPrefix + "=": true, plan.AllPrefix + "<>": true,
+	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
+}
+
+// Leakproof reports whether an expression cannot fail. given decides for the nodes that are not
+// known to be safe.
+func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
+	switch x := e.(type) {
+	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In, *plan.Case:
+	case *plan.Call:
+		if !neverFail[x.Fn.Name] || x.Fn.Name == "length" && len(x.Args) > 1 {
+			return given(e)
+		}
+	case *plan.Cast:
+		if !widens(x.Arg.Type(), x.Typ) {
+			return given(e)
+		}
+	default:
+		return given(e)
+	}
+	ok := true
+	plan.EachChild(e, func(c plan.Expr) { ok = Leakproof(c, given) && ok }) // no short circuit: given must see every node
+	return ok
+}
+
+// widening orders the numeric types by range. A cast to a later type may round, but cannot fail.
+var widening = []schema.Type{schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64}
+
+// widens reports whether a cast succeeds for all values.
+func widens(from, to schema.Type) bool {
+	if from.List || to.List {
+		return false
+	}
+	i := slices.Index(widening, from)
+	return i >= 0 && (slices.Index(widening, to) > i || to == schema.Numeric) || from.IsText() && plan.IsText(to)
+}
+
+// PassesBarrier reports whether a predicate on rel may be pushed into the barrier q. The predicate
+// and the masks that it reads must be leakproof. The binder has queued its constants for early
+// evaluation.
+func PassesBarrier(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool {
+	body, ok := q.Body.(*logical.SelectBody)
+	return ok && Leakproof(cond, norm.FoldsAtBind) && !plan.Contains(cond, func(e plan.Expr) bool {
+		v, ok := e.(*logical.ColumnVar)
+		return ok && v.Rel == rel && !Leakproof(body.Targets[v.Col].Expr, func(plan.Expr) bool { return false })
+	})
+}

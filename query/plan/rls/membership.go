@@ -1,0 +1,90 @@
+package rls
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// The most common non-plain policy checks a membership table: tenant IN (SELECT …), or the
+// equivalent EXISTS. As a semi join it runs after the leaf's filter, which forces non-leakproof
+// predicates onto the broker. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed
+// array, it is a plain policy.
+
+// WithSets rewrites the membership subqueries of a policy on rel to precomputed arrays.
+func WithSets(cond plan.Expr, rel *logical.Relation) plan.Expr {
+	each := func(args []plan.Expr) []plan.Expr {
+		out := make([]plan.Expr, len(args))
+		for i, a := range args {
+			out[i] = WithSets(a, rel)
+		}
+		return out
+	}
+	switch c := cond.(type) {
+	case *plan.And:
+		return &plan.And{Args: each(c.Args)}
+	case *plan.Or:
+		return &plan.Or{Args: each(c.Args)}
+	}
+	if set := asSet(cond, rel); set != nil {
+		return set
+	}
+	return cond
+}
+
+// asSet rewrites a single-key semi join predicate on rel to = ANY (ARRAY(…)). It returns nil for
+// other predicates.
+func asSet(cond plan.Expr, rel *logical.Relation) plan.Expr {
+	local := logical.RelSet{rel: true}
+	s, ok := logical.MatchSemiJoin(cond, local, optrule.Config{}) // policies do not depend on the enabled rules
+	if !ok || s.Kind != plan.JoinSemi || len(s.Conds) != 1 {
+		return nil
+	}
+	own, theirs, _ := logical.EquiJoinKeys(s.Conds[0], local, s.Rels)
+	switch {
+	case !slices.Contains(setTypes, own.Type().ID) || !slices.Contains(setTypes, theirs.Type().ID) || own.Type().List || theirs.Type().List:
+		return nil
+	case own.Type().IsText():
+		theirs = widened(theirs, schema.Text)
+	default:
+		own = widened(own, theirs.Type())
+		theirs = widened(theirs, own.Type())
+	}
+	values := &logical.Query{
+		Body: &logical.SelectBody{From: &logical.FromGroup{Items: s.Items, Where: s.Inner}, Targets: []logical.Target{{Name: logical.NoName, Expr: theirs}}},
+		Cols: []logical.OutputColumn{{Name: logical.NoName, Typ: theirs.Type()}},
+	}
+	args := []plan.Expr{own, &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: values, Typ: theirs.Type().AsList(), Fetched: true}}
+	anyOf := plan.Intrinsic(plan.AnyPrefix+"=", plan.ExprTypes(args), fn.Postgres)
+	if anyOf == nil || !logical.IsClosed(values) || logical.IsVolatile(values) {
+		return nil
+	}
+	return &plan.Call{Fn: anyOf, Args: args, Typ: schema.Bool}
+}
+
+// setTypes are the key types for which asSet applies.
+var setTypes = []schema.TypeID{schema.TypeText, schema.TypeVarchar, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeUUID}
+
+// widened casts an expression to another type that holds all its values, and leaves it as it is otherwise.
+func widened(e plan.Expr, to schema.Type) plan.Expr {
+	if e.Type() == to || !widens(e.Type(), to) {
+		return e
+	}
+	return &plan.Cast{Arg: e, Typ: to}
+}
+
+// WithoutSets replaces precomputed arrays with placeholder constants, which is the form that
+// servers see.
+func WithoutSets(cond plan.Expr) plan.Expr {
+	return plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
+		if s, ok := e.(*logical.SubqueryExpr); ok && s.Fetched {
+			return &plan.Const{Value: column.NullValue(s.Typ)}
+		}
+		return e
+	})
+}

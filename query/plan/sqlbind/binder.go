@@ -1,0 +1,139 @@
+package sqlbind
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// SQLSTATEs of the binder.
+const (
+	codeWindowing        = "42P20"
+	codeInvalidRecursion = "42P19"
+)
+
+// binder resolves the names in one statement and builds its logical query.
+type binder struct {
+	*typecheck.Checker
+	opt  plan.Options // the current dialect and Pinot options are those of the Checker
+	stmt *sql.Statement
+
+	chained        int           // operator depth that the enclosing ADD and MULT calls expand to
+	repeats        int           // how often the enclosing aggregates bind the current expression; 0 means once
+	args           []plan.Expr   // arguments of the SQL function being inlined, or nil
+	nested         int           // depth of enclosing views and functions
+	asOf           string        // default snapshot for tables without AS OF SNAPSHOT
+	readsSnapshot  bool          // some table is read as of a snapshot
+	timePredicates []plan.Expr   // predicates that a per-row FOR SYSTEM_TIME adds to the current join
+	horizonCheck   *horizonCheck // check on the left rows of the current join, or nil
+	uncacheable    bool          // the plan must not be cached
+	periodScans    int           // counts the scans of temporal tables that are not AS OF one valid time
+	times          *timeDefaults // default time clauses for temporal tables, or nil
+	securityState
+
+	nestedLocking bool // a subquery, CTE or view has a locking clause
+}
+
+// param binds a reference to parameter $n.
+func (b *binder) param(n int, loc int) (plan.Expr, error) {
+	if b.args != nil {
+		if n < 1 || n > len(b.args) {
+			return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n).At(loc)
+		}
+		return b.args[n-1], nil
+	}
+	return b.StatementParam(n, loc)
+}
+
+func newBinder(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) *binder {
+	b := &binder{opt: opt, stmt: stmt}
+	b.Checker = typecheck.New(ctx, &opt, b.allowCall)
+	return b
+}
+
+// Result is a bound statement.
+type Result struct {
+	Query *logical.Query
+	// Ahead lists the constants that each execution must evaluate before it reads a row; see
+	// package rls.
+	Ahead []plan.Expr
+
+	// The remaining fields are documented at compiler.Query.
+	ParamTypes                                     []schema.Type
+	Reads                                          []uint32
+	Unchecked                                      []plan.SideEffect
+	Hides, PolicyReads, Uncacheable, NestedLocking bool
+}
+
+func (b *binder) result(q *logical.Query) *Result {
+	return &Result{
+		Query: q, Ahead: b.ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
+		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
+	}
+}
+
+// Statement binds a query, or the query of an EXPLAIN, and applies row-level security. ctx is used
+// for constant folding and must have the dialect of opt.
+func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result, error) {
+	node := stmt.Node
+	if e := node.GetExplainStmt(); e != nil {
+		node = e.Query
+	}
+	sel := node.GetSelectStmt()
+	if sel == nil {
+		return nil, sqlerr.Unsupported("planning a statement other than a query").At(stmt.Offset)
+	}
+	if opt.Dialect == fn.Pinot && (opt.Pinot.Multistage || sqltree.NeedsMultistage(sel)) {
+		opt.Pinot.Multistage, opt.DefaultLimit = true, 0
+	}
+	b := newBinder(ctx, stmt, opt)
+	b.asOf = stmt.SnapshotOf(-1)
+	q, err := b.query(sel, nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.finish(q); err != nil {
+		return nil, err
+	}
+	if len(b.timePredicates) > 0 {
+		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME outside of a JOIN").At(stmt.Offset).WithHint("Put the temporal table on the right side of a JOIN, with the rest of the condition in ON.")
+	}
+	if b.asOf != "" && !b.readsSnapshot {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
+	}
+	if err := b.applyRestrictions(q); err != nil {
+		return nil, err
+	}
+	return b.result(q), nil
+}
+
+// finish resolves the remaining unknown types and applies the default LIMIT.
+func (b *binder) finish(q *logical.Query) error {
+	if err := b.ResolveUnknownColumns(q, -1); err != nil {
+		return err
+	}
+	q.ValueColumns()
+	for i, t := range b.Params {
+		if t.ID == schema.TypeUnknown {
+			return sqlerr.New(sqlerr.IndeterminateDatatype, "could not determine data type of parameter $%d", i+1)
+		}
+	}
+	if b.opt.DefaultLimit > 0 && q.Limit == nil {
+		q.Limit = &plan.Const{Value: column.IntValue(schema.Int64, b.opt.DefaultLimit)}
+	}
+	return nil
+}
+
+// RecoverPanic, when deferred, converts a panic into an error. Planning calls functions on
+// arbitrary constants, and it holds no shared state, so recovery is safe.
+func RecoverPanic(err *error) {
+	if r := recover(); r != nil {
+		*err = sqlerr.Panic(r)
+	}
+}

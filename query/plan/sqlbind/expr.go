@@ -1,0 +1,526 @@
+package sqlbind
+
+import (
+	"strconv"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+)
+
+// exprBinder binds the expressions of one clause.
+type exprBinder struct {
+	*binder
+	sc *scope
+	// sel is the SELECT that the clause belongs to; nil outside one.
+	sel *selectBinder
+	// clause names the clause in errors.
+	clause string
+	// Whether the clause allows aggregates, window functions and set-returning functions.
+	aggs, windows, sets bool
+	inAgg, inWindow     bool
+	// outputs is true if names may also refer to the select list.
+	outputs bool
+	// direct is true if only AND and OR separate the next expression from WHERE, so that FALSE and
+	// NULL are equivalent.
+	direct bool
+}
+
+// expr binds an expression.
+func (x *exprBinder) expr(n *pg.Node) (plan.Expr, error) {
+	key := x.sharedKey(n)
+	if key != nil && key.expr != nil {
+		return key.expr, nil
+	}
+	e, err := x.plainExpr(n)
+	if err != nil {
+		return nil, err
+	}
+	if e = x.asGrouped(e); key != nil {
+		key.expr = e
+	}
+	return e, nil
+}
+
+// plainExpr is like expr, but does not replace a grouped multi-value column with its element.
+func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
+	if n == nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
+	}
+	if err := x.CheckCanceled(); err != nil {
+		return nil, err
+	}
+	direct := x.direct
+	x.direct = false
+	defer func() { x.direct = direct }()
+	switch v := n.Node.(type) {
+	case *pg.Node_AConst:
+		return x.Constant(v.AConst)
+	case *pg.Node_ColumnRef:
+		return x.columnRef(v.ColumnRef)
+	case *pg.Node_ParamRef:
+		return x.param(int(v.ParamRef.Number), int(v.ParamRef.Location))
+	case *pg.Node_AExpr:
+		return x.operator(v.AExpr)
+	case *pg.Node_BoolExpr:
+		return x.boolExpr(v.BoolExpr, direct)
+	case *pg.Node_NullTest:
+		return x.nullTest(v.NullTest)
+	case *pg.Node_BooleanTest:
+		return x.booleanTest(v.BooleanTest)
+	case *pg.Node_FuncCall:
+		return x.funcCall(v.FuncCall)
+	case *pg.Node_TypeCast:
+		return x.typeCast(v.TypeCast)
+	case *pg.Node_CaseExpr:
+		return x.caseExpr(v.CaseExpr)
+	case *pg.Node_CoalesceExpr:
+		return x.coalesce(v.CoalesceExpr)
+	case *pg.Node_MinMaxExpr:
+		return x.minMax(v.MinMaxExpr)
+	case *pg.Node_SubLink:
+		return x.subLink(v.SubLink, direct)
+	case *pg.Node_AArrayExpr:
+		return x.array(v.AArrayExpr, schema.Type{})
+	case *pg.Node_AIndirection:
+		return x.indirection(v.AIndirection)
+	case *pg.Node_CollateClause:
+		return x.collate(v.CollateClause)
+	case *pg.Node_RowExpr:
+		return x.row(v.RowExpr)
+	case *pg.Node_SqlvalueFunction:
+		return x.valueFunction(v.SqlvalueFunction)
+	case *pg.Node_GroupingFunc:
+		return x.grouping(v.GroupingFunc)
+	case *pg.Node_NamedArgExpr:
+		return nil, sqlerr.Unsupported("a named argument").At(int(v.NamedArgExpr.Location))
+	case *pg.Node_SetToDefault:
+		return nil, sqlerr.New(sqlerr.SyntaxError, "DEFAULT is not allowed in this context").At(int(v.SetToDefault.Location))
+	}
+	name, loc := x.constructName(n)
+	return nil, sqlerr.Unsupported(name).At(loc)
+}
+
+// constructName names an unsupported syntax node by its first keyword, for error messages.
+func (b *binder) constructName(n *pg.Node) (name string, loc int) {
+	m := n.ProtoReflect()
+	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
+	if f == nil {
+		return "this expression", -1
+	}
+	inner := m.Get(f).Message()
+	loc = -1
+	if at := inner.Descriptor().Fields().ByName("location"); at != nil {
+		loc = int(inner.Get(at).Int())
+	}
+	if ids := b.stmt.Idents(loc); len(ids) > 0 && !ids[0].Quoted {
+		return strings.ToUpper(ids[0].Name), loc
+	}
+	return "the expression " + strings.TrimSuffix(string(f.Message().Name()), "Expr"), loc
+}
+
+func (x *exprBinder) exprs(list []*pg.Node) ([]plan.Expr, error) {
+	out := make([]plan.Expr, 0, len(list))
+	for _, n := range list {
+		e, err := x.expr(n)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, e)
+	}
+	return out, nil
+}
+
+func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
+	if e, err := x.virtualColumn(c); e != nil || err != nil {
+		return e, err
+	}
+	loc := int(c.Location)
+	ids := x.idents(c)
+	if n := len(c.Fields); n > 1 && c.Fields[n-1].GetAStar() != nil {
+		it, err := x.qualifiedItem(ids, loc)
+		if err != nil {
+			return nil, err
+		}
+		return x.wholeRow(it, loc), nil
+	} else if n == 1 && c.Fields[0].GetAStar() != nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "row expansion via \"*\" is not supported here").At(loc)
+	}
+	if len(ids) == 1 {
+		return x.bareColumn(ids[0], loc)
+	}
+	id := ids[len(ids)-1]
+	it, err := x.qualifiedItem(ids[:len(ids)-1], loc)
+	if err != nil {
+		return nil, err
+	}
+	e, m := it.find(id, loc)
+	switch m {
+	case logical.NoMatch:
+		return nil, undefinedIn(it, id, loc)
+	case logical.AmbiguousMatch:
+		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
+	}
+	return e, nil
+}
+
+func (x *exprBinder) bareColumn(id identifier, loc int) (plan.Expr, error) {
+	if e := x.pinotAlias(id, loc); e != nil {
+		return e, nil
+	}
+	e, err := x.sc.lookupColumn(id, loc)
+	if e != nil || err != nil {
+		return e, err
+	}
+	if x.outputs {
+		if e, err := x.sel.targetNamed(id, loc, x.clause); e != nil || err != nil {
+			return e, err
+		}
+	}
+	if it, err := x.sc.lookupItem("", id, loc); err != nil {
+		return nil, err
+	} else if it != nil {
+		return x.wholeRow(it, loc), nil
+	}
+	return nil, x.sc.undefinedColumn(id, loc)
+}
+
+// wholeRow binds a whole-row reference. For a function with one result column, it returns that
+// column.
+func (x *exprBinder) wholeRow(it *nsItem, loc int) plan.Expr {
+	cols := it.columns(loc)
+	if it.rel != nil && it.rel.Call != nil && len(cols) == 1 {
+		return cols[0].expr
+	}
+	rec := &logical.RecordExpr{Nullable: x.sel != nil && sqltree.HasOuterJoin(x.sel.stmt.FromClause)}
+	if it.rel != nil {
+		rec.Typ = it.rel.RowType
+	}
+	for _, c := range cols {
+		rec.Names = append(rec.Names, c.name)
+		rec.Fields = append(rec.Fields, c.expr)
+	}
+	return rec
+}
+
+// qualifiedItem finds the table of a qualified name: table, schema.table or
+// database.schema.table.
+func (x *exprBinder) qualifiedItem(ids []identifier, loc int) (*nsItem, error) {
+	schemaName := ""
+	if len(ids) > 1 {
+		schemaName = strings.ToLower(ids[len(ids)-2].Name)
+	}
+	id := ids[len(ids)-1]
+	it, err := x.sc.lookupItem(schemaName, id, loc)
+	if err != nil {
+		return nil, err
+	}
+	if it == nil {
+		return nil, x.sc.missingFrom(id, loc)
+	}
+	return it, nil
+}
+
+func (x *exprBinder) boolExpr(e *pg.BoolExpr, direct bool) (plan.Expr, error) {
+	name := map[pg.BoolExprType]string{pg.BoolExprType_AND_EXPR: "AND", pg.BoolExprType_OR_EXPR: "OR", pg.BoolExprType_NOT_EXPR: "NOT"}[e.Boolop]
+	args := make([]plan.Expr, 0, len(e.Args))
+	for _, n := range e.Args {
+		x.direct = direct && e.Boolop != pg.BoolExprType_NOT_EXPR
+		a, err := x.condition(n, name)
+		if err != nil {
+			return nil, err
+		}
+		args = append(args, a)
+	}
+	switch e.Boolop {
+	case pg.BoolExprType_AND_EXPR:
+		return &plan.And{Args: args}, nil
+	case pg.BoolExprType_OR_EXPR:
+		return &plan.Or{Args: args}, nil
+	}
+	return &plan.Not{Arg: args[0]}, nil
+}
+
+// condition binds a Boolean expression.
+func (x *exprBinder) condition(n *pg.Node, clause string) (plan.Expr, error) {
+	e, err := x.expr(n)
+	if err != nil {
+		return nil, err
+	}
+	return x.CoerceBool(e, clause, sqltree.NodeLoc(n))
+}
+
+func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
+	a, err := x.expr(t.Arg)
+	if err != nil {
+		return nil, err
+	}
+	negated := t.Nulltesttype == pg.NullTestType_IS_NOT_NULL
+	if r, ok := a.(*logical.RecordExpr); ok {
+		// A row IS NULL when all its fields are, IS NOT NULL when none is.
+		args := make([]plan.Expr, len(r.Fields))
+		for i, f := range r.Fields {
+			args[i] = &plan.IsNull{Arg: f, Negated: negated}
+		}
+		return plan.FoldLogic(args, false), nil
+	}
+	a, err = x.ResolveUnknown(a, sqltree.NodeLoc(t.Arg))
+	return &plan.IsNull{Arg: x.asStored(a), Negated: negated}, err
+}
+
+func (x *exprBinder) booleanTest(t *pg.BooleanTest) (plan.Expr, error) {
+	a, err := x.condition(t.Arg, "IS TRUE")
+	if err != nil {
+		return nil, err
+	}
+	yes, no := &plan.Const{Value: column.BoolValue(true)}, &plan.Const{Value: column.BoolValue(false)}
+	test := func(cond plan.Expr, then, otherwise plan.Expr) plan.Expr {
+		return &plan.Case{Whens: []plan.When{{Cond: cond, Then: then}}, Else: otherwise, Typ: schema.Bool}
+	}
+	switch t.Booltesttype {
+	case pg.BoolTestType_IS_TRUE:
+		return test(a, yes, no), nil
+	case pg.BoolTestType_IS_NOT_TRUE:
+		return test(a, no, yes), nil
+	case pg.BoolTestType_IS_FALSE:
+		return test(&plan.Not{Arg: a}, yes, no), nil
+	case pg.BoolTestType_IS_NOT_FALSE:
+		return test(&plan.Not{Arg: a}, no, yes), nil
+	case pg.BoolTestType_IS_UNKNOWN:
+		return &plan.IsNull{Arg: a}, nil
+	}
+	return &plan.IsNull{Arg: a, Negated: true}, nil
+}
+
+func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
+	if q := typecheck.IntervalQualifierOf(c.TypeName); q.Fields != 0 && len(c.TypeName.ArrayBounds) == 0 {
+		return x.qualifiedInterval(c, q)
+	}
+	if digits, name := typecheck.TimePrecision(c.TypeName); name != "" {
+		whole := proto.Clone(c).(*pg.TypeCast)
+		whole.TypeName.Typmods = nil
+		e, err := x.typeCast(whole)
+		if err != nil {
+			return nil, err
+		}
+		return x.Call(name, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(digits))}}, int(c.Location))
+	}
+	t, err := x.TypeName(c.TypeName)
+	if err != nil {
+		if row, other := x.castToRow(c); row != nil || other != nil {
+			return row, other
+		}
+		return nil, err
+	}
+	loc := int(c.Location)
+	if a := c.Arg.GetAArrayExpr(); a != nil && t.List {
+		return x.array(a, t)
+	}
+	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
+		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sqltree.NodeLoc(c.Arg))
+	}
+	a, err := x.expr(c.Arg)
+	if err != nil {
+		return nil, err
+	}
+	if l := sqltree.NodeLoc(c.Arg); a.Type().ID == schema.TypeUnknown && l >= 0 {
+		loc = l
+	}
+	if x.Pinot() {
+		return x.PinotCast(a, x.pinotTypeOf(t, c.TypeName), loc)
+	}
+	return x.Coerce(a, t, true, loc)
+}
+
+func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
+	var arg plan.Expr
+	var operands logical.SharedOperands
+	if c.Arg != nil {
+		var err error
+		if arg, err = x.expr(c.Arg); err != nil {
+			return nil, err
+		}
+		arg = operands.Share(arg)
+		if err := x.CheckRepeat(arg, len(c.Args), sqltree.NodeLoc(c.Arg)); err != nil {
+			return nil, err
+		}
+	}
+	var conds, results []plan.Expr
+	var locs []int
+	for _, n := range c.Args {
+		w := n.GetCaseWhen()
+		cond, err := x.when(arg, w)
+		if err != nil {
+			return nil, err
+		}
+		then, err := x.expr(w.Result)
+		if err != nil {
+			return nil, err
+		}
+		conds, results, locs = append(conds, cond), append(results, then), append(locs, sqltree.NodeLoc(w.Result))
+	}
+	if c.Defresult != nil {
+		e, err := x.expr(c.Defresult)
+		if err != nil {
+			return nil, err
+		}
+		results, locs = append(results, e), append(locs, sqltree.NodeLoc(c.Defresult))
+	}
+	results, t, err := x.CommonType(results, "CASE", func(i int) int { return locs[i] })
+	if err != nil {
+		return nil, err
+	}
+	out := &plan.Case{Typ: t}
+	for i, cond := range conds {
+		out.Whens = append(out.Whens, plan.When{Cond: cond, Then: results[i]})
+	}
+	if len(results) > len(conds) {
+		out.Else = results[len(conds)]
+	}
+	return operands.Bind(out), nil
+}
+
+// when binds the condition of a CASE branch. arg is the operand of a simple CASE, or nil for a
+// searched one.
+func (x *exprBinder) when(arg plan.Expr, w *pg.CaseWhen) (plan.Expr, error) {
+	if arg == nil {
+		return x.condition(w.Expr, "CASE/WHEN")
+	}
+	v, err := x.expr(w.Expr)
+	if err != nil {
+		return nil, err
+	}
+	if x.Pinot() {
+		return x.Binary("=", arg, v, sqltree.NodeLoc(w.Expr))
+	}
+	return x.Call("=", []plan.Expr{arg, v}, sqltree.NodeLoc(w.Expr))
+}
+
+func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
+	args, err := x.exprs(c.Args)
+	if err != nil {
+		return nil, err
+	}
+	for i := range len(args) - 1 {
+		args[i] = x.asStored(args[i])
+	}
+	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sqltree.NodeLoc(c.Args[i]) })
+	if err != nil {
+		return nil, err
+	}
+	for i, a := range args {
+		if err := x.CheckRepeat(a, 2, sqltree.NodeLoc(c.Args[i])); err != nil {
+			return nil, err
+		}
+	}
+	return logical.CoalesceOf(args, t), nil
+}
+
+func (x *exprBinder) minMax(m *pg.MinMaxExpr) (plan.Expr, error) {
+	name := "greatest"
+	if m.Op == pg.MinMaxOp_IS_LEAST {
+		name = "least"
+	}
+	args, err := x.exprs(m.Args)
+	if err != nil {
+		return nil, err
+	}
+	args, _, err = x.CommonType(args, strings.ToUpper(name), func(i int) int { return sqltree.NodeLoc(m.Args[i]) })
+	if err != nil {
+		return nil, err
+	}
+	return x.Call(name, args, int(m.Location))
+}
+
+// collate accepts only the collations that compare strings bytewise.
+func (x *exprBinder) collate(c *pg.CollateClause) (plan.Expr, error) {
+	e, err := x.expr(c.Arg)
+	if err != nil {
+		return nil, err
+	}
+	parts := sqltree.NameParts(c.Collname)
+	switch parts[len(parts)-1] {
+	case "default", "C", "POSIX", "ucs_basic", "C.UTF-8", "C.utf8":
+	default:
+		return nil, sqlerr.Unsupported("COLLATE " + strconv.Quote(strings.Join(parts, "."))).At(int(c.Location))
+	}
+	if t := e.Type(); !t.IsText() {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", t).At(int(c.Location))
+	}
+	return e, nil
+}
+
+// valueFunction is a keyword that is a function: CURRENT_DATE, USER.
+type valueFunction struct{ name, call, cast string }
+
+var valueFunctions = map[pg.SQLValueFunctionOp]valueFunction{
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_DATE:        {"current_date", "now", "date"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP:   {"current_timestamp", "now", ""},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP:      {"localtimestamp", "now", "timestamp"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME:        {"current_time", "now", "timetz"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME_N:      {"current_time", "now", "timetz"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP_N: {"current_timestamp", "now", "timestamptz"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP_N:    {"localtimestamp", "now", "timestamp"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIME_N:         {"localtime", "now", "time"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIME:           {"localtime", "now", "time"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_USER:        {"current_user", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_USER:                {"user", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE:        {"current_role", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_SESSION_USER:        {"session_user", "session_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_CATALOG:     {"current_catalog", "current_database", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_SCHEMA:      {"current_schema", "current_schema", ""},
+}
+
+func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
+	loc := int(f.Location)
+	v, ok := valueFunctions[f.Op]
+	if !ok {
+		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
+	}
+	e, err := x.Call(v.call, nil, loc)
+	if err != nil || v.cast == "" {
+		return e, err
+	}
+	t, _ := fn.ParseTypeName(v.cast)
+	if e, err = x.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
+		return e, err
+	}
+	return x.Call(v.cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
+}
+
+// qualifiedInterval binds a cast to an interval type with fields or a precision.
+func (x *exprBinder) qualifiedInterval(c *pg.TypeCast, q typecheck.IntervalQualifier) (plan.Expr, error) {
+	plain := &pg.TypeCast{Arg: c.Arg, TypeName: proto.Clone(c.TypeName).(*pg.TypeName), Location: c.Location}
+	plain.TypeName.Typmods = nil
+	if s := c.Arg.GetAConst().GetSval(); s != nil {
+		plain.Arg = sqltree.TextNode(q.WithUnits(s.Sval), c.Arg.GetAConst().Location)
+	}
+	e, err := x.typeCast(plain)
+	if err != nil || !q.ChangesValues() {
+		return e, err
+	}
+	_, literal := e.(*plan.Const)
+	args := []plan.Expr{e, &plan.Const{Value: column.TextValue(q.LastField())}, &plan.Const{Value: column.IntValue(schema.Int32, int64(q.Precision))}}
+	if e, err = x.Call("interval_to_field", args, int(c.Location)); err == nil && literal {
+		e = norm.FoldOne(x.Ctx, e, false)
+	}
+	return e, err
+}
+
+// pinotTypeOf adjusts the target type of a cast: Pinot's FLOAT has 32 bits.
+func (b *binder) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
+	if ids := b.stmt.Idents(int(tn.Location)); t == schema.Float64 && len(ids) == 1 && strings.EqualFold(ids[0].Name, "float") {
+		return schema.Float32
+	}
+	return t
+}

@@ -1,0 +1,142 @@
+package sqlbind
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// isGapBucket reports whether e is a call of time_bucket_gapfill.
+func isGapBucket(e plan.Expr) bool {
+	c, ok := e.(*plan.Call)
+	return ok && c.Fn.Name == fn.GapBucket
+}
+
+// gapFill finds time_bucket_gapfill in GROUP BY, and gives locf and interpolate, which
+// are window functions over each series, their windows.
+func (sb *selectBinder) gapFill() error {
+	b := sb.body
+	for i, g := range b.GroupBy {
+		switch {
+		case !isGapBucket(g):
+			continue
+		case b.Gaps != nil:
+			return sqlerr.New(sqlerr.FeatureNotSupported, "multiple %s calls are not allowed", fn.GapBucket)
+		case b.GroupingSets != nil:
+			return sqlerr.Unsupported(fn.GapBucket + " with grouping sets")
+		}
+		b.Gaps = &logical.GapFill{Group: i}
+	}
+	if b.Gaps == nil {
+		if len(sb.fills) > 0 {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER requires %s in GROUP BY", sb.fills[0].name, fn.GapBucket).At(sb.fills[0].loc)
+		}
+		return sb.noGapBucket()
+	}
+	bucket := b.GroupBy[b.Gaps.Group]
+	series := slices.Delete(slices.Clone(b.GroupBy), b.Gaps.Group, b.Gaps.Group+1)
+	for _, f := range sb.fills {
+		f.call.PartitionBy, f.call.OrderBy = series, []plan.SortKey{{Expr: bucket}}
+		if f.call.Func == "interpolate" {
+			f.call.Args = append(f.call.Args, bucket)
+		}
+	}
+	return sb.gapBounds(b.Gaps, bucket.(*plan.Call))
+}
+
+// noGapBucket rejects time_bucket_gapfill outside GROUP BY, where it would have no effect.
+func (sb *selectBinder) noGapBucket() error {
+	found := false
+	sb.body.EachOutput(func(e plan.Expr) { found = found || plan.Contains(e, isGapBucket) })
+	if found {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "no top level %s in GROUP BY clause", fn.GapBucket).
+			WithHint("Add the call itself to GROUP BY, not an expression that contains it.")
+	}
+	return nil
+}
+
+// gapBounds takes the time range from the bucket's arguments, or else from WHERE.
+func (sb *selectBinder) gapBounds(g *logical.GapFill, bucket *plan.Call) error {
+	if len(bucket.Args) == 4 {
+		g.From, g.To = plan.NilIfNull(bucket.Args[2]), plan.NilIfNull(bucket.Args[3])
+		return nil
+	}
+	x, t := sb.exprs("GROUP BY"), bucket.Args[1]
+	for _, cond := range sb.body.From.Where {
+		c, ok := cond.(*plan.Call)
+		if !ok || len(c.Args) != 2 {
+			continue
+		}
+		op, time, bound := c.Fn.Name, c.Args[0], c.Args[1]
+		if !constantAtBind(bound) {
+			op, time, bound = plan.CommutedBounds[op], bound, time
+		}
+		if !constantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
+			continue
+		}
+		bound, err := x.Coerce(bound, bucket.Typ, true, -1)
+		if err != nil {
+			continue // not convertible to the bucket's type
+		}
+		switch {
+		case (op == ">" || op == ">=") && g.From == nil:
+			g.From = bound
+		case (op == "<" || op == "<=") && g.To == nil:
+			g.To, g.ToLast = bound, op == "<="
+		}
+	}
+	return nil
+}
+
+func withoutCast(e plan.Expr) plan.Expr {
+	if c, ok := e.(*plan.Cast); ok {
+		return c.Arg
+	}
+	return e
+}
+
+// fillCall is locf or interpolate without OVER; sb.gapFill completes it.
+type fillCall struct {
+	name string
+	loc  int
+	call *plan.WindowCall
+}
+
+// fill binds locf(x), the last non-NULL value, or interpolate(x), a linear interpolation.
+func (x *exprBinder) fill(f *pg.FuncCall, name string) (plan.Expr, error) {
+	loc := int(f.Location)
+	if !x.windows || x.inWindow || x.sel == nil {
+		return nil, sqlerr.New(codeWindowing, "%s is not allowed in %s", name, x.clause).At(loc)
+	}
+	in := *x
+	in.inWindow, in.windows, in.sets = true, false, false
+	args, err := in.exprs(f.Args)
+	if err != nil {
+		return nil, err
+	}
+	if len(args) != 1 {
+		return nil, undefinedWindowFunc(name, args).At(loc)
+	}
+	w := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "last_value", IgnoreNulls: true}}
+	w.Frame = plan.WindowFrame{Mode: window.RowsMode, End: plan.FrameBound{Kind: window.CurrentRow}}
+	if name == "interpolate" {
+		w.WindowCall = plan.WindowCall{Func: name, Frame: plan.DefaultFrame}
+		if args[0], err = in.Coerce(args[0], schema.Float64, true, loc); err != nil {
+			return nil, err
+		}
+	}
+	if args[0], err = in.ResolveUnknown(args[0], loc); err != nil {
+		return nil, err
+	}
+	w.Args, w.Typ = args, args[0].Type()
+	x.sel.hasWindows = true
+	x.sel.fills = append(x.sel.fills, fillCall{name, loc, &w.WindowCall})
+	return w, nil
+}

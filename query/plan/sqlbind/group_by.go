@@ -1,0 +1,425 @@
+package sqlbind
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+)
+
+// maxGroupingSets bounds what CUBE expands to.
+const maxGroupingSets = 4096
+
+// group binds GROUP BY.
+func (sb *selectBinder) group() error {
+	if len(sb.stmt.GroupClause) == 0 {
+		return nil
+	}
+	sb.body.Grouped = true
+	if sb.hasGroupingSets() {
+		sb.groupTargets = map[int]int{}
+	}
+	sets := [][]int{{}}
+	plain := true
+	for _, n := range sb.stmt.GroupClause {
+		s, simple, err := sb.groupItem(n)
+		if err != nil {
+			return err
+		}
+		plain = plain && simple
+		if sets, err = crossSets(sets, s); err != nil {
+			return err
+		}
+	}
+	if !plain {
+		sb.body.GroupingSets = sets
+	}
+	for i, target := range sb.groupTargets {
+		e := sb.body.GroupBy[i]
+		if slices.ContainsFunc(sb.body.GroupBy, func(other plan.Expr) bool { return other != e && plan.SameExpr(other, e) }) {
+			sb.body.Targets[target].Expr = &logical.GroupRef{Body: sb.body, Index: i, Typ: e.Type()}
+		}
+	}
+	return nil
+}
+
+func (sb *selectBinder) hasGroupingSets() bool {
+	return slices.ContainsFunc(sb.stmt.GroupClause, func(n *pg.Node) bool { return n.GetGroupingSet() != nil })
+}
+
+// targetGroupColumn is groupColumn for queries with grouping sets. Two output columns with equal
+// expressions are separate group columns there: in SELECT n, n AS m ... GROUP BY ROLLUP (n, m), one
+// grouping set has n but not m.
+func (sb *selectBinder) targetGroupColumn(e plan.Expr, loc int) (int, error) {
+	if _, isConst := e.(*plan.Const); sb.groupTargets == nil || isConst || plan.Contains(e, plan.IsSetCall) {
+		return sb.groupColumn(e, loc)
+	}
+	output := slices.IndexFunc(sb.body.Targets, func(t logical.Target) bool { return t.Expr == e })
+	if output < 0 {
+		output = slices.IndexFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(t.Expr, e) })
+	}
+	if output < 0 {
+		return sb.groupColumn(e, loc)
+	}
+	for i, t := range sb.groupTargets {
+		if t == output {
+			return i, nil
+		}
+	}
+	i, err := sb.groupColumn(e, loc)
+	if _, taken := sb.groupTargets[i]; taken {
+		i = len(sb.body.GroupBy)
+		sb.body.GroupBy = append(sb.body.GroupBy, e)
+	}
+	sb.groupTargets[i] = output
+	return i, err
+}
+
+// crossSets combines the grouping sets of two items.
+func crossSets(a, b [][]int) ([][]int, error) {
+	if len(a)*len(b) > maxGroupingSets {
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
+	}
+	var out [][]int
+	for _, x := range a {
+		for _, y := range b {
+			set := slices.Clone(x)
+			for _, i := range y {
+				if !slices.Contains(set, i) {
+					set = append(set, i)
+				}
+			}
+			out = append(out, set)
+		}
+	}
+	return out, nil
+}
+
+// groupItem binds one GROUP BY item and returns its grouping sets. simple is true for a plain
+// expression.
+func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err error) {
+	g := n.GetGroupingSet()
+	if g == nil {
+		set, err := sb.groupExprs(n)
+		return [][]int{set}, true, err
+	}
+	switch g.Kind {
+	case pg.GroupingSetKind_GROUPING_SET_EMPTY:
+		return [][]int{{}}, false, nil
+	case pg.GroupingSetKind_GROUPING_SET_SETS:
+		for _, c := range g.Content {
+			s, _, err := sb.groupItem(c)
+			if err != nil {
+				return nil, false, err
+			}
+			sets = append(sets, s...)
+		}
+		return sets, false, nil
+	}
+	var parts [][]int
+	for _, c := range g.Content {
+		set, err := sb.groupExprs(c)
+		if err != nil {
+			return nil, false, err
+		}
+		parts = append(parts, set)
+	}
+	switch g.Kind {
+	case pg.GroupingSetKind_GROUPING_SET_ROLLUP:
+		return rollup(parts), false, nil
+	case pg.GroupingSetKind_GROUPING_SET_CUBE:
+		sets, err := cube(parts)
+		return sets, false, err
+	}
+	return nil, false, sqlerr.Unsupported("this form of GROUP BY").At(int(g.Location))
+}
+
+func rollup(parts [][]int) [][]int {
+	var out [][]int
+	for n := len(parts); n >= 0; n-- {
+		out = append(out, slices.Concat(parts[:n]...))
+	}
+	return out
+}
+
+func cube(parts [][]int) ([][]int, error) {
+	if len(parts) > 12 {
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "CUBE is limited to 12 elements")
+	}
+	var out [][]int
+	for mask := 1<<len(parts) - 1; mask >= 0; mask-- {
+		set := []int{}
+		for i, p := range parts {
+			if mask>>(len(parts)-1-i)&1 != 0 {
+				set = append(set, p...)
+			}
+		}
+		out = append(out, set)
+	}
+	return out, nil
+}
+
+// groupExprs binds an expression, or the expressions of (a, b), and returns
+// their positions in the list of group expressions.
+func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
+	nodes := []*pg.Node{n}
+	if r := n.GetRowExpr(); r != nil && r.RowFormat == pg.CoercionForm_COERCE_IMPLICIT_CAST {
+		nodes = r.Args
+	}
+	set := []int{}
+	for _, n := range nodes {
+		e, err := sb.groupExpr(n)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range logical.RecordFields(e) {
+			i, err := sb.targetGroupColumn(f, sqltree.NodeLoc(n))
+			if err != nil {
+				return nil, err
+			}
+			set = append(set, i)
+		}
+	}
+	return set, nil
+}
+
+// groupColumn returns the position of a group expression, which it adds if need be.
+func (sb *selectBinder) groupColumn(e plan.Expr, loc int) (int, error) {
+	e, err := sb.ResolveUnknown(e, loc)
+	if err != nil {
+		return 0, err
+	}
+	i := -1
+	if _, isConst := e.(*plan.Const); isConst { // equal constants of different output columns stay separate
+		i = slices.Index(sb.body.GroupBy, e)
+	} else {
+		i = sb.groups.Find(sb.body.GroupBy, e)
+	}
+	if i < 0 {
+		i = len(sb.body.GroupBy)
+		sb.body.GroupBy = append(sb.body.GroupBy, e)
+	}
+	return i, nil
+}
+
+// groupExpr resolves a GROUP BY item as an output position, an input column, an output name or an
+// expression, in that order.
+func (sb *selectBinder) groupExpr(n *pg.Node) (plan.Expr, error) {
+	e, err := sb.ordinal(n, "GROUP BY")
+	if e == nil && err == nil {
+		e, err = sb.groupName(n)
+	}
+	if e == nil && err == nil {
+		x := sb.exprs("GROUP BY")
+		x.sets = true
+		return x.expr(n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return e, sb.checkGroupTarget(e, sqltree.NodeLoc(n))
+}
+
+// checkGroupTarget rejects a group key that contains an aggregate or a window function.
+func (sb *selectBinder) checkGroupTarget(e plan.Expr, loc int) error {
+	var bad error
+	plan.Walk(e, func(x plan.Expr) bool {
+		switch x.(type) {
+		case *logical.AggExpr:
+			bad = sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in GROUP BY").At(loc)
+		case *logical.WindowExpr:
+			bad = sqlerr.New(codeWindowing, "window functions are not allowed in GROUP BY").At(loc)
+		}
+		return bad == nil
+	})
+	return bad
+}
+
+func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
+	c := n.GetColumnRef()
+	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
+		return nil, nil
+	}
+	id := sb.idents(c)[0]
+	if sb.virtualName(c) != "" {
+		return nil, nil
+	}
+	if sb.SingleStage() { // in Pinot, an alias takes precedence
+		if e, err := sb.targetNamed(id, int(c.Location), "GROUP BY"); err == nil && e != nil && !plan.Contains(e, isAggregate) {
+			return e, nil
+		}
+	}
+	switch e, m := sb.sc.column(id, int(c.Location)); m {
+	case logical.NoMatch:
+		return sb.targetNamed(id, int(c.Location), "GROUP BY")
+	case logical.AmbiguousMatch:
+		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(int(c.Location))
+	default:
+		return sb.exprs("GROUP BY").asGrouped(e), nil
+	}
+}
+
+// checkGrouping verifies that every column outside an aggregate is a group key.
+func (sb *selectBinder) checkGrouping() error {
+	sb.body.Grouped = sb.body.Grouped || sb.hasAggs
+	if !sb.body.Grouped {
+		return nil
+	}
+	g := groupCheck{body: sb.body, rels: map[*logical.Relation]bool{}}
+	logical.EachRelation(sb.body.From, func(r *logical.Relation) { g.rels[r] = true })
+	for _, t := range sb.body.Targets {
+		g.expr(t.Expr)
+	}
+	g.expr(sb.body.Having)
+	g.expr(sb.body.Qualify)
+	for _, k := range sb.body.Order {
+		g.expr(k.Expr)
+	}
+	for _, e := range sb.body.DistinctOn {
+		g.expr(e)
+	}
+	if g.err != nil {
+		return g.err
+	}
+	return nil
+}
+
+// groupCheck looks for columns that are not grouped by.
+type groupCheck struct {
+	body *logical.SelectBody
+	rels map[*logical.Relation]bool
+	err  error
+}
+
+func (g *groupCheck) expr(e plan.Expr) {
+	if e == nil || g.err != nil {
+		return
+	}
+	for _, x := range g.body.GroupBy {
+		if plan.SameExpr(x, e) {
+			return
+		}
+	}
+	switch x := e.(type) {
+	case *logical.AggExpr:
+		return
+	case *logical.ColumnVar:
+		g.column(x, "column \"%s.%s\" must appear in the GROUP BY clause or be used in an aggregate function")
+	case *logical.RecordExpr:
+		for _, f := range x.Fields {
+			g.expr(f)
+		}
+	case *logical.SubqueryExpr:
+		logical.EachQueryExpr(x.Query, func(e plan.Expr) {
+			if v, ok := e.(*logical.ColumnVar); ok && !g.grouped(v) {
+				g.column(v, "subquery uses ungrouped column \"%s.%s\" from outer query")
+			}
+		})
+	}
+	plan.EachChild(e, g.expr)
+}
+
+func (g *groupCheck) grouped(v *logical.ColumnVar) bool {
+	return slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool { return plan.SameExpr(x, v) })
+}
+
+func (g *groupCheck) column(v *logical.ColumnVar, format string) {
+	switch {
+	case !g.rels[v.Rel] || g.err != nil:
+	case g.functionallyDependent(v) || g.storedOfKey(v):
+		g.body.GroupBy = append(g.body.GroupBy, v)
+	default:
+		g.err = sqlerr.New(sqlerr.GroupingError, format, v.Rel.Name, v.Rel.Cols[v.Col].Name).At(v.Loc)
+	}
+}
+
+// functionallyDependent reports whether the group keys include the primary key of the column's
+// table.
+func (g *groupCheck) functionallyDependent(v *logical.ColumnVar) bool {
+	if g.body.GroupingSets != nil || v.Rel.Table == nil || v.Rel.Table.Table == nil || v.Rel.Temporal != nil || v.Rel.Events {
+		return false
+	}
+	t := v.Rel.Table.Table
+	if t.Config == nil || !t.Config.UniqueKey || len(t.Schema.PrimaryKey) == 0 {
+		return false
+	}
+	for _, name := range t.Schema.PrimaryKey {
+		at := t.Schema.Index(name)
+		if !slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool {
+			k, ok := x.(*logical.ColumnVar)
+			return ok && k.Rel == v.Rel && k.Rel.Cols[k.Col].Pseudo == "" && k.Rel.Cols[k.Col].Source == at
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// sharedKey is a GROUP BY expression whose repetitions cannot be recognized after binding: two volatile
+// calls are never equal, and subqueries and SQL functions bind to new relations each time. Every
+// repetition of the key after aggregation is therefore bound to the same expression.
+type sharedKey struct {
+	syntax *pg.Node
+	expr   plan.Expr // nil until the first occurrence is bound
+}
+
+// findSharedKeys finds the shared keys in GROUP BY, before the select list is bound.
+func (sb *selectBinder) findSharedKeys(items []*pg.Node) {
+	for _, n := range items {
+		switch item := n.Node.(type) {
+		case *pg.Node_ColumnRef, *pg.Node_AConst:
+		case *pg.Node_GroupingSet:
+			sb.findSharedKeys(item.GroupingSet.Content)
+		case *pg.Node_RowExpr:
+			sb.findSharedKeys(item.RowExpr.Args)
+		default:
+			if sb.needsSharing(n) {
+				sb.sharedKeys = append(sb.sharedKeys, sharedKey{syntax: n})
+			}
+		}
+	}
+}
+
+func (sb *selectBinder) needsSharing(n *pg.Node) (found bool) {
+	sqltree.Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		switch call := m.Interface().(type) {
+		case *pg.SubLink:
+			found = true
+		case *pg.FuncCall:
+			name := strings.ToLower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
+			found = found || len(sb.exprs("GROUP BY").userFunctions(call)) > 0 ||
+				slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
+		}
+	})
+	return found
+}
+
+// sharedKey returns the group key that n repeats, nil if there is none or if n is evaluated before
+// aggregation.
+func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
+	if x.sel == nil || n == nil || x.inAgg || !x.aggs && x.clause != "GROUP BY" {
+		return nil
+	}
+	for i := range x.sel.sharedKeys {
+		if key := &x.sel.sharedKeys[i]; x.sameExpr(key.syntax, n) {
+			return key
+		}
+	}
+	return nil
+}
+
+// storedOfKey reports whether v is the undefaulted variant of a group key.
+func (g *groupCheck) storedOfKey(v *logical.ColumnVar) bool {
+	c := &v.Rel.Cols[v.Col]
+	return c.Stored && slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool {
+		k, ok := x.(*logical.ColumnVar)
+		return ok && k.Rel == v.Rel && k.Rel.Cols[k.Col].Pseudo == "" && k.Rel.Cols[k.Col].Source == c.Source
+	})
+}

@@ -1,0 +1,93 @@
+package sqlbind
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// codeTooManyArguments is the SQLSTATE of a call with too many arguments.
+const codeTooManyArguments = "54023"
+
+// maxGroupingArgs is the number of bits of GROUPING's result.
+const maxGroupingArgs = 31
+
+// grouping binds GROUPING(…).
+func (x *exprBinder) grouping(g *pg.GroupingFunc) (plan.Expr, error) {
+	loc := int(g.Location)
+	switch {
+	case x.inAgg:
+		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate function calls cannot contain GROUPING").At(loc)
+	case !x.aggs || x.sel == nil:
+		return nil, sqlerr.New(sqlerr.GroupingError, "grouping operations are not allowed in %s", x.clause).At(loc)
+	case len(g.Args) > maxGroupingArgs:
+		return nil, sqlerr.New(codeTooManyArguments, "GROUPING must have fewer than 32 arguments").At(loc)
+	}
+	args, err := x.exprs(g.Args)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(args, func(a plan.Expr) bool { return x.owningSelect(a) == x.sel }) {
+		return nil, sqlerr.Unsupported("GROUPING of an outer query's columns in a subquery").At(loc)
+	}
+	x.sel.hasGrouping = true
+	return &logical.GroupingExpr{Args: args, Loc: loc}, nil
+}
+
+// expandGrouping replaces each GROUPING call with an expression over the grouping set number.
+func (sb *selectBinder) expandGrouping() error {
+	if !sb.hasGrouping {
+		return nil
+	}
+	b := sb.body
+	var failed error
+	settle := func(e plan.Expr) plan.Expr {
+		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+			g, ok := x.(*logical.GroupingExpr)
+			if !ok || failed != nil {
+				return x
+			}
+			y, err := b.GroupingValue(g)
+			if failed = err; err != nil {
+				return x
+			}
+			return y
+		})
+	}
+	for i := range b.Targets {
+		b.Targets[i].Expr = settle(b.Targets[i].Expr)
+	}
+	for i := range b.Order {
+		b.Order[i].Expr = settle(b.Order[i].Expr)
+	}
+	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, settle)
+	if b.Having != nil {
+		b.Having = settle(b.Having)
+	}
+	return failed
+}
+
+// groupRefs replaces group keys with group references in all expressions above the aggregation.
+// This keeps a key NULL in the grouping sets that omit it, however its expression is rewritten
+// later.
+func (sb *selectBinder) groupRefs() error {
+	b := sb.body
+	if b.GroupingSets == nil {
+		return nil
+	}
+	for i := range b.Targets {
+		b.Targets[i].Expr = b.OverGroups(b.Targets[i].Expr)
+	}
+	for i := range b.Order {
+		b.Order[i].Expr = b.OverGroups(b.Order[i].Expr)
+	}
+	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, b.OverGroups)
+	if b.Having != nil {
+		b.Having = b.OverGroups(b.Having)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package sqlbind
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+)
+
+// isHypothetical reports whether a call is a hypothetical-set aggregate, such as rank(3) WITHIN
+// GROUP (ORDER BY x).
+func isHypothetical(f *pg.FuncCall, name string) bool {
+	switch name {
+	case "rank", "dense_rank", "percent_rank", "cume_dist":
+		return f.AggWithinGroup && f.Over == nil
+	}
+	return false
+}
+
+// hypothetical expands a hypothetical-set aggregate to filtered counts of the preceding rows.
+func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error) {
+	if len(f.Args) != len(f.AggOrder) {
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
+	}
+	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
+		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
+	}
+	s := nodeFactory{loc: f.Location}
+	before, equal := s.rankPredicates(f)
+	if f.AggFilter != nil {
+		before, equal = s.and(f.AggFilter, before), s.and(f.AggFilter, equal)
+	}
+	count := func(filter *pg.Node, distinct bool) *pg.Node {
+		c := &pg.FuncCall{Funcname: s.name("count"), AggFilter: filter, Location: f.Location}
+		switch {
+		case !distinct:
+			c.AggStar = true
+		case len(f.AggOrder) == 1 && !sqltree.NullsFirst(f.AggOrder[0].GetSortBy()): // count skips NULL
+			c.AggDistinct, c.Args = true, []*pg.Node{f.AggOrder[0].GetSortBy().Node}
+		default:
+			row := &pg.RowExpr{Location: f.Location}
+			for _, k := range f.AggOrder {
+				row.Args = append(row.Args, k.GetSortBy().Node)
+			}
+			c.AggDistinct, c.Args = true, []*pg.Node{{Node: &pg.Node_RowExpr{RowExpr: row}}}
+		}
+		return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: c}}
+	}
+	all := count(f.AggFilter, false)
+	var e *pg.Node
+	switch name {
+	case "rank", "dense_rank":
+		e = s.op("+", s.number(1), count(before, name == "dense_rank"))
+	case "percent_rank":
+		e = s.op("/", s.float(count(before, false)), s.float(s.call("greatest", all, s.number(1))))
+	default:
+		e = s.op("/", s.float(s.op("+", s.number(1), s.op("+", count(before, false), count(equal, false)))), s.float(s.op("+", all, s.number(1))))
+	}
+	return x.expr(e)
+}
+
+// nodeFactory builds syntax nodes that share one source position.
+type nodeFactory struct{ loc int32 }
+
+func (s nodeFactory) name(n string) []*pg.Node {
+	return []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: n}}}}
+}
+
+func (s nodeFactory) op(name string, l, r *pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: s.name(name), Lexpr: l, Rexpr: r, Location: s.loc}}}
+}
+
+func (s nodeFactory) call(name string, args ...*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: &pg.FuncCall{Funcname: s.name(name), Args: args, Location: s.loc}}}
+}
+
+func (s nodeFactory) float(n *pg.Node) *pg.Node { return s.call("float8", n) }
+
+func (s nodeFactory) number(n int32) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: n}}, Location: s.loc}}}
+}
+
+func (s nodeFactory) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
+	if len(args) == 1 {
+		return args[0]
+	}
+	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: kind, Args: args, Location: s.loc}}}
+}
+
+func (s nodeFactory) and(args ...*pg.Node) *pg.Node {
+	return s.logic(pg.BoolExprType_AND_EXPR, args...)
+}
+func (s nodeFactory) or(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
+
+func (s nodeFactory) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
+	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
+}
+
+// rankPredicates returns the predicates that a row sorts before, and equal to, the direct arguments
+// of f.
+func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
+	var alternatives, same []*pg.Node
+	for i, n := range f.AggOrder {
+		k := n.GetSortBy()
+		op := "<"
+		if sqltree.IsDesc(k) {
+			op = ">"
+		}
+		null, value := f.Args[i], k.Node
+		if sqltree.NullsFirst(k) {
+			null, value = value, null
+		}
+		// With NULLS LAST, a value precedes a NULL argument. With NULLS FIRST, NULL precedes a value.
+		first := s.or(s.op(op, k.Node, f.Args[i]), s.and(s.nullTest(null, pg.NullTestType_IS_NULL), s.nullTest(value, pg.NullTestType_IS_NOT_NULL)))
+		alternatives = append(alternatives, s.and(append(same[:len(same):len(same)], first)...))
+		same = append(same, sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_NOT_DISTINCT, "=", k.Node, f.Args[i], s.loc))
+	}
+	return s.or(alternatives...), s.and(same...)
+}

@@ -1,0 +1,215 @@
+package sqlbind
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// operator binds an operator expression of any kind.
+func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
+	loc := int(e.Location)
+	parts := sqltree.NameParts(e.Name)
+	name := parts[len(parts)-1]
+	if len(parts) > 1 && parts[0] != "pg_catalog" {
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "operator does not exist: %s.%s", parts[0], name).At(loc)
+	}
+	switch e.Kind {
+	case pg.A_Expr_Kind_AEXPR_IN:
+		return x.in(e, name)
+	case pg.A_Expr_Kind_AEXPR_BETWEEN, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN,
+		pg.A_Expr_Kind_AEXPR_BETWEEN_SYM, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN_SYM:
+		return x.between(e)
+	}
+	if s := e.Rexpr.GetSubLink(); e.Kind == pg.A_Expr_Kind_AEXPR_OP && e.Lexpr.GetRowExpr() != nil && s.GetSubLinkType() == pg.SubLinkType_EXPR_SUBLINK {
+		return x.rowCompared(e.Lexpr, name, s)
+	}
+	right, err := x.expr(e.Rexpr)
+	if err != nil {
+		return nil, err
+	}
+	if e.Lexpr == nil {
+		return x.Prefix(name, right, loc)
+	}
+	left, err := x.expr(e.Lexpr)
+	if err != nil {
+		return nil, err
+	}
+	var operands logical.SharedOperands
+	switch e.Kind {
+	case pg.A_Expr_Kind_AEXPR_OP_ANY:
+		return x.Quantified(plan.AnyPrefix, name, left, right, loc)
+	case pg.A_Expr_Kind_AEXPR_OP_ALL:
+		return x.Quantified(plan.AllPrefix, name, left, right, loc)
+	case pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
+		left, right = operands.Share(x.asStored(left)), operands.Share(x.asStored(right))
+		out, err := x.DistinctFrom(left, right, e.Kind == pg.A_Expr_Kind_AEXPR_DISTINCT, loc)
+		return operands.Bind(out), err
+	case pg.A_Expr_Kind_AEXPR_NULLIF:
+		out, err := x.NullIf(operands.Share(left), right, loc)
+		return operands.Bind(out), err
+	}
+	if c := x.constantsAt(e.Rexpr); c != nil {
+		return x.Comparisons(name, left, c, loc)
+	}
+	return x.Binary(name, left, right, loc)
+}
+
+// in binds x IN (list), as an In node if the list is constant and as an OR of comparisons
+// otherwise.
+func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
+	left, err := x.expr(e.Lexpr)
+	if err != nil {
+		return nil, err
+	}
+	nodes := e.Rexpr.GetList().GetItems()
+	if ext := x.integersAt(nodes); ext != nil {
+		if in := typecheck.NewIntegerIn(left, ext.Integers(), name == "<>"); in != nil {
+			return in, nil
+		}
+		nodes = sqltree.IntegerNodes(ext)
+	}
+	list, err := x.exprs(nodes)
+	if err == nil {
+		err = x.PinotList(left, list, int(e.Location))
+	}
+	if err != nil {
+		return nil, err
+	}
+	negated := name == "<>"
+	if len(list) > 0 && x.ComparesElements(left, list[0]) {
+		return x.ElementsIn(left, list, negated, int(e.Location))
+	}
+	var parts []plan.Expr
+	if left.Type() != schema.JSONB { // jsonb needs the order keys that binary adds
+		if in := x.ConstantIn(left, list, negated); in != nil {
+			return in, nil
+		}
+		if list, nodes, parts, err = x.InArray(left, list, nodes, negated); err != nil {
+			return nil, err
+		}
+	}
+	if err := x.CheckRepeat(left, len(list), sqltree.NodeLoc(e.Lexpr)); err != nil {
+		return nil, err
+	}
+	for i, v := range list {
+		p, err := x.Binary(name, left, v, sqltree.NodeLoc(nodes[i]))
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, p)
+	}
+	return plan.FoldLogic(parts, !negated), nil
+}
+
+func (x *exprBinder) between(e *pg.A_Expr) (plan.Expr, error) {
+	arg, err := x.expr(e.Lexpr)
+	if err != nil {
+		return nil, err
+	}
+	bounds, err := x.exprs(e.Rexpr.GetList().GetItems())
+	if err == nil {
+		err = x.PinotList(arg, bounds, int(e.Location))
+	}
+	if err != nil {
+		return nil, err
+	}
+	loc := int(e.Location)
+	multi := x.ComparesElements(arg, bounds[0])
+	if err := x.CheckRepeat(arg, 4, loc); err != nil {
+		return nil, err
+	}
+	within := func(lo, hi plan.Expr) (plan.Expr, error) {
+		if multi {
+			return x.ElementBetween(arg, lo, hi, loc)
+		}
+		a, err := x.Binary(">=", arg, lo, loc)
+		if err != nil {
+			return nil, err
+		}
+		b, err := x.Binary("<=", arg, hi, loc)
+		return &plan.And{Args: []plan.Expr{a, b}}, err
+	}
+	out, err := within(bounds[0], bounds[1])
+	if err != nil {
+		return nil, err
+	}
+	switch e.Kind {
+	case pg.A_Expr_Kind_AEXPR_BETWEEN_SYM, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN_SYM:
+		swapped, err := within(bounds[1], bounds[0])
+		if err != nil {
+			return nil, err
+		}
+		out = &plan.Or{Args: []plan.Expr{out, swapped}}
+	}
+	switch e.Kind {
+	case pg.A_Expr_Kind_AEXPR_NOT_BETWEEN, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN_SYM:
+		return &plan.Not{Arg: out}, nil
+	}
+	return out, nil
+}
+
+// integersAt returns the long integer IN list that the parser collapsed into its first element, or
+// nil.
+func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
+	if len(b.stmt.Extensions) == 0 || len(nodes) != 1 {
+		return nil
+	}
+	ext, ok := b.stmt.Extensions[sqltree.NodeLoc(nodes[0])]
+	if !ok || ext.Kind != sql.ExtIntegers {
+		return nil
+	}
+	return &ext
+}
+
+// constantsAt returns the constants of a long chain of comparisons that the parser collapsed into
+// its first comparison, or nil.
+func (b *binder) constantsAt(constant *pg.Node) *sql.Constants {
+	if len(b.stmt.Extensions) == 0 {
+		return nil
+	}
+	return b.stmt.Extensions[sqltree.NodeLoc(constant)].Constants
+}
+
+// comparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
+// nil if the tree is incomplete.
+func (b *binder) comparableSyntax(s *pg.SubLink) *pg.SubLink {
+	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
+		return nil
+	}
+	return s
+}
+
+// isComplete reports whether a syntax tree fully describes its part of the statement. It may not if
+// the parser recorded extensions outside the tree. Only QUALIFY can be attributed to a subtree: it
+// is recorded at the first output of its SELECT.
+func (b *binder) isComplete(n *pg.Node) bool {
+	if len(b.stmt.Extensions) == 0 {
+		return true
+	}
+	for _, e := range b.stmt.Extensions {
+		if e.Kind != sql.ExtQualify {
+			return false
+		}
+	}
+	complete := true
+	sqltree.Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		if output, ok := m.Interface().(*pg.ResTarget); ok {
+			_, qualified := b.stmt.Extensions[int(output.Location)]
+			complete = complete && !qualified
+		}
+	})
+	return complete
+}
+
+// sameExpr reports whether two expressions have the same syntax.
+func (b *binder) sameExpr(x, y *pg.Node) bool {
+	return x == y || sqltree.SameSyntax(x, y) && b.isComplete(x) && b.isComplete(y)
+}

@@ -1,0 +1,109 @@
+package sqlbind
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+)
+
+// virtualColumns maps Pinot's virtual columns to pseudocolumns.
+var virtualColumns = map[string]struct {
+	name, pseudo string
+	typ          schema.Type
+}{
+	"segmentname": {"$segmentName", "_segment", schema.Text},
+	"docid":       {"$docId", "_row", schema.Int32},
+	"partitionid": {"$partitionId", "_partition", schema.Text},
+}
+
+// virtualName returns the name of a $column without the $, or "" for other columns. In an unquoted
+// name, the $ was replaced with an underscore before parsing.
+func (b *binder) virtualName(c *pg.ColumnRef) string {
+	if column, g, ok := b.truncatedName(c); ok {
+		return strings.ToLower(column + "$" + g.String())
+	}
+	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
+	if !b.Pinot() || len(name) < 2 || name[0] != '$' && !(name[0] == '_' && b.stmt.DollarAt(int(c.Location))) {
+		return ""
+	}
+	return strings.ToLower(name[1:])
+}
+
+// truncatedName recognises $ts$DAY, which is the column ts truncated to days.
+func (b *binder) truncatedName(c *pg.ColumnRef) (column string, g schema.Granularity, ok bool) {
+	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
+	if !b.Pinot() || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
+		return "", 0, false
+	}
+	ids := b.idents(c) // original case
+	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
+}
+
+// virtualColumn binds a Pinot virtual column such as $segmentName. It returns nil for other names.
+func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (plan.Expr, error) {
+	name, loc := x.virtualName(c), int(c.Location)
+	if column, g, ok := x.truncatedName(c); ok {
+		ref := &pg.ColumnRef{Fields: append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(column)), Location: -1}
+		truncated := sqltree.ScalarCall("datetrunc", c.Location, sqltree.TextNode(g.String(), -1), &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: ref}})
+		e, err := x.expr(sqltree.CallNode(sqltree.ScalarCall("totimestamp", c.Location, sqltree.CallNode(truncated))))
+		return e, typecheck.ErrorAt(err, loc)
+	}
+	if name == "hostname" {
+		return nil, sqlerr.Unsupported("column $hostName").At(loc).WithHint("Query system.segments to see which servers host a segment.")
+	}
+	v, ok := virtualColumns[name]
+	if !ok {
+		return nil, nil
+	}
+	fields := append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(v.pseudo))
+	e, err := x.columnRef(&pg.ColumnRef{Fields: fields, Location: -1})
+	if err != nil {
+		return nil, typecheck.ErrorAt(err, loc)
+	}
+	return x.Coerce(e, v.typ, true, loc)
+}
+
+// pinotAlias returns the aggregate output with the given alias, or nil. In Pinot's HAVING and ORDER
+// BY, such an alias takes precedence over table columns.
+func (x *exprBinder) pinotAlias(id identifier, loc int) plan.Expr {
+	if !x.outputs || !x.Pinot() {
+		return nil
+	}
+	e, err := x.sel.targetNamed(id, loc, x.clause)
+	if e == nil || err != nil || !plan.Contains(e, isAggregate) { // an ambiguous name may still be that of a column
+		return nil
+	}
+	return e
+}
+
+func isAggregate(e plan.Expr) bool { _, ok := e.(*logical.AggExpr); return ok }
+
+// asStored returns a column without its default, for IS NULL and COALESCE. If the table config
+// enables null vectors, Pinot uses them regardless of the query options.
+func (x *exprBinder) asStored(e plan.Expr) plan.Expr {
+	v, ok := e.(*logical.ColumnVar)
+	if !ok || !v.Rel.Defaulted || v.Rel.Cols[v.Col].Pseudo != "" || !keepsNulls(v.Rel.Table.Table) {
+		return e
+	}
+	r := v.Rel
+	twin := r.Cols[v.Col]
+	twin.Stored, twin.Hidden = true, true
+	at := slices.Index(r.Cols, twin)
+	if at < 0 {
+		at, r.Cols = len(r.Cols), append(r.Cols, twin)
+	}
+	return r.Ref(at, v.Loc)
+}
+
+func keepsNulls(t *schema.Table) bool {
+	c := t.Config
+	return t.Schema.ColumnNulls || c != nil && (c.Indexing.KeepNulls || c.Stream != nil && c.Stream.Writable)
+}

@@ -1,0 +1,365 @@
+package sqlbind
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Row-level security and column masks. A restricted relation is first bound like any other. After
+// the whole statement is bound, the relation is replaced with a subquery that applies the policies
+// and masks. From then on the query is ordinary SQL, so indexes and caches need no special
+// handling. Package rls prevents errors from leaking hidden rows.
+
+// restricted is a relation of FROM with its restriction.
+type restricted struct {
+	item *logical.RelItem
+	*plan.Restriction
+	// around lists the tables whose policies led to this relation, to detect recursion.
+	around []uint32
+}
+
+// securityState is the binder's access control state.
+type securityState struct {
+	inView      uint32   // as Use.View
+	definitions []uint32 // as Use.Within
+	inPolicies  []uint32 // the tables whose policies are being bound
+	restricted  []restricted
+	barriers    []*logical.Query // queries of security_barrier views
+	reads       []uint32
+	unchecked   []plan.SideEffect // calls with side effects that no Guard checked
+	storedReads int               // number of references to stored tables
+	// ahead holds the constants to evaluate before any row is read. passing holds the constants of
+	// the statement's predicates, which join ahead once there is a barrier.
+	ahead, passing     []plan.Expr
+	hides, policyReads bool // as in Result
+}
+
+// allow checks a relation with the guard, and returns the relation to read and its restrictions.
+func (b *binder) allow(found *plan.Relation, name *pg.RangeVar) (*plan.Relation, *plan.Restriction, error) {
+	if b.opt.Guard == nil {
+		return found, nil, nil
+	}
+	if !slices.Contains(b.reads, found.OID) {
+		b.reads = append(b.reads, found.OID)
+	}
+	if found.Table != nil {
+		b.storedReads++
+	}
+	x, err := b.opt.Guard.Relation(found, plan.Use{Name: name, View: b.inView, Within: b.definitions})
+	if x != nil && x.Instead != nil {
+		found = x.Instead
+	}
+	return found, x, err
+}
+
+// enter records that the definition of an object is being bound, until leave is called.
+func (b *binder) enter(oid uint32) (leave func()) {
+	b.definitions = append(b.definitions, oid)
+	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
+}
+
+// allowCall checks a call of a built-in function with the guard.
+func (b *binder) allowCall(call *plan.Call) error {
+	if !sqltree.HasSideEffect(call.Fn) {
+		return nil
+	}
+	if b.opt.Guard == nil {
+		b.unchecked = append(b.unchecked, plan.SideEffect{Call: call, Within: slices.Clone(b.definitions)})
+		return nil
+	}
+	return b.opt.Guard.SideEffect(call, b.definitions)
+}
+
+// restrict queues a restriction for applyRestrictions.
+func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
+	if x != nil {
+		item := it.(*logical.RelItem)
+		item.Rel.Restricted = true
+		b.restricted = append(b.restricted, restricted{item, x, b.inPolicies})
+	}
+}
+
+// applyRestrictions checks column privileges, and applies policies, masks and security barriers.
+func (b *binder) applyRestrictions(q *logical.Query) error {
+	if len(b.restricted)+len(b.barriers) == 0 {
+		return nil
+	}
+	leaky := b.leakyConditions(q)
+	for i := 0; i < len(b.restricted); i++ { // policies may read restricted tables
+		x := b.restricted[i]
+		uses := logical.CountUses(q)
+		if err := x.checkColumns(uses); err != nil {
+			return err
+		}
+		if len(x.Rows)+len(x.Masks) == 0 {
+			continue
+		}
+		if slices.Contains(x.around, x.item.Rel.Table.OID) {
+			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", x.item.Rel.Table.Qualifier())
+		}
+		if err := b.wrapInPolicies(q, x, uses, leaky); err != nil {
+			return err
+		}
+		b.hides = true
+	}
+	for _, view := range b.barriers {
+		b.makeBarrier(view, leaky)
+	}
+	return b.Ctx.Canceled()
+}
+
+func (x restricted) checkColumns(uses logical.UseCounts) error {
+	rel := x.item.Rel
+	for i := range rel.Cols {
+		if x.Column != nil && uses.Count(rel, i) > 0 && !rel.Cols[i].Unmasked && !x.Column(rel.ColumnID(i)) {
+			return x.Denied
+		}
+	}
+	return nil
+}
+
+// wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
+func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.UseCounts, leaky bool) error {
+	inner := x.item.Rel
+	b.inPolicies = append(slices.Clip(x.around), inner.Table.OID)
+	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
+	sub, places := &logical.Query{Body: body}, map[int]int{}
+	for i, n := 0, len(inner.Cols); i < n; i++ {
+		if uses.Count(inner, i) == 0 {
+			continue
+		}
+		e, err := b.maskedColumn(x, i)
+		if err != nil {
+			return err
+		}
+		c := inner.Cols[i]
+		places[i] = len(sub.Cols)
+		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
+	}
+	if len(x.Rows) > 0 {
+		cond, err := b.rowCondition(inner, x.Rows)
+		if err != nil {
+			return err
+		}
+		plain := b.plainPolicy(cond)
+		if !plain && leaky {
+			if sets := rls.WithSets(cond, inner); b.plainPolicy(rls.WithoutSets(sets)) {
+				cond, plain = sets, true
+			}
+		}
+		body.From.Where, inner.HasPolicy = plan.Conjuncts(cond), true
+		if !plain {
+			b.makeBarrier(sub, leaky)
+		}
+	}
+	outer := logical.NewQueryRelation(inner.Name, sub)
+	logical.Substitute(q, func(e plan.Expr) plan.Expr {
+		if v, ok := e.(*logical.ColumnVar); ok && v.Rel == inner {
+			return &logical.ColumnVar{Rel: outer, Col: places[v.Col], Typ: v.Typ, Loc: v.Loc}
+		}
+		return e
+	})
+	x.item.Rel = outer
+	return nil
+}
+
+// makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates
+// that are not leakproof.
+func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
+	b.ahead, b.passing, b.hides = append(b.ahead, b.passing...), nil, true
+	sub.Barrier, sub.Fenced = true, leaky
+}
+
+// maskedColumn returns a column of a restricted relation, with its mask applied.
+func (b *binder) maskedColumn(x restricted, col int) (plan.Expr, error) {
+	rel := x.item.Rel
+	c := rel.Cols[col]
+	rule := x.Masks[rel.ColumnID(col)]
+	if rule == nil || c.Unmasked {
+		return &logical.ColumnVar{Rel: rel, Col: col, Typ: c.Typ, Loc: -1}, nil
+	}
+	return b.bindRule(rel, rule, func(x *exprBinder, n *pg.Node) (plan.Expr, error) {
+		e, err := x.expr(n)
+		if err != nil {
+			return nil, err
+		}
+		return x.Coerce(e, c.Typ, true, -1)
+	})
+}
+
+// rowCondition binds the policies of a relation as one predicate.
+func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (plan.Expr, error) {
+	var all, own []plan.Expr
+	for _, rules := range rows {
+		var any []plan.Expr
+		for _, rule := range rules {
+			e, err := b.bindRule(rel, rule, func(x *exprBinder, n *pg.Node) (plan.Expr, error) { return x.condition(n, "POLICY") })
+			if err != nil {
+				return nil, err
+			}
+			any = append(any, e)
+		}
+		if len(rules) == 1 && rules[0].Own {
+			own = append(own, any[0])
+		} else {
+			all = append(all, plan.FoldLogic(any, true))
+		}
+	}
+	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
+	// fail.
+	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.plainPolicy(plan.FoldLogic(slices.Clone(all), false)) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.Table.Qualifier())
+	}
+	return plan.FoldLogic(append(all, own...), false), nil
+}
+
+// bindRule binds a policy or mask independently of the session. It uses PostgreSQL's dialect and
+// UTC, sees stored NULLs, and reads the current state of other tables.
+func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*exprBinder, *pg.Node) (plan.Expr, error)) (out plan.Expr, err error) {
+	space, name := schema.SplitSchema(rel.Table.Definition().Name)
+	row := &nsItem{name: name, schema: space, relVisible: true, colsVisible: true}
+	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
+		i := rel.Table.Definition().Schema.IndexID(id)
+		if i < 0 {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s references column %q, which does not exist", rule.What, name, rule.Reads[id]).
+				WithHint("The owner of the table or an administrator can change or drop it.")
+		}
+		row.cols = append(row.cols, nsCol{rule.Reads[id], rel.Ref(rel.StoredColumn(i), -1)})
+	}
+	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, b.storedReads
+	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
+	defer b.enter(rel.Table.OID)()
+	plain := *ctx
+	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, fn.Styles{}, ""
+	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = &plain, "", nil, 0, true
+	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
+		b.Dialect, b.PinotRules, b.opt.SystemTime = fn.Postgres, plan.PinotRules{}, nil
+		x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{row}}, clause: "policy expressions"}
+		out, err = bind(x, sel.TargetList[0].GetResTarget().GetVal())
+		return err
+	})
+	b.policyReads = b.policyReads || b.storedReads > reads
+	return out, err
+}
+
+// Policy binds a query that selects the policy predicate from a table or, if masked is a column
+// ID, that column's mask.
+func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (_ *Result, err error) {
+	b := newBinder(ctx, &sql.Statement{}, plan.Options{Guard: guard})
+	item := &logical.RelItem{Rel: logical.NewTableRelation(table, table.Qualifier())}
+	var e plan.Expr
+	if masked != 0 {
+		e, err = b.maskedColumn(restricted{item: item, Restriction: x}, item.Rel.FieldColumn(table.Table.Schema.IndexID(masked)))
+	} else {
+		e, err = b.rowCondition(item.Rel, x.Rows)
+	}
+	if err != nil {
+		return nil, err
+	}
+	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{item}}, Targets: []logical.Target{{Name: logical.NoName, Expr: e}}}
+	bound := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: logical.NoName, Typ: e.Type()}}}
+	if err := b.applyRestrictions(bound); err != nil {
+		return nil, err
+	}
+	return b.result(bound), nil
+}
+
+// ReadRule parses a policy or mask expression over table t. simple is true if it has no subquery.
+func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, err error) {
+	list, err := sql.Parse("SELECT ("+text+"\n)", false)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(list) != 1 || list[0].Node.GetSelectStmt() == nil || !sql.Balanced(text) {
+		return nil, false, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
+	}
+	rule, simple = &plan.RowRule{Stmt: &list[0], Reads: map[uint32]string{}}, true
+	sqltree.Walk(list[0].Node.ProtoReflect(), func(m protoreflect.Message) {
+		switch n := m.Interface().(type) {
+		case *pg.SubLink:
+			simple = false
+		case *pg.ParamRef:
+			err = sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", n.Number)
+		case *pg.ColumnRef:
+			name := n.Fields[len(n.Fields)-1].GetString_().GetSval()
+			if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
+				rule.Reads[t.Schema.Fields[i].ID] = t.Schema.Fields[i].Name
+			}
+		}
+	})
+	return rule, simple, err
+}
+
+// evaluatedAhead is the binder's callback for rls.Leakproof. It accepts a per-execution constant
+// and queues it for evaluation before any row is read, so that a failure does not depend on the
+// data.
+func (b *binder) evaluatedAhead(e plan.Expr) bool {
+	if !norm.FoldsAtBind(e) {
+		return false
+	}
+	b.ahead = append(b.ahead, e)
+	return true
+}
+
+// plainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
+// equality between columns is not, because it can become a join predicate.
+func (b *binder) plainPolicy(cond plan.Expr) bool {
+	joinable := func(c plan.Expr) bool {
+		call, ok := c.(*plan.Call)
+		return ok && call.Fn.Name == "=" && !norm.FoldsAtBind(call.Args[0]) && !norm.FoldsAtBind(call.Args[1])
+	}
+	return norm.LeafSafe(cond, b.Dialect) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && rls.Leakproof(cond, b.evaluatedAhead)
+}
+
+// leakyConditions reports whether the statement has a non-leakproof expression outside its final
+// outputs. It collects the constants of those expressions in b.passing.
+func (b *binder) leakyConditions(q *logical.Query) bool {
+	before := b.ahead
+	defer func() { b.passing, b.ahead = slices.Clone(b.ahead[len(before):]), before }()
+	leaky := false
+	var given func(e plan.Expr) bool
+	var visit func(q *logical.Query)
+	check := func(e *plan.Expr) { leaky = !rls.Leakproof(*e, given) || leaky }
+	visit = func(q *logical.Query) { q.EachSlot(check); q.EachNested(visit) }
+	given = func(e plan.Expr) bool {
+		if s, ok := e.(*logical.SubqueryExpr); ok && s.Kind != plan.SubqueryScalar {
+			visit(s.Query)
+			return s.Arg == nil || rls.Leakproof(s.Arg, given)
+		}
+		return b.evaluatedAhead(e)
+	}
+	top, ok := q.Body.(*logical.SelectBody)
+	if !ok {
+		visit(q)
+		return leaky
+	}
+	outputs := map[*plan.Expr]bool{}
+	for i := range top.Targets {
+		outputs[&top.Targets[i].Expr] = true
+	}
+	for i := range top.Order {
+		outputs[&top.Order[i].Expr] = true
+	}
+	logical.SlotList(top.GroupBy, func(e *plan.Expr) { outputs[e] = true })
+	q.EachSlot(func(e *plan.Expr) {
+		if !outputs[e] || plan.Contains(*e, func(x plan.Expr) bool { _, sub := x.(*logical.SubqueryExpr); return sub }) {
+			check(e)
+		}
+	})
+	q.EachNested(visit)
+	return leaky
+}

@@ -1,0 +1,540 @@
+package sqlbind
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// query binds a query in the scope outer, which may be nil. Untyped literal columns stay untyped
+// until ResolveUnknownColumns.
+func (b *binder) query(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
+	sc := outer
+	var ctes []*logical.CTEDef
+	if s.WithClause != nil {
+		sc = &scope{parent: outer}
+		if err := b.with(s.WithClause, sc); err != nil {
+			return nil, err
+		}
+		ctes = sc.ctes
+	}
+	if err := rejectClauses(s); err != nil {
+		return nil, err
+	}
+	if len(s.LockingClause) > 0 && (b.nested > 0 || s != b.stmt.Node.GetSelectStmt()) {
+		b.nestedLocking = true
+	}
+	q, err := b.queryBody(s, sc)
+	if err != nil {
+		return nil, err
+	}
+	q.CTEs = ctes
+	return q, b.limits(q, s, sc)
+}
+
+func rejectClauses(s *pg.SelectStmt) error {
+	switch {
+	case s.IntoClause != nil:
+		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
+	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
+		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
+	case s.GroupDistinct:
+		return sqlerr.Unsupported("GROUP BY DISTINCT")
+	}
+	return nil
+}
+
+// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
+// session implements locking clauses; they do not affect the plan.
+func lockingConflict(s *pg.SelectStmt) string {
+	switch {
+	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
+		return "UNION/INTERSECT/EXCEPT"
+	case len(s.ValuesLists) > 0:
+		return "VALUES"
+	case len(s.DistinctClause) > 0:
+		return "DISTINCT clause"
+	case len(s.GroupClause) > 0:
+		return "GROUP BY clause"
+	case s.HavingClause != nil:
+		return "HAVING clause"
+	}
+	return ""
+}
+
+func (b *binder) queryBody(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
+	switch {
+	case s.Op == pg.SetOperation_SETOP_UNION, s.Op == pg.SetOperation_SETOP_INTERSECT, s.Op == pg.SetOperation_SETOP_EXCEPT:
+		return b.setOperation(s, sc)
+	case len(s.ValuesLists) > 0:
+		return b.values(s, sc)
+	}
+	return b.selectQuery(s, sc)
+}
+
+// limits binds LIMIT and OFFSET.
+func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scope) error {
+	x := exprBinder{binder: b, sc: &scope{parent: sc}, clause: "LIMIT"}
+	var err error
+	if s.LimitCount != nil && !s.LimitCount.GetAConst().GetIsnull() {
+		if q.Limit, err = x.rowCount(s.LimitCount); err != nil {
+			return err
+		}
+		if e, ok := b.stmt.Extensions[sqltree.NodeLoc(s.LimitCount)]; ok && e.Kind == sql.ExtLimitOffset {
+			if q.Offset, err = x.limitOffset(e); err != nil {
+				return err
+			}
+		}
+	}
+	if s.LimitOffset != nil && !s.LimitOffset.GetAConst().GetIsnull() {
+		x.clause = "OFFSET"
+		q.Offset, err = x.rowCount(s.LimitOffset)
+	}
+	if err == nil && s.LimitOption == pg.LimitOption_LIMIT_OPTION_WITH_TIES {
+		err = b.withTies(q)
+	}
+	return err
+}
+
+func (x *exprBinder) rowCount(n *pg.Node) (plan.Expr, error) {
+	e, err := x.expr(n)
+	if err != nil {
+		return nil, err
+	}
+	if plan.Contains(e, func(e plan.Expr) bool { _, ok := e.(*logical.ColumnVar); return ok }) {
+		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(sqltree.NodeLoc(n))
+	}
+	if e.Type() == schema.Int64 {
+		return e, nil
+	}
+	return x.Coerce(e, schema.Int64, true, sqltree.NodeLoc(n))
+}
+
+// limitOffset reads the offset of LIMIT a, b.
+func (x *exprBinder) limitOffset(e sql.Extension) (plan.Expr, error) {
+	var n int64
+	if _, err := fmt.Sscanf(e.Text, "%d", &n); err == nil {
+		return &plan.Const{Value: column.IntValue(schema.Int64, n)}, nil
+	}
+	if _, err := fmt.Sscanf(e.Text, "$%d", &n); err != nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "argument of LIMIT must be an integer").At(e.Start)
+	}
+	p, err := x.param(int(n), e.Start)
+	if err != nil {
+		return nil, err
+	}
+	return x.Coerce(p, schema.Int64, true, e.Start)
+}
+
+// selectBinder binds one SELECT.
+type selectBinder struct {
+	*binder
+	sc      *scope
+	stmt    *pg.SelectStmt
+	body    *logical.SelectBody
+	cols    []logical.OutputColumn
+	nodes   []*pg.Node // syntax of each target; nil if it was expanded from *
+	windows map[string]*windowDef
+	setRels []*logical.Relation // set-returning functions of the select list
+	groups  logical.ExprIndex   // index over body.GroupBy
+	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
+	// It is nil unless the query has grouping sets.
+	groupTargets map[int]int
+
+	sharedKeys []sharedKey
+
+	fills  []fillCall  // locf and interpolate calls whose windows are not set yet
+	around *exprBinder // binder of the clause that contains the current subquery
+	// elements are the multi-value columns that are grouped by element. multiValues are the
+	// arguments of ARRAYTOMV.
+	elements, multiValues []plan.Expr
+
+	hasAggs, hasWindows, hasSets, hasGrouping bool
+}
+
+func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
+	sb := &selectBinder{
+		binder: b, sc: &scope{parent: outer}, stmt: s,
+		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: map[string]*windowDef{},
+	}
+	sb.sc.sel = sb
+	sb.findSharedKeys(s.GroupClause)
+	for _, step := range []func() error{
+		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping, sb.checkGrouping, sb.groupRefs,
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	q := &logical.Query{Body: sb.body, Cols: sb.cols}
+	q.ExpandRecords(sb.body)
+	return q, nil
+}
+
+// exprs returns a binder of expressions for a clause.
+func (sb *selectBinder) exprs(clause string) *exprBinder {
+	return &exprBinder{binder: sb.binder, sc: sb.sc, sel: sb, clause: clause}
+}
+
+func (sb *selectBinder) from() error {
+	for _, n := range sb.stmt.FromClause {
+		item, names, err := sb.fromItem(n, sb.sc)
+		if err != nil {
+			return err
+		}
+		if err := addItems(sb.sc, names); err != nil {
+			return err
+		}
+		sb.body.From.Items = append(sb.body.From.Items, item)
+	}
+	return nil
+}
+
+func (sb *selectBinder) where() error {
+	if sb.stmt.WhereClause == nil {
+		return nil
+	}
+	x := sb.exprs("WHERE")
+	x.direct = true
+	e, err := x.condition(sb.stmt.WhereClause, "WHERE")
+	if err != nil {
+		return err
+	}
+	sb.body.From.Where = append(sb.body.From.Where, plan.Conjuncts(e)...)
+	return nil
+}
+
+func (sb *selectBinder) targets() error {
+	for _, n := range sb.stmt.TargetList {
+		rt := n.GetResTarget()
+		star, err := sb.expandStar(rt.Val)
+		if err != nil {
+			return err
+		}
+		if star != nil {
+			for _, c := range star {
+				sb.addTarget(c.name, c.expr, nil)
+			}
+			continue
+		}
+		x := sb.exprs("the select list")
+		x.aggs, x.windows, x.sets = true, true, true
+		e, err := x.expr(rt.Val)
+		if err != nil {
+			return err
+		}
+		sb.addTarget(sb.headerName(rt, e), e, rt.Val)
+	}
+	return nil
+}
+
+// headerName names an output column: its alias, the schema's spelling of a
+// column, or a name made from the expression.
+func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
+	if rt.Name != "" {
+		if sb.Pinot() {
+			return sb.binder.stmt.AliasSpelling(int(rt.Location), rt.Name)
+		}
+		return rt.Name
+	}
+	if plan.IsElement(e) {
+		e = e.(*plan.Call).Args[0]
+	}
+	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
+		// The alias of a join or of a function can refer to a column by another name.
+		written, _ := sb.figureName(rt.Val)
+		if name := v.Rel.Cols[v.Col].Name; strings.EqualFold(name, written) {
+			return name
+		}
+	}
+	return sb.targetName(rt.Val)
+}
+
+func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
+	sb.body.Targets = append(sb.body.Targets, logical.Target{Name: name, Expr: e})
+	sb.cols = append(sb.cols, logical.OutputColumn{Name: name, Typ: e.Type()})
+	sb.nodes = append(sb.nodes, n)
+}
+
+// expandStar returns the columns of *, t.* or (row).*; nil for anything else.
+func (sb *selectBinder) expandStar(n *pg.Node) ([]nsCol, error) {
+	if c := n.GetColumnRef(); c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil {
+		return sb.expandColumns(c)
+	}
+	a := n.GetAIndirection()
+	if a == nil || a.Indirection[len(a.Indirection)-1].GetAStar() == nil {
+		return nil, nil
+	}
+	inner := a.Arg
+	if rest := a.Indirection[:len(a.Indirection)-1]; len(rest) > 0 {
+		inner = &pg.Node{Node: &pg.Node_AIndirection{AIndirection: &pg.A_Indirection{Arg: a.Arg, Indirection: rest}}}
+	}
+	x := sb.exprs("the select list")
+	x.aggs, x.sets = true, true
+	e, err := x.expr(inner)
+	if err != nil {
+		return nil, err
+	}
+	r, ok := e.(*logical.RecordExpr)
+	if !ok {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "type %s is not composite", e.Type()).At(sqltree.NodeLoc(n))
+	}
+	out := make([]nsCol, len(r.Fields))
+	for i := range out {
+		out[i] = nsCol{r.Names[i], r.Fields[i]}
+	}
+	return out, nil
+}
+
+func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]nsCol, error) {
+	loc := int(c.Location)
+	out := []nsCol{}
+	if len(c.Fields) == 1 {
+		if len(sb.stmt.FromClause) == 0 {
+			return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT * with no tables specified is not valid").At(loc)
+		}
+		for _, it := range sb.sc.items {
+			if it.colsVisible {
+				out = append(out, it.columns(loc)...)
+			}
+		}
+		return out, nil
+	}
+	it, err := sb.exprs("the select list").qualifiedItem(sb.idents(c), loc)
+	if err != nil {
+		return nil, err
+	}
+	return append(out, it.columns(loc)...), nil
+}
+
+func (sb *selectBinder) having() error {
+	if sb.stmt.HavingClause == nil {
+		return nil
+	}
+	x := sb.exprs("HAVING")
+	x.aggs, x.outputs = true, sb.Pinot()
+	e, err := x.condition(sb.stmt.HavingClause, "HAVING")
+	sb.body.Having = e
+	sb.body.Grouped = true
+	return err
+}
+
+func (sb *selectBinder) distinct() error {
+	d := sb.stmt.DistinctClause
+	if len(d) == 0 {
+		return nil
+	}
+	if d[0].GetNode() == nil {
+		sb.body.Distinct = true
+		return nil
+	}
+	for _, n := range d {
+		e, err := sb.outputExpr(n, "DISTINCT ON")
+		if err != nil {
+			return err
+		}
+		sb.body.DistinctOn = append(sb.body.DistinctOn, logical.RecordFields(e)...)
+	}
+	return nil
+}
+
+func (sb *selectBinder) order() error {
+	for _, n := range sb.stmt.SortClause {
+		s := n.GetSortBy()
+		keys, err := sb.exprs("ORDER BY").sortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
+		if err != nil {
+			return err
+		}
+		for _, k := range keys {
+			if sb.body.Distinct && !sb.isTarget(k.Expr) {
+				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sqltree.NodeLoc(s.Node))
+			}
+		}
+		if !sb.body.Distinct && len(sb.body.DistinctOn) == 0 {
+			keys = sb.exprs("ORDER BY").OrderedKeys(keys)
+		}
+		sb.body.Order = append(sb.body.Order, keys...)
+	}
+	return sb.checkDistinctOn()
+}
+
+// checkDistinctOn verifies that ORDER BY starts with the DISTINCT ON expressions, in any order.
+func (sb *selectBinder) checkDistinctOn() error {
+	for i, k := range sb.body.Order {
+		if i < len(sb.body.DistinctOn) && !slices.ContainsFunc(sb.body.DistinctOn, func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }) {
+			return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
+				At(sqltree.NodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
+		}
+	}
+	return nil
+}
+
+func (sb *selectBinder) isTarget(e plan.Expr) bool {
+	return slices.ContainsFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(t.Expr, e) })
+}
+
+// outputExpr binds an item of ORDER BY or DISTINCT ON: the number or the name
+// of an output column, else an expression over the input.
+func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error) {
+	if e, err := sb.ordinal(n, clause); e != nil || err != nil {
+		return e, err
+	}
+	if c := n.GetColumnRef(); c != nil && len(c.Fields) == 1 && c.Fields[0].GetAStar() == nil {
+		e, err := sb.targetNamed(sb.idents(c)[0], sqltree.NodeLoc(n), clause)
+		if e != nil || err != nil {
+			return e, err
+		}
+	}
+	x := sb.exprs(clause)
+	x.aggs, x.windows, x.sets, x.outputs = true, true, true, sb.Pinot()
+	e, err := x.expr(n)
+	if err != nil || !logical.HasVolatile(e) && !logical.HasSubExpr(e) {
+		return e, err
+	}
+	// A key that repeats an output means that output, not another call.
+	for i, output := range sb.nodes {
+		if output != nil && sb.sameExpr(output, n) {
+			return sb.typedTarget(i)
+		}
+	}
+	return e, nil
+}
+
+// ordinal resolves an output column by position. It returns nil if n is not a constant.
+func (sb *selectBinder) ordinal(n *pg.Node, clause string) (plan.Expr, error) {
+	c := n.GetAConst()
+	if c == nil {
+		return nil, nil
+	}
+	if c.GetIval() == nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "non-integer constant in %s", clause).At(int(c.Location))
+	}
+	i := int(c.GetIval().Ival)
+	if i < 1 || i > len(sb.body.Targets) {
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "%s position %d is not in select list", clause, i).At(int(c.Location))
+	}
+	return sb.typedTarget(i - 1)
+}
+
+// typedTarget returns target i, after converting it to text if it is untyped.
+func (sb *selectBinder) typedTarget(i int) (plan.Expr, error) {
+	t := &sb.body.Targets[i]
+	e, err := sb.ResolveUnknown(t.Expr, -1)
+	if err == nil {
+		t.Expr, sb.cols[i].Typ = e, e.Type()
+	}
+	return e, err
+}
+
+// targetNamed finds an output column by name; several of that name must be
+// the same expression.
+func (sb *selectBinder) targetNamed(id identifier, loc int, clause string) (plan.Expr, error) {
+	found := -1
+	for i := range sb.body.Targets {
+		if _, m := logical.FindName(1, func(int) (string, bool) { return sb.body.Targets[i].Name, true }, id); m == logical.NoMatch {
+			continue
+		}
+		if found >= 0 && !plan.SameExpr(sb.body.Targets[found].Expr, sb.body.Targets[i].Expr) {
+			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "%s %q is ambiguous", clause, id.Name).At(loc)
+		}
+		if found < 0 {
+			found = i
+		}
+	}
+	if found < 0 {
+		return nil, nil
+	}
+	return sb.typedTarget(found)
+}
+
+// withTies rewrites FETCH FIRST n ROWS WITH TIES to QUALIFY rank() <= n + offset, over the query's
+// sort order.
+func (b *binder) withTies(q *logical.Query) error {
+	body, isSelect := q.Body.(*logical.SelectBody)
+	switch {
+	case isSelect && len(body.Order) == 0, !isSelect && len(q.Order) == 0:
+		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
+	case !isSelect || body.Distinct || body.DistinctOn != nil || body.GroupingSets != nil:
+		return sqlerr.Unsupported("WITH TIES with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
+	case q.Limit == nil:
+		return nil
+	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
+		// The rank would be computed before these, and must be computed after them.
+		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
+			WithHint("Move the query into a subquery in FROM.")
+	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
+		return sqlerr.Unsupported("WITH TIES with a volatile row count")
+	}
+	last := q.Limit
+	if q.Offset != nil {
+		var err error
+		if last, err = b.Call("+", []plan.Expr{last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)}, -1); err != nil {
+			return err
+		}
+	}
+	rank := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "rank", Typ: schema.Int64, OrderBy: slices.Clone(body.Order), Frame: plan.DefaultFrame}}
+	within, err := b.Call("<=", []plan.Expr{rank, last}, -1)
+	if err != nil {
+		return err
+	}
+	body.Qualify, q.Limit = within, nil
+	return nil
+}
+
+func sortsByWindow(k plan.SortKey) bool {
+	return plan.Contains(k.Expr, func(e plan.Expr) bool { _, ok := e.(*logical.WindowExpr); return ok })
+}
+
+// sortKey binds an ORDER BY item, using find to bind its expression.
+func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) (plan.SortKey, error) {
+	if op := sqltree.UsedOperator(s); op != "" && op != "<" && op != ">" {
+		return plan.SortKey{}, sqlerr.New(sqlerr.WrongObjectType, "operator %s is not a valid ordering operator", op).At(int(s.Location)).
+			WithHint(`Ordering operators must be "<" or ">" members of btree operator families.`)
+	}
+	e, err := find(s.Node)
+	if err != nil {
+		return plan.SortKey{}, err
+	}
+	if e, err = x.ResolveUnknown(e, sqltree.NodeLoc(s.Node)); err != nil {
+		return plan.SortKey{}, err
+	}
+	if _, ok := e.(*logical.RecordExpr); ok {
+		return plan.SortKey{}, sqlerr.Unsupported("ORDER BY a row value").At(sqltree.NodeLoc(s.Node))
+	}
+	return plan.SortKey{Expr: e, Desc: sqltree.IsDesc(s), NullsFirst: sqltree.NullsFirst(s)}, nil
+}
+
+// sortKeys is like sortKey, but expands a row into one key per field. NULL fields sort as the
+// largest values.
+func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) ([]plan.SortKey, error) {
+	var row *logical.RecordExpr
+	k, err := x.sortKey(s, func(n *pg.Node) (plan.Expr, error) {
+		e, err := find(n)
+		if r, ok := e.(*logical.RecordExpr); ok && len(r.Fields) > 0 {
+			row = r
+			return plan.BoolConst(true), err
+		}
+		return e, err
+	})
+	if err != nil || row == nil {
+		return []plan.SortKey{k}, err
+	}
+	var keys []plan.SortKey
+	for _, f := range logical.RecordFields(row) {
+		if f, err = x.ResolveUnknown(f, sqltree.NodeLoc(s.Node)); err != nil {
+			return nil, err
+		}
+		keys = append(keys, plan.SortKey{Expr: f, Desc: k.Desc, NullsFirst: k.Desc})
+	}
+	return keys, nil
+}

@@ -1,0 +1,230 @@
+package sqlbind
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// userFunctions returns the user-defined candidates for a call, or nil if the name is built in.
+func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
+	c := x.opt.Catalog
+	if c == nil {
+		return nil
+	}
+	parts := sqltree.NameParts(f.Funcname)
+	name, space := parts[len(parts)-1], ""
+	if len(parts) > 1 {
+		space = parts[len(parts)-2]
+	} else if low := strings.ToLower(name); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+		return nil
+	}
+	return c.Functions(space, name)
+}
+
+// pickFunction chooses an overload and returns the arguments in parameter order. It prefers exact
+// types, and then overloads that need no defaults.
+func pickFunction(list []*plan.Function, args []plan.Expr, names []string) (*plan.Function, []plan.Expr) {
+	for _, exact := range []bool{true, false} {
+		for _, whole := range []bool{true, false} {
+			for _, f := range list {
+				if whole != (len(f.Args) == len(args)) {
+					continue
+				}
+				if out := arrangeArgs(f, args, names); out != nil && takes(f, out, exact) {
+					return f, out
+				}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// arrangeArgs puts positional and named arguments in parameter order, with nil for defaults. It
+// returns nil if they do not fit f.
+func arrangeArgs(f *plan.Function, args []plan.Expr, names []string) []plan.Expr {
+	if len(args) > len(f.Args) {
+		return nil
+	}
+	out := make([]plan.Expr, len(f.Args))
+	for i, a := range args {
+		at := i
+		if names[i] != "" {
+			at = slices.IndexFunc(f.Args, func(p plan.FunctionArg) bool { return p.Name == names[i] })
+		}
+		if at < 0 || out[at] != nil {
+			return nil
+		}
+		out[at] = a
+	}
+	for i, a := range out {
+		if a == nil && f.Args[i].Default == nil {
+			return nil
+		}
+	}
+	return out
+}
+
+func takes(f *plan.Function, args []plan.Expr, exact bool) bool {
+	for i, a := range args {
+		if a == nil {
+			continue
+		}
+		from, to := a.Type(), f.Args[i].Type
+		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !fn.CanCast(from, to, false)) {
+			return false
+		}
+	}
+	return true
+}
+
+// functionArgs binds the arguments of a call and picks the function.
+func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.Function, []plan.Expr, error) {
+	loc := int(f.Location)
+	name := list[0].Name
+	if f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 || f.Over != nil || f.FuncVariadic {
+		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an aggregate function", name).At(loc)
+	}
+	given, names, err := x.namedArgs(f.Args)
+	if err != nil {
+		return nil, nil, err
+	}
+	fun, args := pickFunction(list, given, names)
+	if fun == nil {
+		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist for the given %d arguments", name, len(given)).At(loc)
+		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
+	}
+	for i := range args {
+		if args[i] == nil {
+			if args[i], err = x.defaultArg(fun, i); err != nil {
+				return nil, nil, err
+			}
+		}
+		if args[i], err = x.Coerce(args[i], fun.Args[i].Type, false, loc); err != nil {
+			return nil, nil, err
+		}
+		if logical.HasVolatile(args[i]) {
+			return nil, nil, sqlerr.Unsupported("passing a volatile argument to a SQL function that would evaluate it more than once").At(loc)
+		}
+	}
+	return fun, args, nil
+}
+
+// namedArgs binds arguments and returns their names, "" for those without one.
+func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []string, err error) {
+	for i, n := range list {
+		name := ""
+		if named := n.GetNamedArgExpr(); named != nil {
+			name, n = named.Name, named.Arg
+		} else if i > 0 && names[i-1] != "" {
+			return nil, nil, sqlerr.New(sqlerr.SyntaxError, "positional argument cannot follow named argument").At(sqltree.NodeLoc(n))
+		}
+		a, err := x.expr(n)
+		if err != nil {
+			return nil, nil, err
+		}
+		args, names = append(args, a), append(names, name)
+	}
+	return args, names, nil
+}
+
+// defaultArg binds the default of a parameter.
+func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err error) {
+	err = x.withinFunction(f, f.Args[i].Default, func(sel *pg.SelectStmt) error {
+		value := exprBinder{binder: x.binder, sc: &scope{}, clause: "a parameter default"}
+		out, err = value.expr(sel.TargetList[0].GetResTarget().Val)
+		return err
+	})
+	return out, err
+}
+
+// argScope returns the scope that resolves parameter names to arguments.
+func argScope(f *plan.Function, args []plan.Expr) *scope {
+	it := &nsItem{name: f.Name, relVisible: true, colsVisible: true}
+	for i, a := range f.Args {
+		if a.Name != "" {
+			it.cols = append(it.cols, nsCol{a.Name, args[i]})
+		}
+	}
+	return &scope{items: []*nsItem{it}}
+}
+
+// inline expands a call of a scalar SQL function.
+func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr, error) {
+	f, args, err := x.functionArgs(list, call)
+	if err != nil {
+		return nil, err
+	}
+	if f.Set {
+		return nil, sqlerr.Unsupported("calling a set-returning SQL function outside of FROM").At(int(call.Location))
+	}
+	var out plan.Expr
+	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
+		x.binder.args = args
+		sc := argScope(f, args)
+		if e := sqltree.LoneExpr(sel); e != nil {
+			body := exprBinder{binder: x.binder, sc: sc, clause: "a function"}
+			if out, err = body.expr(e); err != nil {
+				return err
+			}
+		} else {
+			q, err := x.binder.query(sel, sc)
+			if err != nil {
+				return err
+			}
+			if err := x.ResolveUnknownColumns(q, -1); err != nil {
+				return err
+			}
+			out = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.VisibleCols()[0].Typ}
+		}
+		if out, err = x.Coerce(out, f.Returns, true, -1); err != nil {
+			return err
+		}
+		return x.CheckRepeat(out, 1, -1) // the body may use an argument many times
+	})
+	return out, err
+}
+
+// userRelation expands a SQL function in FROM to a derived table.
+func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*logical.Relation, error) {
+	f, args, err := x.functionArgs(list, call)
+	if err != nil {
+		return nil, err
+	}
+	var q *logical.Query
+	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
+		x.binder.args = args
+		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
+			err = x.ResolveUnknownColumns(q, -1)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	types, names := []schema.Type{f.Returns}, []string{f.Name}
+	if len(f.Cols) > 0 {
+		types, names = nil, nil
+		for _, c := range f.Cols {
+			types, names = append(types, c.Type), append(names, c.Name)
+		}
+	}
+	if len(types) != len(q.VisibleCols()) {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.VisibleCols()), len(types))
+	}
+	if err := x.CastColumns(q, types, -1); err != nil {
+		return nil, err
+	}
+	rel := logical.NewQueryRelation(f.Name, q)
+	return rel, rel.Rename(names)
+}

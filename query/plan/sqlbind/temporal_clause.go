@@ -1,0 +1,201 @@
+package sqlbind
+
+import (
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// timeDefaults are the time clauses of an enclosing view reference. They apply to the temporal
+// tables that have none of their own.
+type timeDefaults struct {
+	system, valid *plan.TimeClause
+	used          bool // some table has used the clauses
+}
+
+// withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
+// sc holds the left side of the enclosing join.
+func (b *binder) withTimes(found *plan.Relation, loc int, sc *scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+	own := b.stmt.TimesOf(loc)
+	if own == nil {
+		return bind()
+	}
+	valid := schema.Unknown
+	if found.Table.Temporal() != nil {
+		valid = found.Table.ValidType()
+	}
+	outer, t := b.times, &timeDefaults{}
+	if outer != nil {
+		t.system, t.valid = outer.system, outer.valid
+	}
+	var err error
+	row := perRowTime(own)
+	switch {
+	case row != nil && found.Table.Temporal() == nil:
+		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table").At(own.At)
+	case row != nil:
+		t.system = &plan.TimeClause{Kind: sql.TimeAll, From: plan.TimePoint{Kind: row.Kind}, PerRow: true}
+	case own.System != nil:
+		if t.system, err = b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME"); err != nil {
+			return nil, err
+		}
+	}
+	if own.Valid != nil {
+		if t.valid, err = b.timeClause(own.Valid, valid, "FOR VALID_TIME"); err != nil {
+			return nil, err
+		}
+	}
+	b.times = t
+	defer func() { b.times = outer }()
+	rel, err := bind()
+	if err == nil && row != nil {
+		err = b.bindPerRowTime(rel, *row, sc)
+	}
+	if err == nil && !t.used {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", rel.Name).At(own.At).
+			WithHint("Use CREATE TABLE … WITH SYSTEM VERSIONING to create a temporal table, or AS OF SNAPSHOT to read a recent version of any table.")
+	}
+	if outer != nil {
+		outer.used = outer.used || t.used
+	}
+	return rel, err
+}
+
+// temporal returns the time clauses for a scan of a temporal table, or nil if the scan reads the
+// raw events.
+func (b *binder) temporal() *plan.Temporal {
+	out := &plan.Temporal{}
+	if b.times != nil {
+		b.times.used = true
+		if b.times.system != nil && b.times.system.Kind == sql.TimeEvents {
+			return nil
+		}
+		out.Clauses.System, out.Clauses.Valid = b.times.system, b.times.valid
+	}
+	if valid := out.Clauses.Valid; valid == nil || valid.Kind != sql.TimeAsOf {
+		b.periodScans++
+	}
+	return out
+}
+
+func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*plan.TimeClause, error) {
+	out := &plan.TimeClause{Kind: c.Kind, Current: c.Current}
+	for _, p := range []struct {
+		from *sql.TimePoint
+		to   *plan.TimePoint
+	}{{&c.From, &out.From}, {&c.To, &out.To}} {
+		if p.from.Node == nil {
+			continue
+		}
+		x := exprBinder{binder: b, sc: &scope{}, clause: what}
+		loc := sqltree.NodeLoc(p.from.Node)
+		e, err := x.expr(p.from.Node)
+		if err == nil {
+			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
+			if want == schema.Unknown {
+				want = schema.Text // each table parses the string as its own valid-time type
+				if e.Type().ID != schema.TypeUnknown {
+					want = e.Type()
+				}
+			}
+			e, err = b.Coerce(e, want, false, loc)
+		}
+		switch code := sqlerr.Code(err); {
+		case err == nil:
+		case code == sqlerr.UndefinedColumn || code == sqlerr.UndefinedTable || strings.HasPrefix(code, "XX"):
+			return nil, sqlerr.Unsupported("a column reference in " + what).At(loc).WithHint("Specify the time with a literal, a parameter or a function call.")
+		default:
+			return nil, err
+		}
+		*p.to = plan.TimePoint{Kind: p.from.Kind, Expr: e}
+	}
+	return out, nil
+}
+
+// historicalSchema returns a temporal table with the columns that it had at the requested system
+// time. This works for literals and stable functions, but not for parameters. A view always sees
+// the columns that it was defined with.
+func (b *binder) historicalSchema(found *plan.Relation) (*plan.Relation, error) {
+	if found.Table.Temporal() == nil || b.nested > 0 || b.opt.TableAt == nil {
+		return found, nil
+	}
+	c := b.opt.SystemTime
+	if b.times != nil && b.times.system != nil {
+		c = b.times.system
+	}
+	if c == nil || c.Current || c.From.Expr == nil || c.To.Expr != nil {
+		return found, nil
+	}
+	at := plan.TimePoint{Kind: c.From.Kind, Expr: norm.Fold(b.Ctx, c.From.Expr, true)}
+	if _, ok := at.Expr.(*plan.Const); !ok {
+		return found, nil
+	}
+	b.uncacheable = b.uncacheable || plan.Contains(c.From.Expr, func(e plan.Expr) bool {
+		call, ok := e.(*plan.Call)
+		return ok && call.Fn.Volatility != fn.Immutable
+	})
+	t, err := b.opt.TableAt(b.Ctx, found.Table, at)
+	if err != nil || t == found.Table {
+		return found, err
+	}
+	out := *found
+	out.Table = t
+	return &out, nil
+}
+
+// validAtSample binds a call of sql.SampleFunc, the condition that GROUP BY VALID_TIME EVERY puts on
+// one relation of FROM. It is true for a relation that has no valid time.
+func (x *exprBinder) validAtSample(f *pg.FuncCall) (plan.Expr, error) {
+	validFrom, cond, nullable := f.Args[0], f.Args[1], f.Args[2].GetAConst().GetBoolval().GetBoolval()
+	e, err := x.expr(validFrom)
+	switch code := sqlerr.Code(err); {
+	case err == nil:
+	case code == sqlerr.UndefinedColumn && !x.hidesValidTime(validFrom):
+		return &plan.Const{Value: column.BoolValue(true)}, nil
+	case code == sqlerr.UndefinedColumn:
+		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a view or subquery that omits the valid-time columns of a temporal table").
+			WithHint("Include _valid_from and _valid_to in its select list, or read the table with FOR VALID_TIME AS OF.")
+	case code == sqlerr.UndefinedTable:
+		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a table whose name is hidden by a join alias")
+	default:
+		return nil, err
+	}
+	if nullable {
+		return nil, sqlerr.Unsupported("VALID_TIME EVERY with a temporal table on the nullable side of an outer join")
+	}
+	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Temporal != nil && v.Rel.Temporal.Clauses.Valid == nil {
+		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll} // overrides SET VALID_TIME
+	}
+	return x.expr(cond)
+}
+
+// hidesValidTime reports whether a qualified column belongs to a view, subquery or CTE that reads
+// a temporal table.
+func (x *exprBinder) hidesValidTime(col *pg.Node) bool {
+	fields := col.GetColumnRef().GetFields()
+	if len(fields) == 0 {
+		return false
+	}
+	it, _ := x.sc.item("", sql.Ident{Name: fields[0].GetString_().GetSval(), Quoted: true})
+	return it != nil && it.rel != nil && it.rel.ReadsTemporal
+}
+
+// notePeriodScans binds a relation of FROM and sets its ReadsTemporal.
+func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*nsItem, error)) (logical.FromItem, []*nsItem, error) {
+	before := b.periodScans
+	item, names, err := bind()
+	if err == nil && b.periodScans > before {
+		names[0].rel.ReadsTemporal = true
+	}
+	return item, names, err
+}

@@ -1,0 +1,83 @@
+package sqlbind
+
+import (
+	"cmp"
+	"errors"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// maxNested limits the nesting depth of views and functions.
+const maxNested = 64
+
+// within binds a separately parsed statement, such as a view definition, against catalog c. Errors
+// are prefixed with what and lose their position, which would not refer to the client's query.
+func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind func(sel *pg.SelectStmt) error) error {
+	if b.nested++; b.nested > maxNested {
+		return sqlerr.New(sqlerr.StatementTooComplex, "%s expands to more than %d nested views and functions", what, maxNested)
+	}
+	old, opt, args, asOf := b.stmt, b.opt, b.args, b.asOf
+	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
+	dialect, rules := b.Dialect, b.PinotRules
+	defer func() { b.Dialect, b.PinotRules = dialect, rules }()
+	b.asOf = cmp.Or(stmt.SnapshotOf(-1), b.asOf)
+	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
+	b.PinotRules.Multistage = true // definitions assume PostgreSQL's arithmetic
+	err := bind(stmt.Node.GetSelectStmt())
+	var e *sqlerr.Error
+	if errors.As(err, &e) {
+		inner := *e
+		inner.Position, inner.Message = 0, what+": "+e.Message
+		return &inner
+	}
+	return err
+}
+
+// withinFunction is within for the body or a default of a function. It runs with the caller's
+// privileges, even inside a view. The guard limits them to those of the function's owner.
+func (b *binder) withinFunction(f *plan.Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
+	if b.opt.Guard != nil {
+		if err := b.opt.Guard.Function(f, b.definitions); err != nil {
+			return err
+		}
+	}
+	defer func(outer uint32) { b.inView = outer }(b.inView)
+	b.inView = 0
+	defer b.enter(f.OID)()
+	return b.within(stmt, f.Catalog, "function "+f.Name, bind)
+}
+
+// view expands a view to a derived table.
+func (b *binder) view(v *plan.View) (*logical.Relation, error) {
+	defer func(outer uint32) { b.inView = outer }(b.inView)
+	if b.inView = v.OID; v.Invoker {
+		b.inView = 0
+	}
+	defer b.enter(v.OID)()
+	var q *logical.Query
+	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
+		if q, err = b.query(sel, nil); err == nil {
+			err = b.ResolveUnknownColumns(q, -1)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if v.Barrier && b.opt.Guard != nil {
+		barrier, err := b.opt.Guard.Barrier(v)
+		if err != nil {
+			return nil, err
+		}
+		if barrier {
+			b.barriers = append(b.barriers, q)
+		}
+	}
+	rel := logical.NewQueryRelation(v.Name, q)
+	return rel, rel.Rename(v.Names)
+}

@@ -1,0 +1,339 @@
+package sqlbind
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// windowDef is a window definition, including the clauses inherited from a named window.
+type windowDef struct {
+	partition, order []*pg.Node
+	frame            *pg.WindowDef
+	used             bool
+}
+
+// namedWindows resolves the WINDOW clause. A window may refer to those before it.
+func (sb *selectBinder) namedWindows() error {
+	for _, n := range sb.stmt.WindowClause {
+		d := n.GetWindowDef()
+		if sb.windows[d.Name] != nil {
+			return sqlerr.New(codeWindowing, "window %q is already defined", d.Name).At(int(d.Location))
+		}
+		def, err := sb.newWindow(d)
+		if err != nil {
+			return err
+		}
+		sb.windows[d.Name] = def
+	}
+	return nil
+}
+
+// unusedWindows validates the named windows that no function uses.
+func (sb *selectBinder) unusedWindows() error {
+	for _, n := range sb.stmt.WindowClause {
+		if def := sb.windows[n.GetWindowDef().Name]; !def.used {
+			x := sb.exprs("a window definition")
+			x.aggs, x.inWindow = true, true
+			if err := x.over(&plan.WindowCall{}, def); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (sb *selectBinder) windowNamed(name string, loc int) (*windowDef, error) {
+	if def := sb.windows[name]; def != nil {
+		return def, nil
+	}
+	return nil, sqlerr.New(sqlerr.UndefinedObject, "window %q does not exist", name).At(loc)
+}
+
+// newWindow merges a window definition with the named window that it references.
+func (sb *selectBinder) newWindow(d *pg.WindowDef) (*windowDef, error) {
+	def := &windowDef{partition: d.PartitionClause, order: d.OrderClause, frame: d}
+	if d.Refname == "" {
+		return def, nil
+	}
+	loc := int(d.Location)
+	base, err := sb.windowNamed(d.Refname, loc)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(d.PartitionClause) > 0:
+		return nil, sqlerr.New(codeWindowing, "cannot override PARTITION BY clause of window %q", d.Refname).At(loc)
+	case len(d.OrderClause) > 0 && len(base.order) > 0:
+		return nil, sqlerr.New(codeWindowing, "cannot override ORDER BY clause of window %q", d.Refname).At(loc)
+	case base.frame.FrameOptions&frameNonDefault != 0:
+		e := sqlerr.New(codeWindowing, "cannot copy window %q because it has a frame clause", d.Refname).At(loc)
+		if len(d.OrderClause) == 0 && d.FrameOptions&frameNonDefault == 0 {
+			return nil, e.WithHint("Omit the parentheses in this OVER clause.")
+		}
+		return nil, e
+	}
+	def.partition = base.partition
+	if len(def.order) == 0 {
+		def.order = base.order
+	}
+	return def, nil
+}
+
+// qualify binds QUALIFY, a condition on the results of window functions. It may name
+// outputs.
+func (sb *selectBinder) qualify() error {
+	if len(sb.stmt.TargetList) == 0 {
+		return nil
+	}
+	ext := sb.binder.stmt.Extensions[int(sb.stmt.TargetList[0].GetResTarget().Location)]
+	if ext.Kind != sql.ExtQualify {
+		return nil
+	}
+	if sb.body.GroupingSets != nil {
+		return sqlerr.Unsupported("QUALIFY with grouping sets").At(ext.Start)
+	}
+	x := sb.exprs("QUALIFY")
+	x.aggs, x.windows, x.outputs = true, true, true
+	e, err := x.condition(ext.Condition, "QUALIFY")
+	sb.body.Qualify = e
+	return err
+}
+
+// windowCall binds a call with OVER.
+func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) {
+	loc := int(f.Location)
+	if !x.windows || x.inWindow {
+		return nil, sqlerr.New(codeWindowing, "window functions are not allowed in %s", x.clause).At(loc)
+	}
+	in := *x
+	in.inWindow, in.windows, in.sets, in.outputs = true, false, false, false
+	in.clause = "a window function"
+	w := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: name}}
+	w.IgnoreNulls = x.stmt.Extensions[int(f.Over.Location)].Kind == sql.ExtIgnoreNulls
+	bind := in.windowFunc
+	switch {
+	case agg.Exists(name) || x.Pinot() && agg.InPinot(name) == name:
+		bind = in.windowAgg
+	case !window.Exists(name):
+		return nil, x.noWindowFunc(f, name)
+	}
+	if err := bind(&w.WindowCall, f); err != nil {
+		return nil, err
+	}
+	def, err := x.sel.overClause(f.Over)
+	if err != nil {
+		return nil, err
+	}
+	def.used = true
+	if err := in.over(&w.WindowCall, def); err != nil {
+		return nil, err
+	}
+	if w.Agg == nil && !window.Framed(name) {
+		w.Frame = plan.DefaultFrame
+	}
+	x.sel.hasWindows = true
+	return w, nil
+}
+
+// overClause is the window of OVER name or OVER (…).
+func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
+	if d.Name != "" {
+		return sb.windowNamed(d.Name, int(d.Location))
+	}
+	return sb.newWindow(d)
+}
+
+// noWindowFunc returns the error for OVER on a scalar or unknown function.
+func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
+	if !fn.Exists(name, x.Dialect) {
+		return x.notAggregate(f, name)
+	}
+	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
+}
+
+// windowAgg binds an aggregation over a window.
+func (x *exprBinder) windowAgg(w *plan.WindowCall, f *pg.FuncCall) error {
+	loc := int(f.Location)
+	switch {
+	case w.IgnoreNulls:
+		return sqlerr.New(sqlerr.WrongObjectType, "aggregate functions do not accept IGNORE NULLS").At(loc)
+	case len(f.AggOrder) > 0 && !f.AggWithinGroup:
+		return sqlerr.Unsupported("aggregate ORDER BY in a window function").At(loc)
+	case len(f.Args) == 0 && !f.AggStar && !f.AggWithinGroup:
+		return sqlerr.New(sqlerr.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", w.Func).At(loc)
+	}
+	call, t, err := x.aggCall(f, w.Func)
+	w.Agg, w.Typ = call, t
+	return err
+}
+
+// windowFunc binds the arguments of a non-aggregate window function.
+func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
+	loc := int(f.Location)
+	switch {
+	case f.AggStar:
+		return sqlerr.New(sqlerr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", w.Func, w.Func).At(loc)
+	case f.AggDistinct:
+		return sqlerr.Unsupported("DISTINCT for non-aggregate window functions").At(loc)
+	case f.AggFilter != nil:
+		return sqlerr.Unsupported("FILTER for non-aggregate window functions").At(loc)
+	case len(f.AggOrder) > 0:
+		return sqlerr.Unsupported("ORDER BY in a window function").At(loc)
+	case w.IgnoreNulls && !window.TakesNulls(w.Func):
+		return sqlerr.New(sqlerr.WrongObjectType, "function %s does not accept IGNORE NULLS", w.Func).At(loc)
+	}
+	args, err := x.exprs(f.Args)
+	if err != nil {
+		return err
+	}
+	castTo, t, ok := window.Resolve(w.Func, plan.ExprTypes(args))
+	if !ok {
+		return undefinedWindowFunc(w.Func, args).At(loc)
+	}
+	for i := range args {
+		if args[i], err = x.ConvertArg(args[i], castTo[i], loc); err != nil {
+			return err
+		}
+	}
+	w.Args, w.Typ = args, t
+	return nil
+}
+
+func undefinedWindowFunc(name string, args []plan.Expr) *sqlerr.Error {
+	list := ""
+	for i, a := range args {
+		if i > 0 {
+			list += ", "
+		}
+		list += typecheck.PlainType(a.Type()).String()
+	}
+	return sqlerr.New(sqlerr.UndefinedFunction, "function %s(%s) does not exist", name, list).
+		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
+}
+
+// over binds a window definition.
+func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) error {
+	parts, err := x.exprs(d.partition)
+	if err != nil {
+		return err
+	}
+	for _, e := range parts {
+		w.PartitionBy = append(w.PartitionBy, logical.RecordFields(e)...)
+	}
+	for _, n := range d.order {
+		keys, err := x.sortKeys(n.GetSortBy(), x.expr)
+		if err != nil {
+			return err
+		}
+		w.OrderBy = append(w.OrderBy, x.OrderedKeys(keys)...)
+	}
+	w.Frame, err = x.frame(w.OrderBy, d.frame)
+	return err
+}
+
+// Bits of WindowDef.FrameOptions. The bit for a frame end is the bit for the same frame start,
+// shifted left by one.
+const (
+	frameNonDefault         = 0x00001
+	frameRows               = 0x00004
+	frameGroups             = 0x00008
+	frameUnboundedPreceding = 0x00020
+	frameUnboundedFollowing = 0x00080
+	frameCurrentRow         = 0x00200
+	framePreceding          = 0x00800
+	frameFollowing          = 0x02000
+	frameExcludeCurrentRow  = 0x08000
+	frameExcludeGroup       = 0x10000
+	frameExcludeTies        = 0x20000
+)
+
+// frame binds a frame clause.
+func (x *exprBinder) frame(order []plan.SortKey, d *pg.WindowDef) (plan.WindowFrame, error) {
+	if d.FrameOptions&frameNonDefault == 0 {
+		return plan.DefaultFrame, nil
+	}
+	f := plan.WindowFrame{Start: plan.FrameBound{Kind: frameBound(d.FrameOptions)}, End: plan.FrameBound{Kind: frameBound(d.FrameOptions >> 1)}}
+	switch {
+	case d.FrameOptions&frameExcludeCurrentRow != 0:
+		f.Exclude = window.ExcludeCurrentRow
+	case d.FrameOptions&frameExcludeGroup != 0:
+		f.Exclude = window.ExcludeGroup
+	case d.FrameOptions&frameExcludeTies != 0:
+		f.Exclude = window.ExcludeTies
+	}
+	clause := "RANGE"
+	switch {
+	case d.FrameOptions&frameRows != 0:
+		f.Mode, clause = window.RowsMode, "ROWS"
+	case d.FrameOptions&frameGroups != 0:
+		f.Mode, clause = window.Groups, "GROUPS"
+		if len(order) == 0 {
+			return f, sqlerr.New(codeWindowing, "GROUPS mode requires an ORDER BY clause").At(int(d.Location))
+		}
+	}
+	if d.StartOffset == nil && d.EndOffset == nil {
+		return f, nil
+	}
+	if f.Mode == window.Range && len(order) != 1 {
+		return f, sqlerr.New(codeWindowing, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Location))
+	}
+	for _, b := range []struct {
+		bound *plan.FrameBound
+		node  *pg.Node
+	}{{&f.Start, d.StartOffset}, {&f.End, d.EndOffset}} {
+		if b.node == nil {
+			continue
+		}
+		e, err := x.frameOffset(b.node, clause)
+		if err != nil {
+			return f, err
+		}
+		if f.Mode != window.Range {
+			b.bound.Offset, err = x.CountOffset(e, clause, sqltree.NodeLoc(b.node))
+		} else {
+			err = x.RangeOffset(&f, b.bound, order[0], e, sqltree.NodeLoc(b.node))
+		}
+		if err != nil {
+			return f, err
+		}
+	}
+	return f, nil
+}
+
+func frameBound(options int32) window.Bound {
+	switch {
+	case options&frameUnboundedPreceding != 0:
+		return window.UnboundedPreceding
+	case options&frameUnboundedFollowing != 0:
+		return window.UnboundedFollowing
+	case options&framePreceding != 0:
+		return window.Preceding
+	case options&frameFollowing != 0:
+		return window.Following
+	}
+	return window.CurrentRow
+}
+
+// frameOffset binds an offset, which is the same for all rows.
+func (x *exprBinder) frameOffset(n *pg.Node, clause string) (plan.Expr, error) {
+	in := *x
+	in.aggs, in.windows, in.sets, in.clause = false, false, false, "window "+clause
+	e, err := in.expr(n)
+	if err != nil {
+		return nil, err
+	}
+	own := map[*logical.Relation]bool{}
+	logical.EachRelation(x.sel.body.From, func(r *logical.Relation) { own[r] = true })
+	if plan.Contains(e, func(e plan.Expr) bool { v, ok := e.(*logical.ColumnVar); return ok && own[v.Rel] }) {
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", clause).At(sqltree.NodeLoc(n))
+	}
+	return e, nil
+}

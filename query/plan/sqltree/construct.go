@@ -1,0 +1,72 @@
+package sqltree
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// IntegerNodes expands a collapsed integer list to the nodes that the grammar would have produced.
+func IntegerNodes(ext *sql.Extension) []*pg.Node {
+	values := ext.Integers()
+	out := make([]*pg.Node, len(values))
+	for i, v := range values {
+		c := &pg.A_Const{Location: int32(ext.Start)}
+		if v <= math.MaxInt32 {
+			c.Val = &pg.A_Const_Ival{Ival: &pg.Integer{Ival: int32(v)}}
+		} else {
+			c.Val = &pg.A_Const_Fval{Fval: &pg.Float{Fval: strconv.FormatInt(v, 10)}}
+		}
+		out[i] = &pg.Node{Node: &pg.Node_AConst{AConst: c}}
+	}
+	return out
+}
+
+func QuoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// CallOf returns a copy of the aggregate call f with another name and other arguments.
+func CallOf(f *pg.FuncCall, name string, args ...*pg.Node) *pg.FuncCall {
+	return &pg.FuncCall{
+		Funcname: []*pg.Node{StringNode(name)}, Args: args, AggOrder: f.AggOrder, AggFilter: f.AggFilter, Over: f.Over,
+		AggWithinGroup: f.AggWithinGroup, AggStar: f.AggStar, AggDistinct: f.AggDistinct, Location: f.Location,
+	}
+}
+
+func TextNode(s string, loc int32) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Sval{Sval: &pg.String{Sval: s}}, Location: loc}}}
+}
+
+func CastNode(n *pg.Node, to string, loc int32) *pg.Node {
+	t := &pg.TypeName{Names: []*pg.Node{StringNode(to)}, Typemod: -1, Location: -1}
+	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: n, TypeName: t, Location: loc}}}
+}
+
+func OperatorNode(kind pg.A_Expr_Kind, op string, left, right *pg.Node, loc int32) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: kind, Name: []*pg.Node{StringNode(op)}, Lexpr: left, Rexpr: right, Location: loc}}}
+}
+
+func listNode(items []*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: items}}}
+}
+
+func CallNode(f *pg.FuncCall) *pg.Node { return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: f}} }
+
+func ScalarCall(name string, loc int32, args ...*pg.Node) *pg.FuncCall {
+	return &pg.FuncCall{Funcname: []*pg.Node{StringNode(name)}, Args: args, Location: loc}
+}
+
+func LogicNode(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
+	if args = slices.DeleteFunc(slices.Clone(args), func(n *pg.Node) bool { return n == nil }); len(args) == 1 {
+		return args[0]
+	}
+	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: args, Location: -1}}}
+}
+
+func StringNode(s string) *pg.Node {
+	return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}}
+}

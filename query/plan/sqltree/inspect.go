@@ -1,0 +1,237 @@
+package sqltree
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// HasOuterJoin reports whether a FROM clause contains an outer join.
+func HasOuterJoin(from []*pg.Node) bool {
+	for _, n := range from {
+		j := n.GetJoinExpr()
+		if j == nil {
+			continue
+		}
+		if j.Jointype != pg.JoinType_JOIN_INNER || HasOuterJoin([]*pg.Node{j.Larg, j.Rarg}) {
+			return true
+		}
+	}
+	return false
+}
+
+// NodeLoc returns the byte offset of a syntax node, -1 if it has none.
+func NodeLoc(n *pg.Node) int {
+	if n == nil {
+		return -1
+	}
+	switch x := n.Node.(type) {
+	case *pg.Node_AConst:
+		return int(x.AConst.Location)
+	case *pg.Node_ColumnRef:
+		return int(x.ColumnRef.Location)
+	case *pg.Node_AExpr:
+		if x.AExpr.Lexpr != nil {
+			if l := NodeLoc(x.AExpr.Lexpr); l >= 0 {
+				return l
+			}
+		}
+		return int(x.AExpr.Location)
+	case *pg.Node_FuncCall:
+		return int(x.FuncCall.Location)
+	case *pg.Node_TypeCast:
+		if l := NodeLoc(x.TypeCast.Arg); l >= 0 && l < int(x.TypeCast.Location) {
+			return l
+		}
+		return int(x.TypeCast.Location)
+	case *pg.Node_ParamRef:
+		return int(x.ParamRef.Location)
+	case *pg.Node_SubLink:
+		return int(x.SubLink.Location)
+	case *pg.Node_CaseExpr:
+		return int(x.CaseExpr.Location)
+	case *pg.Node_BoolExpr:
+		return int(x.BoolExpr.Location)
+	case *pg.Node_NullTest:
+		return NodeLoc(x.NullTest.Arg)
+	case *pg.Node_CoalesceExpr:
+		return int(x.CoalesceExpr.Location)
+	case *pg.Node_MinMaxExpr:
+		return int(x.MinMaxExpr.Location)
+	case *pg.Node_RowExpr:
+		return int(x.RowExpr.Location)
+	case *pg.Node_AArrayExpr:
+		return int(x.AArrayExpr.Location)
+	case *pg.Node_SqlvalueFunction:
+		return int(x.SqlvalueFunction.Location)
+	case *pg.Node_AIndirection:
+		return NodeLoc(x.AIndirection.Arg)
+	case *pg.Node_CollateClause:
+		return NodeLoc(x.CollateClause.Arg)
+	case *pg.Node_ResTarget:
+		return int(x.ResTarget.Location)
+	}
+	return -1
+}
+
+// NameParts returns the parts of a qualified name.
+func NameParts(list []*pg.Node) []string {
+	out := make([]string, 0, len(list))
+	for _, n := range list {
+		if s := n.GetString_(); s != nil {
+			out = append(out, s.Sval)
+		}
+	}
+	return out
+}
+
+// OperatorName is the operator of a comparison with a subquery; IN has none.
+func OperatorName(s *pg.SubLink) string {
+	if parts := NameParts(s.OperName); len(parts) > 0 {
+		return parts[len(parts)-1]
+	}
+	return "="
+}
+
+// IsStar reports whether a node is t.*.
+func IsStar(n *pg.Node) bool {
+	c := n.GetColumnRef()
+	return c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil
+}
+
+// Subscripts returns the leading subscripts of an indirection list.
+func Subscripts(list []*pg.Node) (out []*pg.A_Indices) {
+	for _, n := range list {
+		s := n.GetAIndices()
+		if s == nil {
+			break
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// UsedOperator is the operator of ORDER BY … USING, "" without one.
+func UsedOperator(s *pg.SortBy) string {
+	if s.SortbyDir != pg.SortByDir_SORTBY_USING {
+		return ""
+	}
+	parts := NameParts(s.UseOp)
+	return parts[len(parts)-1]
+}
+
+func IsDesc(s *pg.SortBy) bool {
+	return s.SortbyDir == pg.SortByDir_SORTBY_DESC || UsedOperator(s) == ">"
+}
+
+// NullsFirst reports whether NULLs sort first. By default they are the largest values, as in
+// PostgreSQL.
+func NullsFirst(s *pg.SortBy) bool {
+	switch s.SortbyNulls {
+	case pg.SortByNulls_SORTBY_NULLS_FIRST:
+		return true
+	case pg.SortByNulls_SORTBY_NULLS_LAST:
+		return false
+	}
+	return IsDesc(s)
+}
+
+// SelectLoc is the position of the first output expression of a SELECT.
+func SelectLoc(s *pg.SelectStmt) int { return TargetLoc(s, 0) }
+
+func TargetLoc(s *pg.SelectStmt, i int) int {
+	for s.GetLarg() != nil {
+		s = s.Larg
+	}
+	if i < len(s.GetTargetList()) {
+		return NodeLoc(s.TargetList[i])
+	}
+	return -1
+}
+
+// ReturnsSet reports whether an expression calls a built-in set-returning function outside of its
+// subqueries.
+func ReturnsSet(n *pg.Node) bool {
+	for n.GetTypeCast() != nil {
+		n = n.GetTypeCast().Arg
+	}
+	if n.GetAConst() != nil || n.GetParamRef() != nil { // most values of an INSERT
+		return false
+	}
+	return callsSet(n.ProtoReflect())
+}
+
+func callsSet(m protoreflect.Message) (found bool) {
+	switch n := m.Interface().(type) {
+	case *pg.SelectStmt, *pg.A_Const, *pg.TypeName:
+		return false
+	case *pg.FuncCall:
+		parts := NameParts(n.Funcname)
+		if fn.ReturnsSet(parts[len(parts)-1]) {
+			return true
+		}
+	}
+	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case fd.Message() == nil:
+		case fd.IsList():
+			for i := 0; i < v.List().Len() && !found; i++ {
+				found = callsSet(v.List().Get(i).Message())
+			}
+		default:
+			found = callsSet(v.Message())
+		}
+		return !found
+	})
+	return found
+}
+
+// LoneExpr returns the expression of SELECT expression, nil for any other query.
+func LoneExpr(s *pg.SelectStmt) *pg.Node {
+	if s.Op > pg.SetOperation_SETOP_NONE || len(s.TargetList) != 1 || len(s.FromClause)+len(s.ValuesLists)+len(s.GroupClause)+len(s.DistinctClause) > 0 ||
+		s.WhereClause != nil || s.HavingClause != nil || s.LimitCount != nil || s.LimitOffset != nil || s.WithClause != nil {
+		return nil
+	}
+	e := s.TargetList[0].GetResTarget().GetVal()
+	plain := true
+	Walk(e.ProtoReflect(), func(m protoreflect.Message) {
+		switch n := m.Interface().(type) {
+		case *pg.A_Star:
+			plain = false
+		case *pg.FuncCall:
+			name := strings.ToLower(n.Funcname[len(n.Funcname)-1].GetString_().GetSval())
+			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Set })
+		}
+	})
+	if !plain {
+		return nil
+	}
+	return e
+}
+
+// takesUnit are the functions whose first argument may be a bare word.
+var takesUnit = map[string]bool{"timestampadd": true, "timestampdiff": true, "dateadd": true, "datediff": true}
+
+// UnitArgument returns the argument of a call that may be a bare unit such as DAY, or nil.
+func UnitArgument(f *pg.FuncCall) *pg.Node {
+	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(strings.ToLower(strings.Join(NameParts(f.Funcname), "")), "_", "")] {
+		return f.Args[0]
+	}
+	return nil
+}
+
+// DottedName joins the parts of a reference to a nested record field into one name.
+func DottedName(parts []sql.Ident) sql.Ident {
+	id := parts[0]
+	for _, p := range parts[1:] {
+		id.Name += "." + p.Name
+	}
+	return id
+}

@@ -1,0 +1,61 @@
+package sqltree
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// sideEffectFunctions lists, by CalledName, the functions with effects outside their session.
+var sideEffectFunctions = []string{
+	"nextval", "setval", "pgnotify", "pgcancelbackend", "pgterminatebackend",
+	"pgadvisorylock", "pgadvisorylockshared", "pgadvisoryxactlock", "pgadvisoryxactlockshared",
+	"pgtryadvisorylock", "pgtryadvisorylockshared", "pgtryadvisoryxactlock", "pgtryadvisoryxactlockshared",
+}
+
+// CalledName returns the function name in Pinot's canonical form, because any query text can switch
+// to that dialect.
+func CalledName(f *pg.FuncCall) string {
+	return fn.PinotName(f.Funcname[len(f.Funcname)-1].GetString_().GetSval())
+}
+
+// ReadsOnly reports whether statements change nothing outside their session, so that they can be
+// retried after a lost response. It is true for text that does not parse.
+func ReadsOnly(text string) bool {
+	statements, err := sql.Parse(text, true)
+	return err != nil || StatementsReadOnly(statements)
+}
+
+// StatementsReadOnly is ReadsOnly for parsed statements.
+func StatementsReadOnly(statements []sql.Statement) bool {
+	reads := true
+	for _, s := range statements {
+		switch s.Node.Node.(type) {
+		case *pg.Node_SelectStmt, *pg.Node_ExplainStmt, *pg.Node_VariableShowStmt, *pg.Node_VariableSetStmt:
+		default:
+			return false
+		}
+		Walk(s.Node.ProtoReflect(), func(m protoreflect.Message) {
+			switch n := m.Interface().(type) {
+			case *pg.InsertStmt, *pg.UpdateStmt, *pg.DeleteStmt, *pg.MergeStmt, *pg.IntoClause:
+				reads = false
+			case *pg.FuncCall:
+				reads = reads && !slices.Contains(sideEffectFunctions, CalledName(n))
+			}
+		})
+	}
+	return reads
+}
+
+// HasSideEffect reports whether a function changes the session or anything outside of it. currval
+// and lastval count too: they check privileges as they run, and a default would store their result.
+func HasSideEffect(f *fn.Func) bool {
+	if f.Volatility != fn.Volatile && !f.NeedsSession {
+		return false
+	}
+	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(sideEffectFunctions, fn.PinotName(f.Name))
+}

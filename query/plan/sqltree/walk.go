@@ -1,0 +1,158 @@
+package sqltree
+
+import (
+	"bytes"
+	"math"
+	"strconv"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// Mentions reports whether an unqualified table name occurs in a statement.
+func Mentions(n *pg.Node, name string) bool {
+	found := false
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		if r, ok := m.Interface().(*pg.RangeVar); ok && r.Schemaname == "" && r.Relname == name {
+			found = true
+		}
+	})
+	return found
+}
+
+// Params returns the numbers of the parameters in a statement, with repetitions.
+func Params(n *pg.Node) (numbers []int) {
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		if p, ok := m.Interface().(*pg.ParamRef); ok {
+			numbers = append(numbers, int(p.Number))
+		}
+	})
+	return numbers
+}
+
+// Walk calls f for every message of a syntax tree. The parser limits the recursion depth.
+func Walk(m protoreflect.Message, f func(protoreflect.Message)) {
+	f(m)
+	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case fd.Message() == nil:
+		case fd.IsList():
+			for i := range v.List().Len() {
+				Walk(v.List().Get(i).Message(), f)
+			}
+		default:
+			Walk(v.Message(), f)
+		}
+		return true
+	})
+}
+
+// SameSyntax reports whether two trees differ by nothing but positions in the text.
+func SameSyntax(a, b proto.Message) bool {
+	return bytes.Equal(syntaxKey(nil, a.ProtoReflect()), syntaxKey(nil, b.ProtoReflect()))
+}
+
+// syntaxKey appends a form of a tree that leaves out positions.
+func syntaxKey(dst []byte, m protoreflect.Message) []byte {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		fd := fields.Get(i)
+		if !m.Has(fd) || isPosition(string(fd.Name())) {
+			continue
+		}
+		dst = strconv.AppendInt(append(dst, '('), int64(fd.Number()), 10)
+		v := m.Get(fd)
+		switch {
+		case fd.Message() == nil:
+			dst = strconv.AppendQuote(append(dst, ' '), v.String())
+		case fd.IsList():
+			for k := range v.List().Len() {
+				dst = append(syntaxKey(dst, v.List().Get(k).Message()), ',')
+			}
+		default:
+			dst = syntaxKey(dst, v.Message())
+		}
+		dst = append(dst, ')')
+	}
+	return dst
+}
+
+// isPosition reports whether a syntax node field holds a source position.
+func isPosition(field string) bool {
+	return strings.HasSuffix(field, "location") || strings.HasSuffix(field, "list_start") || strings.HasSuffix(field, "list_end")
+}
+
+// WithoutPositions returns a copy of a tree with all source positions set to -1.
+func WithoutPositions(n *pg.Node) *pg.Node {
+	n = proto.Clone(n).(*pg.Node)
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		for i := range m.Descriptor().Fields().Len() {
+			if fd := m.Descriptor().Fields().Get(i); isPosition(string(fd.Name())) && fd.Kind() == protoreflect.Int32Kind {
+				m.Set(fd, protoreflect.ValueOfInt32(-1))
+			}
+		}
+	})
+	return n
+}
+
+// Qualify returns a copy of an expression in which the unqualified names that satisfy columns are
+// qualified with relation. Subqueries are left unchanged.
+func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.Node {
+	e = proto.Clone(e).(*pg.Node)
+	inner := map[*pg.ColumnRef]bool{}
+	each := func(m protoreflect.Message, f func(*pg.ColumnRef)) {
+		Walk(m, func(m protoreflect.Message) {
+			if c, ok := m.Interface().(*pg.ColumnRef); ok {
+				f(c)
+			}
+		})
+	}
+	Walk(e.ProtoReflect(), func(m protoreflect.Message) {
+		if sub, ok := m.Interface().(*pg.SubLink); ok {
+			each(sub.Subselect.ProtoReflect(), func(c *pg.ColumnRef) { inner[c] = true })
+		}
+	})
+	each(e.ProtoReflect(), func(c *pg.ColumnRef) {
+		if len(c.Fields) == 1 && !inner[c] && c.Fields[0].GetString_() != nil && columns(c.Fields[0].GetString_().Sval) {
+			c.Fields = []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: relation}}}, c.Fields[0]}
+		}
+	})
+	return e
+}
+
+func HasColumnRef(n *pg.Node) (found bool) {
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		_, isRef := m.Interface().(*pg.ColumnRef)
+		found = found || isRef
+	})
+	return found
+}
+
+// Extent returns the first and the last position in a part of a syntax tree.
+func Extent(n *pg.Node) (first, last int) {
+	first = math.MaxInt
+	if n == nil {
+		return first, last
+	}
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		fd := m.Descriptor().Fields().ByName("location")
+		if fd == nil || !m.Has(fd) {
+			return
+		}
+		if at := int(m.Get(fd).Int()); at > 0 {
+			first, last = min(first, at), max(last, at)
+		}
+	})
+	return first, last
+}
+
+func HasColumn(n *pg.Node) (found bool) {
+	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
+		if _, ok := m.Interface().(*pg.ColumnRef); ok {
+			found = true
+		}
+	})
+	return found
+}

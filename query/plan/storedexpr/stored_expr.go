@@ -1,0 +1,195 @@
+package storedexpr
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// A table definition stores its expressions as text. The functions in this file answer every
+// question about such a text from its syntax tree. A word that merely looks like a column, such as
+// the type in ts::date or the field in EXTRACT(year FROM ts), is therefore never taken for one.
+
+// storedColumn is a column reference in a stored expression.
+type storedColumn struct {
+	ref  *pg.ColumnRef
+	name sql.Ident
+	kind schema.ExpressionKind
+}
+
+// refersTo reports whether the reference means a column. The columns of a table differ by more than
+// case, so a reference that binds at all matches exactly one of them.
+func (c *storedColumn) refersTo(column string) bool {
+	if c.kind == schema.RecordExpression {
+		return c.name.Name == column
+	}
+	return strings.EqualFold(c.name.Name, column)
+}
+
+// storedColumns parses an expression and returns its column references.
+func storedColumns(text string, kind schema.ExpressionKind) (*sql.Expression, []storedColumn, error) {
+	pinot := kind != schema.ColumnExpression
+	e, err := sql.ParseExpression(text, pinot)
+	if err != nil {
+		return nil, nil, err
+	}
+	var columns []storedColumn
+	units := map[*pg.Node]bool{}
+	sql.Walk(e.Root(), func(n *pg.Node) {
+		if unit := sqltree.UnitArgument(n.GetFuncCall()); unit != nil && pinot {
+			units[unit] = true
+		}
+		ref := n.GetColumnRef()
+		if ref == nil || units[n] {
+			return
+		}
+		parts := e.Spelling(ref)
+		name := parts[len(parts)-1]
+		if kind == schema.RecordExpression {
+			name = sqltree.DottedName(parts)
+		}
+		columns = append(columns, storedColumn{ref, name, kind})
+	})
+	return e, columns, nil
+}
+
+// ReferencedFields returns the positions, in ascending order, of the fields that expressions of
+// kind schema.ColumnExpression refer to. A text that does not parse refers to no field.
+func ReferencedFields(s *schema.Schema, texts ...string) []int {
+	var all []storedColumn
+	for _, text := range texts {
+		if _, columns, err := storedColumns(text, schema.ColumnExpression); err == nil {
+			all = append(all, columns...)
+		}
+	}
+	var fields []int
+	for i := range s.Fields {
+		if slices.ContainsFunc(all, func(c storedColumn) bool { return c.refersTo(s.Fields[i].Name) }) {
+			fields = append(fields, i)
+		}
+	}
+	return fields
+}
+
+// ReferencesColumn reports whether ReferencedFields would find the column of that name.
+func ReferencesColumn(column string, texts ...string) bool {
+	return len(ReferencedFields(&schema.Schema{Fields: []schema.Field{{Name: column}}}, texts...)) > 0
+}
+
+// RenameColumns implements schema.ExpressionRenamer. It changes nothing but the renamed references.
+func RenameColumns(text string, kind schema.ExpressionKind, names map[string]string) (string, error) {
+	if len(names) == 0 {
+		return text, nil
+	}
+	e, columns, err := storedColumns(text, kind)
+	if err != nil {
+		return "", err
+	}
+	var edits []sql.Edit
+	for _, c := range columns {
+		for old, now := range names {
+			if !c.refersTo(old) {
+				continue
+			}
+			spelling := sqltree.QuoteIdentifier(now)
+			if kind == schema.ColumnExpression && !c.name.Quoted {
+				spelling = fn.QuoteIdent(now)
+			}
+			edits = append(edits, sql.Edit{Location: c.ref.Location, Tokens: 2*len(c.ref.Fields) - 1, Text: spelling})
+		}
+	}
+	return e.Apply(edits), nil
+}
+
+// sequenceLiterals returns the constants that name a sequence in nextval, currval and setval.
+func sequenceLiterals(e *sql.Expression) (literals []*pg.A_Const) {
+	sql.Walk(e.Root(), func(n *pg.Node) {
+		call := n.GetFuncCall()
+		if call == nil || len(call.Args) == 0 {
+			return
+		}
+		parts := sqltree.NameParts(call.Funcname)
+		if !slices.Contains([]string{"nextval", "currval", "setval"}, parts[len(parts)-1]) {
+			return
+		}
+		arg := call.Args[0]
+		for arg.GetTypeCast() != nil {
+			arg = arg.GetTypeCast().Arg
+		}
+		if c := arg.GetAConst(); c.GetSval() != nil {
+			literals = append(literals, c)
+		}
+	})
+	return literals
+}
+
+// ReferencedObjects returns the names of the sequences that a stored expression uses, in the input
+// syntax of regclass, and the qualified names of the functions that it calls. A text that does not
+// parse refers to no object.
+func ReferencedObjects(text string) (sequences []string, functions [][]string) {
+	e, err := sql.ParseExpression(text, false)
+	if err != nil {
+		return nil, nil
+	}
+	for _, c := range sequenceLiterals(e) {
+		sequences = append(sequences, c.GetSval().Sval)
+	}
+	sql.Walk(e.Root(), func(n *pg.Node) {
+		if call := n.GetFuncCall(); call != nil {
+			functions = append(functions, sqltree.NameParts(call.Funcname))
+		}
+	})
+	return sequences, functions
+}
+
+// BindSequences replaces the name of each sequence in an expression by the result of resolve.
+func BindSequences(text string, resolve func(name string) (string, error)) (string, error) {
+	e, err := sql.ParseExpression(text, false)
+	if err != nil {
+		return "", err
+	}
+	var edits []sql.Edit
+	for _, c := range sequenceLiterals(e) {
+		name, err := resolve(c.GetSval().Sval)
+		if err != nil {
+			return "", err
+		}
+		edits = append(edits, sql.Edit{Location: c.Location, Tokens: 1, Text: "'" + strings.ReplaceAll(name, "'", "''") + "'"})
+	}
+	return e.Apply(edits), nil
+}
+
+// MutableFunction returns the name of a function that is not immutable among those that compute the
+// output of a plan, or "" if there is none. The plan must not have been through Query.Bind, which
+// replaces stable calls by their values.
+func MutableFunction(root plan.Node) (name string) {
+	var outputs []plan.Expr
+	switch n := root.(type) {
+	case *plan.Leaf:
+		outputs = n.Output
+	case *plan.Project:
+		outputs = n.Exprs
+	}
+	for _, e := range outputs {
+		plan.Walk(e, func(x plan.Expr) bool {
+			// Whether || is immutable depends on its argument types: see DependsOnSession.
+			if c, ok := x.(*plan.Call); ok && c.Fn.Name != "||" && (c.Fn.Volatility != fn.Immutable || c.Fn.NeedsSession) {
+				name = c.Fn.Name
+			}
+			return name == ""
+		})
+	}
+	for _, input := range root.Inputs() {
+		if name == "" {
+			name = MutableFunction(input)
+		}
+	}
+	return name
+}

@@ -155,8 +155,8 @@ func (x *exprBinder) owningSelect(a plan.Expr) *selectBinder {
 		}
 	})
 	for sc := x.sc; sc != nil && len(read) > 0; sc = sc.parent {
-		if sc.sel != nil && logical.RelsOf(sc.sel.body.From).Intersects(read) {
-			return sc.sel
+		if sel, ok := sc.owner.(*selectBinder); ok && logical.RelsOf(sel.body.From).Intersects(read) {
+			return sel
 		}
 	}
 	return x.sel

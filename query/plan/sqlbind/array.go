@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // array binds ARRAY[…]. t is the type of an enclosing cast, if any. Nested arrays add a
@@ -86,7 +87,7 @@ func field(e plan.Expr, name string, loc int) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type",
 			name, e.Type()).At(loc)
 	}
-	i, m := logical.FindName(len(r.Names), func(i int) (string, bool) { return r.Names[i], true }, identifier{Name: name})
+	i, m := logical.FindName(len(r.Names), func(i int) (string, bool) { return r.Names[i], true }, sql.Ident{Name: name})
 	if m == logical.NoMatch || m == logical.AmbiguousMatch {
 		return nil, sqlerr.New(sqlerr.UndefinedColumn, "could not identify column %q in record data type", name).At(loc)
 	}

@@ -1,6 +1,10 @@
 package sqlbind
 
 import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -73,7 +77,7 @@ type Result struct {
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
-		Query: q, Ahead: b.ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
+		Query: q, Ahead: b.leaks.ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
 		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
@@ -136,4 +140,27 @@ func RecoverPanic(err *error) {
 	if r := recover(); r != nil {
 		*err = sqlerr.Panic(r)
 	}
+}
+
+// source returns the statement that is currently being bound.
+func (b *binder) source() source {
+	return source{stmt: b.stmt, pinot: b.Pinot(), singleStage: b.SingleStage()}
+}
+
+// source is a parsed statement and its dialect. It recovers what the syntax tree alone does not
+// record: the spelling of identifiers, the parser's extensions, and default column names.
+type source struct {
+	stmt        *sql.Statement
+	pinot       bool // Pinot's dialect
+	singleStage bool // the naming rules of Pinot's single-stage engine
+}
+
+// Standalone binds an expression n of stmt outside of any query or session. Parameter $i stands for
+// args[i-1], and clause names the expression in errors. The returned Checker can convert the result.
+func Standalone(stmt *sql.Statement, n *pg.Node, d fn.Dialect, args []plan.Expr, clause string) (plan.Expr, *typecheck.Checker, error) {
+	b := newBinder(&fn.Context{Context: context.Background(), Dialect: d}, stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: d})
+	b.args = args
+	x := exprBinder{binder: b, sc: &scope{}, clause: clause}
+	e, err := x.expr(n)
+	return e, b.Checker, err
 }

@@ -16,13 +16,13 @@ import (
 // targetName is the name of an output column without an alias, by PostgreSQL's
 // rules; in the Pinot dialect expressions are named by their text, as Pinot
 // does.
-func (b *binder) targetName(n *pg.Node) string {
-	if b.Pinot() {
-		if s, ok := b.pinotName(n); ok {
+func (src source) targetName(n *pg.Node) string {
+	if src.pinot {
+		if s, ok := src.pinotName(n); ok {
 			return s
 		}
 	}
-	if s, strength := b.figureName(n); strength > 0 {
+	if s, strength := src.figureName(n); strength > 0 {
 		return s
 	}
 	return logical.NoName
@@ -30,7 +30,7 @@ func (b *binder) targetName(n *pg.Node) string {
 
 // figureName derives a column name from an expression, like PostgreSQL's FigureColname. The
 // strength is 2 for a column or function, 1 for a type or construct, and 0 for no name.
-func (b *binder) figureName(n *pg.Node) (string, int) {
+func (src source) figureName(n *pg.Node) (string, int) {
 	if n == nil {
 		return "", 0
 	}
@@ -45,7 +45,7 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 				return s.Sval, 2
 			}
 		}
-		return b.figureName(x.AIndirection.Arg)
+		return src.figureName(x.AIndirection.Arg)
 	case *pg.Node_FuncCall:
 		parts := sqltree.NameParts(x.FuncCall.Funcname)
 		return parts[len(parts)-1], 2
@@ -56,18 +56,18 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 			return "nullif", 2
 		}
 	case *pg.Node_TypeCast:
-		if s, k := b.figureName(x.TypeCast.Arg); k > 1 {
+		if s, k := src.figureName(x.TypeCast.Arg); k > 1 {
 			return s, k
 		}
 		if parts := sqltree.NameParts(x.TypeCast.TypeName.Names); len(parts) > 0 {
 			return parts[len(parts)-1], 1
 		}
 	case *pg.Node_CollateClause:
-		return b.figureName(x.CollateClause.Arg)
+		return src.figureName(x.CollateClause.Arg)
 	case *pg.Node_SubLink:
-		return b.subLinkName(x.SubLink)
+		return src.subLinkName(x.SubLink)
 	case *pg.Node_CaseExpr:
-		if s, k := b.figureName(x.CaseExpr.Defresult); k > 1 {
+		if s, k := src.figureName(x.CaseExpr.Defresult); k > 1 {
 			return s, k
 		}
 		return "case", 1
@@ -90,7 +90,7 @@ func (b *binder) figureName(n *pg.Node) (string, int) {
 	return "", 0
 }
 
-func (b *binder) subLinkName(s *pg.SubLink) (string, int) {
+func (src source) subLinkName(s *pg.SubLink) (string, int) {
 	switch s.SubLinkType {
 	case pg.SubLinkType_EXISTS_SUBLINK:
 		return "exists", 2
@@ -109,7 +109,7 @@ func (b *binder) subLinkName(s *pg.SubLink) (string, int) {
 			if t.Name != "" {
 				return t.Name, 2
 			}
-			return b.figureName(t.Val)
+			return src.figureName(t.Val)
 		}
 	}
 	return "", 0
@@ -117,16 +117,16 @@ func (b *binder) subLinkName(s *pg.SubLink) (string, int) {
 
 // pinotName prints simple expressions as Pinot's header does: count(*),
 // sum(price).
-func (b *binder) pinotName(n *pg.Node) (string, bool) {
+func (src source) pinotName(n *pg.Node) (string, bool) {
 	switch x := n.GetNode().(type) {
 	case *pg.Node_ColumnRef:
-		if v, ok := virtualColumns[b.virtualName(x.ColumnRef)]; ok {
+		if v, ok := virtualColumns[src.virtualName(x.ColumnRef)]; ok {
 			return v.name, true
 		}
-		if column, g, ok := b.truncatedName(x.ColumnRef); ok {
+		if column, g, ok := src.truncatedName(x.ColumnRef); ok {
 			return "$" + column + "$" + g.String(), true
 		}
-		ids := b.idents(x.ColumnRef)
+		ids := src.idents(x.ColumnRef)
 		if len(ids) == 0 {
 			return "", false
 		}
@@ -136,31 +136,31 @@ func (b *binder) pinotName(n *pg.Node) (string, bool) {
 			return "null", true
 		}
 		s := sql.ConstText(x.AConst)
-		if x.AConst.GetSval() != nil || b.SingleStage() {
+		if x.AConst.GetSval() != nil || src.singleStage {
 			s = "'" + s + "'"
 		}
 		return s, true
 	case *pg.Node_FuncCall:
-		return b.pinotCallName(x.FuncCall)
+		return src.pinotCallName(x.FuncCall)
 	case *pg.Node_CaseExpr:
-		if b.SingleStage() {
-			return b.pinotCaseName(x.CaseExpr), true
+		if src.singleStage {
+			return src.pinotCaseName(x.CaseExpr), true
 		}
 	case *pg.Node_BoolExpr:
-		if b.SingleStage() {
-			return b.pinotListName(logicWords[x.BoolExpr.Boolop], x.BoolExpr.Args)
+		if src.singleStage {
+			return src.pinotListName(logicWords[x.BoolExpr.Boolop], x.BoolExpr.Args)
 		}
 	case *pg.Node_TypeCast:
-		arg, ok := b.pinotName(x.TypeCast.Arg)
-		if ids := b.stmt.Idents(int(x.TypeCast.TypeName.Location)); len(ids) == 1 && b.SingleStage() {
+		arg, ok := src.pinotName(x.TypeCast.Arg)
+		if ids := src.stmt.Idents(int(x.TypeCast.TypeName.Location)); len(ids) == 1 && src.singleStage {
 			return "cast(" + arg + ",'" + strings.ToUpper(ids[0].Name) + "')", ok
 		}
 	case *pg.Node_AExpr:
 		if x.AExpr.Kind == pg.A_Expr_Kind_AEXPR_OP && x.AExpr.Lexpr != nil {
-			l, ok1 := b.pinotName(x.AExpr.Lexpr)
-			r, ok2 := b.pinotName(x.AExpr.Rexpr)
+			l, ok1 := src.pinotName(x.AExpr.Lexpr)
+			r, ok2 := src.pinotName(x.AExpr.Rexpr)
 			parts := sqltree.NameParts(x.AExpr.Name)
-			if word := operatorWords[parts[len(parts)-1]]; word != "" && b.SingleStage() {
+			if word := operatorWords[parts[len(parts)-1]]; word != "" && src.singleStage {
 				return word + "(" + l + "," + r + ")", ok1 && ok2
 			}
 			return fmt.Sprintf("%s %s %s", l, parts[len(parts)-1], r), ok1 && ok2
@@ -178,11 +178,11 @@ var operatorWords = map[string]string{
 var logicWords = map[pg.BoolExprType]string{pg.BoolExprType_AND_EXPR: "and", pg.BoolExprType_OR_EXPR: "or", pg.BoolExprType_NOT_EXPR: "not"}
 
 // pinotListName prints expressions as the arguments of a function.
-func (b *binder) pinotListName(word string, args []*pg.Node) (string, bool) {
+func (src source) pinotListName(word string, args []*pg.Node) (string, bool) {
 	list := make([]string, len(args))
 	for i, a := range args {
 		var ok bool
-		if list[i], ok = b.pinotName(a); !ok {
+		if list[i], ok = src.pinotName(a); !ok {
 			return "", false
 		}
 	}
@@ -190,7 +190,7 @@ func (b *binder) pinotListName(word string, args []*pg.Node) (string, bool) {
 }
 
 // pinotCaseName prints a CASE as a function of its conditions and results.
-func (b *binder) pinotCaseName(c *pg.CaseExpr) string {
+func (src source) pinotCaseName(c *pg.CaseExpr) string {
 	var args []*pg.Node
 	for _, n := range c.Args {
 		cond := n.GetCaseWhen().GetExpr()
@@ -200,13 +200,13 @@ func (b *binder) pinotCaseName(c *pg.CaseExpr) string {
 		args = append(args, cond, n.GetCaseWhen().GetResult())
 	}
 	args = append(args, cmp.Or(c.Defresult, &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Isnull: true}}}))
-	if name, ok := b.pinotListName("case", args); ok {
+	if name, ok := src.pinotListName("case", args); ok {
 		return name
 	}
 	return "case"
 }
 
-func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
+func (src source) pinotCallName(f *pg.FuncCall) (string, bool) {
 	parts := sqltree.NameParts(f.Funcname)
 	if f.Over != nil || f.AggFilter != nil {
 		return "", false
@@ -216,14 +216,14 @@ func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
 		args = append(args, "*")
 	}
 	for _, a := range f.Args {
-		s, ok := b.pinotName(a)
+		s, ok := src.pinotName(a)
 		if !ok {
 			return "", false
 		}
 		args = append(args, s)
 	}
 	name := parts[len(parts)-1]
-	if b.SingleStage() {
+	if src.singleStage {
 		name = fn.PinotName(name)
 	}
 	if f.AggDistinct {
@@ -243,16 +243,16 @@ func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {
 }
 
 // idents recovers the original case and quoting of a column reference from the query text.
-func (b *binder) idents(c *pg.ColumnRef) []sql.Ident {
+func (src source) idents(c *pg.ColumnRef) []sql.Ident {
 	parts := sqltree.NameParts(c.Fields)
-	ids := b.stmt.Idents(int(c.Location))
-	if !b.sameNames(ids, parts) {
+	ids := src.stmt.Idents(int(c.Location))
+	if !src.sameNames(ids, parts) {
 		ids = make([]sql.Ident, len(parts))
 		for i, p := range parts {
 			ids[i] = sql.Ident{Name: p, Quoted: true}
 		}
 	}
-	if b.Pinot() {
+	if src.pinot {
 		for i := range ids {
 			ids[i].Quoted = false
 		}
@@ -261,7 +261,7 @@ func (b *binder) idents(c *pg.ColumnRef) []sql.Ident {
 }
 
 // sameNames reports whether identifiers scanned from the query text agree with the syntax tree.
-func (b *binder) sameNames(ids []sql.Ident, parts []string) bool {
+func (src source) sameNames(ids []sql.Ident, parts []string) bool {
 	if len(ids) != len(parts) {
 		return false
 	}
@@ -276,6 +276,3 @@ func (b *binder) sameNames(ids []sql.Ident, parts []string) bool {
 	}
 	return true
 }
-
-// identifier is short for sql.Ident.
-type identifier = sql.Ident

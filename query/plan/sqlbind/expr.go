@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // exprBinder binds the expressions of one clause.
@@ -107,12 +108,12 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_SetToDefault:
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DEFAULT is not allowed in this context").At(int(v.SetToDefault.Location))
 	}
-	name, loc := x.constructName(n)
+	name, loc := x.source().constructName(n)
 	return nil, sqlerr.Unsupported(name).At(loc)
 }
 
 // constructName names an unsupported syntax node by its first keyword, for error messages.
-func (b *binder) constructName(n *pg.Node) (name string, loc int) {
+func (src source) constructName(n *pg.Node) (name string, loc int) {
 	m := n.ProtoReflect()
 	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
 	if f == nil {
@@ -123,7 +124,7 @@ func (b *binder) constructName(n *pg.Node) (name string, loc int) {
 	if at := inner.Descriptor().Fields().ByName("location"); at != nil {
 		loc = int(inner.Get(at).Int())
 	}
-	if ids := b.stmt.Idents(loc); len(ids) > 0 && !ids[0].Quoted {
+	if ids := src.stmt.Idents(loc); len(ids) > 0 && !ids[0].Quoted {
 		return strings.ToUpper(ids[0].Name), loc
 	}
 	return "the expression " + strings.TrimSuffix(string(f.Message().Name()), "Expr"), loc
@@ -146,7 +147,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 		return e, err
 	}
 	loc := int(c.Location)
-	ids := x.idents(c)
+	ids := x.source().idents(c)
 	if n := len(c.Fields); n > 1 && c.Fields[n-1].GetAStar() != nil {
 		it, err := x.qualifiedItem(ids, loc)
 		if err != nil {
@@ -174,7 +175,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 	return e, nil
 }
 
-func (x *exprBinder) bareColumn(id identifier, loc int) (plan.Expr, error) {
+func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
 	if e := x.pinotAlias(id, loc); e != nil {
 		return e, nil
 	}
@@ -215,7 +216,7 @@ func (x *exprBinder) wholeRow(it *nsItem, loc int) plan.Expr {
 
 // qualifiedItem finds the table of a qualified name: table, schema.table or
 // database.schema.table.
-func (x *exprBinder) qualifiedItem(ids []identifier, loc int) (*nsItem, error) {
+func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*nsItem, error) {
 	schemaName := ""
 	if len(ids) > 1 {
 		schemaName = strings.ToLower(ids[len(ids)-2].Name)
@@ -337,7 +338,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		loc = l
 	}
 	if x.Pinot() {
-		return x.PinotCast(a, x.pinotTypeOf(t, c.TypeName), loc)
+		return x.PinotCast(a, x.source().pinotTypeOf(t, c.TypeName), loc)
 	}
 	return x.Coerce(a, t, true, loc)
 }
@@ -518,8 +519,8 @@ func (x *exprBinder) qualifiedInterval(c *pg.TypeCast, q typecheck.IntervalQuali
 }
 
 // pinotTypeOf adjusts the target type of a cast: Pinot's FLOAT has 32 bits.
-func (b *binder) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
-	if ids := b.stmt.Idents(int(tn.Location)); t == schema.Float64 && len(ids) == 1 && strings.EqualFold(ids[0].Name, "float") {
+func (src source) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
+	if ids := src.stmt.Idents(int(tn.Location)); t == schema.Float64 && len(ids) == 1 && strings.EqualFold(ids[0].Name, "float") {
 		return schema.Float32
 	}
 	return t

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // addItems adds FROM items to a scope and rejects duplicate names.
@@ -44,7 +45,7 @@ func (b *binder) fromItem(n *pg.Node, sc *scope) (logical.FromItem, []*nsItem, e
 	case *pg.Node_RangeTableSample:
 		return b.tableSample(v.RangeTableSample, sc)
 	}
-	name, loc := b.constructName(n)
+	name, loc := b.source().constructName(n)
 	return nil, nil, sqlerr.Unsupported(strings.TrimPrefix(name, "the expression ") + " in FROM").At(loc)
 }
 
@@ -66,7 +67,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*nsIte
 			return b.cteItem(c, r)
 		}
 	}
-	ids := b.tableIdents(r)
+	ids := b.source().tableIdents(r)
 	id := ids[len(ids)-1]
 	schemaName := ""
 	if len(ids) > 1 {
@@ -148,21 +149,21 @@ func (b *binder) searchesPublic() bool {
 }
 
 // tableIdents recovers the original case and quoting of a table name from the query text.
-func (b *binder) tableIdents(r *pg.RangeVar) []identifier {
+func (src source) tableIdents(r *pg.RangeVar) []sql.Ident {
 	var parts []string
 	for _, p := range []string{r.Catalogname, r.Schemaname, r.Relname} {
 		if p != "" {
 			parts = append(parts, p)
 		}
 	}
-	ids := b.stmt.Idents(int(r.Location))
-	if !b.sameNames(ids, parts) {
+	ids := src.stmt.Idents(int(r.Location))
+	if !src.sameNames(ids, parts) {
 		ids = nil
 		for _, p := range parts {
-			ids = append(ids, identifier{Name: p, Quoted: true})
+			ids = append(ids, sql.Ident{Name: p, Quoted: true})
 		}
 	}
-	if b.Pinot() {
+	if src.pinot {
 		for i := range ids {
 			ids[i].Quoted = false
 		}
@@ -170,7 +171,7 @@ func (b *binder) tableIdents(r *pg.RangeVar) []identifier {
 	return ids
 }
 
-func (b *binder) undefinedTable(r *pg.RangeVar, id identifier, schemaName string) error {
+func (b *binder) undefinedTable(r *pg.RangeVar, id sql.Ident, schemaName string) error {
 	name := r.Relname
 	if schemaName != "" {
 		name = schemaName + "." + name
@@ -342,7 +343,7 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*plan.Call, string, error) {
 	if name == "unnest" && len(args) > 1 {
 		lists := make([]*pg.Node, len(f.Args))
 		for i, a := range f.Args {
-			one := nodeFactory{loc: f.Location}.call(name, a)
+			one := sqltree.CallNode(sqltree.ScalarCall(name, f.Location, a))
 			lists[i] = &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: []*pg.Node{one}}}}
 		}
 		return x.rowsFrom(lists)
@@ -400,6 +401,6 @@ func (x *exprBinder) tableExpr(n *pg.Node) (*plan.Call, string, error) {
 	if !ok {
 		return nil, "", sqlerr.Unsupported("an expression in FROM").At(sqltree.NodeLoc(n))
 	}
-	name, _ := x.figureName(n)
+	name, _ := x.source().figureName(n)
 	return c, name, nil
 }

@@ -247,8 +247,8 @@ func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
 	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
 		return nil, nil
 	}
-	id := sb.idents(c)[0]
-	if sb.virtualName(c) != "" {
+	id := sb.source().idents(c)[0]
+	if sb.source().virtualName(c) != "" {
 		return nil, nil
 	}
 	if sb.SingleStage() { // in Pinot, an alias takes precedence
@@ -266,23 +266,28 @@ func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
 	}
 }
 
-// checkGrouping verifies that every column outside an aggregate is a group key.
 func (sb *selectBinder) checkGrouping() error {
 	sb.body.Grouped = sb.body.Grouped || sb.hasAggs
 	if !sb.body.Grouped {
 		return nil
 	}
-	g := groupCheck{body: sb.body, rels: map[*logical.Relation]bool{}}
-	logical.EachRelation(sb.body.From, func(r *logical.Relation) { g.rels[r] = true })
-	for _, t := range sb.body.Targets {
+	return checkGrouped(sb.body)
+}
+
+// checkGrouped verifies that every column outside an aggregate is a group key. It adds the columns that
+// are functionally dependent on the keys to the keys.
+func checkGrouped(body *logical.SelectBody) error {
+	g := groupCheck{body: body, rels: map[*logical.Relation]bool{}}
+	logical.EachRelation(body.From, func(r *logical.Relation) { g.rels[r] = true })
+	for _, t := range body.Targets {
 		g.expr(t.Expr)
 	}
-	g.expr(sb.body.Having)
-	g.expr(sb.body.Qualify)
-	for _, k := range sb.body.Order {
+	g.expr(body.Having)
+	g.expr(body.Qualify)
+	for _, k := range body.Order {
 		g.expr(k.Expr)
 	}
-	for _, e := range sb.body.DistinctOn {
+	for _, e := range body.DistinctOn {
 		g.expr(e)
 	}
 	if g.err != nil {
@@ -408,7 +413,7 @@ func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
 		return nil
 	}
 	for i := range x.sel.sharedKeys {
-		if key := &x.sel.sharedKeys[i]; x.sameExpr(key.syntax, n) {
+		if key := &x.sel.sharedKeys[i]; x.source().sameExpr(key.syntax, n) {
 			return key
 		}
 	}

@@ -20,7 +20,7 @@ func isHypothetical(f *pg.FuncCall, name string) bool {
 	return false
 }
 
-// hypothetical expands a hypothetical-set aggregate to filtered counts of the preceding rows.
+// hypothetical binds a hypothetical-set aggregate.
 func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
@@ -28,6 +28,12 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
 		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
 	}
+	return x.expr(hypotheticalAggregate(f, name))
+}
+
+// hypotheticalAggregate expands a hypothetical-set aggregate to filtered counts of the preceding rows.
+// f must have one direct argument per sort key.
+func hypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
 	s := nodeFactory{loc: f.Location}
 	before, equal := s.rankPredicates(f)
 	if f.AggFilter != nil {
@@ -59,7 +65,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 	default:
 		e = s.op("/", s.float(s.op("+", s.number(1), s.op("+", count(before, false), count(equal, false)))), s.float(s.op("+", all, s.number(1))))
 	}
-	return x.expr(e)
+	return e
 }
 
 // nodeFactory builds syntax nodes that share one source position.

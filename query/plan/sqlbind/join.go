@@ -16,7 +16,7 @@ import (
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
 // the syntax tree.
 func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
-	e := b.joinExtension(j)
+	e := b.source().joinExtension(j)
 	word := e.Text
 	if word == "" {
 		return nil
@@ -44,8 +44,8 @@ func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
 
 // joinExtension returns the parser extension of a join. JoinExpr has no position, so the extension
 // is identified by being between the two inputs.
-func (b *binder) joinExtension(j *pg.JoinExpr) sql.Extension {
-	for at, e := range b.stmt.Extensions {
+func (src source) joinExtension(j *pg.JoinExpr) sql.Extension {
+	for at, e := range src.stmt.Extensions {
 		if e.Kind != sql.ExtJoin {
 			continue
 		}
@@ -113,7 +113,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*nsItem, e
 		}
 		item.On = plan.Conjuncts(cond)
 	}
-	if n := b.joinExtension(j).Match; n != nil {
+	if n := b.source().joinExtension(j).Match; n != nil {
 		x := exprBinder{binder: b, sc: &scope{parent: sc.parent, ctes: sc.ctes, items: all, pending: sc.items}, clause: "JOIN conditions"}
 		cond, err := x.condition(n.Node, "MATCH_CONDITION")
 		if err != nil {
@@ -128,7 +128,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*nsItem, e
 	}
 	item.On, b.timePredicates = append(item.On, b.timePredicates...), nil
 	if item.Sequenced {
-		if all, err = b.sequenced(item, all, leftNames, rightNames); err != nil {
+		if all, err = sequenced(b.Checker, item, all, leftNames, rightNames); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -190,7 +190,7 @@ func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right [
 	var leftUsed, rightUsed []string
 	for i, written := range using {
 		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
-		id := identifier{Name: written, Quoted: !b.Pinot() && written != strings.ToLower(written)}
+		id := sql.Ident{Name: written, Quoted: !b.Pinot() && written != strings.ToLower(written)}
 		if j.IsNatural {
 			id.Quoted = true
 		}
@@ -216,7 +216,7 @@ func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right [
 		if err != nil {
 			return nil, err
 		}
-		merged.cols = append(merged.cols, nsCol{name, e})
+		merged.cols = append(merged.cols, nsCol{name: name, expr: e})
 	}
 	all := append(slices.Clone(left), right...)
 	if j.JoinUsingAlias != nil { // it names only the merged columns
@@ -240,7 +240,7 @@ func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right [
 }
 
 // usingColumn finds a column of USING in one side of a join, and returns its declared name too.
-func usingColumn(items []*nsItem, id identifier, side string) (plan.Expr, string, error) {
+func usingColumn(items []*nsItem, id sql.Ident, side string) (plan.Expr, string, error) {
 	e, m := (&scope{items: items}).column(id, -1)
 	switch m {
 	case logical.NoMatch:

@@ -56,7 +56,7 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 		out, err := x.NullIf(operands.Share(left), right, loc)
 		return operands.Bind(out), err
 	}
-	if c := x.constantsAt(e.Rexpr); c != nil {
+	if c := x.source().constantsAt(e.Rexpr); c != nil {
 		return x.Comparisons(name, left, c, loc)
 	}
 	return x.Binary(name, left, right, loc)
@@ -70,7 +70,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return nil, err
 	}
 	nodes := e.Rexpr.GetList().GetItems()
-	if ext := x.integersAt(nodes); ext != nil {
+	if ext := x.source().integersAt(nodes); ext != nil {
 		if in := typecheck.NewIntegerIn(left, ext.Integers(), name == "<>"); in != nil {
 			return in, nil
 		}
@@ -158,11 +158,11 @@ func (x *exprBinder) between(e *pg.A_Expr) (plan.Expr, error) {
 
 // integersAt returns the long integer IN list that the parser collapsed into its first element, or
 // nil.
-func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
-	if len(b.stmt.Extensions) == 0 || len(nodes) != 1 {
+func (src source) integersAt(nodes []*pg.Node) *sql.Extension {
+	if len(src.stmt.Extensions) == 0 || len(nodes) != 1 {
 		return nil
 	}
-	ext, ok := b.stmt.Extensions[sqltree.NodeLoc(nodes[0])]
+	ext, ok := src.stmt.Extensions[sqltree.NodeLoc(nodes[0])]
 	if !ok || ext.Kind != sql.ExtIntegers {
 		return nil
 	}
@@ -171,17 +171,17 @@ func (b *binder) integersAt(nodes []*pg.Node) *sql.Extension {
 
 // constantsAt returns the constants of a long chain of comparisons that the parser collapsed into
 // its first comparison, or nil.
-func (b *binder) constantsAt(constant *pg.Node) *sql.Constants {
-	if len(b.stmt.Extensions) == 0 {
+func (src source) constantsAt(constant *pg.Node) *sql.Constants {
+	if len(src.stmt.Extensions) == 0 {
 		return nil
 	}
-	return b.stmt.Extensions[sqltree.NodeLoc(constant)].Constants
+	return src.stmt.Extensions[sqltree.NodeLoc(constant)].Constants
 }
 
 // comparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
 // nil if the tree is incomplete.
-func (b *binder) comparableSyntax(s *pg.SubLink) *pg.SubLink {
-	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
+func (src source) comparableSyntax(s *pg.SubLink) *pg.SubLink {
+	if !src.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
 	}
 	return s
@@ -190,11 +190,11 @@ func (b *binder) comparableSyntax(s *pg.SubLink) *pg.SubLink {
 // isComplete reports whether a syntax tree fully describes its part of the statement. It may not if
 // the parser recorded extensions outside the tree. Only QUALIFY can be attributed to a subtree: it
 // is recorded at the first output of its SELECT.
-func (b *binder) isComplete(n *pg.Node) bool {
-	if len(b.stmt.Extensions) == 0 {
+func (src source) isComplete(n *pg.Node) bool {
+	if len(src.stmt.Extensions) == 0 {
 		return true
 	}
-	for _, e := range b.stmt.Extensions {
+	for _, e := range src.stmt.Extensions {
 		if e.Kind != sql.ExtQualify {
 			return false
 		}
@@ -202,7 +202,7 @@ func (b *binder) isComplete(n *pg.Node) bool {
 	complete := true
 	sqltree.Walk(n.ProtoReflect(), func(m protoreflect.Message) {
 		if output, ok := m.Interface().(*pg.ResTarget); ok {
-			_, qualified := b.stmt.Extensions[int(output.Location)]
+			_, qualified := src.stmt.Extensions[int(output.Location)]
 			complete = complete && !qualified
 		}
 	})
@@ -210,6 +210,6 @@ func (b *binder) isComplete(n *pg.Node) bool {
 }
 
 // sameExpr reports whether two expressions have the same syntax.
-func (b *binder) sameExpr(x, y *pg.Node) bool {
-	return x == y || sqltree.SameSyntax(x, y) && b.isComplete(x) && b.isComplete(y)
+func (src source) sameExpr(x, y *pg.Node) bool {
+	return x == y || sqltree.SameSyntax(x, y) && src.isComplete(x) && src.isComplete(y)
 }

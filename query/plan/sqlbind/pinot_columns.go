@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // virtualColumns maps Pinot's virtual columns to pseudocolumns.
@@ -26,31 +27,31 @@ var virtualColumns = map[string]struct {
 
 // virtualName returns the name of a $column without the $, or "" for other columns. In an unquoted
 // name, the $ was replaced with an underscore before parsing.
-func (b *binder) virtualName(c *pg.ColumnRef) string {
-	if column, g, ok := b.truncatedName(c); ok {
+func (src source) virtualName(c *pg.ColumnRef) string {
+	if column, g, ok := src.truncatedName(c); ok {
 		return strings.ToLower(column + "$" + g.String())
 	}
 	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
-	if !b.Pinot() || len(name) < 2 || name[0] != '$' && !(name[0] == '_' && b.stmt.DollarAt(int(c.Location))) {
+	if !src.pinot || len(name) < 2 || name[0] != '$' && !(name[0] == '_' && src.stmt.DollarAt(int(c.Location))) {
 		return ""
 	}
 	return strings.ToLower(name[1:])
 }
 
 // truncatedName recognises $ts$DAY, which is the column ts truncated to days.
-func (b *binder) truncatedName(c *pg.ColumnRef) (column string, g schema.Granularity, ok bool) {
+func (src source) truncatedName(c *pg.ColumnRef) (column string, g schema.Granularity, ok bool) {
 	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
-	if !b.Pinot() || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
+	if !src.pinot || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
 		return "", 0, false
 	}
-	ids := b.idents(c) // original case
+	ids := src.idents(c) // original case
 	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
 }
 
 // virtualColumn binds a Pinot virtual column such as $segmentName. It returns nil for other names.
 func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (plan.Expr, error) {
-	name, loc := x.virtualName(c), int(c.Location)
-	if column, g, ok := x.truncatedName(c); ok {
+	name, loc := x.source().virtualName(c), int(c.Location)
+	if column, g, ok := x.source().truncatedName(c); ok {
 		ref := &pg.ColumnRef{Fields: append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(column)), Location: -1}
 		truncated := sqltree.ScalarCall("datetrunc", c.Location, sqltree.TextNode(g.String(), -1), &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: ref}})
 		e, err := x.expr(sqltree.CallNode(sqltree.ScalarCall("totimestamp", c.Location, sqltree.CallNode(truncated))))
@@ -73,7 +74,7 @@ func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (plan.Expr, error) {
 
 // pinotAlias returns the aggregate output with the given alias, or nil. In Pinot's HAVING and ORDER
 // BY, such an alias takes precedence over table columns.
-func (x *exprBinder) pinotAlias(id identifier, loc int) plan.Expr {
+func (x *exprBinder) pinotAlias(id sql.Ident, loc int) plan.Expr {
 	if !x.outputs || !x.Pinot() {
 		return nil
 	}

@@ -38,7 +38,7 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	}
 	ctx := norm.FoldContext(&fn.Context{Context: context.Background(), Dialect: fn.Pinot})
 	b := newBinder(ctx, &sql.Statement{}, plan.Options{Catalog: plan.EmptyCatalog{}, Dialect: fn.Pinot})
-	element := &nsItem{cols: []nsCol{{"v", &plan.ColRef{Name: "v", Typ: list.Elem()}}}, colsVisible: true}
+	element := &nsItem{cols: []nsCol{{name: "v", expr: &plan.ColRef{Name: "v", Typ: list.Elem()}}}, colsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{element}}, clause: "filterMv"}
 	cond, err := x.quotedExpr(sqltree.TextNode(strings.TrimPrefix(name, plan.FilterMVPrefix), -1), func(n *pg.Node) (plan.Expr, error) {
 		if bindsRepeatedly(n) {

@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -39,7 +38,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single row-level expression")
 	}
 	e := &RowExpr{dialect: d, stmt: &stmts[0], root: sqltree.LoneExpr(sel)}
-	b, words := e.binder(nil), map[*pg.Node]bool{}
+	src, words := source{stmt: e.stmt, pinot: d == fn.Pinot}, map[*pg.Node]bool{}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		n, _ := m.Interface().(*pg.Node)
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
@@ -48,7 +47,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		case sqltree.UnitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:
-			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(b.idents(c))), Location: c.Location}}
+			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(src.idents(c))), Location: c.Location}}
 		}
 	})
 	return e, err
@@ -66,13 +65,15 @@ func (e *RowExpr) number(parts []sql.Ident) int {
 // IsName reports whether the expression is a bare field reference.
 func (e *RowExpr) IsName() bool { return e.root.GetParamRef() != nil }
 
-func (e *RowExpr) binder(types []schema.Type) *exprBinder {
-	b := newBinder(&fn.Context{Context: context.Background(), Dialect: e.dialect}, e.stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: e.dialect})
-	b.args = []plan.Expr{}
+// clauseName names a RowExpr in errors.
+const clauseName = "a row-level expression"
+
+func (e *RowExpr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.Checker, error) {
+	args := make([]plan.Expr, len(types))
 	for i, t := range types {
-		b.args = append(b.args, &plan.ColRef{Index: i, Name: e.Names[i].Name, Typ: t})
+		args[i] = &plan.ColRef{Index: i, Name: e.Names[i].Name, Typ: t}
 	}
-	return &exprBinder{binder: b, sc: &scope{}, clause: "a row-level expression"}
+	return Standalone(e.stmt, n, e.dialect, args, clauseName)
 }
 
 // candidateTypes are tried in order for an untyped field that does not bind as text.
@@ -127,13 +128,12 @@ func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (foun
 }
 
 func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
-	x := e.binder(types)
-	out, err := x.expr(e.root)
+	out, x, err := e.bindNode(e.root, types)
 	switch {
 	case err != nil:
 		return nil, err
 	case as == schema.Bool:
-		return x.CoerceBool(out, x.clause, -1)
+		return x.CoerceBool(out, clauseName, -1)
 	case as.ID != schema.TypeInvalid && x.Pinot():
 		return x.PinotCast(out, as, -1)
 	case as.ID != schema.TypeInvalid:
@@ -182,7 +182,7 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
 			continue
 		}
-		other, err := e.binder(types).expr(n)
+		other, _, err := e.bindNode(n, types)
 		if err != nil {
 			continue
 		}

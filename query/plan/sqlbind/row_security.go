@@ -34,17 +34,15 @@ type restricted struct {
 
 // securityState is the binder's access control state.
 type securityState struct {
-	inView      uint32   // as Use.View
-	definitions []uint32 // as Use.Within
-	inPolicies  []uint32 // the tables whose policies are being bound
-	restricted  []restricted
-	barriers    []*logical.Query // queries of security_barrier views
-	reads       []uint32
-	unchecked   []plan.SideEffect // calls with side effects that no Guard checked
-	storedReads int               // number of references to stored tables
-	// ahead holds the constants to evaluate before any row is read. passing holds the constants of
-	// the statement's predicates, which join ahead once there is a barrier.
-	ahead, passing     []plan.Expr
+	inView             uint32   // as Use.View
+	definitions        []uint32 // as Use.Within
+	inPolicies         []uint32 // the tables whose policies are being bound
+	restricted         []restricted
+	barriers           []*logical.Query // queries of security_barrier views
+	reads              []uint32
+	unchecked          []plan.SideEffect // calls with side effects that no Guard checked
+	storedReads        int               // number of references to stored tables
+	leaks              analysis
 	hides, policyReads bool // as in Result
 }
 
@@ -98,7 +96,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
 		return nil
 	}
-	leaky := b.leakyConditions(q)
+	leaky := b.leaks.leakyConditions(q)
 	for i := 0; i < len(b.restricted); i++ { // policies may read restricted tables
 		x := b.restricted[i]
 		uses := logical.CountUses(q)
@@ -155,9 +153,9 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.Use
 		if err != nil {
 			return err
 		}
-		plain := b.plainPolicy(cond)
+		plain := b.leaks.plainPolicy(b.Dialect, cond)
 		if !plain && leaky {
-			if sets := rls.WithSets(cond, inner); b.plainPolicy(rls.WithoutSets(sets)) {
+			if sets := rls.WithSets(cond, inner); b.leaks.plainPolicy(b.Dialect, rls.WithoutSets(sets)) {
 				cond, plain = sets, true
 			}
 		}
@@ -180,7 +178,8 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.Use
 // makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates
 // that are not leakproof.
 func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
-	b.ahead, b.passing, b.hides = append(b.ahead, b.passing...), nil, true
+	b.leaks.addBarrier()
+	b.hides = true
 	sub.Barrier, sub.Fenced = true, leaky
 }
 
@@ -221,7 +220,7 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 	}
 	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
 	// fail.
-	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.plainPolicy(plan.FoldLogic(slices.Clone(all), false)) {
+	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.plainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.Table.Qualifier())
 	}
 	return plan.FoldLogic(append(all, own...), false), nil
@@ -238,7 +237,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s references column %q, which does not exist", rule.What, name, rule.Reads[id]).
 				WithHint("The owner of the table or an administrator can change or drop it.")
 		}
-		row.cols = append(row.cols, nsCol{rule.Reads[id], rel.Ref(rel.StoredColumn(i), -1)})
+		row.cols = append(row.cols, nsCol{name: rule.Reads[id], expr: rel.Ref(rel.StoredColumn(i), -1)})
 	}
 	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, b.storedReads
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
@@ -304,32 +303,32 @@ func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, er
 	return rule, simple, err
 }
 
-// evaluatedAhead is the binder's callback for rls.Leakproof. It accepts a per-execution constant
+// evaluatedAhead is the callback for Leakproof. It accepts a per-execution constant
 // and queues it for evaluation before any row is read, so that a failure does not depend on the
 // data.
-func (b *binder) evaluatedAhead(e plan.Expr) bool {
+func (a *analysis) evaluatedAhead(e plan.Expr) bool {
 	if !norm.FoldsAtBind(e) {
 		return false
 	}
-	b.ahead = append(b.ahead, e)
+	a.ahead = append(a.ahead, e)
 	return true
 }
 
 // plainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
 // equality between columns is not, because it can become a join predicate.
-func (b *binder) plainPolicy(cond plan.Expr) bool {
+func (a *analysis) plainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	joinable := func(c plan.Expr) bool {
 		call, ok := c.(*plan.Call)
 		return ok && call.Fn.Name == "=" && !norm.FoldsAtBind(call.Args[0]) && !norm.FoldsAtBind(call.Args[1])
 	}
-	return norm.LeafSafe(cond, b.Dialect) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && rls.Leakproof(cond, b.evaluatedAhead)
+	return norm.LeafSafe(cond, d) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && rls.Leakproof(cond, a.evaluatedAhead)
 }
 
 // leakyConditions reports whether the statement has a non-leakproof expression outside its final
-// outputs. It collects the constants of those expressions in b.passing.
-func (b *binder) leakyConditions(q *logical.Query) bool {
-	before := b.ahead
-	defer func() { b.passing, b.ahead = slices.Clone(b.ahead[len(before):]), before }()
+// outputs. It collects the constants of those expressions in a.passing.
+func (a *analysis) leakyConditions(q *logical.Query) bool {
+	before := a.ahead
+	defer func() { a.passing, a.ahead = slices.Clone(a.ahead[len(before):]), before }()
 	leaky := false
 	var given func(e plan.Expr) bool
 	var visit func(q *logical.Query)
@@ -340,7 +339,7 @@ func (b *binder) leakyConditions(q *logical.Query) bool {
 			visit(s.Query)
 			return s.Arg == nil || rls.Leakproof(s.Arg, given)
 		}
-		return b.evaluatedAhead(e)
+		return a.evaluatedAhead(e)
 	}
 	top, ok := q.Body.(*logical.SelectBody)
 	if !ok {
@@ -363,3 +362,16 @@ func (b *binder) leakyConditions(q *logical.Query) bool {
 	q.EachNested(visit)
 	return leaky
 }
+
+// analysis classifies the expressions of one statement before parameters are known. The zero value is
+// ready to use.
+type analysis struct {
+	// ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
+	// before it reads a row.
+	ahead []plan.Expr
+	// passing holds the constants of the statement's predicates. They matter only if there is a barrier.
+	passing []plan.Expr
+}
+
+// addBarrier records that the statement has a security barrier, into which its predicates may be pushed.
+func (a *analysis) addBarrier() { a.ahead, a.passing = append(a.ahead, a.passing...), nil }

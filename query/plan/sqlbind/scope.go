@@ -12,9 +12,10 @@ import (
 // scope holds the names that are visible at one query level.
 type scope struct {
 	parent *scope // the enclosing query
-	sel    *selectBinder
-	items  []*nsItem
-	ctes   []*logical.CTEDef
+	// owner is the binder's state for the SELECT of this level, or nil.
+	owner any
+	items []*nsItem
+	ctes  []*logical.CTEDef
 	// pending holds FROM items that exist but are not visible here, for error messages.
 	pending []*nsItem
 }
@@ -65,7 +66,7 @@ func (it *nsItem) columns(loc int) []nsCol {
 	}
 	var out []nsCol
 	for _, c := range it.rel.Visible() {
-		out = append(out, nsCol{it.rel.Cols[c].Name, it.rel.Ref(c, loc)})
+		out = append(out, nsCol{name: it.rel.Cols[c].Name, expr: it.rel.Ref(c, loc)})
 	}
 	return out
 }

@@ -167,7 +167,7 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, er
 		binder: b, sc: &scope{parent: outer}, stmt: s,
 		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: map[string]*windowDef{},
 	}
-	sb.sc.sel = sb
+	sb.sc.owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping, sb.checkGrouping, sb.groupRefs,
@@ -250,14 +250,14 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 	if plan.IsElement(e) {
 		e = e.(*plan.Call).Args[0]
 	}
-	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
+	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.source().virtualName(rt.Val.GetColumnRef()) == "" {
 		// The alias of a join or of a function can refer to a column by another name.
-		written, _ := sb.figureName(rt.Val)
+		written, _ := sb.source().figureName(rt.Val)
 		if name := v.Rel.Cols[v.Col].Name; strings.EqualFold(name, written) {
 			return name
 		}
 	}
-	return sb.targetName(rt.Val)
+	return sb.source().targetName(rt.Val)
 }
 
 func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
@@ -291,7 +291,7 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]nsCol, error) {
 	}
 	out := make([]nsCol, len(r.Fields))
 	for i := range out {
-		out[i] = nsCol{r.Names[i], r.Fields[i]}
+		out[i] = nsCol{name: r.Names[i], expr: r.Fields[i]}
 	}
 	return out, nil
 }
@@ -310,7 +310,7 @@ func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]nsCol, error) {
 		}
 		return out, nil
 	}
-	it, err := sb.exprs("the select list").qualifiedItem(sb.idents(c), loc)
+	it, err := sb.exprs("the select list").qualifiedItem(sb.source().idents(c), loc)
 	if err != nil {
 		return nil, err
 	}
@@ -390,7 +390,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 		return e, err
 	}
 	if c := n.GetColumnRef(); c != nil && len(c.Fields) == 1 && c.Fields[0].GetAStar() == nil {
-		e, err := sb.targetNamed(sb.idents(c)[0], sqltree.NodeLoc(n), clause)
+		e, err := sb.targetNamed(sb.source().idents(c)[0], sqltree.NodeLoc(n), clause)
 		if e != nil || err != nil {
 			return e, err
 		}
@@ -403,7 +403,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 	}
 	// A key that repeats an output means that output, not another call.
 	for i, output := range sb.nodes {
-		if output != nil && sb.sameExpr(output, n) {
+		if output != nil && sb.source().sameExpr(output, n) {
 			return sb.typedTarget(i)
 		}
 	}
@@ -438,7 +438,7 @@ func (sb *selectBinder) typedTarget(i int) (plan.Expr, error) {
 
 // targetNamed finds an output column by name; several of that name must be
 // the same expression.
-func (sb *selectBinder) targetNamed(id identifier, loc int, clause string) (plan.Expr, error) {
+func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.Expr, error) {
 	found := -1
 	for i := range sb.body.Targets {
 		if _, m := logical.FindName(1, func(int) (string, bool) { return sb.body.Targets[i].Name, true }, id); m == logical.NoMatch {

@@ -109,7 +109,7 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sqltree.NodeLoc(n)).
 			WithHint("Use the name or position of an output column, or move the query into a FROM clause.")
 	}
-	id := b.idents(c)[0]
+	id := b.source().idents(c)[0]
 	i, m := logical.FindName(len(q.Cols), func(i int) (string, bool) { return q.Cols[i].Name, true }, id)
 	switch m {
 	case logical.NoMatch:

@@ -153,7 +153,7 @@ func argScope(f *plan.Function, args []plan.Expr) *scope {
 	it := &nsItem{name: f.Name, relVisible: true, colsVisible: true}
 	for i, a := range f.Args {
 		if a.Name != "" {
-			it.cols = append(it.cols, nsCol{a.Name, args[i]})
+			it.cols = append(it.cols, nsCol{name: a.Name, expr: args[i]})
 		}
 	}
 	return &scope{items: []*nsItem{it}}

@@ -66,12 +66,17 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 	return logical.NewQueryRelation(parts[0], q), nil
 }
 
-// historyQuery returns every version of every row, with the commits between which it was current and
-// the author of the first one.
 func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
 	if len(f.Args) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
+	return history(t, space, name, b.stmt.Shadowed(int(f.Location))), nil
+}
+
+// history returns the query for HISTORY(table): every version of every row, with the commits between
+// which it was current and the author of the first one. shadowed includes the versions that were
+// overwritten within their own commit.
+func history(t *schema.Table, space, name string, shadowed bool) *sql.Statement {
 	// Both aliases are only used as qualifiers, so no column can collide with them.
 	const rows, commits = "t", "c"
 	var q sql.Select
@@ -86,13 +91,13 @@ func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCal
 	}
 	q.Columns = append(q.Columns, sql.Column(commits, "author"), sql.Column(commits, "message"))
 	all := &sql.TimeClause{Kind: sql.TimeAll}
-	if b.stmt.Shadowed(int(f.Location)) {
+	if shadowed {
 		all.Kind = sql.TimeShadowed
 	}
 	var tree sql.Builder
 	versions := sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))[0]
 	q.From = sql.LeftJoin(versions, sql.Table("system", "commits", commits), sql.Equal(sql.Column(commits, "commit"), sql.Column(rows, "_sys_from")))
-	return tree.Statement(q.Node()), nil
+	return tree.Statement(q.Node())
 }
 
 // diffQuery parses the result of diffText.
@@ -106,7 +111,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 			return nil, err
 		}
 	}
-	list, err := sql.Parse(b.diffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d), false)
+	list, err := sql.Parse(diffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d, b.hasExpiredHistory(t)), false)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +134,8 @@ func validTimeFilter(d *sql.Diff) string {
 // diffText returns the SQL that compares two states of a table. It splits the valid-time periods at
 // the boundaries of both states, compares each piece, and coalesces adjacent pieces with the same
 // change.
-func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
+// expired is true if part of the table's history has expired.
+func diffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
 	x := t.Temporal()
 	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their
 	// names back in the result. No name inside the query can therefore collide with one of them.
@@ -168,12 +174,11 @@ func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	}
 	cols := each(rest, "", func(n string) string { return sqltree.QuoteIdentifier(n) + ", " })
 	changes := " FOR SYSTEM_TIME CHANGES " + d.From + " TO " + d.To
-	forgets := b.hasExpiredHistory(t)
-	if !forgets {
+	if !expired {
 		changes += " WITH CURRENT SCHEMA" // signals that both states are derived from the changes
 	}
 	state := func(at, other, bound string) string {
-		if forgets { // a state may be retained without the changes since
+		if expired { // a state may be retained without the changes since
 			return "(SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_ FROM " + from + " FOR SYSTEM_TIME AS OF " + at + " UNLIKE " + other + where + ")"
 		}
 		// The changes contain both states where they differ: rows of the old state have no

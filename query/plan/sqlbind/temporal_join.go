@@ -10,12 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // sequenced binds a SEQUENCED JOIN, which matches rows with overlapping valid time. It adds the
 // intersection to the namespace all, as valid_from and valid_to.
-func (b *binder) sequenced(item *logical.JoinItem, all, left, right []*nsItem) ([]*nsItem, error) {
+func sequenced(tc *typecheck.Checker, item *logical.JoinItem, all, left, right []*nsItem) ([]*nsItem, error) {
 	lf, lt, err := validTime(left)
 	if err != nil {
 		return nil, err
@@ -25,21 +26,21 @@ func (b *binder) sequenced(item *logical.JoinItem, all, left, right []*nsItem) (
 		return nil, err
 	}
 	for _, pair := range [][]plan.Expr{{lf, rt}, {rf, lt}} {
-		cond, err := b.Call("<", pair, -1)
+		cond, err := tc.Call("<", pair, -1)
 		if err != nil {
 			return nil, err
 		}
 		item.On = append(item.On, cond)
 	}
-	from, err := b.Call("greatest", []plan.Expr{lf, rf}, -1)
+	from, err := tc.Call("greatest", []plan.Expr{lf, rf}, -1)
 	if err != nil {
 		return nil, err
 	}
-	to, err := b.Call("least", []plan.Expr{lt, rt}, -1)
+	to, err := tc.Call("least", []plan.Expr{lt, rt}, -1)
 	if err != nil {
 		return nil, err
 	}
-	both := &nsItem{colsVisible: true, cols: []nsCol{{"valid_from", from}, {"valid_to", to}}}
+	both := &nsItem{colsVisible: true, cols: []nsCol{{name: "valid_from", expr: from}, {name: "valid_to", expr: to}}}
 	return append(withoutSequence(all), both), nil
 }
 
@@ -182,7 +183,7 @@ func (d *horizonCheck) apply(item *logical.JoinItem) logical.FromItem {
 // perRowTime returns the point of FOR SYSTEM_TIME AS OF if it references a column, and nil
 // otherwise.
 func perRowTime(t *sql.Times) *sql.TimePoint {
-	if t == nil || t.System == nil || t.System.Kind != sql.TimeAsOf || !sqltree.HasColumn(t.System.From.Node) {
+	if t == nil || t.System == nil || t.System.Kind != sql.TimeAsOf || !sqltree.HasColumnRef(t.System.From.Node) {
 		return nil
 	}
 	return &t.System.From
@@ -195,13 +196,20 @@ func (b *binder) addAsofBounds(item *logical.JoinItem) error {
 	if left == nil || err != nil {
 		return err // the physical planner rejects a missing inequality
 	}
-	right := stripCasts(at)
-	far, err := b.toleranceOf(item, right)
+	far, err := b.toleranceOf(item, stripCasts(at))
 	if err != nil {
 		return err
 	}
+	return addBounds(b.Checker, item, plan.Inequality{Left: left, Right: at, Op: op}, far, len(b.timePredicates) > 0)
+}
+
+// addBounds adds the validity and tolerance predicates to an ASOF JOIN with the given inequality. far is
+// the TOLERANCE, or nil. perRow is true if the right side is read as of a column of the left side.
+func addBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequality, far plan.Expr, perRow bool) error {
+	left, at, op := by.Left, by.Right, by.Op
+	right := stripCasts(at)
 	add := func(op string, a, c plan.Expr) error {
-		cond, err := b.Call(op, []plan.Expr{a, c}, -1)
+		cond, err := tc.Call(op, []plan.Expr{a, c}, -1)
 		item.On = append(item.On, cond)
 		return err
 	}
@@ -213,7 +221,7 @@ func (b *binder) addAsofBounds(item *logical.JoinItem) error {
 		case op == "<" || op == "<=":
 			left, right = right, left
 		}
-		last, err := b.Call("+", []plan.Expr{right, far}, -1)
+		last, err := tc.Call("+", []plan.Expr{right, far}, -1)
 		if err != nil {
 			return err
 		}
@@ -225,7 +233,7 @@ func (b *binder) addAsofBounds(item *logical.JoinItem) error {
 		// For one key and one commit, at most one row is valid at a time, so an ordinary join
 		// suffices.
 		asked := begins.Rel.Temporal.Clauses.System
-		known := asked == nil || asked.Kind == sql.TimeAsOf || len(b.timePredicates) > 0
+		known := asked == nil || asked.Kind == sql.TimeAsOf || perRow
 		item.Asof = len(logical.RelsOf(item.Right)) > 1 || !known || !castsAreInjective(at) || !bindsWholeKey(begins.Rel, item.On)
 		return add("<", left, end)
 	}
@@ -237,7 +245,7 @@ func (b *binder) addAsofBounds(item *logical.JoinItem) error {
 	} else {
 		op = "<"
 	}
-	last, err := b.Call("+", []plan.Expr{end, far}, -1)
+	last, err := tc.Call("+", []plan.Expr{end, far}, -1)
 	if err != nil {
 		return err
 	}

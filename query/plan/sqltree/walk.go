@@ -147,12 +147,3 @@ func Extent(n *pg.Node) (first, last int) {
 	})
 	return first, last
 }
-
-func HasColumn(n *pg.Node) (found bool) {
-	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		if _, ok := m.Interface().(*pg.ColumnRef); ok {
-			found = true
-		}
-	})
-	return found
-}

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/rowexpr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -22,7 +22,7 @@ import (
 type rule struct {
 	where   string // in the config, for errors
 	name    string // of what it computes; "" for the filter
-	expr    *sqlbind.RowExpr
+	expr    *rowexpr.Expr
 	dialect fn.Dialect
 	// always tells that it is computed although the record has a value of that name.
 	always bool
@@ -121,7 +121,7 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 	}
 	text, err := storedexpr.RenameColumns(text, kind, renames)
 	if err == nil {
-		r.expr, err = sqlbind.ParseRowExpr(text, r.dialect)
+		r.expr, err = rowexpr.Parse(text, r.dialect)
 	}
 	if err != nil {
 		c.fail(r.describe(), err)

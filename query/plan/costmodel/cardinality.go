@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// cardinality is the estimated row count and column statistics of an operator's output.
-type cardinality struct {
+// Cardinality is the estimated row count and column statistics of an operator's output.
+type Cardinality struct {
 	Rows float64
 	Cols []columnEstimate
 }
@@ -25,7 +25,7 @@ type columnEstimate struct {
 }
 
 // DistinctOf returns the estimated number of distinct values of column i, at most the row count.
-func (p *cardinality) DistinctOf(i int) float64 {
+func (p *Cardinality) DistinctOf(i int) float64 {
 	if i >= len(p.Cols) || p.Cols[i].Distinct == 0 {
 		return max(p.Rows/10, 1)
 	}
@@ -33,7 +33,7 @@ func (p *cardinality) DistinctOf(i int) float64 {
 }
 
 // scale applies a selectivity that is independent of the columns.
-func (p *cardinality) scale(share float64) {
+func (p *Cardinality) scale(share float64) {
 	before := max(p.Rows, 1)
 	p.Rows = max(p.Rows*share, 1)
 	for i := range p.Cols {
@@ -52,16 +52,16 @@ func (p *cardinality) scale(share float64) {
 type Estimator struct {
 	stats plan.StatisticsOf
 	z     *norm.Normalizer // nil if the predicates are already normalized
-	memo  map[plan.Node]*cardinality
+	memo  map[plan.Node]*Cardinality
 	Sizes TableSizes // row counts of the tables consulted so far
 }
 
 func NewEstimator(of plan.StatisticsOf, z *norm.Normalizer) *Estimator {
-	return &Estimator{stats: of, z: z, memo: map[plan.Node]*cardinality{}, Sizes: TableSizes{}}
+	return &Estimator{stats: of, z: z, memo: map[plan.Node]*Cardinality{}, Sizes: TableSizes{}}
 }
 
 // Cardinality returns the estimate for an operator. The caller must not modify it.
-func (e *Estimator) Cardinality(n plan.Node) *cardinality {
+func (e *Estimator) Cardinality(n plan.Node) *Cardinality {
 	if p := e.memo[n]; p != nil {
 		return p
 	}
@@ -74,7 +74,7 @@ func (e *Estimator) Cardinality(n plan.Node) *cardinality {
 	return p
 }
 
-func (e *Estimator) estimate(n plan.Node) *cardinality {
+func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		return e.leaf(n)
@@ -91,7 +91,7 @@ func (e *Estimator) estimate(n plan.Node) *cardinality {
 		return e.Filter(e.copyOf(n.Input), n.Cond)
 	case *plan.Project:
 		in := e.Cardinality(n.Input)
-		return &cardinality{Rows: in.Rows, Cols: exprEstimates(in, n.Exprs)}
+		return &Cardinality{Rows: in.Rows, Cols: exprEstimates(in, n.Exprs)}
 	case *plan.Sort:
 		return e.first(n.Input, n.Limit)
 	case *plan.Limit:
@@ -113,7 +113,7 @@ func (e *Estimator) estimate(n plan.Node) *cardinality {
 		}
 		return l
 	case *plan.Values:
-		return &cardinality{Rows: float64(len(n.Rows))}
+		return &Cardinality{Rows: float64(len(n.Rows))}
 	case *plan.CTE:
 		if n.Plan != nil {
 			return e.Cardinality(n.Plan)
@@ -133,18 +133,18 @@ func (e *Estimator) estimate(n plan.Node) *cardinality {
 	case *plan.VirtualScan:
 		return e.Filter(e.Virtual(n.Rel), n.Filter)
 	}
-	return &cardinality{Rows: CatalogRows} // functions, recursion
+	return &Cardinality{Rows: CatalogRows} // functions, recursion
 }
 
 // CatalogRows is the default row count of functions and virtual tables.
 const CatalogRows = 1000
 
 // Virtual estimates an unfiltered virtual table.
-func (e *Estimator) Virtual(r *plan.Virtual) *cardinality {
+func (e *Estimator) Virtual(r *plan.Virtual) *Cardinality {
 	if r.Rows == nil {
-		return &cardinality{Rows: CatalogRows}
+		return &Cardinality{Rows: CatalogRows}
 	}
-	p := &cardinality{Rows: max(float64(r.Rows()), 1), Cols: make([]columnEstimate, len(r.Cols))}
+	p := &Cardinality{Rows: max(float64(r.Rows()), 1), Cols: make([]columnEstimate, len(r.Cols))}
 	for i := range p.Cols {
 		p.Cols[i].Distinct = float64(r.Distinct(i))
 	}
@@ -152,19 +152,19 @@ func (e *Estimator) Virtual(r *plan.Virtual) *cardinality {
 }
 
 // copyOf returns a mutable copy of an operator's estimate.
-func (e *Estimator) copyOf(n plan.Node) *cardinality {
+func (e *Estimator) copyOf(n plan.Node) *Cardinality {
 	in := e.Cardinality(n)
-	return &cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
+	return &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
 }
 
 // clearColumns drops the column statistics.
-func (p *cardinality) clearColumns() {
+func (p *Cardinality) clearColumns() {
 	for i := range p.Cols {
 		p.Cols[i] = columnEstimate{}
 	}
 }
 
-func (e *Estimator) first(n plan.Node, limit int64) *cardinality {
+func (e *Estimator) first(n plan.Node, limit int64) *Cardinality {
 	p := e.copyOf(n)
 	if limit >= 0 && float64(limit) < p.Rows {
 		p.scale(float64(limit) / p.Rows)
@@ -173,7 +173,7 @@ func (e *Estimator) first(n plan.Node, limit int64) *cardinality {
 }
 
 // AfterJoins estimates the rows of a leaf after its filters and joins, indexed like Leaf.Cols.
-func (e *Estimator) AfterJoins(l *plan.Leaf) *cardinality {
+func (e *Estimator) AfterJoins(l *plan.Leaf) *Cardinality {
 	p := e.Table(l)
 	if l.Sample != nil {
 		p.scale(l.Sample.Share)
@@ -185,12 +185,12 @@ func (e *Estimator) AfterJoins(l *plan.Leaf) *cardinality {
 	return e.Filter(p, l.After)
 }
 
-func (e *Estimator) leaf(l *plan.Leaf) *cardinality {
+func (e *Estimator) leaf(l *plan.Leaf) *Cardinality {
 	p := e.AfterJoins(l)
 	if l.Aggregate {
 		return e.groups(p, l.GroupBy, len(plan.LeafColumns(l))-len(l.GroupBy))
 	}
-	out := &cardinality{Rows: p.Rows, Cols: exprEstimates(p, l.Output)}
+	out := &Cardinality{Rows: p.Rows, Cols: exprEstimates(p, l.Output)}
 	if l.Limit >= 0 {
 		out.Rows = min(out.Rows, float64(l.Limit))
 	}
@@ -198,8 +198,8 @@ func (e *Estimator) leaf(l *plan.Leaf) *cardinality {
 }
 
 // Table estimates the unfiltered table of a leaf, indexed like Leaf.Cols.
-func (e *Estimator) Table(l *plan.Leaf) *cardinality {
-	p := &cardinality{Cols: make([]columnEstimate, len(l.Cols))}
+func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
+	p := &Cardinality{Cols: make([]columnEstimate, len(l.Cols))}
 	ids := []uint32{l.Table.ID}
 	if l.Offline != nil {
 		ids = append(ids, l.Offline.ID)
@@ -241,12 +241,12 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 }
 
 // merged estimates the output of a MergeAgg.
-func (e *Estimator) merged(n *plan.MergeAgg) *cardinality {
+func (e *Estimator) merged(n *plan.MergeAgg) *Cardinality {
 	in := e.Cardinality(n.Input)
 	if n.Groups == 0 && n.GroupingSets == nil {
-		return &cardinality{Rows: 1}
+		return &Cardinality{Rows: 1}
 	}
-	out := &cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols[:min(n.Groups, len(in.Cols))]...)}
+	out := &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols[:min(n.Groups, len(in.Cols))]...)}
 	if len(n.GroupingSets) > 0 {
 		out.Rows *= float64(len(n.GroupingSets))
 	}
@@ -261,7 +261,7 @@ func (e *Estimator) merged(n *plan.MergeAgg) *cardinality {
 }
 
 // aggregateEstimates estimates the result columns of aggregates.
-func aggregateEstimates(in *cardinality, groups float64, aggs []plan.AggCall) []columnEstimate {
+func aggregateEstimates(in *Cardinality, groups float64, aggs []plan.AggCall) []columnEstimate {
 	out := make([]columnEstimate, len(aggs))
 	rows := in.Rows / max(groups, 1)
 	for i := range aggs {
@@ -281,8 +281,8 @@ func aggregateEstimates(in *cardinality, groups float64, aggs []plan.AggCall) []
 	return out
 }
 
-func (e *Estimator) groups(in *cardinality, by []plan.Expr, results int) *cardinality {
-	out := &cardinality{Rows: 1, Cols: make([]columnEstimate, len(by)+results)}
+func (e *Estimator) groups(in *Cardinality, by []plan.Expr, results int) *Cardinality {
+	out := &Cardinality{Rows: 1, Cols: make([]columnEstimate, len(by)+results)}
 	if len(by) > 0 {
 		out.Rows = GroupCount(in, by)
 		copy(out.Cols, exprEstimates(in, by))
@@ -291,7 +291,7 @@ func (e *Estimator) groups(in *cardinality, by []plan.Expr, results int) *cardin
 }
 
 // GroupCount estimates the number of distinct combinations of the expressions.
-func GroupCount(in *cardinality, by []plan.Expr) float64 {
+func GroupCount(in *Cardinality, by []plan.Expr) float64 {
 	n := 1.0
 	for _, g := range by {
 		n *= DistinctValues(in, g)
@@ -300,7 +300,7 @@ func GroupCount(in *cardinality, by []plan.Expr) float64 {
 }
 
 // DistinctValues estimates the number of distinct values of an expression over p.
-func DistinctValues(p *cardinality, e plan.Expr) float64 {
+func DistinctValues(p *Cardinality, e plan.Expr) float64 {
 	if c, ok := plan.BareColumn(e); ok {
 		return p.DistinctOf(c.Index)
 	}
@@ -314,7 +314,7 @@ func DistinctValues(p *cardinality, e plan.Expr) float64 {
 	return min(n, max(p.Rows, 1))
 }
 
-func exprEstimates(in *cardinality, exprs []plan.Expr) []columnEstimate {
+func exprEstimates(in *Cardinality, exprs []plan.Expr) []columnEstimate {
 	out := make([]columnEstimate, len(exprs))
 	for i, e := range exprs {
 		if c, ok := plan.BareColumn(e); ok && c.Index < len(in.Cols) {

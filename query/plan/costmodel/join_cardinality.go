@@ -7,7 +7,7 @@ import "github.com/alluviumdb/alluvium/query/plan"
 func JoinSelectivity(left, right float64) float64 { return 1 / max(left, right, 1) }
 
 // leafJoin applies join i of a leaf to p.
-func (e *Estimator) leafJoin(p *cardinality, l *plan.Leaf, i int) {
+func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 	j := &l.Joins[i]
 	if j.Build == nil {
 		return
@@ -32,7 +32,7 @@ func (e *Estimator) leafJoin(p *cardinality, l *plan.Leaf, i int) {
 
 // applyJoin turns p, the estimate of the left input, into that of the join, without adding the
 // right columns. share is the join selectivity, and left and right are the distinct key counts.
-func (e *Estimator) applyJoin(p, build *cardinality, kind plan.JoinKind, share, left, right float64) {
+func (e *Estimator) applyJoin(p, build *Cardinality, kind plan.JoinKind, share, left, right float64) {
 	before := p.Rows
 	some := min(right/max(left, 1), 1) // fraction of left rows that have a match
 	switch kind {
@@ -54,7 +54,7 @@ func (e *Estimator) applyJoin(p, build *cardinality, kind plan.JoinKind, share, 
 	}
 }
 
-func (e *Estimator) join(n *plan.Join) *cardinality {
+func (e *Estimator) join(n *plan.Join) *Cardinality {
 	p, right := e.copyOf(n.Left), e.Cardinality(n.Right)
 	ld, rd := 1.0, 1.0
 	for i := range n.LeftKeys {

@@ -18,7 +18,7 @@ const (
 )
 
 // Filter applies a predicate to p, in place, and returns p.
-func (e *Estimator) Filter(p *cardinality, cond plan.Expr) *cardinality {
+func (e *Estimator) Filter(p *Cardinality, cond plan.Expr) *Cardinality {
 	if cond == nil {
 		return p
 	}
@@ -37,7 +37,7 @@ func (e *Estimator) Filter(p *cardinality, cond plan.Expr) *cardinality {
 }
 
 // restrictColumn updates the statistics of the column of a single-column predicate.
-func restrictColumn(p *cardinality, cond plan.Expr, share float64) {
+func restrictColumn(p *Cardinality, cond plan.Expr, share float64) {
 	col := -1
 	plan.Walk(cond, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.ColRef); ok {
@@ -84,11 +84,11 @@ func boundsOf(cond plan.Expr) (lo, hi float64, ok bool) {
 }
 
 // Selectivity estimates the fraction of rows that satisfy a predicate.
-func (e *Estimator) Selectivity(p *cardinality, cond plan.Expr) float64 {
+func (e *Estimator) Selectivity(p *Cardinality, cond plan.Expr) float64 {
 	return min(max(selectivityOf(p, cond), minSelectivity), 1)
 }
 
-func selectivityOf(p *cardinality, cond plan.Expr) float64 {
+func selectivityOf(p *Cardinality, cond plan.Expr) float64 {
 	switch c := cond.(type) {
 	case *plan.Const:
 		if c.Value.Null || c.Value.I == 0 {
@@ -123,7 +123,7 @@ func selectivityOf(p *cardinality, cond plan.Expr) float64 {
 	return defaultSelectivity
 }
 
-func nullSelectivity(p *cardinality, c *plan.IsNull) float64 {
+func nullSelectivity(p *Cardinality, c *plan.IsNull) float64 {
 	s := 0.01
 	if ref, ok := c.Arg.(*plan.ColRef); ok && ref.Index < len(p.Cols) {
 		s = p.Cols[ref.Index].nulls
@@ -134,7 +134,7 @@ func nullSelectivity(p *cardinality, c *plan.IsNull) float64 {
 	return s
 }
 
-func callSelectivity(p *cardinality, c *plan.Call) float64 {
+func callSelectivity(p *Cardinality, c *plan.Call) float64 {
 	if len(c.Args) != 2 {
 		return defaultSelectivity
 	}
@@ -165,7 +165,7 @@ func isExact(pattern plan.Expr, special string) bool {
 }
 
 // regexSelectivity treats ^(name)$, which psql uses to look up names, as an equality.
-func regexSelectivity(p *cardinality, c *plan.Call) float64 {
+func regexSelectivity(p *Cardinality, c *plan.Call) float64 {
 	k, ok := c.Args[1].(*plan.Const)
 	if !ok {
 		return defaultSelectivity
@@ -190,7 +190,7 @@ func patternSelectivity(c *plan.Call) float64 {
 
 // boundSelectivity assumes a uniform distribution between a column's bounds, and an exponential one
 // for sums and counts.
-func boundSelectivity(p *cardinality, c *plan.Call) float64 {
+func boundSelectivity(p *Cardinality, c *plan.Call) float64 {
 	ref, isCol := c.Args[0].(*plan.ColRef)
 	k, isConst := c.Args[1].(*plan.Const)
 	if !isCol || !isConst || ref.Index >= len(p.Cols) {

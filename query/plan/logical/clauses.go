@@ -6,13 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// clauses is a set of the optional parts of a query. Each rule lists the clauses under which it is
+// Clauses is a set of the optional parts of a query. Each rule lists the clauses under which it is
 // known to be correct and leaves any other query alone, so a new clause disables every rule until
 // the rule has been reviewed for it.
-type clauses uint32
+type Clauses uint32
 
 const (
-	ClauseWith clauses = 1 << iota
+	ClauseWith Clauses = 1 << iota
 	ClauseOrderBy
 	ClauseLimit
 	ClauseOffset
@@ -34,10 +34,10 @@ const (
 )
 
 // Only reports whether the query has no clauses other than the allowed ones.
-func (q *Query) Only(allowed clauses) bool { return q.clauses()&^allowed == 0 }
+func (q *Query) Only(allowed Clauses) bool { return q.clauses()&^allowed == 0 }
 
 // SelectWith returns the body of q if q is a SELECT with only the allowed clauses, else nil.
-func (q *Query) SelectWith(allowed clauses) *SelectBody {
+func (q *Query) SelectWith(allowed Clauses) *SelectBody {
 	if b, ok := q.Body.(*SelectBody); ok && q.Only(allowed) {
 		return b
 	}
@@ -46,7 +46,7 @@ func (q *Query) SelectWith(allowed clauses) *SelectBody {
 
 // clauses returns the clauses of the query, not those of its subqueries. It clears each field that it
 // has classified in a copy, and whatever remains set is unknown.
-func (q *Query) clauses() clauses {
+func (q *Query) clauses() Clauses {
 	rest := *q
 	rest.Body, rest.Cols = nil, nil
 	c := takeList(&rest.CTEs, ClauseWith) | takeList(&rest.Order, ClauseOrderBy) |
@@ -65,7 +65,7 @@ func (q *Query) clauses() clauses {
 	return c | clauseUnknown
 }
 
-func (b *SelectBody) Clauses() clauses {
+func (b *SelectBody) Clauses() Clauses {
 	rest := *b
 	rest.From, rest.Targets = nil, nil
 	c := take(&rest.Grouped, ClauseGrouping) | takeList(&rest.GroupBy, ClauseGrouping) |
@@ -96,7 +96,7 @@ func (j *JoinItem) Plain() bool {
 }
 
 // take clears a field and returns c if the field was set.
-func take[T comparable](field *T, c clauses) clauses {
+func take[T comparable](field *T, c Clauses) Clauses {
 	var zero T
 	if *field == zero {
 		return 0
@@ -106,7 +106,7 @@ func take[T comparable](field *T, c clauses) clauses {
 }
 
 // takeList is take for a slice.
-func takeList[T any](field *[]T, c clauses) clauses {
+func takeList[T any](field *[]T, c Clauses) Clauses {
 	if len(*field) == 0 {
 		c = 0
 	}
@@ -115,7 +115,7 @@ func takeList[T any](field *[]T, c clauses) clauses {
 }
 
 // unknownIn returns clauseUnknown if a field of the struct is set.
-func unknownIn[T any](rest *T) clauses {
+func unknownIn[T any](rest *T) Clauses {
 	if reflect.ValueOf(rest).Elem().IsZero() {
 		return 0
 	}

@@ -26,7 +26,7 @@ func eachFieldSet[T any](t *testing.T, f func(field string, v *T)) {
 			field.Set(reflect.New(field.Type().Elem()))
 		case field.Type() == reflect.TypeFor[plan.Expr]():
 			field.Set(reflect.ValueOf(plan.BoolConst(true)))
-		case field.Type() == reflect.TypeFor[body]():
+		case field.Type() == reflect.TypeFor[Body]():
 			field.Set(reflect.ValueOf(&ValuesBody{}))
 		case field.Type() == reflect.TypeFor[FromItem]():
 			field.Set(reflect.ValueOf(&FromGroup{}))

@@ -126,7 +126,7 @@ type OpInfo struct {
 	Right schema.Type
 }
 
-func HasSubExpr(e plan.Expr) bool {
+func HasSubquery(e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*SubqueryExpr); return ok })
 }
 

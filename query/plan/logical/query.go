@@ -11,7 +11,7 @@ import (
 // Query is a bound SELECT, VALUES or set operation, with its WITH, ORDER BY and LIMIT clauses.
 // Rewrites modify it in place.
 type Query struct {
-	Body          body
+	Body          Body
 	Cols          []OutputColumn
 	Order         []SetKey // of a set operation or VALUES; a SELECT has its own
 	Limit, Offset plan.Expr
@@ -36,8 +36,8 @@ type SetKey struct {
 	Desc, NullsFirst bool
 }
 
-// body is a SelectBody, a ValuesBody or a SetBody.
-type body interface{ isBody() }
+// Body is a SelectBody, a ValuesBody or a SetBody.
+type Body interface{ isBody() }
 
 // SelectBody is a SELECT.
 type SelectBody struct {
@@ -134,9 +134,6 @@ func (c *CTEDef) SelectAll() *Query {
 	rel.AddColumns(c.Cols)
 	return SelectFrom(rel, c.Cols)
 }
-
-// NoName is the name of an output column that has none.
-const NoName = "?column?"
 
 // SelectFrom returns SELECT * FROM rel, where rel has the given columns.
 func SelectFrom(rel *Relation, cols []OutputColumn) *Query {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // aggregateElements plans an aggregation in which some keys are elements of multi-value columns.
@@ -122,7 +123,7 @@ func groupName(b *logical.SelectBody, g plan.Expr, i int) string {
 		return s
 	}
 	for _, t := range b.Targets {
-		if ref, ok := t.Expr.(*logical.GroupRef); (ok && ref.Index == i || plan.SameExpr(t.Expr, g)) && t.Name != logical.NoName {
+		if ref, ok := t.Expr.(*logical.GroupRef); (ok && ref.Index == i || plan.SameExpr(t.Expr, g)) && t.Name != sqltree.NoName {
 			return t.Name
 		}
 	}

@@ -265,7 +265,7 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 		switch {
 		case !p.pushesPastJoin(c):
 			above = append(above, c)
-		case inner && !logical.HasSubExpr(c):
+		case inner && !logical.HasSubquery(c):
 			conds = append(conds, c)
 		case j.Kind == plan.JoinLeft && lrels.ContainsAll(used):
 			lown = append(lown, c)

@@ -13,13 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// mapCatalog has the tables events, users and "MixedCase" and a part of
+// Catalog has the tables events, users and "MixedCase" and a part of
 // pg_catalog.
-type mapCatalog struct{ rels map[string]*plan.Relation }
+type Catalog struct{ rels map[string]*plan.Relation }
 
-func (*mapCatalog) Functions(string, string) []*plan.Function { return nil }
+func (*Catalog) Functions(string, string) []*plan.Function { return nil }
 
-func (c *mapCatalog) Relation(_ context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
+func (c *Catalog) Relation(_ context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	if !quoted {
 		if r := c.get(schemaName, strings.ToLower(name)); r != nil {
 			return r, nil
@@ -34,7 +34,7 @@ func (c *mapCatalog) Relation(_ context.Context, schemaName, name string, quoted
 	return c.get(schemaName, name), nil
 }
 
-func (c *mapCatalog) get(schemaName, name string) *plan.Relation {
+func (c *Catalog) get(schemaName, name string) *plan.Relation {
 	if schemaName != "" {
 		return c.rels[schemaName+"."+name]
 	}
@@ -46,7 +46,7 @@ func (c *mapCatalog) get(schemaName, name string) *plan.Relation {
 	return nil
 }
 
-func (c *mapCatalog) RelationNames() []string {
+func (c *Catalog) RelationNames() []string {
 	var out []string
 	for k := range c.rels {
 		_, name, _ := strings.Cut(k, ".")
@@ -84,8 +84,8 @@ func virtualTable(oid uint32, schemaName, name string, cols ...string) *plan.Rel
 	return &plan.Relation{OID: oid, Virtual: v}
 }
 
-func NewCatalog() *mapCatalog {
-	c := &mapCatalog{rels: map[string]*plan.Relation{}}
+func NewCatalog() *Catalog {
+	c := &Catalog{rels: map[string]*plan.Relation{}}
 	c.rels["public.events"] = storedTable(1, "events", "ts",
 		"id bigint", "ts timestamp", "at timestamptz", "country symbol", "product text", "price double precision",
 		"amount numeric(10,2)", "qty integer", "small smallint", "ok boolean", "day date", "tags text[]", "data jsonb",

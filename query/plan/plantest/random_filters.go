@@ -11,15 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// randomFilters makes random conditions and rows over a few columns of kinds
+// RandomFilters makes random conditions and rows over a few columns of kinds
 // that differ in how they are compared.
-type randomFilters struct {
+type RandomFilters struct {
 	Rand *rand.Rand
 	Cols []plan.LeafCol
 }
 
-func NewRandomFilters(seed uint64) *randomFilters {
-	return &randomFilters{
+func NewRandomFilters(seed uint64) *RandomFilters {
+	return &RandomFilters{
 		Rand: rand.New(rand.NewPCG(seed, 1)),
 		Cols: []plan.LeafCol{
 			{ID: 1, Name: "i", Type: schema.Int64}, {ID: 2, Name: "q", Type: schema.Int32},
@@ -30,7 +30,7 @@ func NewRandomFilters(seed uint64) *randomFilters {
 	}
 }
 
-func (g *randomFilters) value(t schema.Type) column.Value {
+func (g *RandomFilters) value(t schema.Type) column.Value {
 	if g.Rand.IntN(6) == 0 {
 		return column.NullValue(t)
 	}
@@ -54,7 +54,7 @@ func (g *randomFilters) value(t schema.Type) column.Value {
 	return column.IntValue(t, n)
 }
 
-func (g *randomFilters) Row() []column.Value {
+func (g *RandomFilters) Row() []column.Value {
 	out := make([]column.Value, len(g.Cols))
 	for i, c := range g.Cols {
 		out[i] = g.value(c.Type)
@@ -62,7 +62,7 @@ func (g *randomFilters) Row() []column.Value {
 	return out
 }
 
-func (g *randomFilters) column() *plan.ColRef {
+func (g *RandomFilters) column() *plan.ColRef {
 	i := g.Rand.IntN(len(g.Cols))
 	return &plan.ColRef{Index: i, Name: g.Cols[i].Name, Typ: g.Cols[i].Type}
 }
@@ -80,7 +80,7 @@ func wider(t schema.Type) schema.Type {
 	return t
 }
 
-func (g *randomFilters) Condition(depth int) plan.Expr {
+func (g *RandomFilters) Condition(depth int) plan.Expr {
 	if depth > 0 {
 		switch g.Rand.IntN(5) {
 		case 0:
@@ -94,7 +94,7 @@ func (g *randomFilters) Condition(depth int) plan.Expr {
 	return g.atom()
 }
 
-func (g *randomFilters) atom() plan.Expr {
+func (g *RandomFilters) atom() plan.Expr {
 	c := g.column()
 	switch g.Rand.IntN(6) {
 	case 0:
@@ -119,7 +119,7 @@ func (g *randomFilters) atom() plan.Expr {
 	return g.call([]string{"=", "<>", "<", "<=", ">", ">="}[g.Rand.IntN(6)], arg, g.value(t))
 }
 
-func (g *randomFilters) call(op string, arg plan.Expr, v column.Value) plan.Expr {
+func (g *RandomFilters) call(op string, arg plan.Expr, v column.Value) plan.Expr {
 	args := []plan.Expr{arg, &plan.Const{Value: v}}
 	if op != "~~" && op != "!~~" && g.Rand.IntN(4) == 0 {
 		args[0], args[1] = args[1], args[0]

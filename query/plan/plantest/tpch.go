@@ -19,8 +19,8 @@ func (s *TableStats) Rows() float64                          { return s.RowCount
 func (s *TableStats) Column(id uint32) plan.ColumnStatistics { return s.cols[id] }
 
 // TPCH has the tables of TPC-H with about the statistics of scale factor 1.
-func TPCH() (*mapCatalog, plan.StatisticsOf) {
-	c := &mapCatalog{rels: map[string]*plan.Relation{}}
+func TPCH() (*Catalog, plan.StatisticsOf) {
+	c := &Catalog{rels: map[string]*plan.Relation{}}
 	stats := map[uint32]*TableStats{}
 	id := uint32(0)
 	add := func(name string, rows float64, cols ...any) {

@@ -45,7 +45,7 @@ func (j *subJoins) aggregated(s *logical.SubqueryExpr, b *logical.SelectBody, c 
 	empty := make([]column.Value, len(aggs))
 	for i, a := range aggs {
 		v, err := emptyResult(a.Call.Spec)
-		if err != nil || !c.inside.Covers(a) || logical.HasSubExpr(a) {
+		if err != nil || !c.inside.Covers(a) || logical.HasSubquery(a) {
 			return s
 		}
 		outputs[i], empty[i] = a, v

@@ -167,7 +167,7 @@ func (u *unnester) decomposeAggregates(b *logical.SelectBody, right logical.RelS
 			name = "sum"
 		}
 		if s.Distinct || a.Call.Filter != nil || len(a.Call.OrderBy) > 0 || len(a.Call.Args) != 1 || s.FloatSum() ||
-			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.Covers(a) || !hasColumns(a) || logical.HasSubExpr(a) || logical.HasVolatile(a) {
+			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.Covers(a) || !hasColumns(a) || logical.HasSubquery(a) || logical.HasVolatile(a) {
 			return nil, false
 		}
 		if _, err := aggregateOf(name, &plan.Const{Value: column.NullValue(a.Typ)}, -1, u.dialect); err != nil {

@@ -41,7 +41,7 @@ func (p *subqueryPuller) item(it logical.FromItem, nullable bool) logical.FromIt
 			return it
 		}
 		p.subst[it.Rel] = b
-		p.full = slices.ContainsFunc(b.Targets, func(t logical.Target) bool { return logical.HasSubExpr(t.Expr) })
+		p.full = slices.ContainsFunc(b.Targets, func(t logical.Target) bool { return logical.HasSubquery(t.Expr) })
 		p.ctes = append(p.ctes, it.Rel.Query.CTEs...)
 		return b.From
 	case *logical.JoinItem:
@@ -90,7 +90,7 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 			return nil
 		case !isVar && pinned[i]:
 			return nil
-		case logical.HasSubExpr(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
+		case logical.HasSubquery(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
 			// Rules change a subquery in place, so it must not be copied. References are counted
 			// only while no substitution is pending.
 			return nil

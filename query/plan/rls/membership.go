@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // The most common non-plain policy checks a membership table: tenant IN (SELECT …), or the
@@ -56,8 +57,8 @@ func asSet(cond plan.Expr, rel *logical.Relation) plan.Expr {
 		theirs = widened(theirs, own.Type())
 	}
 	values := &logical.Query{
-		Body: &logical.SelectBody{From: &logical.FromGroup{Items: s.Items, Where: s.Inner}, Targets: []logical.Target{{Name: logical.NoName, Expr: theirs}}},
-		Cols: []logical.OutputColumn{{Name: logical.NoName, Typ: theirs.Type()}},
+		Body: &logical.SelectBody{From: &logical.FromGroup{Items: s.Items, Where: s.Inner}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: theirs}}},
+		Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: theirs.Type()}},
 	}
 	args := []plan.Expr{own, &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: values, Typ: theirs.Type().AsList(), Fetched: true}}
 	anyOf := plan.Intrinsic(plan.AnyPrefix+"=", plan.ExprTypes(args), fn.Postgres)

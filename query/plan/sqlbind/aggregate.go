@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -154,8 +155,8 @@ func (x *exprBinder) owningSelect(a plan.Expr) *selectBinder {
 			read[v.Rel] = true
 		}
 	})
-	for sc := x.sc; sc != nil && len(read) > 0; sc = sc.parent {
-		if sel, ok := sc.owner.(*selectBinder); ok && logical.RelsOf(sel.body.From).Intersects(read) {
+	for sc := x.sc; sc != nil && len(read) > 0; sc = sc.Parent {
+		if sel, ok := sc.Owner.(*selectBinder); ok && logical.RelsOf(sel.body.From).Intersects(read) {
 			return sel
 		}
 	}
@@ -305,4 +306,15 @@ func rowArgs(args []plan.Expr, name string, f *pg.FuncCall) []plan.Expr {
 		args[0] = &plan.Const{Value: column.IntValue(schema.Int32, 1)}
 	}
 	return args
+}
+
+// hypothetical binds a hypothetical-set aggregate.
+func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error) {
+	if len(f.Args) != len(f.AggOrder) {
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
+	}
+	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
+		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
+	}
+	return x.expr(desugar.HypotheticalAggregate(f, name))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -77,7 +78,7 @@ type Result struct {
 
 func (b *binder) result(q *logical.Query) *Result {
 	return &Result{
-		Query: q, Ahead: b.leaks.ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
+		Query: q, Ahead: b.leaks.Ahead, ParamTypes: b.Params, Reads: b.reads, Unchecked: b.unchecked,
 		Hides: b.hides, PolicyReads: b.policyReads, Uncacheable: b.uncacheable, NestedLocking: b.nestedLocking,
 	}
 }
@@ -143,16 +144,8 @@ func RecoverPanic(err *error) {
 }
 
 // source returns the statement that is currently being bound.
-func (b *binder) source() source {
-	return source{stmt: b.stmt, pinot: b.Pinot(), singleStage: b.SingleStage()}
-}
-
-// source is a parsed statement and its dialect. It recovers what the syntax tree alone does not
-// record: the spelling of identifiers, the parser's extensions, and default column names.
-type source struct {
-	stmt        *sql.Statement
-	pinot       bool // Pinot's dialect
-	singleStage bool // the naming rules of Pinot's single-stage engine
+func (b *binder) source() sqltree.Source {
+	return sqltree.Source{Stmt: b.stmt, Pinot: b.Pinot(), SingleStage: b.SingleStage()}
 }
 
 // Standalone binds an expression n of stmt outside of any query or session. Parameter $i stands for
@@ -160,7 +153,7 @@ type source struct {
 func Standalone(stmt *sql.Statement, n *pg.Node, d fn.Dialect, args []plan.Expr, clause string) (plan.Expr, *typecheck.Checker, error) {
 	b := newBinder(&fn.Context{Context: context.Background(), Dialect: d}, stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: d})
 	b.args = args
-	x := exprBinder{binder: b, sc: &scope{}, clause: clause}
+	x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: clause}
 	e, err := x.expr(n)
 	return e, b.Checker, err
 }

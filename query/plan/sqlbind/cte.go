@@ -7,11 +7,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // with binds the common table expressions of WITH.
-func (b *binder) with(w *pg.WithClause, sc *scope) error {
+func (b *binder) with(w *pg.WithClause, sc *scoping.Scope) error {
 	for i, n := range w.Ctes {
 		c := n.GetCommonTableExpr()
 		for _, later := range w.Ctes[i+1:] {
@@ -19,7 +20,7 @@ func (b *binder) with(w *pg.WithClause, sc *scope) error {
 				return sqlerr.Unsupported("a forward reference in WITH RECURSIVE").At(int(c.Location))
 			}
 		}
-		for _, o := range sc.ctes {
+		for _, o := range sc.CTEs {
 			if o.Name == c.Ctename {
 				return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", c.Ctename).At(int(c.Location))
 			}
@@ -31,7 +32,7 @@ func (b *binder) with(w *pg.WithClause, sc *scope) error {
 	return nil
 }
 
-func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
+func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scoping.Scope) error {
 	loc := int(c.Location)
 	sel := c.Ctequery.GetSelectStmt()
 	if sel == nil {
@@ -56,7 +57,7 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 	if err := setCTEColumns(def, q, c); err != nil {
 		return err
 	}
-	sc.ctes = append(sc.ctes, def)
+	sc.CTEs = append(sc.CTEs, def)
 	return nil
 }
 
@@ -75,7 +76,7 @@ func setCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) e
 }
 
 // recursiveCTE binds base UNION [ALL] step, where step reads the CTE.
-func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scope) error {
+func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scoping.Scope) error {
 	loc := int(c.Location)
 	if slices.ContainsFunc(sel.WithClause.GetCtes(), func(n *pg.Node) bool { return n.GetCommonTableExpr().Ctename == def.Name }) {
 		return sqlerr.Unsupported("a nested WITH query that has the name of the enclosing recursive query").At(loc)
@@ -88,7 +89,7 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	}
 	inner := sc
 	if sel.WithClause != nil {
-		inner = &scope{parent: sc}
+		inner = &scoping.Scope{Parent: sc}
 		if err := b.with(sel.WithClause, inner); err != nil {
 			return err
 		}
@@ -106,16 +107,16 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	if err := setCTEColumns(def, base, c); err != nil {
 		return err
 	}
-	sc.ctes = append(sc.ctes, def)
+	sc.CTEs = append(sc.CTEs, def)
 	if def.Step, err = b.query(sel.Rarg, inner); err != nil {
 		return err
 	}
 	return b.MatchStep(def, loc)
 }
 
-func ctesOf(inner, sc *scope) []*logical.CTEDef {
+func ctesOf(inner, sc *scoping.Scope) []*logical.CTEDef {
 	if inner == sc {
 		return nil
 	}
-	return inner.ctes
+	return inner.CTEs
 }

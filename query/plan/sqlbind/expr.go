@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -22,7 +23,7 @@ import (
 // exprBinder binds the expressions of one clause.
 type exprBinder struct {
 	*binder
-	sc *scope
+	sc *scoping.Scope
 	// sel is the SELECT that the clause belongs to; nil outside one.
 	sel *selectBinder
 	// clause names the clause in errors.
@@ -108,26 +109,8 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_SetToDefault:
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DEFAULT is not allowed in this context").At(int(v.SetToDefault.Location))
 	}
-	name, loc := x.source().constructName(n)
+	name, loc := x.source().ConstructName(n)
 	return nil, sqlerr.Unsupported(name).At(loc)
-}
-
-// constructName names an unsupported syntax node by its first keyword, for error messages.
-func (src source) constructName(n *pg.Node) (name string, loc int) {
-	m := n.ProtoReflect()
-	f := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
-	if f == nil {
-		return "this expression", -1
-	}
-	inner := m.Get(f).Message()
-	loc = -1
-	if at := inner.Descriptor().Fields().ByName("location"); at != nil {
-		loc = int(inner.Get(at).Int())
-	}
-	if ids := src.stmt.Idents(loc); len(ids) > 0 && !ids[0].Quoted {
-		return strings.ToUpper(ids[0].Name), loc
-	}
-	return "the expression " + strings.TrimSuffix(string(f.Message().Name()), "Expr"), loc
 }
 
 func (x *exprBinder) exprs(list []*pg.Node) ([]plan.Expr, error) {
@@ -147,7 +130,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 		return e, err
 	}
 	loc := int(c.Location)
-	ids := x.source().idents(c)
+	ids := x.source().Idents(c)
 	if n := len(c.Fields); n > 1 && c.Fields[n-1].GetAStar() != nil {
 		it, err := x.qualifiedItem(ids, loc)
 		if err != nil {
@@ -165,10 +148,10 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, m := it.find(id, loc)
+	e, m := it.Find(id, loc)
 	switch m {
 	case logical.NoMatch:
-		return nil, undefinedIn(it, id, loc)
+		return nil, scoping.UndefinedIn(it, id, loc)
 	case logical.AmbiguousMatch:
 		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
 	}
@@ -179,7 +162,7 @@ func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
 	if e := x.pinotAlias(id, loc); e != nil {
 		return e, nil
 	}
-	e, err := x.sc.lookupColumn(id, loc)
+	e, err := x.sc.LookupColumn(id, loc)
 	if e != nil || err != nil {
 		return e, err
 	}
@@ -188,46 +171,46 @@ func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
 			return e, err
 		}
 	}
-	if it, err := x.sc.lookupItem("", id, loc); err != nil {
+	if it, err := x.sc.LookupItem("", id, loc); err != nil {
 		return nil, err
 	} else if it != nil {
 		return x.wholeRow(it, loc), nil
 	}
-	return nil, x.sc.undefinedColumn(id, loc)
+	return nil, x.sc.UndefinedColumn(id, loc)
 }
 
 // wholeRow binds a whole-row reference. For a function with one result column, it returns that
 // column.
-func (x *exprBinder) wholeRow(it *nsItem, loc int) plan.Expr {
-	cols := it.columns(loc)
-	if it.rel != nil && it.rel.Call != nil && len(cols) == 1 {
-		return cols[0].expr
+func (x *exprBinder) wholeRow(it *scoping.Item, loc int) plan.Expr {
+	cols := it.Columns(loc)
+	if it.Rel != nil && it.Rel.Call != nil && len(cols) == 1 {
+		return cols[0].Expr
 	}
 	rec := &logical.RecordExpr{Nullable: x.sel != nil && sqltree.HasOuterJoin(x.sel.stmt.FromClause)}
-	if it.rel != nil {
-		rec.Typ = it.rel.RowType
+	if it.Rel != nil {
+		rec.Typ = it.Rel.RowType
 	}
 	for _, c := range cols {
-		rec.Names = append(rec.Names, c.name)
-		rec.Fields = append(rec.Fields, c.expr)
+		rec.Names = append(rec.Names, c.Name)
+		rec.Fields = append(rec.Fields, c.Expr)
 	}
 	return rec
 }
 
 // qualifiedItem finds the table of a qualified name: table, schema.table or
 // database.schema.table.
-func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*nsItem, error) {
+func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*scoping.Item, error) {
 	schemaName := ""
 	if len(ids) > 1 {
 		schemaName = strings.ToLower(ids[len(ids)-2].Name)
 	}
 	id := ids[len(ids)-1]
-	it, err := x.sc.lookupItem(schemaName, id, loc)
+	it, err := x.sc.LookupItem(schemaName, id, loc)
 	if err != nil {
 		return nil, err
 	}
 	if it == nil {
-		return nil, x.sc.missingFrom(id, loc)
+		return nil, x.sc.MissingFrom(id, loc)
 	}
 	return it, nil
 }
@@ -338,7 +321,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		loc = l
 	}
 	if x.Pinot() {
-		return x.PinotCast(a, x.source().pinotTypeOf(t, c.TypeName), loc)
+		return x.PinotCast(a, x.source().PinotTypeOf(t, c.TypeName), loc)
 	}
 	return x.Coerce(a, t, true, loc)
 }
@@ -461,42 +444,21 @@ func (x *exprBinder) collate(c *pg.CollateClause) (plan.Expr, error) {
 	return e, nil
 }
 
-// valueFunction is a keyword that is a function: CURRENT_DATE, USER.
-type valueFunction struct{ name, call, cast string }
-
-var valueFunctions = map[pg.SQLValueFunctionOp]valueFunction{
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_DATE:        {"current_date", "now", "date"},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP:   {"current_timestamp", "now", ""},
-	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP:      {"localtimestamp", "now", "timestamp"},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME:        {"current_time", "now", "timetz"},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME_N:      {"current_time", "now", "timetz"},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP_N: {"current_timestamp", "now", "timestamptz"},
-	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP_N:    {"localtimestamp", "now", "timestamp"},
-	pg.SQLValueFunctionOp_SVFOP_LOCALTIME_N:         {"localtime", "now", "time"},
-	pg.SQLValueFunctionOp_SVFOP_LOCALTIME:           {"localtime", "now", "time"},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_USER:        {"current_user", "current_user", ""},
-	pg.SQLValueFunctionOp_SVFOP_USER:                {"user", "current_user", ""},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE:        {"current_role", "current_user", ""},
-	pg.SQLValueFunctionOp_SVFOP_SESSION_USER:        {"session_user", "session_user", ""},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_CATALOG:     {"current_catalog", "current_database", ""},
-	pg.SQLValueFunctionOp_SVFOP_CURRENT_SCHEMA:      {"current_schema", "current_schema", ""},
-}
-
 func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
 	loc := int(f.Location)
-	v, ok := valueFunctions[f.Op]
+	v, ok := sqltree.ValueFunctions[f.Op]
 	if !ok {
 		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
 	}
-	e, err := x.Call(v.call, nil, loc)
-	if err != nil || v.cast == "" {
+	e, err := x.Call(v.Call, nil, loc)
+	if err != nil || v.Cast == "" {
 		return e, err
 	}
-	t, _ := fn.ParseTypeName(v.cast)
+	t, _ := fn.ParseTypeName(v.Cast)
 	if e, err = x.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
 		return e, err
 	}
-	return x.Call(v.cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
+	return x.Call(v.Cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
 }
 
 // qualifiedInterval binds a cast to an interval type with fields or a precision.
@@ -516,12 +478,4 @@ func (x *exprBinder) qualifiedInterval(c *pg.TypeCast, q typecheck.IntervalQuali
 		e = norm.FoldOne(x.Ctx, e, false)
 	}
 	return e, err
-}
-
-// pinotTypeOf adjusts the target type of a cast: Pinot's FLOAT has 32 bits.
-func (src source) pinotTypeOf(t schema.Type, tn *pg.TypeName) schema.Type {
-	if ids := src.stmt.Idents(int(tn.Location)); t == schema.Float64 && len(ids) == 1 && strings.EqualFold(ids[0].Name, "float") {
-		return schema.Float32
-	}
-	return t
 }

@@ -13,31 +13,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// addItems adds FROM items to a scope and rejects duplicate names.
-func addItems(sc *scope, items []*nsItem) error {
-	for _, it := range items {
-		for _, o := range sc.items {
-			if it.relVisible && o.relVisible && it.name != "" && it.name == o.name && it.schema == o.schema {
-				return sqlerr.New(sqlerr.DuplicateAlias, "table name %q specified more than once", it.name)
-			}
-		}
-		sc.items = append(sc.items, it)
-	}
-	return nil
-}
-
 // fromItem binds an item of FROM. sc holds what LATERAL may see.
-func (b *binder) fromItem(n *pg.Node, sc *scope) (logical.FromItem, []*nsItem, error) {
+func (b *binder) fromItem(n *pg.Node, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	switch v := n.Node.(type) {
 	case *pg.Node_RangeVar:
-		return b.notePeriodScans(func() (logical.FromItem, []*nsItem, error) { return b.rangeVar(v.RangeVar, sc) })
+		return b.notePeriodScans(func() (logical.FromItem, []*scoping.Item, error) { return b.rangeVar(v.RangeVar, sc) })
 	case *pg.Node_RangeSubselect:
-		return b.notePeriodScans(func() (logical.FromItem, []*nsItem, error) { return b.rangeSubselect(v.RangeSubselect, sc) })
+		return b.notePeriodScans(func() (logical.FromItem, []*scoping.Item, error) { return b.rangeSubselect(v.RangeSubselect, sc) })
 	case *pg.Node_RangeFunction:
 		return b.rangeFunction(v.RangeFunction, sc)
 	case *pg.Node_JoinExpr:
@@ -45,19 +33,19 @@ func (b *binder) fromItem(n *pg.Node, sc *scope) (logical.FromItem, []*nsItem, e
 	case *pg.Node_RangeTableSample:
 		return b.tableSample(v.RangeTableSample, sc)
 	}
-	name, loc := b.source().constructName(n)
+	name, loc := b.source().ConstructName(n)
 	return nil, nil, sqlerr.Unsupported(strings.TrimPrefix(name, "the expression ") + " in FROM").At(loc)
 }
 
 // singleItem wraps a relation as a FROM item and a namespace entry.
-func singleItem(rel *logical.Relation, schemaName string) (logical.FromItem, []*nsItem, error) {
-	return &logical.RelItem{Rel: rel}, []*nsItem{{name: rel.Name, schema: schemaName, rel: rel, relVisible: true, colsVisible: true}}, nil
+func singleItem(rel *logical.Relation, schemaName string) (logical.FromItem, []*scoping.Item, error) {
+	return &logical.RelItem{Rel: rel}, []*scoping.Item{{Name: rel.Name, Schema: schemaName, Rel: rel, RelVisible: true, ColsVisible: true}}, nil
 }
 
-func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*nsItem, error) {
+func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	loc := int(r.Location)
 	if r.Schemaname == "" && r != b.stmt.Target {
-		if c := sc.lookupCTE(r.Relname); c != nil {
+		if c := sc.LookupCTE(r.Relname); c != nil {
 			if b.stmt.SnapshotOf(loc) != "" {
 				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT on a common table expression").At(loc).WithHint("Put the clause after the table names inside the expression, or at the end of the statement.")
 			}
@@ -67,7 +55,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*nsIte
 			return b.cteItem(c, r)
 		}
 	}
-	ids := b.source().tableIdents(r)
+	ids := b.source().TableIdents(r)
 	id := ids[len(ids)-1]
 	schemaName := ""
 	if len(ids) > 1 {
@@ -148,29 +136,6 @@ func (b *binder) searchesPublic() bool {
 	return b.Pinot() || b.opt.SearchPath == nil || slices.Contains(b.opt.SearchPath, "public")
 }
 
-// tableIdents recovers the original case and quoting of a table name from the query text.
-func (src source) tableIdents(r *pg.RangeVar) []sql.Ident {
-	var parts []string
-	for _, p := range []string{r.Catalogname, r.Schemaname, r.Relname} {
-		if p != "" {
-			parts = append(parts, p)
-		}
-	}
-	ids := src.stmt.Idents(int(r.Location))
-	if !src.sameNames(ids, parts) {
-		ids = nil
-		for _, p := range parts {
-			ids = append(ids, sql.Ident{Name: p, Quoted: true})
-		}
-	}
-	if src.pinot {
-		for i := range ids {
-			ids[i].Quoted = false
-		}
-	}
-	return ids
-}
-
 func (b *binder) undefinedTable(r *pg.RangeVar, id sql.Ident, schemaName string) error {
 	name := r.Relname
 	if schemaName != "" {
@@ -186,7 +151,7 @@ func (b *binder) undefinedTable(r *pg.RangeVar, id sql.Ident, schemaName string)
 	return e
 }
 
-func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, []*nsItem, error) {
+func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, []*scoping.Item, error) {
 	c.Refs++
 	b.periodScans += c.PeriodScans
 	rel := &logical.Relation{Name: c.Name, CTE: c}
@@ -200,7 +165,7 @@ func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, [
 	return singleItem(rel, "")
 }
 
-func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (logical.FromItem, []*nsItem, error) {
+func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	sel := r.Subquery.GetSelectStmt()
 	if sel == nil {
 		return nil, nil, sqlerr.Unsupported("this kind of subquery in FROM")
@@ -208,7 +173,7 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (logical.FromIt
 	outer := sc
 	if !r.Lateral {
 		// Earlier FROM items are not visible, but error messages mention them.
-		outer = &scope{parent: sc.parent, ctes: sc.ctes, pending: sc.items}
+		outer = &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Pending: sc.Items}
 	}
 	q, err := b.query(sel, outer)
 	if err != nil {
@@ -257,7 +222,7 @@ func (b *binder) functionRelation(f *pg.FuncCall) (*logical.Relation, error) {
 	return logical.NewTableRelation(found, name), nil
 }
 
-func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (logical.FromItem, []*nsItem, error) {
+func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	if rel, err := b.functionRelation(r.Functions[0].GetList().GetItems()[0].GetFuncCall()); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.Name = r.Alias.Aliasname
@@ -401,6 +366,6 @@ func (x *exprBinder) tableExpr(n *pg.Node) (*plan.Call, string, error) {
 	if !ok {
 		return nil, "", sqlerr.Unsupported("an expression in FROM").At(sqltree.NodeLoc(n))
 	}
-	name, _ := x.source().figureName(n)
+	name, _ := x.source().FigureName(n)
 	return c, name, nil
 }

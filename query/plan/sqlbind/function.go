@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
@@ -45,7 +46,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 	if name == "lookup" {
 		return x.lookUp(f)
 	}
-	if isHypothetical(f, name) {
+	if desugar.IsHypothetical(f, name) {
 		return x.hypothetical(f, name)
 	}
 	if _, ok := composedAggs[name]; ok {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // maxGroupingSets bounds what CUBE expands to.
@@ -247,8 +248,8 @@ func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
 	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
 		return nil, nil
 	}
-	id := sb.source().idents(c)[0]
-	if sb.source().virtualName(c) != "" {
+	id := sb.source().Idents(c)[0]
+	if sb.source().VirtualName(c) != "" {
 		return nil, nil
 	}
 	if sb.SingleStage() { // in Pinot, an alias takes precedence
@@ -256,7 +257,7 @@ func (sb *selectBinder) groupName(n *pg.Node) (plan.Expr, error) {
 			return e, nil
 		}
 	}
-	switch e, m := sb.sc.column(id, int(c.Location)); m {
+	switch e, m := sb.sc.Column(id, int(c.Location)); m {
 	case logical.NoMatch:
 		return sb.targetNamed(id, int(c.Location), "GROUP BY")
 	case logical.AmbiguousMatch:
@@ -271,100 +272,7 @@ func (sb *selectBinder) checkGrouping() error {
 	if !sb.body.Grouped {
 		return nil
 	}
-	return checkGrouped(sb.body)
-}
-
-// checkGrouped verifies that every column outside an aggregate is a group key. It adds the columns that
-// are functionally dependent on the keys to the keys.
-func checkGrouped(body *logical.SelectBody) error {
-	g := groupCheck{body: body, rels: map[*logical.Relation]bool{}}
-	logical.EachRelation(body.From, func(r *logical.Relation) { g.rels[r] = true })
-	for _, t := range body.Targets {
-		g.expr(t.Expr)
-	}
-	g.expr(body.Having)
-	g.expr(body.Qualify)
-	for _, k := range body.Order {
-		g.expr(k.Expr)
-	}
-	for _, e := range body.DistinctOn {
-		g.expr(e)
-	}
-	if g.err != nil {
-		return g.err
-	}
-	return nil
-}
-
-// groupCheck looks for columns that are not grouped by.
-type groupCheck struct {
-	body *logical.SelectBody
-	rels map[*logical.Relation]bool
-	err  error
-}
-
-func (g *groupCheck) expr(e plan.Expr) {
-	if e == nil || g.err != nil {
-		return
-	}
-	for _, x := range g.body.GroupBy {
-		if plan.SameExpr(x, e) {
-			return
-		}
-	}
-	switch x := e.(type) {
-	case *logical.AggExpr:
-		return
-	case *logical.ColumnVar:
-		g.column(x, "column \"%s.%s\" must appear in the GROUP BY clause or be used in an aggregate function")
-	case *logical.RecordExpr:
-		for _, f := range x.Fields {
-			g.expr(f)
-		}
-	case *logical.SubqueryExpr:
-		logical.EachQueryExpr(x.Query, func(e plan.Expr) {
-			if v, ok := e.(*logical.ColumnVar); ok && !g.grouped(v) {
-				g.column(v, "subquery uses ungrouped column \"%s.%s\" from outer query")
-			}
-		})
-	}
-	plan.EachChild(e, g.expr)
-}
-
-func (g *groupCheck) grouped(v *logical.ColumnVar) bool {
-	return slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool { return plan.SameExpr(x, v) })
-}
-
-func (g *groupCheck) column(v *logical.ColumnVar, format string) {
-	switch {
-	case !g.rels[v.Rel] || g.err != nil:
-	case g.functionallyDependent(v) || g.storedOfKey(v):
-		g.body.GroupBy = append(g.body.GroupBy, v)
-	default:
-		g.err = sqlerr.New(sqlerr.GroupingError, format, v.Rel.Name, v.Rel.Cols[v.Col].Name).At(v.Loc)
-	}
-}
-
-// functionallyDependent reports whether the group keys include the primary key of the column's
-// table.
-func (g *groupCheck) functionallyDependent(v *logical.ColumnVar) bool {
-	if g.body.GroupingSets != nil || v.Rel.Table == nil || v.Rel.Table.Table == nil || v.Rel.Temporal != nil || v.Rel.Events {
-		return false
-	}
-	t := v.Rel.Table.Table
-	if t.Config == nil || !t.Config.UniqueKey || len(t.Schema.PrimaryKey) == 0 {
-		return false
-	}
-	for _, name := range t.Schema.PrimaryKey {
-		at := t.Schema.Index(name)
-		if !slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool {
-			k, ok := x.(*logical.ColumnVar)
-			return ok && k.Rel == v.Rel && k.Rel.Cols[k.Col].Pseudo == "" && k.Rel.Cols[k.Col].Source == at
-		}) {
-			return false
-		}
-	}
-	return true
+	return typecheck.CheckGrouped(sb.body)
 }
 
 // sharedKey is a GROUP BY expression whose repetitions cannot be recognized after binding: two volatile
@@ -413,18 +321,9 @@ func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
 		return nil
 	}
 	for i := range x.sel.sharedKeys {
-		if key := &x.sel.sharedKeys[i]; x.source().sameExpr(key.syntax, n) {
+		if key := &x.sel.sharedKeys[i]; x.source().SameExpr(key.syntax, n) {
 			return key
 		}
 	}
 	return nil
-}
-
-// storedOfKey reports whether v is the undefaulted variant of a group key.
-func (g *groupCheck) storedOfKey(v *logical.ColumnVar) bool {
-	c := &v.Rel.Cols[v.Col]
-	return c.Stored && slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool {
-		k, ok := x.(*logical.ColumnVar)
-		return ok && k.Rel == v.Rel && k.Rel.Cols[k.Col].Pseudo == "" && k.Rel.Cols[k.Col].Source == c.Source
-	})
 }

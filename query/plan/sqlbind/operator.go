@@ -2,7 +2,6 @@ package sqlbind
 
 import (
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -10,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // operator binds an operator expression of any kind.
@@ -56,7 +54,7 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 		out, err := x.NullIf(operands.Share(left), right, loc)
 		return operands.Bind(out), err
 	}
-	if c := x.source().constantsAt(e.Rexpr); c != nil {
+	if c := x.source().ConstantsAt(e.Rexpr); c != nil {
 		return x.Comparisons(name, left, c, loc)
 	}
 	return x.Binary(name, left, right, loc)
@@ -70,7 +68,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return nil, err
 	}
 	nodes := e.Rexpr.GetList().GetItems()
-	if ext := x.source().integersAt(nodes); ext != nil {
+	if ext := x.source().IntegersAt(nodes); ext != nil {
 		if in := typecheck.NewIntegerIn(left, ext.Integers(), name == "<>"); in != nil {
 			return in, nil
 		}
@@ -154,62 +152,4 @@ func (x *exprBinder) between(e *pg.A_Expr) (plan.Expr, error) {
 		return &plan.Not{Arg: out}, nil
 	}
 	return out, nil
-}
-
-// integersAt returns the long integer IN list that the parser collapsed into its first element, or
-// nil.
-func (src source) integersAt(nodes []*pg.Node) *sql.Extension {
-	if len(src.stmt.Extensions) == 0 || len(nodes) != 1 {
-		return nil
-	}
-	ext, ok := src.stmt.Extensions[sqltree.NodeLoc(nodes[0])]
-	if !ok || ext.Kind != sql.ExtIntegers {
-		return nil
-	}
-	return &ext
-}
-
-// constantsAt returns the constants of a long chain of comparisons that the parser collapsed into
-// its first comparison, or nil.
-func (src source) constantsAt(constant *pg.Node) *sql.Constants {
-	if len(src.stmt.Extensions) == 0 {
-		return nil
-	}
-	return src.stmt.Extensions[sqltree.NodeLoc(constant)].Constants
-}
-
-// comparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
-// nil if the tree is incomplete.
-func (src source) comparableSyntax(s *pg.SubLink) *pg.SubLink {
-	if !src.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
-		return nil
-	}
-	return s
-}
-
-// isComplete reports whether a syntax tree fully describes its part of the statement. It may not if
-// the parser recorded extensions outside the tree. Only QUALIFY can be attributed to a subtree: it
-// is recorded at the first output of its SELECT.
-func (src source) isComplete(n *pg.Node) bool {
-	if len(src.stmt.Extensions) == 0 {
-		return true
-	}
-	for _, e := range src.stmt.Extensions {
-		if e.Kind != sql.ExtQualify {
-			return false
-		}
-	}
-	complete := true
-	sqltree.Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		if output, ok := m.Interface().(*pg.ResTarget); ok {
-			_, qualified := src.stmt.Extensions[int(output.Location)]
-			complete = complete && !qualified
-		}
-	})
-	return complete
-}
-
-// sameExpr reports whether two expressions have the same syntax.
-func (src source) sameExpr(x, y *pg.Node) bool {
-	return x == y || sqltree.SameSyntax(x, y) && src.isComplete(x) && src.isComplete(y)
 }

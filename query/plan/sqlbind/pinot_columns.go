@@ -2,7 +2,6 @@ package sqlbind
 
 import (
 	"slices"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -15,43 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// virtualColumns maps Pinot's virtual columns to pseudocolumns.
-var virtualColumns = map[string]struct {
-	name, pseudo string
-	typ          schema.Type
-}{
-	"segmentname": {"$segmentName", "_segment", schema.Text},
-	"docid":       {"$docId", "_row", schema.Int32},
-	"partitionid": {"$partitionId", "_partition", schema.Text},
-}
-
-// virtualName returns the name of a $column without the $, or "" for other columns. In an unquoted
-// name, the $ was replaced with an underscore before parsing.
-func (src source) virtualName(c *pg.ColumnRef) string {
-	if column, g, ok := src.truncatedName(c); ok {
-		return strings.ToLower(column + "$" + g.String())
-	}
-	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
-	if !src.pinot || len(name) < 2 || name[0] != '$' && !(name[0] == '_' && src.stmt.DollarAt(int(c.Location))) {
-		return ""
-	}
-	return strings.ToLower(name[1:])
-}
-
-// truncatedName recognises $ts$DAY, which is the column ts truncated to days.
-func (src source) truncatedName(c *pg.ColumnRef) (column string, g schema.Granularity, ok bool) {
-	name := c.Fields[len(c.Fields)-1].GetString_().GetSval()
-	if !src.pinot || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
-		return "", 0, false
-	}
-	ids := src.idents(c) // original case
-	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
-}
-
 // virtualColumn binds a Pinot virtual column such as $segmentName. It returns nil for other names.
 func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (plan.Expr, error) {
-	name, loc := x.source().virtualName(c), int(c.Location)
-	if column, g, ok := x.source().truncatedName(c); ok {
+	name, loc := x.source().VirtualName(c), int(c.Location)
+	if column, g, ok := x.source().TruncatedName(c); ok {
 		ref := &pg.ColumnRef{Fields: append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(column)), Location: -1}
 		truncated := sqltree.ScalarCall("datetrunc", c.Location, sqltree.TextNode(g.String(), -1), &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: ref}})
 		e, err := x.expr(sqltree.CallNode(sqltree.ScalarCall("totimestamp", c.Location, sqltree.CallNode(truncated))))
@@ -60,16 +26,16 @@ func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (plan.Expr, error) {
 	if name == "hostname" {
 		return nil, sqlerr.Unsupported("column $hostName").At(loc).WithHint("Query system.segments to see which servers host a segment.")
 	}
-	v, ok := virtualColumns[name]
+	v, ok := sqltree.VirtualColumns[name]
 	if !ok {
 		return nil, nil
 	}
-	fields := append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(v.pseudo))
+	fields := append(slices.Clone(c.Fields[:len(c.Fields)-1]), sqltree.StringNode(v.Pseudo))
 	e, err := x.columnRef(&pg.ColumnRef{Fields: fields, Location: -1})
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
-	return x.Coerce(e, v.typ, true, loc)
+	return x.Coerce(e, v.Typ, true, loc)
 }
 
 // pinotAlias returns the aggregate output with the given alias, or nil. In Pinot's HAVING and ORDER

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
@@ -28,14 +29,14 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (plan.Expr, error
 	if f.Over != nil || f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 {
 		return nil, nil
 	}
-	if n := sqltree.PinotSyntax(name, f.Args, f.Location); n != nil {
-		if sqltree.PinotOperators[name] != "" {
+	if n := desugar.PinotSyntax(name, f.Args, f.Location); n != nil {
+		if desugar.PinotOperators[name] != "" {
 			defer func(before int) { x.chained = before }(x.chained)
-			if x.chained += len(f.Args) - 1; x.chained > sqltree.MaxChained {
-				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", sqltree.MaxChained).At(loc)
+			if x.chained += len(f.Args) - 1; x.chained > desugar.MaxChained {
+				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", desugar.MaxChained).At(loc)
 			}
 		}
-		if sqltree.PinotOperators[name] == "/" {
+		if desugar.PinotOperators[name] == "/" {
 			return x.divide(f)
 		}
 		return x.expr(n)

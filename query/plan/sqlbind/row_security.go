@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -42,7 +43,7 @@ type securityState struct {
 	reads              []uint32
 	unchecked          []plan.SideEffect // calls with side effects that no Guard checked
 	storedReads        int               // number of references to stored tables
-	leaks              analysis
+	leaks              rls.Analysis
 	hides, policyReads bool // as in Result
 }
 
@@ -96,7 +97,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	if len(b.restricted)+len(b.barriers) == 0 {
 		return nil
 	}
-	leaky := b.leaks.leakyConditions(q)
+	leaky := b.leaks.LeakyConditions(q)
 	for i := 0; i < len(b.restricted); i++ { // policies may read restricted tables
 		x := b.restricted[i]
 		uses := logical.CountUses(q)
@@ -153,9 +154,9 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.Use
 		if err != nil {
 			return err
 		}
-		plain := b.leaks.plainPolicy(b.Dialect, cond)
+		plain := b.leaks.PlainPolicy(b.Dialect, cond)
 		if !plain && leaky {
-			if sets := rls.WithSets(cond, inner); b.leaks.plainPolicy(b.Dialect, rls.WithoutSets(sets)) {
+			if sets := rls.WithSets(cond, inner); b.leaks.PlainPolicy(b.Dialect, rls.WithoutSets(sets)) {
 				cond, plain = sets, true
 			}
 		}
@@ -178,7 +179,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.Use
 // makeBarrier makes a subquery a security barrier. leaky is true if the statement has predicates
 // that are not leakproof.
 func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
-	b.leaks.addBarrier()
+	b.leaks.AddBarrier()
 	b.hides = true
 	sub.Barrier, sub.Fenced = true, leaky
 }
@@ -220,7 +221,7 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 	}
 	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
 	// fail.
-	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.plainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
+	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.Table.Qualifier())
 	}
 	return plan.FoldLogic(append(all, own...), false), nil
@@ -230,14 +231,14 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 // UTC, sees stored NULLs, and reads the current state of other tables.
 func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*exprBinder, *pg.Node) (plan.Expr, error)) (out plan.Expr, err error) {
 	space, name := schema.SplitSchema(rel.Table.Definition().Name)
-	row := &nsItem{name: name, schema: space, relVisible: true, colsVisible: true}
+	row := &scoping.Item{Name: name, Schema: space, RelVisible: true, ColsVisible: true}
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		i := rel.Table.Definition().Schema.IndexID(id)
 		if i < 0 {
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s references column %q, which does not exist", rule.What, name, rule.Reads[id]).
 				WithHint("The owner of the table or an administrator can change or drop it.")
 		}
-		row.cols = append(row.cols, nsCol{name: rule.Reads[id], expr: rel.Ref(rel.StoredColumn(i), -1)})
+		row.Cols = append(row.Cols, scoping.Column{Name: rule.Reads[id], Expr: rel.Ref(rel.StoredColumn(i), -1)})
 	}
 	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, b.storedReads
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
@@ -247,7 +248,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = &plain, "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
 		b.Dialect, b.PinotRules, b.opt.SystemTime = fn.Postgres, plan.PinotRules{}, nil
-		x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{row}}, clause: "policy expressions"}
+		x := &exprBinder{binder: b, sc: &scoping.Scope{Items: []*scoping.Item{row}}, clause: "policy expressions"}
 		out, err = bind(x, sel.TargetList[0].GetResTarget().GetVal())
 		return err
 	})
@@ -269,8 +270,8 @@ func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked u
 	if err != nil {
 		return nil, err
 	}
-	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{item}}, Targets: []logical.Target{{Name: logical.NoName, Expr: e}}}
-	bound := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: logical.NoName, Typ: e.Type()}}}
+	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{item}}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: e}}}
+	bound := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}}
 	if err := b.applyRestrictions(bound); err != nil {
 		return nil, err
 	}
@@ -302,76 +303,3 @@ func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, er
 	})
 	return rule, simple, err
 }
-
-// evaluatedAhead is the callback for Leakproof. It accepts a per-execution constant
-// and queues it for evaluation before any row is read, so that a failure does not depend on the
-// data.
-func (a *analysis) evaluatedAhead(e plan.Expr) bool {
-	if !norm.FoldsAtBind(e) {
-		return false
-	}
-	a.ahead = append(a.ahead, e)
-	return true
-}
-
-// plainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
-// equality between columns is not, because it can become a join predicate.
-func (a *analysis) plainPolicy(d fn.Dialect, cond plan.Expr) bool {
-	joinable := func(c plan.Expr) bool {
-		call, ok := c.(*plan.Call)
-		return ok && call.Fn.Name == "=" && !norm.FoldsAtBind(call.Args[0]) && !norm.FoldsAtBind(call.Args[1])
-	}
-	return norm.LeafSafe(cond, d) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && rls.Leakproof(cond, a.evaluatedAhead)
-}
-
-// leakyConditions reports whether the statement has a non-leakproof expression outside its final
-// outputs. It collects the constants of those expressions in a.passing.
-func (a *analysis) leakyConditions(q *logical.Query) bool {
-	before := a.ahead
-	defer func() { a.passing, a.ahead = slices.Clone(a.ahead[len(before):]), before }()
-	leaky := false
-	var given func(e plan.Expr) bool
-	var visit func(q *logical.Query)
-	check := func(e *plan.Expr) { leaky = !rls.Leakproof(*e, given) || leaky }
-	visit = func(q *logical.Query) { q.EachSlot(check); q.EachNested(visit) }
-	given = func(e plan.Expr) bool {
-		if s, ok := e.(*logical.SubqueryExpr); ok && s.Kind != plan.SubqueryScalar {
-			visit(s.Query)
-			return s.Arg == nil || rls.Leakproof(s.Arg, given)
-		}
-		return a.evaluatedAhead(e)
-	}
-	top, ok := q.Body.(*logical.SelectBody)
-	if !ok {
-		visit(q)
-		return leaky
-	}
-	outputs := map[*plan.Expr]bool{}
-	for i := range top.Targets {
-		outputs[&top.Targets[i].Expr] = true
-	}
-	for i := range top.Order {
-		outputs[&top.Order[i].Expr] = true
-	}
-	logical.SlotList(top.GroupBy, func(e *plan.Expr) { outputs[e] = true })
-	q.EachSlot(func(e *plan.Expr) {
-		if !outputs[e] || plan.Contains(*e, func(x plan.Expr) bool { _, sub := x.(*logical.SubqueryExpr); return sub }) {
-			check(e)
-		}
-	})
-	q.EachNested(visit)
-	return leaky
-}
-
-// analysis classifies the expressions of one statement before parameters are known. The zero value is
-// ready to use.
-type analysis struct {
-	// ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
-	// before it reads a row.
-	ahead []plan.Expr
-	// passing holds the constants of the statement's predicates. They matter only if there is a barrier.
-	passing []plan.Expr
-}
-
-// addBarrier records that the statement has a security barrier, into which its predicates may be pushed.
-func (a *analysis) addBarrier() { a.ahead, a.passing = append(a.ahead, a.passing...), nil }

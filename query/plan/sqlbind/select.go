@@ -12,21 +12,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // query binds a query in the scope outer, which may be nil. Untyped literal columns stay untyped
 // until ResolveUnknownColumns.
-func (b *binder) query(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
+func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, error) {
 	sc := outer
 	var ctes []*logical.CTEDef
 	if s.WithClause != nil {
-		sc = &scope{parent: outer}
+		sc = &scoping.Scope{Parent: outer}
 		if err := b.with(s.WithClause, sc); err != nil {
 			return nil, err
 		}
-		ctes = sc.ctes
+		ctes = sc.CTEs
 	}
 	if err := rejectClauses(s); err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func lockingConflict(s *pg.SelectStmt) string {
 	return ""
 }
 
-func (b *binder) queryBody(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
+func (b *binder) queryBody(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
 	switch {
 	case s.Op == pg.SetOperation_SETOP_UNION, s.Op == pg.SetOperation_SETOP_INTERSECT, s.Op == pg.SetOperation_SETOP_EXCEPT:
 		return b.setOperation(s, sc)
@@ -83,8 +84,8 @@ func (b *binder) queryBody(s *pg.SelectStmt, sc *scope) (*logical.Query, error) 
 }
 
 // limits binds LIMIT and OFFSET.
-func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scope) error {
-	x := exprBinder{binder: b, sc: &scope{parent: sc}, clause: "LIMIT"}
+func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scoping.Scope) error {
+	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc}, clause: "LIMIT"}
 	var err error
 	if s.LimitCount != nil && !s.LimitCount.GetAConst().GetIsnull() {
 		if q.Limit, err = x.rowCount(s.LimitCount); err != nil {
@@ -139,7 +140,7 @@ func (x *exprBinder) limitOffset(e sql.Extension) (plan.Expr, error) {
 // selectBinder binds one SELECT.
 type selectBinder struct {
 	*binder
-	sc      *scope
+	sc      *scoping.Scope
 	stmt    *pg.SelectStmt
 	body    *logical.SelectBody
 	cols    []logical.OutputColumn
@@ -162,12 +163,12 @@ type selectBinder struct {
 	hasAggs, hasWindows, hasSets, hasGrouping bool
 }
 
-func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
+func (b *binder) selectQuery(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, error) {
 	sb := &selectBinder{
-		binder: b, sc: &scope{parent: outer}, stmt: s,
+		binder: b, sc: &scoping.Scope{Parent: outer}, stmt: s,
 		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: map[string]*windowDef{},
 	}
-	sb.sc.owner = sb
+	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping, sb.checkGrouping, sb.groupRefs,
@@ -192,7 +193,7 @@ func (sb *selectBinder) from() error {
 		if err != nil {
 			return err
 		}
-		if err := addItems(sb.sc, names); err != nil {
+		if err := scoping.AddItems(sb.sc, names); err != nil {
 			return err
 		}
 		sb.body.From.Items = append(sb.body.From.Items, item)
@@ -223,7 +224,7 @@ func (sb *selectBinder) targets() error {
 		}
 		if star != nil {
 			for _, c := range star {
-				sb.addTarget(c.name, c.expr, nil)
+				sb.addTarget(c.Name, c.Expr, nil)
 			}
 			continue
 		}
@@ -250,14 +251,14 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 	if plan.IsElement(e) {
 		e = e.(*plan.Call).Args[0]
 	}
-	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.source().virtualName(rt.Val.GetColumnRef()) == "" {
+	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.source().VirtualName(rt.Val.GetColumnRef()) == "" {
 		// The alias of a join or of a function can refer to a column by another name.
-		written, _ := sb.source().figureName(rt.Val)
+		written, _ := sb.source().FigureName(rt.Val)
 		if name := v.Rel.Cols[v.Col].Name; strings.EqualFold(name, written) {
 			return name
 		}
 	}
-	return sb.source().targetName(rt.Val)
+	return sb.source().TargetName(rt.Val)
 }
 
 func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
@@ -267,7 +268,7 @@ func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
 }
 
 // expandStar returns the columns of *, t.* or (row).*; nil for anything else.
-func (sb *selectBinder) expandStar(n *pg.Node) ([]nsCol, error) {
+func (sb *selectBinder) expandStar(n *pg.Node) ([]scoping.Column, error) {
 	if c := n.GetColumnRef(); c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil {
 		return sb.expandColumns(c)
 	}
@@ -289,32 +290,32 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]nsCol, error) {
 	if !ok {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "type %s is not composite", e.Type()).At(sqltree.NodeLoc(n))
 	}
-	out := make([]nsCol, len(r.Fields))
+	out := make([]scoping.Column, len(r.Fields))
 	for i := range out {
-		out[i] = nsCol{name: r.Names[i], expr: r.Fields[i]}
+		out[i] = scoping.Column{Name: r.Names[i], Expr: r.Fields[i]}
 	}
 	return out, nil
 }
 
-func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]nsCol, error) {
+func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]scoping.Column, error) {
 	loc := int(c.Location)
-	out := []nsCol{}
+	out := []scoping.Column{}
 	if len(c.Fields) == 1 {
 		if len(sb.stmt.FromClause) == 0 {
 			return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT * with no tables specified is not valid").At(loc)
 		}
-		for _, it := range sb.sc.items {
-			if it.colsVisible {
-				out = append(out, it.columns(loc)...)
+		for _, it := range sb.sc.Items {
+			if it.ColsVisible {
+				out = append(out, it.Columns(loc)...)
 			}
 		}
 		return out, nil
 	}
-	it, err := sb.exprs("the select list").qualifiedItem(sb.source().idents(c), loc)
+	it, err := sb.exprs("the select list").qualifiedItem(sb.source().Idents(c), loc)
 	if err != nil {
 		return nil, err
 	}
-	return append(out, it.columns(loc)...), nil
+	return append(out, it.Columns(loc)...), nil
 }
 
 func (sb *selectBinder) having() error {
@@ -390,7 +391,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 		return e, err
 	}
 	if c := n.GetColumnRef(); c != nil && len(c.Fields) == 1 && c.Fields[0].GetAStar() == nil {
-		e, err := sb.targetNamed(sb.source().idents(c)[0], sqltree.NodeLoc(n), clause)
+		e, err := sb.targetNamed(sb.source().Idents(c)[0], sqltree.NodeLoc(n), clause)
 		if e != nil || err != nil {
 			return e, err
 		}
@@ -398,12 +399,12 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 	x := sb.exprs(clause)
 	x.aggs, x.windows, x.sets, x.outputs = true, true, true, sb.Pinot()
 	e, err := x.expr(n)
-	if err != nil || !logical.HasVolatile(e) && !logical.HasSubExpr(e) {
+	if err != nil || !logical.HasVolatile(e) && !logical.HasSubquery(e) {
 		return e, err
 	}
 	// A key that repeats an output means that output, not another call.
 	for i, output := range sb.nodes {
-		if output != nil && sb.source().sameExpr(output, n) {
+		if output != nil && sb.source().SameExpr(output, n) {
 			return sb.typedTarget(i)
 		}
 	}

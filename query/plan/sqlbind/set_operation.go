@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
@@ -22,7 +23,7 @@ var setKinds = map[pg.SetOperation]plan.SetOpKind{
 var setNames = [...]string{"UNION", "INTERSECT", "EXCEPT"}
 
 // setOperation binds UNION, INTERSECT or EXCEPT.
-func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
+func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
 	body := &logical.SetBody{Kind: setKinds[s.Op], All: s.All}
 	var err error
 	if body.Left, err = b.query(s.Larg, sc); err != nil {
@@ -109,7 +110,7 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sqltree.NodeLoc(n)).
 			WithHint("Use the name or position of an output column, or move the query into a FROM clause.")
 	}
-	id := b.source().idents(c)[0]
+	id := b.source().Idents(c)[0]
 	i, m := logical.FindName(len(q.Cols), func(i int) (string, bool) { return q.Cols[i].Name, true }, id)
 	switch m {
 	case logical.NoMatch:
@@ -121,8 +122,8 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 }
 
 // values binds VALUES.
-func (b *binder) values(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
-	x := exprBinder{binder: b, sc: &scope{parent: sc}, clause: "VALUES"}
+func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
+	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc}, clause: "VALUES"}
 	body := &logical.ValuesBody{}
 	for _, n := range s.ValuesLists {
 		nodes := n.GetList().GetItems()

@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -12,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -32,62 +33,6 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
 	return c.Functions(space, name)
 }
 
-// pickFunction chooses an overload and returns the arguments in parameter order. It prefers exact
-// types, and then overloads that need no defaults.
-func pickFunction(list []*plan.Function, args []plan.Expr, names []string) (*plan.Function, []plan.Expr) {
-	for _, exact := range []bool{true, false} {
-		for _, whole := range []bool{true, false} {
-			for _, f := range list {
-				if whole != (len(f.Args) == len(args)) {
-					continue
-				}
-				if out := arrangeArgs(f, args, names); out != nil && takes(f, out, exact) {
-					return f, out
-				}
-			}
-		}
-	}
-	return nil, nil
-}
-
-// arrangeArgs puts positional and named arguments in parameter order, with nil for defaults. It
-// returns nil if they do not fit f.
-func arrangeArgs(f *plan.Function, args []plan.Expr, names []string) []plan.Expr {
-	if len(args) > len(f.Args) {
-		return nil
-	}
-	out := make([]plan.Expr, len(f.Args))
-	for i, a := range args {
-		at := i
-		if names[i] != "" {
-			at = slices.IndexFunc(f.Args, func(p plan.FunctionArg) bool { return p.Name == names[i] })
-		}
-		if at < 0 || out[at] != nil {
-			return nil
-		}
-		out[at] = a
-	}
-	for i, a := range out {
-		if a == nil && f.Args[i].Default == nil {
-			return nil
-		}
-	}
-	return out
-}
-
-func takes(f *plan.Function, args []plan.Expr, exact bool) bool {
-	for i, a := range args {
-		if a == nil {
-			continue
-		}
-		from, to := a.Type(), f.Args[i].Type
-		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !fn.CanCast(from, to, false)) {
-			return false
-		}
-	}
-	return true
-}
-
 // functionArgs binds the arguments of a call and picks the function.
 func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.Function, []plan.Expr, error) {
 	loc := int(f.Location)
@@ -99,7 +44,7 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 	if err != nil {
 		return nil, nil, err
 	}
-	fun, args := pickFunction(list, given, names)
+	fun, args := typecheck.PickFunction(list, given, names)
 	if fun == nil {
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist for the given %d arguments", name, len(given)).At(loc)
 		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
@@ -141,7 +86,7 @@ func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []strin
 // defaultArg binds the default of a parameter.
 func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err error) {
 	err = x.withinFunction(f, f.Args[i].Default, func(sel *pg.SelectStmt) error {
-		value := exprBinder{binder: x.binder, sc: &scope{}, clause: "a parameter default"}
+		value := exprBinder{binder: x.binder, sc: &scoping.Scope{}, clause: "a parameter default"}
 		out, err = value.expr(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})
@@ -149,14 +94,14 @@ func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err err
 }
 
 // argScope returns the scope that resolves parameter names to arguments.
-func argScope(f *plan.Function, args []plan.Expr) *scope {
-	it := &nsItem{name: f.Name, relVisible: true, colsVisible: true}
+func argScope(f *plan.Function, args []plan.Expr) *scoping.Scope {
+	it := &scoping.Item{Name: f.Name, RelVisible: true, ColsVisible: true}
 	for i, a := range f.Args {
 		if a.Name != "" {
-			it.cols = append(it.cols, nsCol{name: a.Name, expr: args[i]})
+			it.Cols = append(it.Cols, scoping.Column{Name: a.Name, Expr: args[i]})
 		}
 	}
-	return &scope{items: []*nsItem{it}}
+	return &scoping.Scope{Items: []*scoping.Item{it}}
 }
 
 // inline expands a call of a scalar SQL function.

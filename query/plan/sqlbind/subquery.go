@@ -163,8 +163,8 @@ func withCTE(c *logical.CTEDef, e plan.Expr) plan.Expr {
 	if c == nil {
 		return e
 	}
-	body := &logical.SelectBody{From: &logical.FromGroup{}, Targets: []logical.Target{{Name: logical.NoName, Expr: e}}}
-	q := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: logical.NoName, Typ: e.Type()}}, CTEs: []*logical.CTEDef{c}}
+	body := &logical.SelectBody{From: &logical.FromGroup{}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: e}}}
+	q := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}, CTEs: []*logical.CTEDef{c}}
 	return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: e.Type()}
 }
 
@@ -205,7 +205,7 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (plan.Expr, error) {
 		return nil, err
 	}
 	if s.SubLinkType == pg.SubLinkType_EXISTS_SUBLINK {
-		return &logical.SubqueryExpr{Kind: plan.SubqueryExists, Query: q, Typ: schema.Bool, Syntax: x.source().comparableSyntax(s), Scope: x.sc}, nil
+		return &logical.SubqueryExpr{Kind: plan.SubqueryExists, Query: q, Typ: schema.Bool, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
 	}
 	if err := x.ResolveUnknownColumns(q, loc); err != nil {
 		return nil, err
@@ -220,9 +220,9 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (plan.Expr, error) {
 		cols = q.VisibleCols()
 		if s.SubLinkType == pg.SubLinkType_ARRAY_SUBLINK {
 			t, err := typecheck.ArrayOf(cols[0].Typ, loc)
-			return &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: q, Typ: t, Syntax: x.source().comparableSyntax(s), Scope: x.sc}, err
+			return &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: q, Typ: t, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, err
 		}
-		return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: cols[0].Typ, Syntax: x.source().comparableSyntax(s), Scope: x.sc}, nil
+		return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: cols[0].Typ, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
 	case pg.SubLinkType_ANY_SUBLINK, pg.SubLinkType_ALL_SUBLINK:
 		return x.quantifiedQuery(s, q, direct)
 	}
@@ -273,5 +273,5 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct boo
 	if s.SubLinkType == pg.SubLinkType_ALL_SUBLINK {
 		kind = plan.SubqueryAll
 	}
-	return &logical.SubqueryExpr{Kind: kind, Query: q, Arg: arg, Op: &logical.OpInfo{Fn: f, Right: castTo[1]}, Typ: schema.Bool, Syntax: x.source().comparableSyntax(s), Scope: x.sc}, nil
+	return &logical.SubqueryExpr{Kind: kind, Query: q, Arg: arg, Op: &logical.OpInfo{Fn: f, Right: castTo[1]}, Typ: schema.Bool, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
@@ -20,7 +21,7 @@ const (
 )
 
 // tableSample binds a table with TABLESAMPLE.
-func (b *binder) tableSample(r *pg.RangeTableSample, sc *scope) (logical.FromItem, []*nsItem, error) {
+func (b *binder) tableSample(r *pg.RangeTableSample, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	item, names, err := b.fromItem(r.Relation, sc)
 	if err != nil {
 		return nil, nil, err
@@ -61,8 +62,8 @@ func (b *binder) tableSample(r *pg.RangeTableSample, sc *scope) (logical.FromIte
 }
 
 // sampleNumber reads an argument, which must be known when the statement is planned.
-func (b *binder) sampleNumber(n *pg.Node, sc *scope, code, null string) (float64, error) {
-	x := exprBinder{binder: b, sc: &scope{parent: sc.parent, ctes: sc.ctes}, clause: "TABLESAMPLE"}
+func (b *binder) sampleNumber(n *pg.Node, sc *scoping.Scope, code, null string) (float64, error) {
+	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs}, clause: "TABLESAMPLE"}
 	e, err := x.expr(n)
 	if err == nil {
 		e, err = x.Coerce(e, schema.Float64, true, sqltree.NodeLoc(n))

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -25,7 +26,7 @@ type timeDefaults struct {
 
 // withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
 // sc holds the left side of the enclosing join.
-func (b *binder) withTimes(found *plan.Relation, loc int, sc *scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+func (b *binder) withTimes(found *plan.Relation, loc int, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
 	own := b.stmt.TimesOf(loc)
 	if own == nil {
 		return bind()
@@ -97,7 +98,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 		if p.from.Node == nil {
 			continue
 		}
-		x := exprBinder{binder: b, sc: &scope{}, clause: what}
+		x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: what}
 		loc := sqltree.NodeLoc(p.from.Node)
 		e, err := x.expr(p.from.Node)
 		if err == nil {
@@ -186,16 +187,16 @@ func (x *exprBinder) hidesValidTime(col *pg.Node) bool {
 	if len(fields) == 0 {
 		return false
 	}
-	it, _ := x.sc.item("", sql.Ident{Name: fields[0].GetString_().GetSval(), Quoted: true})
-	return it != nil && it.rel != nil && it.rel.ReadsTemporal
+	it, _ := x.sc.Item("", sql.Ident{Name: fields[0].GetString_().GetSval(), Quoted: true})
+	return it != nil && it.Rel != nil && it.Rel.ReadsTemporal
 }
 
 // notePeriodScans binds a relation of FROM and sets its ReadsTemporal.
-func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*nsItem, error)) (logical.FromItem, []*nsItem, error) {
+func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*scoping.Item, error)) (logical.FromItem, []*scoping.Item, error) {
 	before := b.periodScans
 	item, names, err := bind()
 	if err == nil && b.periodScans > before {
-		names[0].rel.ReadsTemporal = true
+		names[0].Rel.ReadsTemporal = true
 	}
 	return item, names, err
 }

@@ -50,10 +50,6 @@ func OperatorNode(kind pg.A_Expr_Kind, op string, left, right *pg.Node, loc int3
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: kind, Name: []*pg.Node{StringNode(op)}, Lexpr: left, Rexpr: right, Location: loc}}}
 }
 
-func listNode(items []*pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: items}}}
-}
-
 func CallNode(f *pg.FuncCall) *pg.Node { return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: f}} }
 
 func ScalarCall(name string, loc int32, args ...*pg.Node) *pg.FuncCall {

@@ -1,4 +1,4 @@
-package sqlbind
+package sqltree
 
 import (
 	"cmp"
@@ -8,35 +8,33 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// targetName is the name of an output column without an alias, by PostgreSQL's
+// TargetName is the name of an output column without an alias, by PostgreSQL's
 // rules; in the Pinot dialect expressions are named by their text, as Pinot
 // does.
-func (src source) targetName(n *pg.Node) string {
-	if src.pinot {
+func (src Source) TargetName(n *pg.Node) string {
+	if src.Pinot {
 		if s, ok := src.pinotName(n); ok {
 			return s
 		}
 	}
-	if s, strength := src.figureName(n); strength > 0 {
+	if s, strength := src.FigureName(n); strength > 0 {
 		return s
 	}
-	return logical.NoName
+	return NoName
 }
 
-// figureName derives a column name from an expression, like PostgreSQL's FigureColname. The
+// FigureName derives a column name from an expression, like PostgreSQL's FigureColname. The
 // strength is 2 for a column or function, 1 for a type or construct, and 0 for no name.
-func (src source) figureName(n *pg.Node) (string, int) {
+func (src Source) FigureName(n *pg.Node) (string, int) {
 	if n == nil {
 		return "", 0
 	}
 	switch x := n.Node.(type) {
 	case *pg.Node_ColumnRef:
-		if parts := sqltree.NameParts(x.ColumnRef.Fields); len(parts) > 0 {
+		if parts := NameParts(x.ColumnRef.Fields); len(parts) > 0 {
 			return parts[len(parts)-1], 2
 		}
 	case *pg.Node_AIndirection:
@@ -45,9 +43,9 @@ func (src source) figureName(n *pg.Node) (string, int) {
 				return s.Sval, 2
 			}
 		}
-		return src.figureName(x.AIndirection.Arg)
+		return src.FigureName(x.AIndirection.Arg)
 	case *pg.Node_FuncCall:
-		parts := sqltree.NameParts(x.FuncCall.Funcname)
+		parts := NameParts(x.FuncCall.Funcname)
 		return parts[len(parts)-1], 2
 	case *pg.Node_GroupingFunc:
 		return "grouping", 2
@@ -56,18 +54,18 @@ func (src source) figureName(n *pg.Node) (string, int) {
 			return "nullif", 2
 		}
 	case *pg.Node_TypeCast:
-		if s, k := src.figureName(x.TypeCast.Arg); k > 1 {
+		if s, k := src.FigureName(x.TypeCast.Arg); k > 1 {
 			return s, k
 		}
-		if parts := sqltree.NameParts(x.TypeCast.TypeName.Names); len(parts) > 0 {
+		if parts := NameParts(x.TypeCast.TypeName.Names); len(parts) > 0 {
 			return parts[len(parts)-1], 1
 		}
 	case *pg.Node_CollateClause:
-		return src.figureName(x.CollateClause.Arg)
+		return src.FigureName(x.CollateClause.Arg)
 	case *pg.Node_SubLink:
 		return src.subLinkName(x.SubLink)
 	case *pg.Node_CaseExpr:
-		if s, k := src.figureName(x.CaseExpr.Defresult); k > 1 {
+		if s, k := src.FigureName(x.CaseExpr.Defresult); k > 1 {
 			return s, k
 		}
 		return "case", 1
@@ -83,14 +81,14 @@ func (src source) figureName(n *pg.Node) (string, int) {
 		}
 		return "greatest", 2
 	case *pg.Node_SqlvalueFunction:
-		if s, ok := valueFunctions[x.SqlvalueFunction.Op]; ok {
+		if s, ok := ValueFunctions[x.SqlvalueFunction.Op]; ok {
 			return s.name, 2
 		}
 	}
 	return "", 0
 }
 
-func (src source) subLinkName(s *pg.SubLink) (string, int) {
+func (src Source) subLinkName(s *pg.SubLink) (string, int) {
 	switch s.SubLinkType {
 	case pg.SubLinkType_EXISTS_SUBLINK:
 		return "exists", 2
@@ -109,7 +107,7 @@ func (src source) subLinkName(s *pg.SubLink) (string, int) {
 			if t.Name != "" {
 				return t.Name, 2
 			}
-			return src.figureName(t.Val)
+			return src.FigureName(t.Val)
 		}
 	}
 	return "", 0
@@ -117,16 +115,16 @@ func (src source) subLinkName(s *pg.SubLink) (string, int) {
 
 // pinotName prints simple expressions as Pinot's header does: count(*),
 // sum(price).
-func (src source) pinotName(n *pg.Node) (string, bool) {
+func (src Source) pinotName(n *pg.Node) (string, bool) {
 	switch x := n.GetNode().(type) {
 	case *pg.Node_ColumnRef:
-		if v, ok := virtualColumns[src.virtualName(x.ColumnRef)]; ok {
+		if v, ok := VirtualColumns[src.VirtualName(x.ColumnRef)]; ok {
 			return v.name, true
 		}
-		if column, g, ok := src.truncatedName(x.ColumnRef); ok {
+		if column, g, ok := src.TruncatedName(x.ColumnRef); ok {
 			return "$" + column + "$" + g.String(), true
 		}
-		ids := src.idents(x.ColumnRef)
+		ids := src.Idents(x.ColumnRef)
 		if len(ids) == 0 {
 			return "", false
 		}
@@ -136,31 +134,31 @@ func (src source) pinotName(n *pg.Node) (string, bool) {
 			return "null", true
 		}
 		s := sql.ConstText(x.AConst)
-		if x.AConst.GetSval() != nil || src.singleStage {
+		if x.AConst.GetSval() != nil || src.SingleStage {
 			s = "'" + s + "'"
 		}
 		return s, true
 	case *pg.Node_FuncCall:
 		return src.pinotCallName(x.FuncCall)
 	case *pg.Node_CaseExpr:
-		if src.singleStage {
+		if src.SingleStage {
 			return src.pinotCaseName(x.CaseExpr), true
 		}
 	case *pg.Node_BoolExpr:
-		if src.singleStage {
+		if src.SingleStage {
 			return src.pinotListName(logicWords[x.BoolExpr.Boolop], x.BoolExpr.Args)
 		}
 	case *pg.Node_TypeCast:
 		arg, ok := src.pinotName(x.TypeCast.Arg)
-		if ids := src.stmt.Idents(int(x.TypeCast.TypeName.Location)); len(ids) == 1 && src.singleStage {
+		if ids := src.Stmt.Idents(int(x.TypeCast.TypeName.Location)); len(ids) == 1 && src.SingleStage {
 			return "cast(" + arg + ",'" + strings.ToUpper(ids[0].Name) + "')", ok
 		}
 	case *pg.Node_AExpr:
 		if x.AExpr.Kind == pg.A_Expr_Kind_AEXPR_OP && x.AExpr.Lexpr != nil {
 			l, ok1 := src.pinotName(x.AExpr.Lexpr)
 			r, ok2 := src.pinotName(x.AExpr.Rexpr)
-			parts := sqltree.NameParts(x.AExpr.Name)
-			if word := operatorWords[parts[len(parts)-1]]; word != "" && src.singleStage {
+			parts := NameParts(x.AExpr.Name)
+			if word := operatorWords[parts[len(parts)-1]]; word != "" && src.SingleStage {
 				return word + "(" + l + "," + r + ")", ok1 && ok2
 			}
 			return fmt.Sprintf("%s %s %s", l, parts[len(parts)-1], r), ok1 && ok2
@@ -178,7 +176,7 @@ var operatorWords = map[string]string{
 var logicWords = map[pg.BoolExprType]string{pg.BoolExprType_AND_EXPR: "and", pg.BoolExprType_OR_EXPR: "or", pg.BoolExprType_NOT_EXPR: "not"}
 
 // pinotListName prints expressions as the arguments of a function.
-func (src source) pinotListName(word string, args []*pg.Node) (string, bool) {
+func (src Source) pinotListName(word string, args []*pg.Node) (string, bool) {
 	list := make([]string, len(args))
 	for i, a := range args {
 		var ok bool
@@ -190,12 +188,12 @@ func (src source) pinotListName(word string, args []*pg.Node) (string, bool) {
 }
 
 // pinotCaseName prints a CASE as a function of its conditions and results.
-func (src source) pinotCaseName(c *pg.CaseExpr) string {
+func (src Source) pinotCaseName(c *pg.CaseExpr) string {
 	var args []*pg.Node
 	for _, n := range c.Args {
 		cond := n.GetCaseWhen().GetExpr()
 		if c.Arg != nil {
-			cond = &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{sqltree.StringNode("=")}, Lexpr: c.Arg, Rexpr: cond}}}
+			cond = &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{StringNode("=")}, Lexpr: c.Arg, Rexpr: cond}}}
 		}
 		args = append(args, cond, n.GetCaseWhen().GetResult())
 	}
@@ -206,8 +204,8 @@ func (src source) pinotCaseName(c *pg.CaseExpr) string {
 	return "case"
 }
 
-func (src source) pinotCallName(f *pg.FuncCall) (string, bool) {
-	parts := sqltree.NameParts(f.Funcname)
+func (src Source) pinotCallName(f *pg.FuncCall) (string, bool) {
+	parts := NameParts(f.Funcname)
 	if f.Over != nil || f.AggFilter != nil {
 		return "", false
 	}
@@ -223,7 +221,7 @@ func (src source) pinotCallName(f *pg.FuncCall) (string, bool) {
 		args = append(args, s)
 	}
 	name := parts[len(parts)-1]
-	if src.singleStage {
+	if src.SingleStage {
 		name = fn.PinotName(name)
 	}
 	if f.AggDistinct {
@@ -242,37 +240,26 @@ func (src source) pinotCallName(f *pg.FuncCall) (string, bool) {
 	return name + "(" + strings.Join(args, ",") + ")", true
 }
 
-// idents recovers the original case and quoting of a column reference from the query text.
-func (src source) idents(c *pg.ColumnRef) []sql.Ident {
-	parts := sqltree.NameParts(c.Fields)
-	ids := src.stmt.Idents(int(c.Location))
-	if !src.sameNames(ids, parts) {
-		ids = make([]sql.Ident, len(parts))
-		for i, p := range parts {
-			ids[i] = sql.Ident{Name: p, Quoted: true}
-		}
-	}
-	if src.pinot {
-		for i := range ids {
-			ids[i].Quoted = false
-		}
-	}
-	return ids
-}
+// NoName is the name of an output column that has none.
+const NoName = "?column?"
 
-// sameNames reports whether identifiers scanned from the query text agree with the syntax tree.
-func (src source) sameNames(ids []sql.Ident, parts []string) bool {
-	if len(ids) != len(parts) {
-		return false
-	}
-	for i, id := range ids {
-		name := id.Name
-		if !id.Quoted {
-			name = strings.ToLower(name)
-		}
-		if !strings.HasPrefix(name, parts[i]) && !strings.EqualFold(name, parts[i]) {
-			return false
-		}
-	}
-	return true
+// valueFunction is a keyword that is a function: CURRENT_DATE, USER.
+type valueFunction struct{ name, Call, Cast string }
+
+var ValueFunctions = map[pg.SQLValueFunctionOp]valueFunction{
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_DATE:        {"current_date", "now", "date"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP:   {"current_timestamp", "now", ""},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP:      {"localtimestamp", "now", "timestamp"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME:        {"current_time", "now", "timetz"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIME_N:      {"current_time", "now", "timetz"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP_N: {"current_timestamp", "now", "timestamptz"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIMESTAMP_N:    {"localtimestamp", "now", "timestamp"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIME_N:         {"localtime", "now", "time"},
+	pg.SQLValueFunctionOp_SVFOP_LOCALTIME:           {"localtime", "now", "time"},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_USER:        {"current_user", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_USER:                {"user", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE:        {"current_role", "current_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_SESSION_USER:        {"session_user", "session_user", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_CATALOG:     {"current_catalog", "current_database", ""},
+	pg.SQLValueFunctionOp_SVFOP_CURRENT_SCHEMA:      {"current_schema", "current_schema", ""},
 }

@@ -1,18 +1,14 @@
-package sqlbind
+package desugar
 
 import (
-	"slices"
-
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
-// isHypothetical reports whether a call is a hypothetical-set aggregate, such as rank(3) WITHIN
+// IsHypothetical reports whether a call is a hypothetical-set aggregate, such as rank(3) WITHIN
 // GROUP (ORDER BY x).
-func isHypothetical(f *pg.FuncCall, name string) bool {
+func IsHypothetical(f *pg.FuncCall, name string) bool {
 	switch name {
 	case "rank", "dense_rank", "percent_rank", "cume_dist":
 		return f.AggWithinGroup && f.Over == nil
@@ -20,20 +16,9 @@ func isHypothetical(f *pg.FuncCall, name string) bool {
 	return false
 }
 
-// hypothetical binds a hypothetical-set aggregate.
-func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error) {
-	if len(f.Args) != len(f.AggOrder) {
-		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
-	}
-	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
-		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
-	}
-	return x.expr(hypotheticalAggregate(f, name))
-}
-
-// hypotheticalAggregate expands a hypothetical-set aggregate to filtered counts of the preceding rows.
+// HypotheticalAggregate expands a hypothetical-set aggregate to filtered counts of the preceding rows.
 // f must have one direct argument per sort key.
-func hypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
+func HypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
 	s := nodeFactory{loc: f.Location}
 	before, equal := s.rankPredicates(f)
 	if f.AggFilter != nil {

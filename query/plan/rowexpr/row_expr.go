@@ -1,4 +1,4 @@
-package sqlbind
+package rowexpr
 
 import (
 	"slices"
@@ -12,14 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// RowExpr is a deterministic expression over a row that is not in a table yet, such as a stream
+// Expr is a deterministic expression over a row that is not in a table yet, such as a stream
 // record. It cannot read the clock or any table.
-type RowExpr struct {
+type Expr struct {
 	// Names lists the referenced fields. A dotted name, quoted or not, is a single name.
 	Names   []sql.Ident
 	dialect fn.Dialect
@@ -27,8 +28,8 @@ type RowExpr struct {
 	root    *pg.Node // Names[i] is replaced with parameter $(i+1)
 }
 
-// ParseRowExpr parses a row-level expression.
-func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
+// Parse parses a row-level expression.
+func Parse(text string, d fn.Dialect) (*Expr, error) {
 	stmts, err := sql.Parse("SELECT ("+text+"\n)", d == fn.Pinot)
 	if err != nil {
 		return nil, err
@@ -37,8 +38,8 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 	if len(stmts) != 1 || sel == nil || sqltree.LoneExpr(sel) == nil || !sql.Balanced(text) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single row-level expression")
 	}
-	e := &RowExpr{dialect: d, stmt: &stmts[0], root: sqltree.LoneExpr(sel)}
-	src, words := source{stmt: e.stmt, pinot: d == fn.Pinot}, map[*pg.Node]bool{}
+	e := &Expr{dialect: d, stmt: &stmts[0], root: sqltree.LoneExpr(sel)}
+	src, words := sqltree.Source{Stmt: e.stmt, Pinot: d == fn.Pinot}, map[*pg.Node]bool{}
 	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
 		n, _ := m.Interface().(*pg.Node)
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
@@ -47,14 +48,14 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		case sqltree.UnitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:
-			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(src.idents(c))), Location: c.Location}}
+			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(src.Idents(c))), Location: c.Location}}
 		}
 	})
 	return e, err
 }
 
 // number returns the one-based position of a name in Names, adding it if necessary.
-func (e *RowExpr) number(parts []sql.Ident) int {
+func (e *Expr) number(parts []sql.Ident) int {
 	id := sqltree.DottedName(parts)
 	if !slices.Contains(e.Names, id) {
 		e.Names = append(e.Names, id)
@@ -63,17 +64,17 @@ func (e *RowExpr) number(parts []sql.Ident) int {
 }
 
 // IsName reports whether the expression is a bare field reference.
-func (e *RowExpr) IsName() bool { return e.root.GetParamRef() != nil }
+func (e *Expr) IsName() bool { return e.root.GetParamRef() != nil }
 
-// clauseName names a RowExpr in errors.
+// clauseName names a Expr in errors.
 const clauseName = "a row-level expression"
 
-func (e *RowExpr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.Checker, error) {
+func (e *Expr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.Checker, error) {
 	args := make([]plan.Expr, len(types))
 	for i, t := range types {
 		args[i] = &plan.ColRef{Index: i, Name: e.Names[i].Name, Typ: t}
 	}
-	return Standalone(e.stmt, n, e.dialect, args, clauseName)
+	return sqlbind.Standalone(e.stmt, n, e.dialect, args, clauseName)
 }
 
 // candidateTypes are tried in order for an untyped field that does not bind as text.
@@ -81,8 +82,8 @@ var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, sc
 
 // Bind returns the expression over columns that correspond to Names. Unset entries of types are
 // inferred and filled in. If as is set, the result is converted to it.
-func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
-	defer RecoverPanic(&err)
+func (e *Expr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
+	defer sqlbind.RecoverPanic(&err)
 	var loose []int
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid {
@@ -102,7 +103,7 @@ func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err 
 const maxTries = 1000
 
 // search tries candidateTypes for the untyped fields, changing as few as possible.
-func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (found plan.Expr) {
+func (e *Expr) search(types []schema.Type, loose []int, as schema.Type) (found plan.Expr) {
 	tries := 0
 	var try func(among []int, changes int) bool
 	try = func(among []int, changes int) bool {
@@ -127,7 +128,7 @@ func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (foun
 	return found
 }
 
-func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
+func (e *Expr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 	out, x, err := e.bindNode(e.root, types)
 	switch {
 	case err != nil:
@@ -144,7 +145,7 @@ func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 
 // typeBySiblings infers the types of untyped fields from the other operands. They might also bind
 // as text, but then 10 would be less than 9.
-func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
+func (e *Expr) typeBySiblings(types []schema.Type, loose []int) {
 	alike := func(numbers bool, nodes ...*pg.Node) {
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
 			for _, n := range nodes {
@@ -177,7 +178,7 @@ func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
 
 // siblingType returns the type for the untyped fields among some operands, or the zero Type to
 // leave them unchanged. If numbers is set, the default is a float.
-func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
+func (e *Expr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
 	for _, n := range nodes {
 		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
 			continue

@@ -1,0 +1,83 @@
+package rls
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// evaluatedAhead is the callback for Leakproof. It accepts a per-execution constant
+// and queues it for evaluation before any row is read, so that a failure does not depend on the
+// data.
+func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
+	if !norm.FoldsAtBind(e) {
+		return false
+	}
+	a.Ahead = append(a.Ahead, e)
+	return true
+}
+
+// PlainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
+// equality between columns is not, because it can become a join predicate.
+func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
+	joinable := func(c plan.Expr) bool {
+		call, ok := c.(*plan.Call)
+		return ok && call.Fn.Name == "=" && !norm.FoldsAtBind(call.Args[0]) && !norm.FoldsAtBind(call.Args[1])
+	}
+	return norm.LeafSafe(cond, d) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && Leakproof(cond, a.evaluatedAhead)
+}
+
+// LeakyConditions reports whether the statement has a non-leakproof expression outside its final
+// outputs. It collects the constants of those expressions in a.passing.
+func (a *Analysis) LeakyConditions(q *logical.Query) bool {
+	before := a.Ahead
+	defer func() { a.passing, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
+	leaky := false
+	var given func(e plan.Expr) bool
+	var visit func(q *logical.Query)
+	check := func(e *plan.Expr) { leaky = !Leakproof(*e, given) || leaky }
+	visit = func(q *logical.Query) { q.EachSlot(check); q.EachNested(visit) }
+	given = func(e plan.Expr) bool {
+		if s, ok := e.(*logical.SubqueryExpr); ok && s.Kind != plan.SubqueryScalar {
+			visit(s.Query)
+			return s.Arg == nil || Leakproof(s.Arg, given)
+		}
+		return a.evaluatedAhead(e)
+	}
+	top, ok := q.Body.(*logical.SelectBody)
+	if !ok {
+		visit(q)
+		return leaky
+	}
+	outputs := map[*plan.Expr]bool{}
+	for i := range top.Targets {
+		outputs[&top.Targets[i].Expr] = true
+	}
+	for i := range top.Order {
+		outputs[&top.Order[i].Expr] = true
+	}
+	logical.SlotList(top.GroupBy, func(e *plan.Expr) { outputs[e] = true })
+	q.EachSlot(func(e *plan.Expr) {
+		if !outputs[e] || plan.Contains(*e, func(x plan.Expr) bool { _, sub := x.(*logical.SubqueryExpr); return sub }) {
+			check(e)
+		}
+	})
+	q.EachNested(visit)
+	return leaky
+}
+
+// Analysis classifies the expressions of one statement before parameters are known. The zero value is
+// ready to use.
+type Analysis struct {
+	// Ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
+	// before it reads a row.
+	Ahead []plan.Expr
+	// passing holds the constants of the statement's predicates. They matter only if there is a barrier.
+	passing []plan.Expr
+}
+
+// AddBarrier records that the statement has a security barrier, into which its predicates may be pushed.
+func (a *Analysis) AddBarrier() { a.Ahead, a.passing = append(a.Ahead, a.passing...), nil }

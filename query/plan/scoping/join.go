@@ -1,0 +1,71 @@
+package scoping
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// AliasJoin hides what is inside (a JOIN b) AS name.
+func AliasJoin(a *pg.Alias, items []*Item) ([]*Item, error) {
+	j := &Item{Name: a.Aliasname, RelVisible: true, ColsVisible: true}
+	for _, it := range items {
+		if it.ColsVisible {
+			j.Cols = append(j.Cols, it.Columns(-1)...)
+		}
+	}
+	cols := sqltree.NameParts(a.Colnames)
+	if len(cols) > len(j.Cols) {
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "table %q has %d columns available but %d columns specified",
+			a.Aliasname, len(j.Cols), len(cols))
+	}
+	for i, n := range cols {
+		j.Cols[i].Name = n
+	}
+	return []*Item{j}, nil
+}
+
+// NaturalColumns lists the column names that both sides of NATURAL JOIN have.
+func NaturalColumns(left, right []*Item) []string {
+	var out []string
+	for _, c := range VisibleColumns(left) {
+		for _, d := range VisibleColumns(right) {
+			if c.Name == d.Name && !slices.Contains(out, c.Name) {
+				out = append(out, c.Name)
+			}
+		}
+	}
+	return out
+}
+
+func VisibleColumns(items []*Item) []Column {
+	var out []Column
+	for _, it := range items {
+		if it.ColsVisible {
+			out = append(out, it.Columns(-1)...)
+		}
+	}
+	return out
+}
+
+// UsingColumn finds a column of USING in one side of a join, and returns its declared name too.
+func UsingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, error) {
+	e, m := (&Scope{Items: items}).Column(id, -1)
+	switch m {
+	case logical.NoMatch:
+		return nil, "", sqlerr.New(sqlerr.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", id.Name, side)
+	case logical.AmbiguousMatch:
+		return nil, "", sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", id.Name, side)
+	}
+	cols := VisibleColumns(items)
+	if i, m := logical.FindName(len(cols), func(i int) (string, bool) { return cols[i].Name, true }, id); m != logical.NoMatch {
+		return e, cols[i].Name, nil
+	}
+	return e, id.Name, nil // a hidden column
+}

@@ -1,0 +1,246 @@
+package scoping
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Scope holds the names that are visible at one query level.
+type Scope struct {
+	Parent *Scope // the enclosing query
+	// Owner is the binder's state for the SELECT of this level, or nil.
+	Owner any
+	Items []*Item
+	CTEs  []*logical.CTEDef
+	// Pending holds FROM items that exist but are not visible here, for error messages.
+	Pending []*Item
+}
+
+// Item is a namespace entry: a relation or a join result, with its columns.
+type Item struct {
+	Name   string
+	Schema string // of a table, for qualified names
+	Rel    *logical.Relation
+	Cols   []Column // of a join; rel is nil
+	// RelVisible allows qualified references, and ColsVisible allows unqualified ones.
+	RelVisible, ColsVisible bool
+}
+
+// Column is a column of a join.
+type Column struct {
+	Name string
+	Expr plan.Expr
+}
+
+func (it *Item) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
+	if it.Rel != nil {
+		c, m := it.Rel.Find(id)
+		if m == logical.NoMatch {
+			if e := it.Rel.SystemColumn(id.Name, loc); e != nil {
+				return e, logical.ExactMatch
+			}
+		}
+		if m == logical.NoMatch || m == logical.AmbiguousMatch {
+			return nil, m
+		}
+		if e := perRowSystemTime(it.Rel, c, loc); e != nil {
+			return e, m
+		}
+		return it.Rel.Ref(c, loc), m
+	}
+	i, m := logical.FindName(len(it.Cols), func(i int) (string, bool) { return it.Cols[i].Name, true }, id)
+	if m == logical.NoMatch || m == logical.AmbiguousMatch {
+		return nil, m
+	}
+	return logical.AtLocation(it.Cols[i].Expr, loc), m
+}
+
+// Columns lists all columns in the order of *.
+func (it *Item) Columns(loc int) []Column {
+	if it.Rel == nil {
+		return it.Cols
+	}
+	var out []Column
+	for _, c := range it.Rel.Visible() {
+		out = append(out, Column{Name: it.Rel.Cols[c].Name, Expr: it.Rel.Ref(c, loc)})
+	}
+	return out
+}
+
+func (it *Item) names() []string {
+	if it.Rel != nil {
+		return it.Rel.Names()
+	}
+	out := make([]string, len(it.Cols))
+	for i, c := range it.Cols {
+		out[i] = c.Name
+	}
+	return out
+}
+
+// Item finds a FROM item by name at this level.
+func (s *Scope) Item(schemaName string, id sql.Ident) (*Item, logical.MatchKind) {
+	i, m := logical.FindName(len(s.Items), func(i int) (string, bool) {
+		it := s.Items[i]
+		return it.Name, it.RelVisible && it.Name != "" && (schemaName == "" || it.Schema == schemaName)
+	}, id)
+	if m == logical.NoMatch {
+		return nil, m
+	}
+	return s.Items[i], m
+}
+
+// Column finds a bare column at one level.
+func (s *Scope) Column(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
+	var found plan.Expr
+	best := logical.NoMatch
+	for _, it := range s.Items {
+		if !it.ColsVisible {
+			continue
+		}
+		e, m := it.Find(id, loc)
+		switch {
+		case m == logical.NoMatch || m < best:
+		case m == logical.AmbiguousMatch || m == best:
+			best = logical.AmbiguousMatch
+		default:
+			found, best = e, m
+		}
+	}
+	return found, best
+}
+
+// LookupColumn resolves a bare column name through all levels.
+func (s *Scope) LookupColumn(id sql.Ident, loc int) (plan.Expr, error) {
+	for sc := s; sc != nil; sc = sc.Parent {
+		switch e, m := sc.Column(id, loc); m {
+		case logical.NoMatch:
+		case logical.AmbiguousMatch:
+			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
+		default:
+			return e, nil
+		}
+	}
+	return nil, nil
+}
+
+// LookupItem resolves a table name through all levels.
+func (s *Scope) LookupItem(schemaName string, id sql.Ident, loc int) (*Item, error) {
+	for sc := s; sc != nil; sc = sc.Parent {
+		switch it, m := sc.Item(schemaName, id); m {
+		case logical.NoMatch:
+		case logical.AmbiguousMatch:
+			return nil, sqlerr.New(sqlerr.AmbiguousAlias, "table reference %q is ambiguous", id.Name).At(loc)
+		default:
+			return it, nil
+		}
+	}
+	return nil, nil
+}
+
+// LookupCTE finds a common table expression.
+func (s *Scope) LookupCTE(name string) *logical.CTEDef {
+	for sc := s; sc != nil; sc = sc.Parent {
+		for i := len(sc.CTEs) - 1; i >= 0; i-- {
+			if sc.CTEs[i].Name == name {
+				return sc.CTEs[i]
+			}
+		}
+	}
+	return nil
+}
+
+// UndefinedColumn is the error for a bare name that nothing matches.
+func (s *Scope) UndefinedColumn(id sql.Ident, loc int) error {
+	name := id.Name
+	if !id.Quoted {
+		name = strings.ToLower(name)
+	}
+	e := sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name).At(loc)
+	var names []string
+	for sc := s; sc != nil; sc = sc.Parent {
+		for _, it := range sc.Items {
+			names = append(names, it.names()...)
+		}
+	}
+	if near, ok := sqlerr.Nearest(id.Name, names); ok {
+		return e.WithHint("Did you mean %q?", near)
+	}
+	return e
+}
+
+// UndefinedIn is the error for a qualified name whose table is known.
+func UndefinedIn(it *Item, id sql.Ident, loc int) error {
+	name := id.Name
+	if !id.Quoted {
+		name = strings.ToLower(name)
+	}
+	e := sqlerr.New(sqlerr.UndefinedColumn, "column %s.%s does not exist", it.Name, name).At(loc)
+	if near, ok := sqlerr.Nearest(id.Name, it.names()); ok {
+		return e.WithHint("Did you mean \"%s.%s\"?", it.Name, near)
+	}
+	return e
+}
+
+// MissingFrom is the error for a table name that is not in FROM.
+func (s *Scope) MissingFrom(id sql.Ident, loc int) error {
+	for sc := s; sc != nil; sc = sc.Parent {
+		for _, it := range sc.Pending {
+			if it.Name == id.Name {
+				return sqlerr.New(sqlerr.UndefinedTable, "invalid reference to FROM-clause entry for table %q", id.Name).At(loc).
+					WithHint("There is an entry for table %q, but it cannot be referenced from this part of the query.", id.Name)
+			}
+		}
+	}
+	e := sqlerr.New(sqlerr.UndefinedTable, "missing FROM-clause entry for table %q", id.Name).At(loc)
+	var names []string
+	for sc := s; sc != nil; sc = sc.Parent {
+		for _, it := range sc.Items {
+			if it.RelVisible && it.Name != "" {
+				names = append(names, it.Name)
+			}
+		}
+	}
+	if near, ok := sqlerr.Nearest(id.Name, names); ok {
+		return e.WithHint("Did you mean %q?", near)
+	}
+	return e
+}
+
+// AddItems adds FROM items to a scope and rejects duplicate names.
+func AddItems(sc *Scope, items []*Item) error {
+	for _, it := range items {
+		for _, o := range sc.Items {
+			if it.RelVisible && o.RelVisible && it.Name != "" && it.Name == o.Name && it.Schema == o.Schema {
+				return sqlerr.New(sqlerr.DuplicateAlias, "table name %q specified more than once", it.Name)
+			}
+		}
+		sc.Items = append(sc.Items, it)
+	}
+	return nil
+}
+
+// perRowSystemTime returns the value of a system time pseudocolumn of a table that is read as of a
+// column, or nil for any other column. The scan reads all of system time, but the statement must
+// see what a query as of a single commit sees: no row has been superseded yet.
+func perRowSystemTime(r *logical.Relation, col, loc int) plan.Expr {
+	if r.Temporal == nil || r.Temporal.Clauses.System == nil || !r.Temporal.Clauses.System.PerRow {
+		return nil
+	}
+	switch r.Cols[col].Pseudo {
+	case "_sys_from":
+		col, _ = r.PseudoColumn("_commit")
+	case "_sys_from_at":
+		col, _ = r.PseudoColumn("_asserted_at")
+	case "_sys_to", "_sys_to_at":
+		return &plan.Const{Value: column.NullValue(r.Cols[col].Typ)}
+	default:
+		return nil
+	}
+	return r.Ref(col, loc)
+}

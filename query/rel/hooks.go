@@ -96,8 +96,10 @@ func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		}
 		return &plan.Const{Value: v}
 	}
-	out := mapLeaf(n, settle)
-	out.Of = n
+	out := plan.CopyWithHints(n).(*plan.Leaf)
+	out.Temporal = nil // a subquery in a time clause is rejected when the leaf is routed
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, settle) })
+	out.Temporal, out.Of = n.Temporal, n
 	if failed == nil {
 		norm.NormalizeFilter(h.q.ctx, out)
 	}

@@ -26,8 +26,10 @@ func (w *walker) node(n plan.Node, level int) {
 	if n == nil {
 		return
 	}
-	eachExpr(n, func(e plan.Expr) { w.expr(e, level) })
+	plan.EachExpr(n, func(e plan.Expr) { w.expr(e, level) })
 	switch n := n.(type) {
+	case *plan.FunctionScan:
+		w.volatile = w.volatile || plan.IsVolatileCall(n.Call)
 	case *plan.Join:
 		w.node(n.Left, level)
 		if n.Lateral {
@@ -113,85 +115,6 @@ func (w *walker) expr(e plan.Expr, level int) {
 	plan.EachChild(e, func(c plan.Expr) { w.expr(c, level) })
 }
 
-// eachExpr calls f for the expressions of a node itself.
-func eachExpr(n plan.Node, f func(plan.Expr)) {
-	one := func(e plan.Expr) {
-		if e != nil {
-			f(e)
-		}
-	}
-	list := func(l []plan.Expr) {
-		for _, e := range l {
-			one(e)
-		}
-	}
-	keys := func(l []plan.SortKey) {
-		for _, k := range l {
-			one(k.Expr)
-		}
-	}
-	aggs := func(l []plan.AggCall) {
-		for i := range l {
-			list(l[i].Args)
-			one(l[i].Filter)
-			keys(l[i].OrderBy)
-		}
-	}
-	switch n := n.(type) {
-	case *plan.Leaf:
-		one(n.Filter)
-		for i := range n.Joins {
-			list(n.Joins[i].Keys)
-			one(n.Joins[i].Residual)
-		}
-		one(n.After)
-		list(n.Output)
-		keys(n.OrderBy)
-		list(n.GroupBy)
-		aggs(n.Aggs)
-	case *plan.Aggregate:
-		list(n.GroupBy)
-		aggs(n.Aggs)
-	case *plan.Filter:
-		one(n.Cond)
-	case *plan.Project:
-		list(n.Exprs)
-	case *plan.Sort:
-		keys(n.Keys)
-	case *plan.Limit:
-		one(n.Offset)
-		one(n.Count)
-	case *plan.Distinct:
-		list(n.On)
-	case *plan.Join:
-		list(n.LeftKeys)
-		list(n.RightKeys)
-		one(n.Residual)
-		if n.Asof != nil {
-			one(n.Asof.Left)
-			one(n.Asof.Right)
-		}
-	case *plan.Values:
-		for _, r := range n.Rows {
-			list(r)
-		}
-	case *plan.VirtualScan:
-		one(n.Filter)
-	case *plan.FunctionScan:
-		one(n.Call)
-	case *plan.Redistribute:
-		list(n.Keys)
-	case *plan.GapFill:
-		one(n.Width)
-		one(n.From)
-		one(n.To)
-	case *plan.Window:
-		for i := range n.Calls {
-			n.Calls[i].EachExpr(one)
-		}
-	}
-}
-
 // leafNeedsBroker reports whether a leaf holds what servers cannot compute.
 func leafNeedsBroker(n *plan.Leaf) bool {
 	found := false
@@ -204,35 +127,6 @@ func leafNeedsBroker(n *plan.Leaf) bool {
 		}
 		plan.EachChild(e, look)
 	}
-	eachExpr(n, look)
+	plan.EachExpr(n, look)
 	return found
-}
-
-// mapLeaf copies a leaf with f applied to its expressions.
-func mapLeaf(n *plan.Leaf, f func(plan.Expr) plan.Expr) *plan.Leaf {
-	list := func(l []plan.Expr) []plan.Expr {
-		out := slices.Clone(l)
-		for i := range out {
-			out[i] = plan.Rewrite(out[i], f)
-		}
-		return out
-	}
-	out := *n
-	out.Filter, out.After = plan.Rewrite(n.Filter, f), plan.Rewrite(n.After, f)
-	out.Joins = slices.Clone(n.Joins)
-	for i := range out.Joins {
-		j := &out.Joins[i]
-		j.Keys, j.Residual = list(j.Keys), plan.Rewrite(j.Residual, f)
-	}
-	out.Output, out.GroupBy = list(n.Output), list(n.GroupBy)
-	out.OrderBy = slices.Clone(n.OrderBy)
-	for i := range out.OrderBy {
-		out.OrderBy[i].Expr = plan.Rewrite(out.OrderBy[i].Expr, f)
-	}
-	out.Aggs = slices.Clone(n.Aggs)
-	for i := range out.Aggs {
-		out.Aggs[i].Args = list(out.Aggs[i].Args)
-		out.Aggs[i].Filter = plan.Rewrite(out.Aggs[i].Filter, f)
-	}
-	return &out
 }

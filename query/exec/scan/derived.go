@@ -167,3 +167,17 @@ func (s *ExprPlan) chooseTruncated(sp *Segment, x *Expr, rows float64) bool {
 	s.x = y
 	return true
 }
+
+// mapCalls applies f bottom-up to the calls in e. It skips CASE and ARRAY, which are computed from the
+// original columns.
+func mapCalls(e plan.Expr, f func(*plan.Call) *plan.Call) plan.Expr {
+	switch e.(type) {
+	case *plan.Case, *plan.Array:
+		return e
+	}
+	e = plan.RewriteChildren(e, func(child plan.Expr) plan.Expr { return mapCalls(child, f) })
+	if c, ok := e.(*plan.Call); ok {
+		return f(c)
+	}
+	return e
+}

@@ -235,42 +235,5 @@ func isVolatile(e plan.Expr) bool {
 // walk calls f for e and all expressions in it, but not in subqueries, which
 // leaves do not hold.
 func walk(e plan.Expr, f func(plan.Expr)) {
-	if e == nil {
-		return
-	}
-	f(e)
-	for _, a := range children(e) {
-		walk(a, f)
-	}
-}
-
-func children(e plan.Expr) []plan.Expr {
-	switch e := e.(type) {
-	case *plan.Call:
-		return e.Args
-	case *plan.Cast:
-		return []plan.Expr{e.Arg}
-	case *plan.And:
-		return e.Args
-	case *plan.Or:
-		return e.Args
-	case *plan.Not:
-		return []plan.Expr{e.Arg}
-	case *plan.IsNull:
-		return []plan.Expr{e.Arg}
-	case *plan.In:
-		return []plan.Expr{e.Arg}
-	case *plan.Array:
-		return e.Elems
-	case *plan.Case:
-		var out []plan.Expr
-		for _, w := range e.Whens {
-			out = append(out, w.Cond, w.Then)
-		}
-		if e.Else != nil {
-			out = append(out, e.Else)
-		}
-		return out
-	}
-	return nil
+	plan.Walk(e, func(x plan.Expr) bool { f(x); return true })
 }

@@ -18,7 +18,7 @@ import (
 // first commands, and one that reads no fragment of today's brokers.
 const (
 	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state.knownCap=1"
-	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan.knownCap=1"
+	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1"
 )
 
 // buildRelease links this tree under another version. The path is the same in every run, so that

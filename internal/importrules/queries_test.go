@@ -35,8 +35,8 @@ func parsePackage(t *testing.T, positions *token.FileSet, dir string) (files []*
 // and keeps internal queries from being assembled as SQL text.
 func TestOneWayToRunAQuery(t *testing.T) {
 	want := map[string][]string{
-		"plan.Prepare": {"compile"},
-		"rel.Run":      {"runPlan"},
+		"compiler.Prepare": {"compile"},
+		"rel.Run":          {"runPlan"},
 		// These parse the text of a client's statement, view or function.
 		"sql.Parse":  {"parse", "readSelect"},
 		"s.parse":    {"Parse", "ownTree", "planAlike"},
@@ -81,6 +81,12 @@ func TestNoOptionalInterfaces(t *testing.T) {
 	positions, interfaces := token.NewFileSet(), map[string]bool{}
 	assertions := map[token.Pos]string{}
 	for _, dir := range []string{
+		"query/compiler", "query/plan/costmodel", "query/plan/desugar", "query/plan/distribute", "query/plan/finalize",
+		"query/plan/fragcodec", "query/plan/logical", "query/plan/norm", "query/plan/optrule", "query/plan/physical",
+		"query/plan/planprint", "query/plan/pruning", "query/plan/rewrite", "query/plan/rls", "query/plan/rowexpr",
+		"query/plan/scoping", "query/plan/sqlbind", "query/plan/sqltree", "query/plan/storedexpr",
+		"query/plan/temporaljoin", "query/plan/typecheck",
+
 		"broker", "broker/catalog", "broker/scatter", "broker/session", "broker/write",
 		"internal/auth", "query/fn", "query/plan", "query/rel",
 	} {

@@ -1,3 +1,6 @@
+// Package compiler turns a parsed query into an executable plan. Prepare runs the passes under
+// query/plan in order and returns a Query that can be cached. Query.Bind then specializes it for
+// one execution. See query/plan/DESIGN.md.
 package compiler
 
 import (

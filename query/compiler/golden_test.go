@@ -2,9 +2,7 @@ package compiler_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,27 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-var rewriteGoldens = flag.Bool("rewrite", false, "rewrite the expected results in testdata")
-
-// goldenCase is one statement of a golden file and what is expected of it.
-type goldenCase struct{ sql, want string }
-
-// readGoldens reads cases: the statement, a line "----", the result, an empty
-// line. Lines that begin with # before a statement are kept as comments.
-func readGoldens(t *testing.T, path string) []goldenCase {
-	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []goldenCase
-	for _, block := range strings.Split(strings.TrimSpace(string(data)), "\n\n") {
-		stmt, want, _ := strings.Cut(block, "\n----")
-		out = append(out, goldenCase{stmt, strings.Trim(want, "\n")})
-	}
-	return out
-}
-
 func TestGoldenPlans(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -45,23 +22,7 @@ func TestGoldenPlans(t *testing.T) {
 	}
 	for _, path := range files {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			cases := readGoldens(t, path)
-			var b strings.Builder
-			for i, c := range cases {
-				got := describeStatement(t, c.sql, goldenOptions(path))
-				if got != c.want && !*rewriteGoldens {
-					t.Errorf("%s\ngot:\n%s\nwant:\n%s", c.sql, got, c.want)
-				}
-				if i > 0 {
-					b.WriteString("\n")
-				}
-				fmt.Fprintf(&b, "%s\n----\n%s\n", c.sql, got)
-			}
-			if *rewriteGoldens {
-				if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
+			plantest.RunGolden(t, path, func(text string) string { return describeStatement(t, text, goldenOptions(path)) })
 		})
 	}
 }

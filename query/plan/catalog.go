@@ -121,6 +121,7 @@ type Catalog interface {
 	Functions(schemaName, name string) []*Function
 }
 
+// Qualifier returns the name that qualifies the columns of a stored or virtual table.
 func (r *Relation) Qualifier() string {
 	if r.Name != "" {
 		return r.Name

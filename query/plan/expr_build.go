@@ -102,6 +102,7 @@ func NewIn(left Expr, values []column.Value, negated bool) Expr {
 	return in
 }
 
+// Int32Const returns an int4 constant.
 func Int32Const(i int) Expr { return &Const{Value: column.IntValue(schema.Int32, int64(i))} }
 
 // OrElse returns an expression that yields e, or other if e is NULL.
@@ -109,6 +110,7 @@ func OrElse(e, other Expr) Expr {
 	return &Case{Whens: []When{{Cond: &IsNull{Arg: e}, Then: other}}, Else: e, Typ: e.Type()}
 }
 
+// BoolConst returns a Boolean constant.
 func BoolConst(b bool) *Const { return &Const{Value: column.BoolValue(b)} }
 
 // NullExpr is the placeholder that is returned in place of an expression after an error.

@@ -72,6 +72,7 @@ func sameFunc(a, b *fn.Func) bool {
 	return a == b || a.Name == b.Name && isIntrinsic(a.Name) && a.Ret == b.Ret && slices.Equal(a.Args, b.Args)
 }
 
+// EqualLists reports whether two lists are pairwise equal according to SameExpr.
 func EqualLists(a, b []Expr) bool { return slices.EqualFunc(a, b, SameExpr) }
 
 func equalCase(a, b *Case) bool {
@@ -80,6 +81,7 @@ func equalCase(a, b *Case) bool {
 	})
 }
 
+// EqualAgg reports whether two aggregate calls are structurally equal.
 func EqualAgg(a, b *AggCall) bool {
 	return a.Spec.ID == b.Spec.ID && a.Spec.Name == b.Spec.Name && a.Spec.Distinct == b.Spec.Distinct &&
 		slices.Equal(a.Spec.Args, b.Spec.Args) && slices.EqualFunc(a.Spec.Params, b.Spec.Params, equalValue) &&

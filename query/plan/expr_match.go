@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
+// ConstText returns the value of a string constant, or "" for NULL and any other expression.
 func ConstText(e Expr) string {
 	k, ok := e.(*Const)
 	if !ok || k.Value.Null || !k.Value.Type.IsText() {
@@ -13,11 +14,13 @@ func ConstText(e Expr) string {
 	return string(k.Value.B)
 }
 
+// IsRowID reports whether e is the call that computes ctid.
 func IsRowID(e Expr) bool {
 	c, ok := e.(*Call)
 	return ok && c.Fn.Name == fn.RowIDName && len(c.Args) == 2
 }
 
+// IsVolatileCall reports whether the node e is a call of a volatile function.
 func IsVolatileCall(e Expr) bool {
 	c, ok := e.(*Call)
 	return ok && c.Fn.Volatility == fn.Volatile
@@ -29,11 +32,13 @@ func IsTrue(e Expr) bool {
 	return ok && c.Value.Type == schema.Bool && !c.Value.Null && c.Value.I != 0
 }
 
+// IsSetCall reports whether the node e is a call of a set-returning function.
 func IsSetCall(e Expr) bool {
 	c, ok := e.(*Call)
 	return ok && c.Fn.Set
 }
 
+// ConstInt returns the value of e, which must have an integer type, if it is a non-NULL constant.
 func ConstInt(e Expr) (int64, bool) {
 	c, ok := e.(*Const)
 	if !ok || c.Value.Null {
@@ -50,6 +55,7 @@ func NilIfNull(e Expr) Expr {
 	return e
 }
 
+// ExprTypes returns the type of each expression.
 func ExprTypes(list []Expr) []schema.Type {
 	out := make([]schema.Type, len(list))
 	for i, e := range list {

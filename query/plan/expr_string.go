@@ -76,6 +76,7 @@ func printExpr(b *strings.Builder, e Expr) {
 	}
 }
 
+// QuoteName formats a column name for EXPLAIN. An unnamed column is printed as #index.
 func QuoteName(name string, index int) string {
 	if name == "" {
 		return "#" + strconv.Itoa(index)
@@ -199,6 +200,7 @@ func printOfElements(b *strings.Builder, e *Call, op string) {
 	b.WriteByte(')')
 }
 
+// PrintList writes comma-separated expressions in the format of ExprString.
 func PrintList(b *strings.Builder, list []Expr) {
 	for i, e := range list {
 		if i > 0 {
@@ -304,6 +306,7 @@ func AggString(c *AggCall) string {
 	return b.String()
 }
 
+// KeysString formats sort keys as in ORDER BY.
 func KeysString(keys []SortKey) string {
 	var b strings.Builder
 	for i, k := range keys {

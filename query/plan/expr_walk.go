@@ -160,6 +160,8 @@ func RewriteChildren(e Expr, f func(Expr) Expr) Expr {
 	return e
 }
 
+// RewriteList applies f to each expression and reports whether any changed. It copies the list on
+// the first change.
 func RewriteList(list []Expr, f func(Expr) Expr) ([]Expr, bool) {
 	var out []Expr
 	for i, e := range list {
@@ -194,6 +196,7 @@ func rewriteCase(e *Case, f func(Expr) Expr) Expr {
 	return &c
 }
 
+// RewriteAgg is like RewriteList for the expressions of an aggregate call.
 func RewriteAgg(c *AggCall, f func(Expr) Expr) (AggCall, bool) {
 	out := *c
 	args, changed := RewriteList(c.Args, f)
@@ -209,6 +212,7 @@ func RewriteAgg(c *AggCall, f func(Expr) Expr) (AggCall, bool) {
 	return out, changed || keysChanged
 }
 
+// RewriteKeys is like RewriteList for sort keys.
 func RewriteKeys(keys []SortKey, f func(Expr) Expr) ([]SortKey, bool) {
 	var out []SortKey
 	for i, k := range keys {

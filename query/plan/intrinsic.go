@@ -14,7 +14,6 @@ import (
 // The names of the intrinsic functions for array subscripts and slices. Intrinsics implement syntax
 // that has no function in query/fn. They are instantiated for their argument types, and a fragment
 // refers to them by name like any other function.
-
 const (
 	SubscriptName = "[]"
 	SliceName     = "[:]"
@@ -278,6 +277,8 @@ const VariadicPrefix = "variadic "
 // exceeds 1.
 const singleValueName = "only value"
 
+// SingleValueFunc returns the intrinsic (count, value) for values of type t. It fails if count
+// exceeds 1, as a scalar subquery must.
 func SingleValueFunc(t schema.Type) *fn.Func {
 	return &fn.Func{
 		Name: singleValueName, Args: []schema.Type{schema.Int64, t}, Ret: t, NullCall: true,

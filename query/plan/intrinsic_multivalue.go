@@ -109,6 +109,7 @@ const FilterMVPrefix = "elements where "
 // evaluated, and is volatile so that no rule moves it.
 const elementName = "element of"
 
+// ElementOf returns the marker for an element of a multi-value column that is a group key.
 func ElementOf(list Expr) Expr {
 	t := list.Type()
 	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{
@@ -119,4 +120,5 @@ func ElementOf(list Expr) Expr {
 	}}
 }
 
+// IsElement reports whether e is a marker returned by ElementOf.
 func IsElement(e Expr) bool { c, ok := e.(*Call); return ok && c.Fn.Name == elementName }

@@ -339,6 +339,7 @@ func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
 // BarrierOffset is the OFFSET 0 that keeps operators from being pushed into a security barrier.
 var BarrierOffset = &Const{Value: column.IntValue(schema.Int64, 0)}
 
+// ColumnRefs returns references to all output columns of n.
 func ColumnRefs(n Node) []Expr {
 	out := make([]Expr, len(n.Columns()))
 	for i := range out {
@@ -347,6 +348,7 @@ func ColumnRefs(n Node) []Expr {
 	return out
 }
 
+// ColumnRef returns a reference to output column i of n.
 func ColumnRef(n Node, i int) *ColRef {
 	c := n.Columns()[i]
 	return &ColRef{Index: i, Name: c.Name, Typ: c.Type}

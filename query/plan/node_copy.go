@@ -109,6 +109,7 @@ func CopyWithHints(n Node) Node {
 	return out
 }
 
+// CopyAggs returns copies of aggregate calls whose expressions can be replaced.
 func CopyAggs(aggs []AggCall) []AggCall {
 	out := slices.Clone(aggs)
 	for i := range out {

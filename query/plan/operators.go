@@ -2,8 +2,10 @@ package plan
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
+// IsInequality reports whether op is <, <=, > or >=.
 func IsInequality(op string) bool { return op == ">=" || op == ">" || op == "<=" || op == "<" }
 
+// IsComparison reports whether op is =, <> or an inequality.
 func IsComparison(op string) bool {
 	switch op {
 	case "=", "<>", "<", "<=", ">", ">=":
@@ -58,11 +60,13 @@ func OrderClass(t schema.Type) schema.TypeID {
 	return 0
 }
 
+// NegatedOperators maps comparison and pattern operators to their negations. It is read-only.
 var NegatedOperators = map[string]string{
 	"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">",
 	"~~": "!~~", "!~~": "~~", "~~*": "!~~*", "!~~*": "~~*", "~": "!~", "!~": "~", "~*": "!~*", "!~*": "~*",
 }
 
+// CommutedOperators maps each comparison to the operator for swapped operands. It is read-only.
 var CommutedOperators = map[string]string{"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 // Hashable reports whether equality of a type is equality of its stored form,

@@ -76,6 +76,7 @@ func BareColumn(e Expr) (*ColRef, bool) {
 	return ref, ok
 }
 
+// IsDefaulted reports whether DefaultedColumn matches e.
 func IsDefaulted(e Expr) bool { _, _, ok := DefaultedColumn(e); return ok }
 
 // StripDefaults removes the defaults of the columns for which free returns true.
@@ -88,6 +89,7 @@ func StripDefaults(e Expr, free func(col int) bool) Expr {
 	})
 }
 
+// AnyColumn makes StripDefaults apply to all columns.
 func AnyColumn(int) bool { return true }
 
 // WithoutNulls simplifies the leaf for segments that have no NULLs in the columns for which free

@@ -1,3 +1,6 @@
+// Package costmodel estimates the cardinalities and costs of operators from table statistics. Join
+// ordering, the placement of exchanges and EXPLAIN use it. It assumes uniform values, independent
+// predicates, and containment of join keys.
 package costmodel
 
 import (
@@ -56,6 +59,8 @@ type Estimator struct {
 	Sizes TableSizes // row counts of the tables consulted so far
 }
 
+// NewEstimator returns an Estimator over the given statistics, which may be nil. z normalizes
+// predicates before they are estimated, and is nil for a finalized plan.
 func NewEstimator(of plan.StatisticsOf, z *norm.Normalizer) *Estimator {
 	return &Estimator{stats: of, z: z, memo: map[plan.Node]*Cardinality{}, Sizes: TableSizes{}}
 }

@@ -1,3 +1,5 @@
+// Package desugar expands SQL constructs to simpler syntax before they are bound: Pinot's operator
+// functions, hypothetical-set aggregates, HISTORY and DIFF.
 package desugar
 
 import (

@@ -1,3 +1,6 @@
+// Package distribute decides where the joins and aggregations of a bound plan run. It adds
+// exchanges between servers, and hoists joins out of leaves if their build sides cannot be
+// broadcast.
 package distribute
 
 import (

@@ -1,3 +1,6 @@
+// Package finalize substitutes parameters, folds constants, and pushes LIMIT, HAVING and top-N down
+// a physical plan. It runs once at planning time, and again for each execution of a plan that has
+// parameters, stable functions or policies.
 package finalize
 
 import (

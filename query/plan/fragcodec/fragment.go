@@ -1,3 +1,6 @@
+// Package fragcodec implements the versioned wire format of plan.Fragment. The encoding is
+// canonical, so servers also use parts of it as cache keys. Decoding validates its input and
+// resolves functions by name.
 package fragcodec
 
 import (

@@ -49,7 +49,7 @@ func ServersExchange(version uint32) bool { return version >= exchangeFragment }
 func LeavesJoin(version uint32) bool { return version >= joinFragment }
 
 // knownCap lowers FragmentVersion, so that tests can build an older release:
-// -ldflags "-X github.com/alluviumdb/alluvium/query/plan.knownCap=1".
+// -ldflags "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1".
 var knownCap string
 
 // FragmentVersion is the newest version of fragments that this program knows.

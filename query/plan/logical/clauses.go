@@ -11,6 +11,7 @@ import (
 // the rule has been reviewed for it.
 type Clauses uint32
 
+// The optional clauses of a query.
 const (
 	ClauseWith Clauses = 1 << iota
 	ClauseOrderBy
@@ -29,7 +30,7 @@ const (
 	ClauseDistinct
 	ClauseDistinctOn
 
-	// clauseUnknown is a field that query.clauses does not classify. No rule accepts it.
+	// clauseUnknown is a field that Query.clauses does not classify. No rule accepts it.
 	clauseUnknown
 )
 
@@ -65,6 +66,7 @@ func (q *Query) clauses() Clauses {
 	return c | clauseUnknown
 }
 
+// Clauses returns the optional clauses of the SELECT, excluding those stored in its Query.
 func (b *SelectBody) Clauses() Clauses {
 	rest := *b
 	rest.From, rest.Targets = nil, nil

@@ -37,10 +37,10 @@ func eachFieldSet[T any](t *testing.T, f func(field string, v *T)) {
 	}
 }
 
-// TestEveryFieldIsClassified fails when a field is added to a query and not to query.clauses. Give
+// TestEveryFieldIsClassified fails when a field is added to a query and not to Query.clauses. Give
 // the field a clause, and add the clause to the rules that are correct with it.
 func TestEveryFieldIsClassified(t *testing.T) {
-	structural := map[string]bool{"body": true, "cols": true, "from": true, "targets": true, "kind": true, "all": true, "left": true, "right": true}
+	structural := map[string]bool{"Body": true, "Cols": true, "From": true, "Targets": true, "Kind": true, "All": true, "Left": true, "Right": true}
 	check := func(field string, q *Query) {
 		if c := q.clauses(); c&clauseUnknown != 0 || (c == 0) != structural[field] {
 			t.Errorf("the field %s has the clauses %b", field, c)
@@ -53,7 +53,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	eachFieldSet(t, func(field string, b *SelectBody) { check(field, &Query{Body: b}) })
 	eachFieldSet(t, func(field string, b *SetBody) { check(field, &Query{Body: b}) })
 	eachFieldSet(t, func(field string, j *JoinItem) {
-		if j.Plain() == (field == "asof" || field == "whole") {
+		if j.Plain() == (field == "Asof" || field == "KeepOuter") {
 			t.Errorf("a join with the field %s: plain is %t", field, j.Plain())
 		}
 	})

@@ -66,11 +66,19 @@ type RecordExpr struct {
 	Typ      schema.Type // the table's row type, or the zero Type
 }
 
-func (e *ColumnVar) Type() schema.Type    { return e.Typ }
-func (e *AggExpr) Type() schema.Type      { return e.Typ }
-func (e *SubqueryExpr) Type() schema.Type { return e.Typ }
-func (e *RecordExpr) Type() schema.Type   { return recordType(e.Typ) }
+// Type implements plan.Expr.
+func (e *ColumnVar) Type() schema.Type { return e.Typ }
 
+// Type implements plan.Expr.
+func (e *AggExpr) Type() schema.Type { return e.Typ }
+
+// Type implements plan.Expr.
+func (e *SubqueryExpr) Type() schema.Type { return e.Typ }
+
+// Type implements plan.Expr.
+func (e *RecordExpr) Type() schema.Type { return recordType(e.Typ) }
+
+// Type implements plan.Expr.
 func (e *GroupRef) Type() schema.Type { return e.Typ }
 
 // recordType returns row if it is set, and the anonymous record type otherwise.
@@ -107,6 +115,7 @@ func SubstitutedSize(e plan.Expr, columnSize func(*ColumnVar) int) int {
 	return n
 }
 
+// NodeCount returns the number of nodes in e, excluding the contents of subqueries.
 func NodeCount(e plan.Expr) int { return SubstitutedSize(e, func(*ColumnVar) int { return 1 }) }
 
 // AtLocation gives a column reference another position.
@@ -126,6 +135,7 @@ type OpInfo struct {
 	Right schema.Type
 }
 
+// HasSubquery reports whether e contains a subquery.
 func HasSubquery(e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*SubqueryExpr); return ok })
 }
@@ -141,11 +151,13 @@ func Immovable(e plan.Expr) bool {
 	return false
 }
 
+// VarKey identifies a column of a relation, for use as a map key.
 type VarKey struct {
 	Rel *Relation
 	Col int
 }
 
+// ExprName returns the name of the intermediate column that holds e, or "".
 func ExprName(e plan.Expr) string {
 	if v, ok := e.(*ColumnVar); ok {
 		return v.Rel.Cols[v.Col].Name

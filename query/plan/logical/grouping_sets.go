@@ -19,8 +19,10 @@ type GroupingExpr struct {
 // SetNumber is the number of the grouping set that a row belongs to.
 type SetNumber struct{ childless }
 
+// Type implements plan.Expr.
 func (*GroupingExpr) Type() schema.Type { return schema.Int32 }
 
+// Type implements plan.Expr.
 func (SetNumber) Type() schema.Type { return schema.Int32 }
 
 // GroupingValue is the value of GROUPING per grouping set: a bit per argument,

@@ -15,6 +15,7 @@ type OuterAgg struct {
 // aggOwner identifies the SELECT that computes an OuterAgg.
 type aggOwner struct{ _ byte } // nonzero size keeps pointers distinct
 
+// Type implements plan.Expr.
 func (e *OuterAgg) Type() schema.Type { return e.Agg.Typ }
 
 // eachOuterAgg calls f for each aggregate in the subquery s that belongs to b.

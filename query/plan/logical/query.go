@@ -1,3 +1,7 @@
+// Package logical defines the bound query tree, and the analyses that several passes share. Package
+// sqlbind builds the tree, package rewrite modifies it in place, and package physical converts it
+// to operators. Columns are identified by their relation, not by position, so expressions can move
+// between queries without renumbering.
 package logical
 
 import (
@@ -22,7 +26,7 @@ type Query struct {
 }
 
 // OutputColumn is an output column. A record column has its fields in hidden
-// columns from record.first on.
+// columns from Record.first on.
 type OutputColumn struct {
 	Name   string
 	Typ    schema.Type
@@ -36,7 +40,7 @@ type SetKey struct {
 	Desc, NullsFirst bool
 }
 
-// Body is a SelectBody, a ValuesBody or a SetBody.
+// Body is a *SelectBody, a *ValuesBody or a *SetBody.
 type Body interface{ isBody() }
 
 // SelectBody is a SELECT.

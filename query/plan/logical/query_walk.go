@@ -36,6 +36,7 @@ func fromSlots(it FromItem, f func(*plan.Expr)) {
 	}
 }
 
+// SlotList calls f with a pointer to each element of list.
 func SlotList(list []plan.Expr, f func(*plan.Expr)) {
 	for i := range list {
 		f(&list[i])
@@ -120,6 +121,7 @@ func Substitute(q *Query, f func(plan.Expr) plan.Expr) {
 	q.EachNested(func(c *Query) { Substitute(c, f) })
 }
 
+// SubstituteExpr is like plan.Rewrite, but also rewrites the subqueries of e, in place.
 func SubstituteExpr(e plan.Expr, f func(plan.Expr) plan.Expr) plan.Expr {
 	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if s, ok := x.(*SubqueryExpr); ok {
@@ -132,6 +134,7 @@ func SubstituteExpr(e plan.Expr, f func(plan.Expr) plan.Expr) plan.Expr {
 // RelSet is a set of relations.
 type RelSet map[*Relation]bool
 
+// RelsOf returns the relations of a FROM item, excluding those inside derived tables.
 func RelsOf(it FromItem) RelSet {
 	s := RelSet{}
 	EachRelation(it, func(r *Relation) { s[r] = true })
@@ -150,6 +153,7 @@ func (s RelSet) Used(e plan.Expr) RelSet {
 	return out
 }
 
+// ContainsAll reports whether o is a subset of s.
 func (s RelSet) ContainsAll(o RelSet) bool {
 	for r := range o {
 		if !s[r] {
@@ -169,6 +173,7 @@ func (s RelSet) Within(a, b RelSet) bool {
 	return true
 }
 
+// Intersects reports whether s and o share a relation.
 func (s RelSet) Intersects(o RelSet) bool {
 	for r := range o {
 		if s[r] {
@@ -178,6 +183,7 @@ func (s RelSet) Intersects(o RelSet) bool {
 	return false
 }
 
+// Union returns a new set with the relations of both sets.
 func (s RelSet) Union(o RelSet) RelSet {
 	out := make(RelSet, len(s)+len(o))
 	for r := range s {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Relation is an entry of the range table: something in FROM that has columns.
-// Exactly one of table, query, cte and call is set.
+// Relation is an entry of the range table: a FROM item that has columns. Exactly one of Table,
+// Query, CTE and Call is set.
 type Relation struct {
 	Name string
 	Cols []relationColumn
@@ -71,6 +71,7 @@ type recordInfo struct {
 	typ      schema.Type // as in RecordExpr
 }
 
+// NewTableRelation returns the range table entry for a stored or virtual table.
 func NewTableRelation(r *plan.Relation, name string) *Relation {
 	rel := &Relation{Name: name, Table: r}
 	if r.Table != nil {
@@ -150,6 +151,7 @@ func (r *Relation) Visible() []int {
 // MatchKind is the quality of a name match.
 type MatchKind uint8
 
+// The kinds of match. A later kind takes precedence over an earlier one.
 const (
 	NoMatch        MatchKind = iota
 	caseMatch                // differs by case only
@@ -273,12 +275,14 @@ func (r *Relation) Ref(col, loc int) plan.Expr {
 	return v
 }
 
+// NewQueryRelation returns the range table entry for a derived table.
 func NewQueryRelation(name string, q *Query) *Relation {
 	rel := &Relation{Name: name, Query: q}
 	rel.AddColumns(q.Cols)
 	return rel
 }
 
+// AddColumns appends the output columns of a query to the relation.
 func (r *Relation) AddColumns(cols []OutputColumn) {
 	for _, c := range cols {
 		r.Cols = append(r.Cols, relationColumn{Name: c.Name, Typ: c.Typ, Hidden: c.hidden, record: c.Record})
@@ -340,6 +344,7 @@ func (r *Relation) unmaskedColumn(col int) int {
 	return slices.Index(r.Cols, twin)
 }
 
+// LeafCol returns the leaf column that reads column i of a stored table.
 func (r *Relation) LeafCol(i int) plan.LeafCol {
 	c := &r.Cols[i]
 	if c.Pseudo == schema.OpColumn && r.Events {

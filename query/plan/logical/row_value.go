@@ -53,6 +53,7 @@ func AsValue(e plan.Expr) plan.Expr {
 	return e
 }
 
+// AsValues applies AsValue to a copy of list.
 func AsValues(list []plan.Expr) []plan.Expr {
 	out := make([]plan.Expr, len(list))
 	for i, e := range list {

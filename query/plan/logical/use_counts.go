@@ -5,12 +5,15 @@ import "github.com/alluviumdb/alluvium/query/plan"
 // UseCounts counts the references to each column of each relation.
 type UseCounts map[*Relation][]int
 
+// CountUses counts the column references in q and all nested queries.
 func CountUses(q *Query) UseCounts {
 	u := UseCounts{}
 	EachQueryExpr(q, func(e plan.Expr) { u.Add(e, 1) })
 	return u
 }
 
+// Add adds n to the count of the column e, or of the columns of an outer aggregate e. It ignores
+// other nodes.
 func (u UseCounts) Add(e plan.Expr, n int) {
 	if o, ok := e.(*OuterAgg); ok {
 		WalkDeep(o.Agg, func(x plan.Expr) { u.Add(x, n) })
@@ -25,6 +28,7 @@ func (u UseCounts) Add(e plan.Expr, n int) {
 	u[v.Rel][v.Col] += n
 }
 
+// Count returns the number of references to a column.
 func (u UseCounts) Count(r *Relation, col int) int {
 	if c := u[r]; col < len(c) {
 		return c[col]

@@ -200,6 +200,7 @@ func sessionCast(from, to schema.Type) bool {
 	return IsReg(from.ID) != IsReg(to.ID) && (from.IsText() || to.IsText() || from.List || to.List)
 }
 
+// IsReg reports whether id is an OID alias type, such as regclass.
 func IsReg(id schema.TypeID) bool {
 	return id != schema.TypeOID && schema.Type{ID: id}.IsOID()
 }

@@ -1,3 +1,6 @@
+// Package norm folds constants, normalizes predicates, and decides which expressions servers can
+// evaluate. It works on one expression at a time, logical or physical. Its evaluator for constants
+// shares the function bodies of query/fn with the vectorized evaluator in query/eval.
 package norm
 
 import (
@@ -272,6 +275,7 @@ func (z *Normalizer) rowWithID(e *plan.Call, id int64) plan.Expr {
 	return plan.FoldLogic([]plan.Expr{FoldOne(z.Ctx, p, z.Stable), s}, false)
 }
 
+// OnlyTrueOrNil is like OnlyTrue, but returns nil for a predicate that is nil or always true.
 func (z *Normalizer) OnlyTrueOrNil(e plan.Expr) plan.Expr {
 	if e == nil {
 		return nil

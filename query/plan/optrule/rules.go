@@ -1,3 +1,6 @@
+// Package optrule names the optimizer's rules and states their preconditions. The rules are
+// implemented in the packages rewrite, physical, finalize and norm. testdata/rules.txt shows a plan
+// before and after each rule.
 package optrule
 
 import (
@@ -18,7 +21,7 @@ const (
 	InlineCTE Set = 1 << iota
 	// PullUpSubquery merges a subquery in FROM into its parent. The subquery only filters and
 	// projects, is not volatile, and defines no correlated CTE. On the nullable side of an outer
-	// join it outputs only columns of its own relations. See puller.mergeable for the conditions on
+	// join it outputs only columns of its own relations. See subqueryPuller.mergeable for the conditions on
 	// how the parent uses the outputs.
 	PullUpSubquery
 	// PushPredicate moves a WHERE predicate into the subquery whose columns it reads. The
@@ -231,4 +234,5 @@ func (r Set) String() string {
 // Config says which rules may run. Its zero value enables all of them.
 type Config struct{ Disabled Set }
 
+// Enabled reports whether a rule may run.
 func (c Config) Enabled(rule Set) bool { return c.Disabled&rule == 0 }

@@ -1,3 +1,6 @@
+// Package physical converts a logical query to operators. It orders joins by cost, assigns column
+// positions, and pushes filters, projections, joins and partial aggregation into the leaves that
+// servers run.
 package physical
 
 import (

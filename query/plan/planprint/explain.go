@@ -1,3 +1,4 @@
+// Package planprint prints plans for EXPLAIN, in PostgreSQL's text, JSON, YAML and XML formats.
 package planprint
 
 import (

@@ -1,3 +1,5 @@
+// Package plantest provides catalogs, statistics and random predicates for the tests of the
+// planner's packages.
 package plantest
 
 import (
@@ -13,12 +15,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Catalog has the tables events, users and "MixedCase" and a part of
-// pg_catalog.
+// Catalog is an in-memory plan.Catalog.
 type Catalog struct{ rels map[string]*plan.Relation }
 
+// Functions implements plan.Catalog.
 func (*Catalog) Functions(string, string) []*plan.Function { return nil }
 
+// Relation implements plan.Catalog.
 func (c *Catalog) Relation(_ context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	if !quoted {
 		if r := c.get(schemaName, strings.ToLower(name)); r != nil {
@@ -46,6 +49,7 @@ func (c *Catalog) get(schemaName, name string) *plan.Relation {
 	return nil
 }
 
+// RelationNames implements plan.Catalog.
 func (c *Catalog) RelationNames() []string {
 	var out []string
 	for k := range c.rels {
@@ -84,6 +88,8 @@ func virtualTable(oid uint32, schemaName, name string, cols ...string) *plan.Rel
 	return &plan.Relation{OID: oid, Virtual: v}
 }
 
+// NewCatalog returns a catalog with the tables events, users and "MixedCase", and part of
+// pg_catalog.
 func NewCatalog() *Catalog {
 	c := &Catalog{rels: map[string]*plan.Relation{}}
 	c.rels["public.events"] = storedTable(1, "events", "ts",
@@ -130,6 +136,7 @@ func NewContext() *fn.Context {
 	return &fn.Context{Context: context.Background(), NowMicros: 1_700_000_000_000_000, Zone: "UTC"}
 }
 
+// PrepareSQL plans the first statement of text. The catalog defaults to NewCatalog.
 func PrepareSQL(t testing.TB, text string, opt plan.Options) (*compiler.Query, error) {
 	t.Helper()
 	if opt.Catalog == nil {
@@ -143,4 +150,16 @@ func PrepareSQL(t testing.TB, text string, opt plan.Options) (*compiler.Query, e
 		return nil, sqlerr.New(sqlerr.SyntaxError, "no statement")
 	}
 	return compiler.Prepare(NewContext(), &stmts[0], opt)
+}
+
+// NewTemporalCatalog adds two temporal tables, prices and rates, to NewCatalog. Each has the key k, the
+// value v, and is valid from the date in day.
+func NewTemporalCatalog() *Catalog {
+	c := NewCatalog()
+	for i, name := range []string{"prices", "rates"} {
+		r := storedTable(uint32(10+i), name, "", "k integer", "v integer", "day date")
+		r.Table.Config.Temporal = &schema.Temporal{Key: []string{"k"}, Forward: true, ValidFrom: "day"}
+		c.rels["public."+name] = r
+	}
+	return c
 }

@@ -28,10 +28,12 @@ func Distributed(t *testing.T, text string, always bool) plan.Node {
 	return out
 }
 
+// ExplainText returns the EXPLAIN output of a plan, without estimates.
 func ExplainText(n plan.Node) string {
 	return strings.Join(planprint.Explain(n, planprint.ExplainOptions{}), "\n")
 }
 
+// ColumnsText formats the names and types of columns.
 func ColumnsText(cols []plan.OutCol) string {
 	var out []string
 	for _, c := range cols {
@@ -66,4 +68,20 @@ func EachNode(n plan.Node, f func(plan.Node)) {
 		}
 	}
 	visit(n)
+}
+
+// Describe plans and binds a statement without parameters, and returns its EXPLAIN output or its error.
+func Describe(t testing.TB, text string, opt plan.Options) string {
+	t.Helper()
+	q, err := PrepareSQL(t, text, opt)
+	var root plan.Node
+	if err == nil {
+		ctx := NewContext()
+		ctx.Dialect = opt.Dialect
+		root, err = q.Bind(ctx, nil)
+	}
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	return ExplainText(root)
 }

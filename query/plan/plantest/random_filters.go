@@ -18,6 +18,7 @@ type RandomFilters struct {
 	Cols []plan.LeafCol
 }
 
+// NewRandomFilters returns a deterministic generator.
 func NewRandomFilters(seed uint64) *RandomFilters {
 	return &RandomFilters{
 		Rand: rand.New(rand.NewPCG(seed, 1)),
@@ -54,6 +55,7 @@ func (g *RandomFilters) value(t schema.Type) column.Value {
 	return column.IntValue(t, n)
 }
 
+// Row returns a random row for Cols.
 func (g *RandomFilters) Row() []column.Value {
 	out := make([]column.Value, len(g.Cols))
 	for i, c := range g.Cols {
@@ -80,6 +82,7 @@ func wider(t schema.Type) schema.Type {
 	return t
 }
 
+// Condition returns a random predicate with at most depth levels of AND, OR and NOT.
 func (g *RandomFilters) Condition(depth int) plan.Expr {
 	if depth > 0 {
 		switch g.Rand.IntN(5) {
@@ -146,4 +149,5 @@ func Truth(t *testing.T, e plan.Expr, row []column.Value) column.Value {
 	return v
 }
 
+// IsYes reports whether v is TRUE.
 func IsYes(v column.Value) bool { return !v.Null && v.I != 0 }

@@ -15,7 +15,10 @@ type TableStats struct {
 	cols     map[uint32]plan.ColumnStatistics
 }
 
-func (s *TableStats) Rows() float64                          { return s.RowCount }
+// Rows implements plan.Statistics.
+func (s *TableStats) Rows() float64 { return s.RowCount }
+
+// Column implements plan.Statistics.
 func (s *TableStats) Column(id uint32) plan.ColumnStatistics { return s.cols[id] }
 
 // TPCH has the tables of TPC-H with about the statistics of scale factor 1.

@@ -1,3 +1,5 @@
+// Package pruning decides from column statistics whether no row, or every row, of a segment can
+// satisfy a filter. Brokers and servers use it to skip segments and predicates.
 package pruning
 
 import (

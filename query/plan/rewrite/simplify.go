@@ -1,3 +1,6 @@
+// Package rewrite implements the optimizer rules that transform a logical query in place: CTE
+// inlining, subquery pull-up, predicate pushdown, column pruning, decorrelation and eager
+// aggregation.
 package rewrite
 
 import (

@@ -1,3 +1,20 @@
+// Package rls decides which expressions may see the rows that row-level security hides.
+//
+// An expression that fails for some values reveals them, through its message or by failing at all.
+// Servers reorder predicates and evaluate them on dictionaries, so the written order protects
+// nothing. The invariant is that only leakproof expressions, which cannot fail, are evaluated on
+// hidden rows:
+//
+//   - A plain policy compares columns with constants and becomes part of the leaf's filter. Package
+//     finalize guards the other predicates: CASE WHEN leakproof THEN others END. Joins, groups and
+//     outputs see only rows that passed.
+//   - A policy that checks a membership table is made plain if the statement has predicates that
+//     can fail; see WithSets.
+//   - Any other policy, like a security_barrier view, stays in a subquery that only leakproof
+//     predicates can enter. If the statement has other predicates, an OFFSET 0 also keeps its joins
+//     out of the subquery's leaf.
+//
+// Package sqlbind injects the policies.
 package rls
 
 import (

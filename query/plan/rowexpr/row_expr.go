@@ -1,3 +1,5 @@
+// Package rowexpr binds the expressions of ingestion transforms, whose inputs are record fields of
+// possibly unknown type.
 package rowexpr
 
 import (

@@ -44,6 +44,7 @@ func NaturalColumns(left, right []*Item) []string {
 	return out
 }
 
+// VisibleColumns returns the columns that * expands to.
 func VisibleColumns(items []*Item) []Column {
 	var out []Column
 	for _, it := range items {

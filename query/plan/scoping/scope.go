@@ -1,3 +1,5 @@
+// Package scoping implements SQL's name visibility rules for the binder. It resolves table, column
+// and CTE names through nested query levels, and builds the errors for unknown names.
 package scoping
 
 import (
@@ -37,6 +39,8 @@ type Column struct {
 	Expr plan.Expr
 }
 
+// Find resolves a column of the item, including system columns. loc is the position of the
+// reference.
 func (it *Item) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
 	if it.Rel != nil {
 		c, m := it.Rel.Find(id)

@@ -1,3 +1,7 @@
+// Package sqlbind resolves the names in a syntax tree against a plan.Catalog and builds a
+// logical.Query. It expands views and SQL functions, checks privileges, and injects row-level
+// security policies. Package typecheck types the expressions. The files pinot_*.go implement
+// Pinot's dialect, and temporal_*.go the time clauses.
 package sqlbind
 
 import (

@@ -15,8 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// Comparisons of a row with the rows of a subquery.
-
 // comparedRows is a generated query that selects from a subquery and compares each row with a row
 // of the outer query.
 type comparedRows struct {

@@ -246,6 +246,7 @@ const NoName = "?column?"
 // valueFunction is a keyword that is a function: CURRENT_DATE, USER.
 type valueFunction struct{ name, Call, Cast string }
 
+// ValueFunctions describes the keywords that are function calls, such as CURRENT_DATE.
 var ValueFunctions = map[pg.SQLValueFunctionOp]valueFunction{
 	pg.SQLValueFunctionOp_SVFOP_CURRENT_DATE:        {"current_date", "now", "date"},
 	pg.SQLValueFunctionOp_SVFOP_CURRENT_TIMESTAMP:   {"current_timestamp", "now", ""},

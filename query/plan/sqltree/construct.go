@@ -27,6 +27,7 @@ func IntegerNodes(ext *sql.Extension) []*pg.Node {
 	return out
 }
 
+// QuoteIdentifier encloses a name in double quotes, even if it does not need them.
 func QuoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // CallOf returns a copy of the aggregate call f with another name and other arguments.
@@ -37,25 +38,31 @@ func CallOf(f *pg.FuncCall, name string, args ...*pg.Node) *pg.FuncCall {
 	}
 }
 
+// TextNode returns a string literal.
 func TextNode(s string, loc int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Sval{Sval: &pg.String{Sval: s}}, Location: loc}}}
 }
 
+// CastNode returns a cast of n to the named type.
 func CastNode(n *pg.Node, to string, loc int32) *pg.Node {
 	t := &pg.TypeName{Names: []*pg.Node{StringNode(to)}, Typemod: -1, Location: -1}
 	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: n, TypeName: t, Location: loc}}}
 }
 
+// OperatorNode returns an operator expression. left is nil for a prefix operator.
 func OperatorNode(kind pg.A_Expr_Kind, op string, left, right *pg.Node, loc int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: kind, Name: []*pg.Node{StringNode(op)}, Lexpr: left, Rexpr: right, Location: loc}}}
 }
 
+// CallNode wraps a call in a node.
 func CallNode(f *pg.FuncCall) *pg.Node { return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: f}} }
 
+// ScalarCall returns a plain function call.
 func ScalarCall(name string, loc int32, args ...*pg.Node) *pg.FuncCall {
 	return &pg.FuncCall{Funcname: []*pg.Node{StringNode(name)}, Args: args, Location: loc}
 }
 
+// LogicNode returns the AND or OR of the non-nil arguments.
 func LogicNode(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	if args = slices.DeleteFunc(slices.Clone(args), func(n *pg.Node) bool { return n == nil }); len(args) == 1 {
 		return args[0]
@@ -63,6 +70,7 @@ func LogicNode(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: args, Location: -1}}}
 }
 
+// StringNode returns one part of a qualified name.
 func StringNode(s string) *pg.Node {
 	return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}}
 }

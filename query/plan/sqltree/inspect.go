@@ -127,6 +127,7 @@ func UsedOperator(s *pg.SortBy) string {
 	return parts[len(parts)-1]
 }
 
+// IsDesc reports whether an ORDER BY item is descending.
 func IsDesc(s *pg.SortBy) bool {
 	return s.SortbyDir == pg.SortByDir_SORTBY_DESC || UsedOperator(s) == ">"
 }
@@ -146,6 +147,7 @@ func NullsFirst(s *pg.SortBy) bool {
 // SelectLoc is the position of the first output expression of a SELECT.
 func SelectLoc(s *pg.SelectStmt) int { return TargetLoc(s, 0) }
 
+// TargetLoc returns the position of output i of the leftmost SELECT, or -1.
 func TargetLoc(s *pg.SelectStmt, i int) int {
 	for s.GetLarg() != nil {
 		s = s.Larg

@@ -65,8 +65,8 @@ func (src Source) JoinExtension(j *pg.JoinExpr) sql.Extension {
 		if e.Kind != sql.ExtJoin {
 			continue
 		}
-		_, end := Extent(j.Larg)
-		start, _ := Extent(j.Rarg)
+		_, end := extent(j.Larg)
+		start, _ := extent(j.Rarg)
 		if end < at && at < start {
 			return e
 		}

@@ -1,3 +1,6 @@
+// Package sqltree inspects and constructs PostgreSQL syntax trees without a catalog. It finds
+// source positions, the spelling of identifiers, default column names, referenced tables, and
+// whether a statement is read-only.
 package sqltree
 
 import (
@@ -122,6 +125,7 @@ func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.No
 	return e
 }
 
+// HasColumnRef reports whether a tree contains a column reference.
 func HasColumnRef(n *pg.Node) (found bool) {
 	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
 		_, isRef := m.Interface().(*pg.ColumnRef)
@@ -130,8 +134,8 @@ func HasColumnRef(n *pg.Node) (found bool) {
 	return found
 }
 
-// Extent returns the first and the last position in a part of a syntax tree.
-func Extent(n *pg.Node) (first, last int) {
+// extent returns the first and the last position in a part of a syntax tree.
+func extent(n *pg.Node) (first, last int) {
 	first = math.MaxInt
 	if n == nil {
 		return first, last

@@ -1,3 +1,5 @@
+// Package storedexpr analyzes and edits the expressions stored in table definitions, such as
+// defaults and CHECK constraints: it finds their dependencies and renames columns in them.
 package storedexpr
 
 import (

@@ -1,3 +1,5 @@
+// Package temporaljoin derives the implicit valid-time predicates of ASOF JOIN and SEQUENCED JOIN,
+// after the binder has bound both inputs.
 package temporaljoin
 
 import (

@@ -1,3 +1,6 @@
+// Package typecheck implements the typing rules of both dialects: casts, literal and parameter
+// inference, overload resolution, and the expansion of comparisons. It works on operands that
+// package sqlbind has already resolved, and knows nothing of scopes or the catalog.
 package typecheck
 
 import (
@@ -55,6 +58,7 @@ func (tc *Checker) CheckCanceled() error {
 	return tc.Ctx.Canceled()
 }
 
+// Pinot reports whether Pinot's dialect applies.
 func (tc *Checker) Pinot() bool { return tc.Dialect == fn.Pinot }
 
 // ErrorAt sets the source position of a SQL error that has none.

@@ -28,6 +28,7 @@ type IntervalQualifier struct {
 	Precision int32
 }
 
+// IntervalQualifierOf returns the fields and precision of an interval type name.
 func IntervalQualifierOf(tn *pg.TypeName) IntervalQualifier {
 	parts := sqltree.NameParts(tn.Names)
 	if len(tn.Typmods) == 0 || len(parts) == 0 || parts[len(parts)-1] != "interval" {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
+// Constant binds a literal. Strings and NULL stay untyped until they are used.
 func (tc *Checker) Constant(c *pg.A_Const) (plan.Expr, error) {
 	if c.Isnull {
 		return &plan.Const{Value: column.NullValue(schema.Unknown)}, nil

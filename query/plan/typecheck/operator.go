@@ -87,6 +87,7 @@ func (tc *Checker) orderKey(e plan.Expr) plan.Expr {
 	return key
 }
 
+// CompareRows expands a row comparison to comparisons of the fields.
 func (tc *Checker) CompareRows(name string, l, r *logical.RecordExpr, loc int) (plan.Expr, error) {
 	if len(l.Fields) != len(r.Fields) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(loc)
@@ -225,6 +226,7 @@ func keepsLeft(l, r schema.Type) bool {
 		l.ID == schema.TypeName && r.IsText()
 }
 
+// NullIf expands NULLIF to a CASE. left occurs twice in the result, so it must not be volatile.
 func (tc *Checker) NullIf(left, right plan.Expr, loc int) (plan.Expr, error) {
 	cmp, err := tc.Call("=", []plan.Expr{left, right}, loc)
 	if err == nil {

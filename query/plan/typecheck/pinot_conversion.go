@@ -121,6 +121,7 @@ func (tc *Checker) pinotOperands(op string, left, right plan.Expr, loc int) (l, 
 	return l, r, err
 }
 
+// PinotOperand converts e to type t with PinotCast and folds the result.
 func (tc *Checker) PinotOperand(e plan.Expr, t schema.Type, loc int) (plan.Expr, error) {
 	if e.Type() == t {
 		return e, nil

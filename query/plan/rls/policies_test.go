@@ -1,0 +1,37 @@
+package rls_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+)
+
+// policyGuard applies one row policy to the table events.
+type policyGuard struct {
+	plan.Guard
+	policy string
+}
+
+func (g policyGuard) Relation(r *plan.Relation, _ plan.Use) (*plan.Restriction, error) {
+	if r.Table.Name != "events" {
+		return nil, nil
+	}
+	rule, _, err := sqlbind.ReadRule(g.policy, r.Table)
+	if err != nil {
+		return nil, err
+	}
+	rule.Catalog = plantest.NewCatalog()
+	return &plan.Restriction{Rows: [][]*plan.RowRule{{rule}}}, nil
+}
+
+// TestPolicies plans a query under the policy in the first line of each case. A predicate that can fail
+// must be inside a CASE on the policy, or above the barrier.
+func TestPolicies(t *testing.T) {
+	plantest.RunGolden(t, "testdata/policies.txt", func(input string) string {
+		policy, text, _ := strings.Cut(input, "\n")
+		return plantest.Describe(t, text, plan.Options{Guard: policyGuard{policy: policy}})
+	})
+}

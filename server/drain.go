@@ -6,76 +6,96 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// handOverTime bounds how long the end waits for the controllers.
-const handOverTime = 2 * time.Second
+// handOverTimeout limits each wait for the controllers during shutdown.
+const handOverTimeout = 2 * time.Second
 
-// Leave has the brokers ask other replicas from now on, while this server still answers:
-// it registers as one that is not ready, which its next start will undo.
+// Leave makes brokers prefer other replicas while this server still serves queries. It registers
+// the server as not ready until its next start.
 func (s *Server) Leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	s.claims.leaving.Store(true)
-	s.reportSoon()
-	_, err := s.view.WaitFor(ctx, func(st *clusterview.State) bool {
-		in := st.Instances[s.cfg.Instance.Id]
+	s.serving.leaving.Store(true)
+	s.env.RequestHeartbeat()
+	_, err := s.env.View.WaitFor(ctx, func(st *clusterview.State) bool {
+		in := st.Instances[s.env.Instance.Id]
 		return in == nil || in.Starting
 	})
 	if err != nil {
-		s.log.Warn("could not notify brokers of shutdown", "err", err)
+		s.env.Log.Warn("could not notify brokers of shutdown", "err", err)
 	}
 	s.handOver(ctx)
 }
 
-// Drain prepares for the end: it tells the controllers, leaves consuming partitions to
-// the other replicas, stops consuming (rows that are not sealed are read again by the
-// next start) and waits until no fragment runs and what nobody else has is uploaded, or
-// ctx ends. New fragments still run: the brokers are the ones that stop asking.
+// Drain prepares for shutdown. It notifies the controllers, hands consuming partitions over to
+// other replicas, and stops consuming. It then waits until no fragment is running and all sole
+// copies are uploaded, or until ctx is done. New fragments are still accepted; brokers stop sending
+// them.
 func (s *Server) Drain(ctx context.Context) {
-	s.draining.Store(true)
-	s.reportSoon()
-	s.poke() // its uploads wait for nobody's turn any more
+	s.env.Draining.Store(true)
+	s.env.RequestHeartbeat()
+	s.env.RequestReconcile() // uploads no longer wait for their turn
 	s.handOver(ctx)
-	for _, c := range s.tables.allConsumers() {
-		c.cancel()
-	}
+	s.consumers.CancelConsumers()
 	if err := s.archiveBlocks(ctx); err != nil {
-		s.log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
+		s.env.Log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
 	}
-	for (s.queries.running() > 0 || s.lastCopies()) && sleep(ctx, 20*time.Millisecond) {
+	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && instance.Sleep(ctx, 20*time.Millisecond) {
 	}
 }
 
-// handOver tells the cluster that this server answers no more for the partitions that
-// others consume as well: from now on it falls behind.
+// handOver reports this server as not serving the consuming segments that another replica serves,
+// because it is about to fall behind.
 func (s *Server) handOver(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	var off []string
-	for _, c := range s.tables.allConsumers() {
-		seg := s.view.State().Segment(c.table.ID, c.name())
-		if seg != nil && s.serves(seg) && s.others(seg) {
+	for _, c := range s.consumers.All() {
+		seg := s.env.View.State().Segment(c.TableID(), c.Name())
+		if seg != nil && s.env.Serves(seg) && s.env.OthersServe(seg) {
 			off = append(off, seg.Name)
 		}
 	}
 	if len(off) == 0 {
 		return
 	}
-	if err := s.claim(ctx, nil, off); err != nil {
-		s.log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
+	if err := s.reportServing(ctx, nil, off); err != nil {
+		s.env.Log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
 	}
 }
 
-// lastCopies tells whether committed segments are on their way to the deep store that
-// no other server has. A deep store that is away is not waited for.
-func (s *Server) lastCopies() bool {
-	st := s.view.State()
-	for _, h := range s.set.all() {
-		seg := st.Segment(h.tableID, h.name)
-		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.placedHere(seg) && !s.others(seg) && !s.tasks.failed(seg.Name) {
+// hasSoleCopies reports whether a committed segment that no other server serves still awaits
+// upload. Failed uploads do not count, so a deep-store outage does not block shutdown.
+func (s *Server) hasSoleCopies() bool {
+	st := s.env.View.State()
+	for _, h := range s.segments.All() {
+		seg := st.Segment(h.TableID, h.Name)
+		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.Assigned(seg) && !s.env.OthersServe(seg) && !s.env.Tasks.Failed(seg.Name) {
 			return true
 		}
 	}
 	return false
+}
+
+const (
+	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
+	finalArchiveTimeout = 10 * time.Second
+	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
+	feederStopTimeout  = 3 * time.Second
+	feederPollInterval = 20 * time.Millisecond
+)
+
+// archiveBlocks uploads the committed blocks of this server's tables that the leader has not
+// archived yet. It has its own timeout, because running queries may have used up the drain timeout.
+func (s *Server) archiveBlocks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
+	defer cancel()
+	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
+	// on an unreachable stream, must not use up the time for the upload.
+	deadline := time.Now().Add(feederStopTimeout)
+	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && instance.Sleep(ctx, feederPollInterval) {
+	}
+	return s.writes.Archive(ctx, s.cfg.Standalone)
 }

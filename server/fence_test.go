@@ -15,23 +15,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
-// A server whose state is older than the one that a query was planned with refuses it,
-// and answers when it has caught up. Over the network the error keeps its kind.
-func TestServerBehindThePlanRefuses(t *testing.T) {
-	testutil.VirtualTime(t, testServerBehindThePlanRefuses)
+// A server rejects a fragment planned with a newer state until it has caught up. The error type
+// survives gRPC.
+func TestStaleServerRejectsFragment(t *testing.T) {
+	testutil.VirtualTime(t, testStaleServerRejectsFragment)
 }
 
-func testServerBehindThePlanRefuses(t *testing.T) {
+func testStaleServerRejectsFragment(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	leaf, names := c.leaf()
 	f := &plan.Fragment{Leaf: leaf, Segments: names, Consuming: names}
 	ask := func() (rows int, err error) {
 		_, err = c.srv.Execute(t.Context(), "q", f, func(b *column.Batch) error { rows += b.N; return nil })
 		return rows, err
 	}
-	c.srv.waitForSegments = 50 * time.Millisecond
+	c.srv.env.WaitForSegments = 50 * time.Millisecond
 	release := c.link.lag.hold(t)
 	c.call("PUT", "/tables/events", eventTable(1, 1000, `,"realtime.segment.flush.threshold.segment.size":"77M"`))
 	newer := *leaf.Table
@@ -48,10 +48,10 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	request := &pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, Fragment: raw, PlanIndex: f.Fence.Index, ClusterId: f.Fence.Cluster}
-	if a, err := askOver(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
+	if a, err := executeOverGRPC(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
 		t.Errorf("over the network: %+v, %v", a, err)
 	}
-	c.srv.waitForSegments = testutil.Timeout
+	c.srv.env.WaitForSegments = testutil.Timeout
 	go func() {
 		time.Sleep(20 * time.Millisecond)
 		release()
@@ -65,20 +65,20 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 	}
 }
 
-// Before a server stops, brokers know that others are to be asked, and it still answers.
-func TestLeavingIsTold(t *testing.T) { testutil.VirtualTime(t, testLeavingIsTold) }
+// After Leave, brokers prefer other replicas, but the server still serves queries.
+func TestLeaveNotifiesBrokers(t *testing.T) { testutil.VirtualTime(t, testLeaveNotifiesBrokers) }
 
-func testLeavingIsTold(t *testing.T) {
+func testLeaveNotifiesBrokers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
-	b.holds(50)
-	a.servedBy(a.id, b.id)
+	b.awaitEvents(50)
+	a.awaitServedBy(a.id, b.id)
 	eventually(t, "the start is over", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 	b.srv.Leave(t.Context())
 	eventually(t, "it is known to leave", func() bool { return a.srv.View().State().Instances[b.id].Starting })
-	a.servedBy(a.id)
-	b.holds(50)
+	a.awaitServedBy(a.id)
+	b.awaitEvents(50)
 	b.restart()
 	eventually(t, "it is back", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// Handler serves this server's HTTP surface:
+// Handler returns the server's HTTP API:
 //
-//	GET /segments/{table id}/{name}   the sealed file of a segment, for peers
-//	POST /segments/{table id}/reset   looks at the copies of the named segments anew
-//	GET /debug/segments               the segments held, with their states
-//	GET /debug/consumers              the consuming partitions
+//	GET  /segments/{table id}/{name}  downloads a sealed segment file
+//	POST /segments/{table id}/reset   rechecks the named segments
+//	GET  /debug/segments              lists the local segments and their states
+//	GET  /debug/consumers             lists the consuming partitions
 //
-// All of it is for administrators and for roles, which know the cluster secret.
+// All routes require administrator credentials or the cluster secret.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for path, h := range map[string]http.HandlerFunc{
@@ -32,13 +32,13 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// Gate tells who may come in over HTTP.
+// Gate returns the authenticator for HTTP requests.
 func (s *Server) Gate() *auth.Gate { return s.gate }
 
 func (s *Server) serveConsumers(w http.ResponseWriter, _ *http.Request) {
 	reports := []any{}
-	for _, c := range s.tables.allConsumers() {
-		reports = append(reports, c.describe())
+	for _, c := range s.consumers.All() {
+		reports = append(reports, c.Describe())
 	}
 	writeJSON(w, reports)
 }
@@ -59,8 +59,8 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 		Error     string `json:"error,omitempty"`
 	}
 	rows := []row{}
-	for _, h := range s.set.all() {
-		info := h.snapshot()
+	for _, h := range s.segments.All() {
+		info := h.Info()
 		r := row{Name: info.Name, Table: info.Table, Partition: info.Partition, State: info.State, Bytes: info.Bytes}
 		if info.Meta != nil {
 			r.Rows = info.Meta.NumDocs
@@ -73,15 +73,14 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, rows)
 }
 
-// serveSegment sends a sealed file. Only segments that are served here have
-// one, so the path is made from a known segment and not from the request.
+// serveSegment sends a sealed file. The path is built from a known segment, never from the request.
 func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
-	h := s.set.get(r.PathValue("name"))
-	if h == nil || !h.hasFile() || strconv.Itoa(int(h.tableID)) != r.PathValue("table") {
+	h := s.segments.Get(r.PathValue("name"))
+	if h == nil || !h.HasFile() || strconv.Itoa(int(h.TableID)) != r.PathValue("table") {
 		http.Error(w, "no such sealed segment on this server", http.StatusNotFound)
 		return
 	}
-	f, err := s.cfg.FS.Open(s.path(h.tableID, h.name))
+	f, err := s.env.FS.Open(s.env.SegmentPath(h.TableID, h.Name))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -92,11 +91,5 @@ func (s *Server) serveSegment(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	http.ServeContent(w, r, filepath.Base(h.name)+".seg", time.Time{}, io.NewSectionReader(f, 0, size))
-}
-
-func (q *queryList) running() int {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.m)
+	http.ServeContent(w, r, filepath.Base(h.Name)+".seg", time.Time{}, io.NewSectionReader(f, 0, size))
 }

@@ -29,7 +29,7 @@ type realTopic struct {
 func newRealTopic(t *testing.T) *realTopic {
 	addr := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if addr == "" {
-		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/kafka.sh starts a broker")
+		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
 	name := fmt.Sprintf("renewed-%d", time.Now().UnixNano())
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(name))
@@ -71,9 +71,9 @@ func (r *realTopic) add(partition int32, from, n int) {
 	}
 }
 
-// A real topic is made anew while the server reads it and while it is down,
-// shorter, longer, and with other partitions.
-func TestRealTopicMadeAnew(t *testing.T) {
+// A real topic is recreated with different lengths and partitions, while the server is up and while
+// it is down.
+func TestRealTopicRecreated(t *testing.T) {
 	topic := newRealTopic(t)
 	c := newCluster(t, 1, 70, "")
 	c.srv.Close()
@@ -87,20 +87,20 @@ func TestRealTopicMadeAnew(t *testing.T) {
 	}
 	c.start()
 	topic.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	topic.remake(1)
 	topic.add(0, 100, 300)
-	c.holds(400)
+	c.awaitEvents(400)
 	topic.remake(2)
 	topic.add(0, 400, 10)
 	topic.add(1, 410, 10)
-	c.holds(420)
+	c.awaitEvents(420)
 	c.srv.Close()
 	topic.remake(1)
 	topic.add(0, 420, 80)
 	c.start()
-	c.holds(500)
-	c.exact()
+	c.awaitEvents(500)
+	c.checkLedger()
 }
 
 // A table over a real topic shows the latest row of each key, also after a stop.
@@ -136,7 +136,7 @@ func TestRealTopicUpserts(t *testing.T) {
 	c.shows(40, sum)
 }
 
-// A temporal table takes the records of a real topic once each, whatever happens to its server.
+// A temporal table ingests each record of a real topic exactly once across a crash.
 func TestRealTopicOfTemporalTable(t *testing.T) {
 	topic := newRealTopic(t)
 	c := newController(t, 1)

@@ -12,14 +12,15 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 // indexed counts the sealed segments and those whose column user has exactly
 // these indexes.
 func (c *cluster) indexed(names ...string) (sealed, with int) {
 	slices.Sort(names)
-	for _, h := range c.srv.set.all() {
-		info := h.snapshot()
+	for _, h := range c.srv.segments.All() {
+		info := h.Info()
 		if !info.Sealed {
 			continue
 		}
@@ -55,14 +56,14 @@ const (
 	moreIndexes = `"invertedIndexColumns":["user"],"bloomFilterColumns":["user"],"rangeIndexColumns":["n"]`
 )
 
-// TestIndexesOfALiveTable drops and adds indexes while queries run; none fails,
-// and all give the same answer. The committed files stay as they are.
+// TestIndexesOfALiveTable drops and adds indexes under concurrent queries. Results and committed
+// files do not change.
 func TestIndexesOfALiveTable(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)
-	c.durable(5)
+	c.awaitDurable(5)
 	c.allIndexed(5, "inverted")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -86,41 +87,40 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		crc, _, err := c.srv.checksum(c.srv.path(seg.TableId, seg.Name))
-		if err != nil || crc != seg.Crc {
-			t.Errorf("committed file of %s: checksum %08x, want %08x, %v", seg.Name, crc, seg.Crc, err)
+		if err := c.srv.sealed.CheckFile(seg); err != nil {
+			t.Errorf("committed file of %s: %v", seg.Name, err)
 		}
-		if sum := c.srv.set.get(seg.Name).snapshot().Meta.RowSum; sum != seg.RowSum {
+		if sum := c.srv.segments.Get(seg.Name).Info().Meta.RowSum; sum != seg.RowSum {
 			t.Errorf("segment %s has the row sum %x, want %x", seg.Name, sum, seg.RowSum)
 		}
 	}
 	c.putIndexes(200, `"invertedIndexColumns":["user"]`)
 	c.allIndexed(5, "inverted")
-	if left, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"+derivedSuffix)); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*.derived")); len(left) > 0 {
 		t.Errorf("derived files stay though the committed ones serve: %v", left)
 	}
 	c.add(0, 1000, 200)
-	c.durable(6)
-	c.holds(1200)
+	c.awaitDurable(6)
+	c.awaitEvents(1200)
 }
 
-// TestIndexesAfterCrash finds derived files that are whole, cut off, unfinished
-// or of another config, as a kill in the middle of the work leaves them.
+// TestIndexesAfterCrash restarts with derived files that are intact, truncated, unfinished or
+// outdated.
 func TestIndexesAfterCrash(t *testing.T) { testutil.VirtualTime(t, testIndexesAfterCrash) }
 
 func testIndexesAfterCrash(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 400)
-	c.durable(4)
+	c.awaitDurable(4)
 	c.putIndexes(100, moreIndexes)
 	c.allIndexed(4, "inverted", "bloom")
-	files, err := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"+derivedSuffix))
+	files, err := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*.derived"))
 	if err != nil || len(files) != 4 {
 		t.Fatalf("derived files %v, %v", files, err)
 	}
 	c.restart()
 	c.allIndexed(4, "inverted", "bloom")
-	c.holds(400)
+	c.awaitEvents(400)
 	for i, damage := range []func(string) error{
 		func(f string) error { return os.Truncate(f, 100) },
 		func(f string) error { return os.Rename(f, f+".tmp") },
@@ -132,23 +132,25 @@ func testIndexesAfterCrash(t *testing.T) {
 	}
 	c.restart()
 	c.allIndexed(4, "inverted", "bloom")
-	c.holds(400)
+	c.awaitEvents(400)
 	c.putIndexes(100, noIndexes)
 	c.restart()
 	c.allIndexed(4)
-	c.holds(400)
-	mustRemove(t, c.srv.segmentDir())
+	c.awaitEvents(400)
+	mustRemove(t, c.srv.env.SegmentDir())
 	c.restart()
 	c.allIndexed(4)
-	c.holds(400)
+	c.awaitEvents(400)
 }
 
-// TestOtherChangesAreRefused names what cannot be changed.
-func TestOtherChangesAreRefused(t *testing.T) { testutil.VirtualTime(t, testOtherChangesAreRefused) }
+// Unsupported config changes are rejected.
+func TestUnsupportedChangesAreRejected(t *testing.T) {
+	testutil.VirtualTime(t, testUnsupportedChangesAreRejected)
+}
 
-func testOtherChangesAreRefused(t *testing.T) {
+func testUnsupportedChangesAreRejected(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
-	c.holds(0)
+	c.awaitEvents(0)
 	before := c.ctl.State().TableByName("events").Version
 	if got := c.status("PUT", "/tables/events", eventTable(1, 100, `,"alluvium.max.record.bytes":"100"`)); got != 422 {
 		t.Errorf("another bound of records: status %d", got)
@@ -168,23 +170,24 @@ func TestStarTreeOfALiveTable(t *testing.T) { testutil.VirtualTime(t, testStarTr
 func testStarTreeOfALiveTable(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 300)
-	c.durable(3)
+	c.awaitDurable(3)
 	eventually(t, "no reload needed", func() bool { return !c.needReload() })
 	c.putIndexes(100, `"invertedIndexColumns":["user"],"starTreeIndexConfigs":[{"dimensionsSplitOrder":["user"],"functionColumnPairs":["SUM__n","COUNT__*"]}]`)
 	eventually(t, "a star-tree in 3 segments", func() bool { return c.starTrees() == 3 && !c.needReload() })
-	c.holds(300)
+	c.awaitEvents(300)
 	c.restart()
 	eventually(t, "a star-tree in 3 segments", func() bool { return c.starTrees() == 3 && !c.needReload() })
 }
 
 // starTrees counts the segments that serve with a star-tree.
 func (c *cluster) starTrees() (n int) {
-	for _, h := range c.srv.set.all() {
-		h.mu.Lock()
-		if h.file != nil && len(h.file.StarTrees()) == 1 {
-			n++
+	for _, h := range c.srv.segments.All() {
+		if seg, ok := h.Acquire(); ok {
+			if file, ok := seg.(*immutable.Segment); ok && len(file.StarTrees()) == 1 {
+				n++
+			}
+			seg.Release()
 		}
-		h.mu.Unlock()
 	}
 	return n
 }

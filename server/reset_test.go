@@ -8,15 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestReset changes a byte of a file that no query reads: only who looks at it finds out.
+// TestReset corrupts a byte that no query reads, and expects a reset to detect it.
 func TestReset(t *testing.T) { testutil.VirtualTime(t, testReset) }
 
 func testReset(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +36,8 @@ func testReset(t *testing.T) {
 	}
 	eventually(t, "the file is the committed one again", func() bool {
 		_, err := os.Stat(path + ".corrupt")
-		return err == nil && c.srv.checkFile(seg) == nil
+		return err == nil && c.srv.sealed.CheckFile(seg) == nil
 	})
-	c.add(0, 2500, 100) // by a stream that was opened anew
-	c.holds(2600)
+	c.add(0, 2500, 100) // read through the reopened stream
+	c.awaitEvents(2600)
 }

@@ -1,11 +1,15 @@
 package server
 
 import (
+	"errors"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // A server must report that the output of a task is missing from the deep store. If it rebuilt the
@@ -13,16 +17,16 @@ import (
 func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(1)
+	c.awaitDurable(1)
 	output := proto.CloneOf(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	output.Name, output.Staged, output.Serving = "merged", true, nil
 	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
 
-	err := c.srv.load(t.Context(), c.srv.View().State().Tables[output.TableId], output)
-	if !isLost(err) || stepOf(err) != stepLoad {
+	err := c.srv.sealed.NextStep(c.srv.View().State().Tables[output.TableId], output, nil)(t.Context())
+	if !errors.Is(err, objstore.ErrNotFound) || instance.StepOf(err) != metrics.StepLoad {
 		t.Errorf("load returned %v, want the deep store's error", err)
 	}
-	if h := c.srv.set.get(output.Name); h != nil {
-		t.Errorf("the segment is %s", h.snapshot().State)
+	if h := c.srv.segments.Get(output.Name); h != nil {
+		t.Errorf("the segment is %s", h.Info().State)
 	}
 }

@@ -1,4 +1,7 @@
-// Command alluvium is every role and tool of the datastore in one binary.
+// Command alluvium runs every role of the database and includes its command-line tools.
+//
+// This package builds the command tree and holds the commands that start or recover a node. The
+// other commands are in its subpackages; see DESIGN.md.
 package main
 
 import (
@@ -8,10 +11,18 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	_ "time/tzdata" // zones work where the system has no database of them
+	_ "time/tzdata" // for systems without a time zone database
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/kubecmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/pinotcmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/privacycmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
@@ -24,19 +35,14 @@ func main() {
 	cmd.InitDefaultCompletionCmd() // Cobra would add it too late for the next call.
 	rejectUnknownSubcommands(cmd)
 	if err := cmd.ExecuteContext(ctx); err != nil {
-		var quiet *exitError
+		var quiet *cli.ExitError
 		if errors.As(err, &quiet) {
-			os.Exit(quiet.code)
+			os.Exit(quiet.Code)
 		}
 		fmt.Fprintln(os.Stderr, "alluvium:", err)
 		os.Exit(1)
 	}
 }
-
-// exitError ends the process with a code after the command said why itself.
-type exitError struct{ code int }
-
-func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -59,12 +65,12 @@ func newRoot() *cobra.Command {
 	}
 	root.PersistentFlags().String("config", "", "YAML file of settings, keyed by flag name")
 	root.PersistentFlags().String("simd", "auto", "highest SIMD level to use: auto, off, avx2 or avx512")
+	root.AddCommand(newStandalone(), newController(), newBroker(), newServer(), newMinion(), newRestore(), newEmergency(), newVersion())
+	root.AddCommand(admincmd.Commands(loadcmd.NewTableSuggest())...)
 	root.AddCommand(
-		newStandalone(), newController(), newBroker(), newServer(), newMinion(),
-		newIngest(), newApply(), newImportPinot(), newCompare(), newTable(), newSchema(), newUser(), newJob(), newTask(), newRebalance(), newInstance(), newTenant(), newSegment(), newDemo(), newRestore(), newVersion(), newPreStop(), newSize(), newSQL(),
-		newAudit(), newPrivacy(), newBackup(), newClone(), newBranch(),
+		sqlcmd.NewSQL(), loadcmd.NewIngest(), loadcmd.NewSegment(), pinotcmd.NewImport(), pinotcmd.NewCompare(),
+		privacycmd.NewPrivacy(), kubecmd.NewPreStop(), kubecmd.NewRollout(), democmd.NewDemo(prepareDemoNode),
 	)
-	root.AddCommand(newHealth(), newRollout(), newCerts(), newToken(), newEmergency())
 	root.SetVersionTemplate("alluvium {{.Version}}\n")
 	applyConventions(root)
 	return root

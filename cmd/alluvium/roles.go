@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/node"
@@ -41,7 +43,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
 	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
 		"directories whose files table configs may reference as ${file:/path}, key stores or privacy keys (default: secrets in the data directory, and /run/secrets)")
-	keyFlags(cmd, &f.cfg.Encryption)
+	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "interval between checks that the encryption keys are accessible")
 }
 
@@ -89,12 +91,12 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")
 }
 
-// deepStore is needed by servers, and by controllers for batch loads.
+// deepStore adds the deep store flags. Controllers need them for batch loads.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store location, file:///dir or s3://bucket/prefix; must be the same on servers and controllers (default: deep-store in the data directory; a separate controller has no default and rejects batch loads without one)")
 	f.s3(cmd)
-	acceptClearFlag(cmd, &f.cfg.Encryption)
+	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 }
 
 func (f *roleFlags) s3(cmd *cobra.Command) {
@@ -126,17 +128,17 @@ func (f *roleFlags) run(cmd *cobra.Command, start func(context.Context, node.Con
 	return err
 }
 
-// prepare readies this process to run roles.
+// prepare creates the logger and applies the process-wide settings that all roles need.
 func (f *roleFlags) prepare() (err error) {
 	if f.cfg.Logger, err = obs.NewLogger(f.logLevel, f.logFormat); err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	hideFiles()
+	restrictUmask()
 	resource.SpareProcessor()
 	return nil
 }
 
-// standalone are the flags of a process with all roles.
+// standalone adds the flags of all roles.
 func (f *roleFlags) standalone(cmd *cobra.Command) {
 	f.common(cmd)
 	f.dataDir(cmd)
@@ -154,7 +156,7 @@ func newStandalone() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standalone", Short: "Run a controller, broker, server and minion in one process", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.run(cmd, startStandalone(cmd.OutOrStdout(), live))
+			return f.run(cmd, democmd.StartStandalone(cmd.OutOrStdout(), live))
 		},
 	}
 	f.standalone(cmd)
@@ -179,8 +181,8 @@ func newController() *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of an existing cluster's controllers; with an empty data directory, this controller waits for alluvium controller add")
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion that holds no data after this long without a heartbeat (default: never)")
 	cmd.AddCommand(newRecover(), newRecoverQuorum())
-	cmd.AddCommand(newImport(), newExport())
-	addControllerVerbs(cmd)
+	cmd.AddCommand(newStateImport())
+	admincmd.AddControllerCommands(cmd)
 	return cmd
 }
 
@@ -227,4 +229,14 @@ func newMinion() *cobra.Command {
 	f.controllers(cmd)
 	cmd.Flags().StringVar(&f.cfg.MinionAddr, "minion-addr", "127.0.0.1:9514", "HTTP listen address of the minion (health and metrics)")
 	return cmd
+}
+
+// prepareDemoNode prepares the process to run roles. It returns the default config of
+// `alluvium standalone`, with a logger that prints only errors.
+func prepareDemoNode() (node.Config, error) {
+	f := &roleFlags{}
+	f.standalone(&cobra.Command{}) // registering the flags sets their defaults
+	f.logLevel = "error"
+	err := f.prepare()
+	return f.cfg, err
 }

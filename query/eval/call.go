@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -18,7 +19,7 @@ type call struct {
 	vecs []*column.Vector
 	out  column.Vector
 	sel  column.Bitmap
-	held resource.Share // by out, if it is large
+	held resource.Share // memory charged for a large out
 }
 
 func compileCall(e *plan.Call, h scope) (node, error) {
@@ -69,8 +70,8 @@ func (x *call) result(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// constant tells that one row stands for all: the arguments are constant and
-// the function gives the same for each.
+// constant reports whether one evaluation serves all rows: the arguments are constant and the
+// function is not volatile.
 func (x *call) constant() bool {
 	if x.fn.Volatility == fn.Volatile {
 		return false
@@ -94,15 +95,15 @@ func (x *call) apply(fr *frame, n int) error {
 	} else if !x.fn.NullCall {
 		sel = liveRows(fr, x.vecs, &x.sel)
 	}
-	x.drop()
+	x.releaseResult()
 	among := sel
-	if x.fn.Volatility == fn.Volatile { // what it has done must not be done twice
+	if x.fn.Volatility == fn.Volatile { // a retry would repeat side effects
 		among = nil
 	}
-	if err := forWanted(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
+	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
 		return err
 	}
-	if err := x.settle(fr.ctx); err != nil {
+	if err := x.chargeResult(fr.ctx); err != nil {
 		return err
 	}
 	if x.constant() {
@@ -174,7 +175,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 	}
 	x.vec[0] = v
 	if v.Const {
-		one, err := fn.CastValue(fr.ctx, v.Value(0), x.typ)
+		one, err := castfn.CastValue(fr.ctx, v.Value(0), x.typ)
 		if err != nil {
 			return nil, err
 		}
@@ -184,7 +185,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		return &x.out, nil
 	}
 	sel := liveRows(fr, x.vec[:], &x.sel)
-	if err := forWanted(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return fn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
+	if err := evalSelected(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return castfn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
 		return nil, err
 	}
 	x.out.Type = x.typ

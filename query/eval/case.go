@@ -5,8 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -21,7 +21,7 @@ type caseWhen struct {
 	branch          []uint16 // per row: 1 + the index into results, 0 for NULL
 	results         []*column.Vector
 	out             column.Vector
-	wide            []column.Vector // of results that came as scaled numbers
+	wide            []column.Vector // buffers for converting scaled results to Decimals
 	plain           column.Vector
 }
 
@@ -92,8 +92,8 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// oneScale returns a type that all results have: that of scaled numbers, or else that
-// of the CASE.
+// oneScale returns the scaled type common to all branch results. If there is none, it converts them
+// to Decimals and returns the type of the CASE.
 func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
 	t := x.typ
 	for _, v := range x.results {
@@ -108,7 +108,7 @@ func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
 	return t, nil
 }
 
-// widen brings all results to the form of a numeric.
+// widen converts all branch results to Decimals.
 func (x *caseWhen) widen(fr *frame) error {
 	for len(x.wide) < len(x.results) {
 		x.wide = append(x.wide, column.Vector{})
@@ -229,7 +229,7 @@ func (x *array) eval(fr *frame) (*column.Vector, error) {
 		x.out.Offsets = append(x.out.Offsets, uint32(x.out.Elems.N))
 		x.out.N++
 		if x.typ.More > 0 {
-			if err := fn.CheckShape(x.out.Value(i).List); err != nil {
+			if err := pgtype.CheckShape(x.out.Value(i).List); err != nil {
 				return nil, err
 			}
 		}

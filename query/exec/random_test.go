@@ -18,8 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// tableTypes are the columns of the random tables, of every kind that a leaf
-// meets.
+// tableTypes are the column types of the random tables.
 var tableTypes = []schema.Type{
 	schema.Int32, schema.Int64, schema.Float64, schema.Text, schema.Bool, schema.Timestamp,
 	{ID: schema.TypeNumeric, Precision: 10, Scale: 2}, schema.Numeric, schema.Text, schema.Date,
@@ -111,7 +110,7 @@ func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 		part := rows[i*len(rows)/n : (i+1)*len(rows)/n]
 		var visible *roaring.Bitmap
 		if g.chance(0.4) {
-			part, visible = g.amongDead(part)
+			part, visible = g.interleaveDeleted(part)
 		}
 		var cols []testseg.Col
 		for c, t := range tableTypes {
@@ -139,8 +138,8 @@ func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 	return out
 }
 
-// amongDead returns the rows with others between them, and which they are.
-func (g *gen) amongDead(rows [][]column.Value) (all [][]column.Value, visible *roaring.Bitmap) {
+// interleaveDeleted mixes deleted rows into rows and returns the positions of the originals.
+func (g *gen) interleaveDeleted(rows [][]column.Value) (all [][]column.Value, visible *roaring.Bitmap) {
 	visible = roaring.New()
 	dead := g.table(1 + g.r.IntN(len(rows)/2+2))
 	for len(dead) > 0 || len(rows) > 0 {

@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 )
 
 // ConstText returns the value of a string constant, or "" for NULL and any other expression.
@@ -17,7 +18,7 @@ func ConstText(e Expr) string {
 // IsRowID reports whether e is the call that computes ctid.
 func IsRowID(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.Name == fn.RowIDName && len(c.Args) == 2
+	return ok && c.Fn.Name == sysfn.RowIDName && len(c.Args) == 2
 }
 
 // IsVolatileCall reports whether the node e is a call of a volatile function.

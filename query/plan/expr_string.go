@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -95,7 +96,7 @@ func literalString(v column.Value) string {
 	if v.Null {
 		return "NULL"
 	}
-	text := fn.FormatValue(&fn.Context{}, v)
+	text := textio.FormatValue(&fn.Context{}, v)
 	switch {
 	case v.Type.IsNumeric() || v.Type.ID == schema.TypeBool && !v.Type.List:
 		return text

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // Fragment is the unit of work that a broker sends to a server: a leaf with its segments, or an
@@ -104,7 +105,7 @@ type SnapshotMark struct {
 // evaluated, without a context.Context.
 func (f *Fragment) Context() *fn.Context {
 	ctx := &fn.Context{NowMicros: f.NowMicros, Zone: f.Zone, Dialect: f.Dialect, User: f.User}
-	for _, name := range fn.StyleSettings {
+	for _, name := range pgtype.StyleSettings {
 		if v, ok := f.Settings[name]; ok {
 			ctx.Styles.Set(name, v) // checked by the broker's session
 		}

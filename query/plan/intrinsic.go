@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // The names of the intrinsic functions for array subscripts and slices. Intrinsics implement syntax
@@ -37,7 +39,7 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return f
 	}
 	if of, ok := strings.CutPrefix(name, VariadicPrefix); ok {
-		f := fn.Spread(of, args, d)
+		f := builtins.ExpandVariadic(of, args, d)
 		if f != nil {
 			f.Name = name
 		}
@@ -72,7 +74,7 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 		return nil
 	}
 	types := []schema.Type{args[0], args[1].Elem()}
-	f, castTo, err := fn.Resolve(op, types, d)
+	f, castTo, err := builtins.Resolve(op, types, d)
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}
@@ -263,7 +265,7 @@ func FlatFunc(array schema.Type) *fn.Func {
 					out.AppendNull()
 					continue
 				}
-				out.Append(column.Value{Type: t, List: fn.Flat(in[0].Value(i).List)})
+				out.Append(column.Value{Type: t, List: pgtype.Flat(in[0].Value(i).List)})
 			}
 			return nil
 		},
@@ -301,7 +303,7 @@ func ResolveExact(name string, args []schema.Type, d fn.Dialect) (*fn.Func, erro
 	if f := Intrinsic(name, args, d); f != nil {
 		return f, nil
 	}
-	f, castTo, err := fn.Resolve(name, args, d)
+	f, castTo, err := builtins.Resolve(name, args, d)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // multiValueIntrinsic instantiates a predicate over the elements of a Pinot multi-value column, or
@@ -27,7 +29,7 @@ func multiValueIntrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func
 		return nil
 	}
 	types := []schema.Type{elem, args[1]}
-	f, castTo, err := fn.Resolve(op, types, d)
+	f, castTo, err := builtins.Resolve(op, types, d)
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}
@@ -84,7 +86,7 @@ func anyBetween(array, lo, hi column.Value) column.Value {
 		switch {
 		case v.Null:
 			unknown = true
-		case fn.CompareValues(v, lo) >= 0 && fn.CompareValues(v, hi) <= 0:
+		case pgtype.CompareValues(v, lo) >= 0 && pgtype.CompareValues(v, hi) <= 0:
 			return column.BoolValue(true)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Inequality is a condition Left Op Right between the two sides of a join: Op is >=, >,
@@ -77,7 +78,7 @@ func (j *Join) keyConditions() ([]Expr, bool) {
 	shift := len(j.Left.Columns())
 	for i, l := range j.LeftKeys {
 		r := shiftColumns(j.RightKeys[i], shift)
-		eq, _, err := fn.Resolve("=", []schema.Type{l.Type(), r.Type()}, fn.Postgres)
+		eq, _, err := builtins.Resolve("=", []schema.Type{l.Type(), r.Type()}, fn.Postgres)
 		if err != nil {
 			return nil, false
 		}

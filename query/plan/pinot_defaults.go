@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // Pinot also treats an empty multi-value column as missing. Segment metadata does not record empty
@@ -20,8 +21,8 @@ func DefaultedList(e Expr) (ref *ColRef, with *Const, ok bool) {
 
 // IsEmptyList is the condition that a list has no elements.
 func IsEmptyList(list Expr) Expr {
-	count, _, _ := fn.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both functions always resolve
-	equals, _, _ := fn.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
+	count, _, _ := builtins.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both functions always resolve
+	equals, _, _ := builtins.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 	return &Call{Fn: equals, Args: []Expr{&Call{Fn: count, Args: []Expr{list}, Typ: schema.Int32}, Int32Const(0)}, Typ: schema.Bool}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/vectorfn"
 )
 
 // Nearest is a K-nearest-neighbor search in leaf column Col, per segment.
@@ -68,20 +69,20 @@ func (n *Nearest) setOperands(col, vector Expr) bool {
 // IsSimilarity reports whether e is a call of VECTOR_SIMILARITY.
 func IsSimilarity(e Expr) bool {
 	call, ok := e.(*Call)
-	return ok && call.Fn.Name == fn.VectorSimilarity
+	return ok && call.Fn.Name == vectorfn.VectorSimilarity
 }
 
 // Similarity returns the search that a VECTOR_SIMILARITY call in a leaf's filter describes.
 func Similarity(e Expr) (n Nearest, err error) {
 	args := e.(*Call).Args
 	if len(args) != 5 || !n.setOperands(args[0], args[1]) {
-		return n, fn.MisplacedSimilarity()
+		return n, vectorfn.MisplacedSimilarity()
 	}
 	var numbers [3]int
 	for i := range numbers {
 		k, ok := args[2+i].(*Const)
 		if !ok || k.Value.Null {
-			return n, fn.MisplacedSimilarity()
+			return n, vectorfn.MisplacedSimilarity()
 		}
 		numbers[i] = int(min(k.Value.I, math.MaxInt32))
 	}
@@ -90,7 +91,7 @@ func Similarity(e Expr) (n Nearest, err error) {
 	case n.K < 1:
 		return n, sqlerr.New(sqlerr.InvalidParameter, "the number of neighbors in VECTOR_SIMILARITY must be at least 1, not %d", n.K)
 	case n.Dimensions > 0 && n.Dimensions != len(n.Vector):
-		return n, fn.DimensionsDiffer(n.Dimensions, len(n.Vector))
+		return n, vectorfn.DimensionsDiffer(n.Dimensions, len(n.Vector))
 	}
 	return n, nil
 }
@@ -132,7 +133,7 @@ func (l *Leaf) CompleteSimilarities() {
 		args := []Expr{ref, given[1], &Const{Value: column.IntValue(schema.Int64, defaultSimilar)},
 			&Const{Value: column.IntValue(schema.Int32, int64(c.Distance))}, &Const{Value: column.IntValue(schema.Int32, int64(c.Dimensions))}}
 		copy(args[2:], given[2:])
-		f, err := ResolveExact(fn.VectorSimilarity, ExprTypes(args), fn.Postgres)
+		f, err := ResolveExact(vectorfn.VectorSimilarity, ExprTypes(args), fn.Postgres)
 		if err != nil {
 			return e
 		}

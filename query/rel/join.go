@@ -8,14 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// joiner joins two inputs: it keeps the right side in memory and streams the left one
-// past it. For each left batch its partners give pairs of positions in chunks; the
-// residual condition is applied to these, and which rows of either side found a partner
-// is noted where the kind of the join asks for it.
+// joiner executes all non-lateral joins. It materializes the right (build) side and streams the
+// left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
+// predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
 	q           *query
 	node        *plan.Join
-	flipped     bool // a semi or anti join that chooses among the rows of its right side
+	flipped     bool // right semi or right anti join
 	left, right operator
 	leftTypes   []schema.Type
 	rightTypes  []schema.Type
@@ -23,46 +22,46 @@ type joiner struct {
 	leftKeys  []*eval.Program
 	rightKeys []*eval.Program
 	residual  *eval.Program
-	read      []int       // columns of a pair that residual reads
-	either    *eitherKeys // nil for none
+	read      []int         // columns of a pair that residual reads
+	either    *disjunctKeys // may be nil
 
-	side     *buildSide // nil until the right side is read
-	partners partners
-	parts    *joinParts // instead, if the right side does not fit in memory
-	level    int        // of parts
+	side    *buildSide // nil until the right side is read
+	matcher matcher
+	parts   *graceJoin // set if the build side has spilled
+	level   int        // repartitioning depth
 
 	begun        *column.Batch // the first left batch, if it was read before the right side
 	batch        *column.Batch // current left batch
-	leftMatched  column.Bitmap // of batch; with a residual
+	leftMatched  column.Bitmap // matched rows of batch
 	rightMatched column.Bitmap // for RIGHT and FULL
-	ended        bool          // the left side is read
-	tail         int           // next right row to look at for RIGHT and FULL
+	ended        bool          // the left input is exhausted
+	tail         int           // next right row to check in rest
 
-	looked    int64   // pairs without keys
-	ahead     *buffer // left rows that were read first; nil: none
-	aheadScan scan
-	aheadAll  bool // there are no others
+	pairsCompared int64   // limited by maxPairs in joins without keys
+	ahead         *buffer // left rows read ahead for key pushdown, or nil
+	aheadScan     scan
+	aheadAll      bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
-	pair       column.Batch // what residual reads
+	pair       column.Batch // input of residual
 	cond       column.Bitmap
 	out        column.Batch
-	cols       []*column.Vector // memory of out
+	cols       []*column.Vector // reusable vectors for out
 }
 
-// partners finds the rows of the right side that rows of the left one may join with.
-type partners interface {
-	// index prepares for the rows of the right side, which are there.
+// matcher is a join algorithm: it finds the candidate right rows for each left row.
+type matcher interface {
+	// index is called once the build side is complete.
 	index() error
-	// start takes a left batch.
+	// start begins probing with a left batch.
 	start(b *column.Batch) error
-	// match marks the left rows that have a partner: all that a semi join without further
-	// conditions asks for.
+	// match marks the left rows that have a match. Semi and anti joins without a residual predicate
+	// call it instead of next.
 	match(matched column.Bitmap)
 	// next fills left and right with further pairs of rows and returns their number, 0 at
 	// the end of the batch. Pairs are in the order of the left rows.
 	next(left, right []uint32) int
-	// skip passes over what is left of the pairs of a left row, if next is there.
+	// skip discards the remaining candidates of the current left row if it has already matched.
 	skip(matched column.Bitmap)
 }
 
@@ -82,17 +81,17 @@ func (b *builder) join(n *plan.Join) (operator, error) {
 	if err != nil || semi {
 		return j, err
 	}
-	return &moved{operator: j, first: left}, nil
+	return &columnSwap{operator: j, first: left}, nil
 }
 
-// moved puts the last columns of its input first.
-type moved struct {
+// columnSwap restores the column order of a join whose inputs were swapped.
+type columnSwap struct {
 	operator
-	first int // their number
+	first int // number of trailing columns to move to the front
 	out   column.Batch
 }
 
-func (m *moved) next() (*column.Batch, error) {
+func (m *columnSwap) next() (*column.Batch, error) {
 	b, err := m.operator.next()
 	if err != nil || b == nil {
 		return nil, err
@@ -108,8 +107,8 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 	if j.left, err = b.build(n.Left); err != nil {
 		return nil, err
 	}
-	if n.Lookup != plan.RightSide && slow(n.Left) {
-		j.right, err = b.aside(n.Right)
+	if n.Lookup != plan.RightSide && isBlocking(n.Left) {
+		j.right, err = b.prefetch(n.Right)
 	} else {
 		j.right, err = b.build(n.Right)
 	}
@@ -126,14 +125,14 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 		return nil, err
 	}
 	j.read = columnsRead(n.Residual, len(j.leftTypes)+len(j.rightTypes))
-	if j.either, err = b.eitherKeys(n); err != nil {
+	if j.either, err = b.disjunctKeys(n); err != nil {
 		return nil, err
 	}
-	j.partners, err = b.partners(j)
+	j.matcher, err = b.matcher(j)
 	return j, err
 }
 
-// columnsRead lists the columns of n that an expression reads.
+// columnsRead returns which of the n input columns e reads, in ascending order.
 func columnsRead(e plan.Expr, n int) []int {
 	used := make([]bool, n)
 	var look func(e plan.Expr)
@@ -162,7 +161,7 @@ func columnsRead(e plan.Expr, n int) []int {
 
 func (j *joiner) open() error {
 	j.release()
-	j.batch, j.begun, j.ended, j.tail, j.looked = nil, nil, false, 0, 0
+	j.batch, j.begun, j.ended, j.tail, j.pairsCompared = nil, nil, false, 0, 0
 	if err := j.left.open(); err != nil {
 		return err
 	}
@@ -186,13 +185,12 @@ func (j *joiner) release() {
 	j.side, j.ahead, j.parts, j.aheadAll = nil, nil, nil, false
 }
 
-// semi reports whether the join only chooses left rows.
+// semi reports whether this is a left semi or left anti join.
 func (j *joiner) semi() bool {
 	return !j.flipped && (j.node.Kind == plan.JoinSemi || j.node.Kind == plan.JoinAnti)
 }
 
-// keepsLeft and keepsRight report whether rows without a partner stay. marksRight reports
-// whether it matters which right rows have one.
+// keepsLeft reports whether unmatched left rows are preserved.
 func (j *joiner) keepsLeft() bool {
 	return j.node.Kind == plan.JoinLeft || j.node.Kind == plan.JoinFull
 }
@@ -201,13 +199,13 @@ func (j *joiner) keepsRight() bool {
 }
 func (j *joiner) marksRight() bool { return j.flipped || j.keepsRight() }
 
-// fruitless reports whether no left row can give anything, since there is no right one.
-func (j *joiner) fruitless() bool {
+// isEmpty reports whether an empty build side makes the result empty.
+func (j *joiner) isEmpty() bool {
 	return j.side.rows.N == 0 && !j.keepsLeft() && (j.flipped || j.node.Kind != plan.JoinAnti)
 }
 
-// outer reports whether partners give left rows without a partner beside join's None:
-// those of a join without further conditions are known at once.
+// outer reports whether the matcher itself emits unmatched left rows, paired with join.None. That
+// is only possible without a residual predicate.
 func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
 func (j *joiner) next() (*column.Batch, error) {
@@ -224,7 +222,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 	if j.parts != nil {
 		return j.parts.next()
 	}
-	if j.fruitless() {
+	if j.isEmpty() {
 		return nil, nil
 	}
 	for {
@@ -252,8 +250,8 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 
 // build reads the right side.
 func (j *joiner) build() error {
-	if _, ok := j.right.(*aside); ok {
-		// It is on its way: the left side may begin as well.
+	if _, ok := j.right.(*prefetcher); ok {
+		// The right side is being prefetched, so start the left side too.
 		b, err := j.left.next()
 		if err != nil {
 			return err
@@ -274,7 +272,7 @@ func (j *joiner) build() error {
 	if err := side.index(); err != nil {
 		return err
 	}
-	return j.partners.index()
+	return j.matcher.index()
 }
 
 // nextLeft reads the left side.
@@ -314,24 +312,23 @@ func (j *joiner) advance() (bool, error) {
 		j.leftMatched = j.leftMatched[:w]
 		j.leftMatched.Reset()
 	}
-	return true, j.partners.start(j.batch)
+	return true, j.matcher.start(j.batch)
 }
 
-// step joins up to batchRows candidates; at the end of the left batch it gives what the
-// kind of join wants of rows by whether they matched.
+// step processes up to batchRows candidate pairs, or finishes the left batch if none remain.
 func (j *joiner) step() (*column.Batch, error) {
 	if j.semi() && j.residual == nil {
-		j.partners.match(j.leftMatched)
+		j.matcher.match(j.leftMatched)
 		return j.endBatch(), nil
 	}
 	if j.lpos == nil {
 		j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
 	}
-	n := j.partners.next(j.lpos[:batchRows], j.rpos[:batchRows])
+	n := j.matcher.next(j.lpos[:batchRows], j.rpos[:batchRows])
 	if n == 0 {
 		return j.endBatch(), nil
 	}
-	if err := j.look(n); err != nil {
+	if err := j.countPairs(n); err != nil {
 		return nil, err
 	}
 	j.lpos, j.rpos = j.lpos[:n], j.rpos[:n]
@@ -346,7 +343,7 @@ func (j *joiner) step() (*column.Batch, error) {
 		}
 	}
 	if j.semi() {
-		j.partners.skip(j.leftMatched)
+		j.matcher.skip(j.leftMatched)
 		return nil, nil
 	}
 	if j.marksRight() {
@@ -394,7 +391,7 @@ func (j *joiner) applyResidual() error {
 
 // pairs returns the joined rows.
 func (j *joiner) pairs() *column.Batch {
-	j.room()
+	j.allocOutput()
 	j.out.N = len(j.lpos)
 	whole := everyRow(j.lpos, j.batch.N)
 	for i, v := range j.batch.Cols {
@@ -417,8 +414,7 @@ func (j *joiner) pairs() *column.Batch {
 	return &j.out
 }
 
-// room makes the vectors of the output.
-func (j *joiner) room() {
+func (j *joiner) allocOutput() {
 	n := len(j.leftTypes) + len(j.rightTypes)
 	for len(j.cols) < n {
 		j.cols = append(j.cols, &column.Vector{})
@@ -446,7 +442,7 @@ func (j *joiner) endBatch() *column.Batch {
 	b := j.batch
 	j.batch = nil
 	switch {
-	case j.flipped: // its rows come at the end
+	case j.flipped: // rest emits the result
 	case j.node.Kind == plan.JoinSemi:
 		return j.leftRows(b, j.leftMatched.Positions(0, j.lpos[:0]))
 	case j.node.Kind == plan.JoinAnti:
@@ -469,7 +465,7 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 		out.Cols = append(out.Cols, b.Cols...)
 		return out
 	}
-	j.room()
+	j.allocOutput()
 	for i, v := range b.Cols {
 		kernel.Gather(v, pos, j.cols[i])
 		out.Cols = append(out.Cols, j.cols[i])
@@ -477,8 +473,8 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 	return out
 }
 
-// rest gives the right rows without a partner for RIGHT and FULL, and those that a
-// flipped join chooses.
+// rest returns the right rows due after probing: the unmatched rows of a RIGHT or FULL join, or the
+// result of a right semi or anti join.
 func (j *joiner) rest() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
@@ -488,7 +484,7 @@ func (j *joiner) rest() *column.Batch {
 		if len(pos) == 0 {
 			continue
 		}
-		j.room()
+		j.allocOutput()
 		out := &column.Batch{N: len(pos)}
 		if !j.flipped {
 			out.Cols = nulls(j.leftTypes, len(pos))
@@ -503,7 +499,7 @@ func (j *joiner) rest() *column.Batch {
 	return nil
 }
 
-// rightRows returns those of the right rows from..to that rest is to give.
+// rightRows returns the rows in [from, to) that rest must emit.
 func (j *joiner) rightRows(from, to int) []uint32 {
 	if !j.flipped || j.node.Kind == plan.JoinAnti {
 		return unset(j.rightMatched, from, to, nil)

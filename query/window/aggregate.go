@@ -19,7 +19,7 @@ func (r *run) aggregate() (*column.Vector, error) {
 	if how.strict {
 		strict = r.Args
 	}
-	k := keep(r.rows.N, r.Filter, strict...)
+	k := selectRows(r.rows.N, r.Filter, strict...)
 	f := k.frames(r.frames()).distinct()
 	args := make([]*column.Vector, len(r.Args))
 	for i, v := range r.Args {
@@ -34,11 +34,11 @@ func (r *run) aggregate() (*column.Vector, error) {
 	return all, nil
 }
 
-// rowBytes is about what the frames of a row and what is folded for it take.
+// rowBytes estimates the working memory per row.
 const rowBytes = 64
 
-// method is a way to compute an aggregation over frames; strict ones do not see rows
-// with NULL.
+// method is an algorithm for aggregating over frames. If strict is set, rows with NULL arguments
+// are removed first.
 type method struct {
 	compute func(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	strict  bool
@@ -46,7 +46,7 @@ type method struct {
 
 func (r *run) method() method {
 	if r.Agg.Distinct {
-		return method{merged, false}
+		return method{genericAggregate, false}
 	}
 	switch r.Agg.Name {
 	case "count":
@@ -54,14 +54,14 @@ func (r *run) method() method {
 	case "sum", "avg":
 		switch r.Args[0].Kind() {
 		case schema.KindInt32, schema.KindInt64, schema.KindDecimal:
-			return method{wholeSums, true}
+			return method{exactSums, true}
 		case schema.KindFloat32, schema.KindFloat64:
 			return method{floatSums, true}
 		}
 	case "min", "max":
 		return method{extremes, true}
 	}
-	return method{merged, false}
+	return method{genericAggregate, false}
 }
 
 func counts(r *run, f *frames, _ []*column.Vector) (*column.Vector, error) {
@@ -73,7 +73,7 @@ func counts(r *run, f *frames, _ []*column.Vector) (*column.Vector, error) {
 	return out, nil
 }
 
-// finish makes results of states.
+// finish converts aggregate states to final results.
 func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	acc := r.Agg.New()
 	acc.Grow(n)
@@ -84,12 +84,11 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	return out, acc.Final(0, n, out)
 }
 
-// wholeSums computes sum and avg of whole and decimal numbers as differences of running
-// sums, which are exact.
-func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
-	vals, scale, ok := wholeNumbers(args[0])
+// exactSums computes sum and avg of integers and decimals from prefix sums.
+func exactSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
+	vals, scale, ok := scaledInts(args[0])
 	if !ok {
-		return merged(r, f, args)
+		return genericAggregate(r, f, args)
 	}
 	running := make([]int64, len(vals)+1)
 	for i, x := range vals {
@@ -123,9 +122,9 @@ func wholeSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	return r.finish(states, f.n)
 }
 
-// wholeNumbers returns numbers of one scale as int64; ok is false if they differ in it,
-// or if the sum of all might not fit.
-func wholeNumbers(v *column.Vector) (vals []int64, scale uint8, ok bool) {
+// scaledInts returns v as int64 values with a common scale. ok is false if scales differ or the
+// total could overflow.
+func scaledInts(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	if v.Type.ID == schema.TypeNumeric {
 		scale = v.Type.Scale
 	}
@@ -154,8 +153,8 @@ func wholeNumbers(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	return vals, scale, over == 0 && most <= math.MaxInt64
 }
 
-// floatSums computes sum and avg of floats. They are added in the order of the rows as
-// far as frames only grow.
+// floatSums computes sum and avg of floats. Values are added in row order only while the frame
+// start is fixed.
 func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	at := func(i uint32) float64 { return v.Float64s[i] }
@@ -175,12 +174,11 @@ func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error)
 	return r.finish(states[:len(r.Agg.StateTypes())], f.n)
 }
 
-// extremes computes min and max: it finds the row that has it. Of equal values the last
-// one counts.
+// extremes computes min and max by tracking the winning row. The last row wins a tie.
 func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	rows := make([]uint32, f.n)
-	fold(f, v.N, func(i uint32) uint32 { return i }, further(v, r.Agg.Name == "max"), func(i int, row uint32, any bool) {
+	fold(f, v.N, func(i uint32) uint32 { return i }, extremeRow(v, r.Agg.Name == "max"), func(i int, row uint32, any bool) {
 		if rows[i] = none; any {
 			rows[i] = row
 		}
@@ -199,14 +197,13 @@ func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) 
 	return out, acc.Final(0, f.n, out)
 }
 
-// further returns a function that chooses the row with the greater value of two, or
-// with the smaller one.
-func further(v *column.Vector, greater bool) func(a, b uint32) uint32 {
+// extremeRow returns a function that picks the row with the greater or the smaller value.
+func extremeRow(v *column.Vector, greater bool) func(a, b uint32) uint32 {
 	switch v.Kind() {
 	case schema.KindInt32:
-		return furtherOf(v.Int32s, greater)
+		return extremeRowOf(v.Int32s, greater)
 	case schema.KindInt64:
-		return furtherOf(v.Int64s, greater)
+		return extremeRowOf(v.Int64s, greater)
 	}
 	sign := -1
 	if greater {
@@ -220,7 +217,7 @@ func further(v *column.Vector, greater bool) func(a, b uint32) uint32 {
 	}
 }
 
-func furtherOf[T int32 | int64](vals []T, greater bool) func(a, b uint32) uint32 {
+func extremeRowOf[T int32 | int64](vals []T, greater bool) func(a, b uint32) uint32 {
 	if greater {
 		return func(a, b uint32) uint32 {
 			if vals[a] > vals[b] {

@@ -11,26 +11,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// Remote is a segment file that lies in an object store. It has the footer, and knows the
-// pieces in which the rest is fetched; queries read it through a View each. It holds nothing
-// that must be given back, and is safe for concurrent use.
+// Remote is a segment file in an object store. It holds the footer and the layout of the fetchable
+// pieces; each query reads it through its own View. It needs no cleanup and is safe for concurrent
+// use.
 type Remote struct {
 	object   *blockcache.Object
 	size     uint64
 	footer   *format.Footer
 	byID     map[uint32]int
-	columns  []atomic.Pointer[pieces] // made at the first use
+	columns  []atomic.Pointer[columnPieces] // created lazily
 	trees    []blockcache.Piece
 	identity *segment.Identity
 }
 
 var _ segment.Segment = (*Remote)(nil)
 
-// tailBytes is how much of the end of a file is read in the hope that the footer is in it.
+// tailBytes is the size of the speculative read for the footer.
 const tailBytes = 32 << 10
 
-// OpenRemote reads and verifies the footer of an object of size bytes: from the disk of the cache, else from the
-// source, and has it kept there.
+// OpenRemote reads and verifies the footer of an object of size bytes. It uses the disk cache if
+// possible, and otherwise fetches and caches the footer.
 func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remote, error) {
 	if size < format.HeaderBytes+format.TrailerBytes {
 		return nil, segment.Corruptf("invalid file size of %d bytes", size)
@@ -47,7 +47,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		s.Cache().KeepTail(o, tail)
 	}
 	r := &Remote{
-		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[pieces], len(f.Columns)),
+		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
 		trees: make([]blockcache.Piece, len(f.StarTrees)), identity: new(segment.Identity),
 	}
 	for i := range f.StarTrees {
@@ -90,7 +90,7 @@ func footerOf(tail []byte, size uint64) (*format.Footer, error) {
 	return readFooter(tail[:t.FooterLength], t)
 }
 
-// Object returns where the bytes are.
+// Object returns the underlying cache object.
 func (r *Remote) Object() *blockcache.Object { return r.object }
 
 // SizeBytes returns the size of the object.
@@ -102,7 +102,7 @@ func (r *Remote) Metadata() *segment.Metadata { return r.footer.Meta }
 // NumDocs implements segment.Segment.
 func (r *Remote) NumDocs() uint32 { return r.footer.Meta.NumDocs }
 
-// Column implements segment.Segment, and fails: reading takes a View.
+// Column implements segment.Segment. It always fails; use a View.
 func (r *Remote) Column(uint32) (segment.Column, error) {
 	return nil, errors.New("the columns of a remote segment can be read only by queries")
 }
@@ -113,28 +113,28 @@ func (r *Remote) Retain() bool { return true }
 // Release implements segment.Segment.
 func (r *Remote) Release() {}
 
-// pieces are the pieces of one column.
-type pieces struct {
+// columnPieces maps the buffers of one column to cache pieces.
+type columnPieces struct {
 	entry *format.Column
 	// buffers has a piece for each buffer of the entry.
 	buffers []blockcache.Piece
 	// list is all buffers of a column of lists and of its elements, nil for other columns.
 	list *blockcache.Piece
-	// stripes are the forward data where it holds rows, one if the buffer is not divided.
-	// starts has the first row of each, and behind them the number of rows.
+	// stripes holds the per-row forward data; an unstriped buffer is one stripe. starts has the
+	// first row of each stripe, followed by the row count.
 	stripes []blockcache.Piece
 	starts  []uint32
-	// head is what lies before the stripes, nil for nothing.
+	// head is the buffer header that precedes the stripes, or nil.
 	head *blockcache.Piece
-	// base has the rows of a derived column, nil until its table was read.
-	base atomic.Pointer[pieces]
-	// dictionary is the identity of the dictionary, however often that is fetched.
+	// base is the base of a derived column. It is nil until the lookup table is read.
+	base atomic.Pointer[columnPieces]
+	// dictionary is the dictionary's identity, which is stable across evictions.
 	dictionary *segment.Identity
 	err        error
 }
 
-// pieces returns those of a column, nil if the segment has no such column.
-func (r *Remote) pieces(id uint32) *pieces {
+// pieces returns the pieces of a column, or nil if the segment lacks it.
+func (r *Remote) pieces(id uint32) *columnPieces {
 	i, ok := r.byID[id]
 	if !ok {
 		return nil
@@ -145,8 +145,8 @@ func (r *Remote) pieces(id uint32) *pieces {
 	return r.columns[i].Load()
 }
 
-func newPieces(c *format.Column, rows uint32) *pieces {
-	p := &pieces{entry: c, buffers: make([]blockcache.Piece, len(c.Buffers)), dictionary: new(segment.Identity), err: c.Unsupported()}
+func newPieces(c *format.Column, rows uint32) *columnPieces {
+	p := &columnPieces{entry: c, buffers: make([]blockcache.Piece, len(c.Buffers)), dictionary: new(segment.Identity), err: c.Unsupported()}
 	for i := range c.Buffers {
 		p.buffers[i].Sum = rangeOf(&c.Buffers[i])
 	}
@@ -167,7 +167,7 @@ func rangeOf(b *format.Buffer) blockcache.Sum {
 	return blockcache.Sum{Offset: int64(b.Offset), Length: int64(b.Length), CRC: b.CRC}
 }
 
-// cover makes one piece of buffers that lie together and are opened together.
+// cover sets p to span adjacent buffers that are opened together.
 func cover(p *blockcache.Piece, buffers []format.Buffer) {
 	var end int64
 	for i := range buffers {
@@ -181,7 +181,7 @@ func cover(p *blockcache.Piece, buffers []format.Buffer) {
 }
 
 // divide finds the stripes of the forward buffer.
-func (p *pieces) divide(b *format.Buffer, rows uint32) error {
+func (p *columnPieces) divide(b *format.Buffer, rows uint32) error {
 	head, stripes, err := b.Stripes(rows)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (p *pieces) divide(b *format.Buffer, rows uint32) error {
 }
 
 // buffer returns the piece of the buffer with a role, nil if there is none.
-func (p *pieces) buffer(role format.Role) *blockcache.Piece {
+func (p *columnPieces) buffer(role format.Role) *blockcache.Piece {
 	for i := range p.buffers {
 		if p.entry.Buffers[i].Role == role {
 			return &p.buffers[i]
@@ -214,15 +214,14 @@ func (p *pieces) buffer(role format.Role) *blockcache.Piece {
 }
 
 // values returns the piece of the dictionary, nil if there is none.
-func (p *pieces) values() *blockcache.Piece {
+func (p *columnPieces) values() *blockcache.Piece {
 	if texts := p.buffer(format.RoleTexts); texts != nil {
 		return texts
 	}
 	return p.buffer(format.RoleDictionary)
 }
 
-// appendSome appends those pieces that exist.
-func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcache.Piece {
+func appendNonNil(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcache.Piece {
 	for _, p := range some {
 		if p != nil {
 			dst = append(dst, p)
@@ -231,21 +230,21 @@ func appendSome(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockcach
 	return dst
 }
 
-// appendCore appends the pieces that opening the column takes.
-func (p *pieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
+// appendCore appends the pieces needed to open the column.
+func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	if p.list != nil || p.err != nil {
-		return appendSome(dst, p.list)
+		return appendNonNil(dst, p.list)
 	}
-	dst = appendSome(dst, p.values(), p.buffer(format.RoleNulls))
+	dst = appendNonNil(dst, p.values(), p.buffer(format.RoleNulls))
 	if p.stripes == nil {
-		dst = appendSome(dst, p.buffer(format.RoleForward))
+		dst = appendNonNil(dst, p.buffer(format.RoleForward))
 	}
 	return dst
 }
 
-// index returns the piece of an inverted or a range index, nil if there is none or it is so
-// much larger than the rows that fetching these and scanning them is done sooner.
-func (p *pieces) index(role format.Role) *blockcache.Piece {
+// index returns the piece of an inverted or range index. It returns nil if there is none, or if
+// fetching and scanning the column would be faster than fetching the index.
+func (p *columnPieces) index(role format.Role) *blockcache.Piece {
 	x, rows := p.buffer(role), p.entry.Buffer(format.RoleForward)
 	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+format.StripeBytes {
 		return nil
@@ -254,19 +253,19 @@ func (p *pieces) index(role format.Role) *blockcache.Piece {
 }
 
 // stripeOf returns the stripe that has a row.
-func (p *pieces) stripeOf(row uint32) int {
+func (p *columnPieces) stripeOf(row uint32) int {
 	return sort.Search(len(p.stripes)-1, func(i int) bool { return p.starts[i+1] > row })
 }
 
-// appendRows appends the pieces that have the rows of some documents.
-func (p *pieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
+// appendRows appends the stripes that overlap docs, and their header.
+func (p *columnPieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
 	if base := p.base.Load(); base != nil {
 		p = base
 	}
 	if p.stripes == nil || len(docs) == 0 {
 		return dst
 	}
-	dst = appendSome(dst, p.head)
+	dst = appendNonNil(dst, p.head)
 	last := -1
 	for _, d := range docs {
 		for i := p.stripeOf(d.From); i < len(p.stripes) && p.starts[i] < d.To; i++ {

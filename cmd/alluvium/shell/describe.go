@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// describe shows the columns of a relation, and below them what else there is to know.
+// describe implements \d NAME. It prints the columns of a relation, followed by the footers.
 func (s *Shell) describe(ctx context.Context, arg string) error {
 	schema, table, qualified := strings.Cut(arg, ".")
 	where := "lower(c.relname) = lower(" + quote(strings.Trim(arg, `"`)) + ") and pg_catalog.pg_table_is_visible(c.oid)"
 	if qualified {
 		where = "n.nspname = " + quote(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" + quote(strings.Trim(table, `"`)) + ")"
 	}
-	found, err := s.look(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
+	found, err := s.queryCatalog(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
 		join pg_catalog.pg_namespace n on n.oid = c.relnamespace where `+where)
 	switch {
 	case err != nil:
-		return s.refuse(err.Error())
+		return s.fail(err.Error())
 	case len(found) == 0:
-		return s.refuse("relation does not exist: " + arg)
+		return s.fail("relation does not exist: " + arg)
 	}
 	for _, r := range found {
 		if s.Format == "table" {
@@ -34,14 +34,14 @@ func (s *Shell) describe(ctx context.Context, arg string) error {
 		}
 		if s.Format == "table" {
 			if err := s.footers(ctx, r[0]); err != nil {
-				return s.refuse(err.Error())
+				return s.fail(err.Error())
 			}
 		}
 	}
 	return nil
 }
 
-// footers are what stands below the columns of a relation, each with the query of its lines.
+// footers are the sections that \d prints below the columns. Each query takes the relation's OID.
 var footers = []struct{ title, query string }{
 	{"Comment", `select pg_catalog.obj_description(%s, 'pg_class')`},
 	{"Definition", `select pg_catalog.pg_get_viewdef(oid, true) from pg_catalog.pg_class where oid = %s and relkind in ('v', 'm')`},
@@ -52,7 +52,7 @@ var footers = []struct{ title, query string }{
 
 func (s *Shell) footers(ctx context.Context, oid string) error {
 	for _, f := range footers {
-		lines, err := s.look(ctx, fmt.Sprintf(f.query, oid))
+		lines, err := s.queryCatalog(ctx, fmt.Sprintf(f.query, oid))
 		if err != nil {
 			return err
 		}
@@ -70,8 +70,8 @@ func (s *Shell) footers(ctx context.Context, oid string) error {
 	return nil
 }
 
-// look runs a query of the shell's own and returns its rows; NULL is "".
-func (s *Shell) look(ctx context.Context, text string) (out [][]string, err error) {
+// queryCatalog runs an internal query and returns its rows without printing them. NULL becomes "".
+func (s *Shell) queryCatalog(ctx context.Context, text string) (out [][]string, err error) {
 	results, err := s.conn.Exec(ctx, text).ReadAll()
 	if err != nil {
 		return nil, err

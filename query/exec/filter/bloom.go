@@ -41,7 +41,7 @@ func hasBlooms(t *scan.Task, m *segment.Metadata) bool {
 	})
 }
 
-// bloomRanges adds to the bounds of columns what their filters know.
+// bloomRanges augments min/max ranges with Bloom filter membership tests.
 func bloomRanges(t *scan.Task, m *segment.Metadata, filters []segment.BloomFilter) pruning.RangeFunc {
 	ranges := pruning.MetadataRanges(m)
 	return func(c *plan.LeafCol) pruning.Range {

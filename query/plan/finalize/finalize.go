@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
@@ -68,7 +69,7 @@ func (f *finalizer) param(p *plan.Param) plan.Expr {
 	case v.Null:
 		v = column.NullValue(p.Typ)
 	case v.Type.Kind() != p.Typ.Kind() || v.Type.Kind() == schema.KindInt64 && v.Type.Scale != p.Typ.Scale:
-		out, err := fn.CastValue(f.z.Ctx, v, p.Typ)
+		out, err := castfn.CastValue(f.z.Ctx, v, p.Typ)
 		if err != nil && f.err == nil {
 			f.err = err
 		}

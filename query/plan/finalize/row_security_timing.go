@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -85,7 +85,7 @@ func (f *finalizer) forcePerRow(e plan.Expr) plan.Expr {
 	if boundWork(e).work <= quickWork || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
 		return e
 	}
-	random, _, err := fn.Resolve("random", nil, f.z.Dialect)
+	random, _, err := builtins.Resolve("random", nil, f.z.Dialect)
 	if err != nil {
 		f.err = err
 		return e

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
@@ -208,7 +209,7 @@ func TestTemporalLeaf(t *testing.T) {
 		{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Int32}, {ID: 3, Name: "vf", Type: schema.Date},
 	}}, &schema.TableConfig{Temporal: &schema.Temporal{Key: []string{"k"}, Forward: true, ValidFrom: "vf"}})
 	above := func(col int, n int64) plan.Expr {
-		f, _, err := fn.Resolve(">", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
+		f, _, err := builtins.Resolve(">", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -84,7 +85,7 @@ func (e *GroupRef) Type() schema.Type { return e.Typ }
 // recordType returns row if it is set, and the anonymous record type otherwise.
 func recordType(row schema.Type) schema.Type {
 	if row.ID == schema.TypeInvalid {
-		return fn.RecordType
+		return pgtype.RecordType
 	}
 	return row
 }

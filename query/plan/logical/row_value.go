@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -25,7 +26,7 @@ func rowValue(r *RecordExpr) plan.Expr {
 		args, types = append(args, f), append(types, f.Type())
 	}
 	args[0] = &plan.Const{Value: column.Value{Type: types[0], List: names}}
-	f, _, err := fn.Resolve(name, types, fn.Postgres)
+	f, _, err := builtins.Resolve(name, types, fn.Postgres)
 	if err != nil {
 		panic("plan: " + err.Error()) // the constructor accepts any types
 	}

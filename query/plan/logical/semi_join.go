@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
@@ -44,7 +45,7 @@ func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 	}
 	if sub.Arg != nil {
 		args := []plan.Expr{sub.Arg, b.Targets[0].Expr}
-		eq, _, err := fn.Resolve("=", plan.ExprTypes(args), fn.Postgres)
+		eq, _, err := builtins.Resolve("=", plan.ExprTypes(args), fn.Postgres)
 		if err != nil {
 			return s, false
 		}

@@ -7,6 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -30,7 +32,7 @@ func (r *Relation) rowID(loc int) plan.Expr {
 			args = append(args, r.Ref(c, loc))
 		}
 	}
-	f, _, err := fn.Resolve(fn.RowIDName, plan.ExprTypes(args), fn.Postgres)
+	f, _, err := builtins.Resolve(sysfn.RowIDName, plan.ExprTypes(args), fn.Postgres)
 	if err != nil {
 		panic("plan: " + err.Error()) // the overload always exists
 	}

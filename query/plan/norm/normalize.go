@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
@@ -265,7 +266,7 @@ func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values []colum
 
 // rowWithID rewrites ctid = constant to predicates on the partition and the sequence number.
 func (z *Normalizer) rowWithID(e *plan.Call, id int64) plan.Expr {
-	partition, seq, ok := fn.RowOf(id)
+	partition, seq, ok := sysfn.RowOf(id)
 	if !ok {
 		return e
 	}

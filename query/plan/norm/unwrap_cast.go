@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
@@ -67,7 +67,7 @@ func preservesValues(from, to schema.Type) bool {
 // the constant's local time. In other zones, daylight saving makes that ambiguous, so it keeps the
 // comparison and adds an implied one with a day's margin for indexes and statistics.
 func (z *Normalizer) unwrapZoneCast(e *plan.Call, c *plan.Cast, k column.Value) plan.Expr {
-	local, err := fn.CastValue(z.Ctx, k, schema.Timestamp)
+	local, err := castfn.CastValue(z.Ctx, k, schema.Timestamp)
 	if err != nil || !z.Stable || local.I == math.MinInt64 || local.I == math.MaxInt64 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -42,7 +43,7 @@ func (p *planner) aggregateElements(n plan.Node, keys []plan.Expr, calls []plan.
 			continue
 		}
 		apart := &plan.Project{Input: partial, Exprs: plan.ColumnRefs(partial), Out: slices.Clone(partial.Columns())}
-		unnest, _, err := fn.Resolve("unnest", []schema.Type{lists[i].Type()}, fn.Postgres)
+		unnest, _, err := builtins.Resolve("unnest", []schema.Type{lists[i].Type()}, fn.Postgres)
 		if err != nil {
 			return nil, err
 		}

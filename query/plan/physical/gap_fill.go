@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -94,7 +95,7 @@ func planPinotGaps(g *logical.PinotGaps, n plan.Node, refs []int) plan.Node {
 // inGapRange returns the predicate start <= millis < end.
 func inGapRange(g *logical.PinotGaps, millis plan.Expr) plan.Expr {
 	compare := func(op string, bound plan.Expr) plan.Expr {
-		f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
+		f, _, err := builtins.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, fn.Pinot)
 		if err != nil {
 			panic(err) // integer comparisons always resolve
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -63,7 +64,7 @@ func storedTable(id uint32, name, timeColumn string, cols ...string) *plan.Relat
 	s := &schema.Schema{Name: name, Version: 1}
 	for i, c := range cols {
 		n, t, _ := strings.Cut(c, " ")
-		typ, ok := fn.ParseTypeName(t)
+		typ, ok := pgtype.ParseTypeName(t)
 		if !ok {
 			panic("type " + t)
 		}
@@ -79,7 +80,7 @@ func virtualTable(oid uint32, schemaName, name string, cols ...string) *plan.Rel
 	v := &plan.Virtual{Schema: schemaName, Name: name, OID: oid}
 	for i, c := range cols {
 		n, t, _ := strings.Cut(c, " ")
-		typ, ok := fn.ParseTypeName(t)
+		typ, ok := pgtype.ParseTypeName(t)
 		if !ok {
 			panic("type " + t)
 		}

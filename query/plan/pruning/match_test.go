@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
@@ -21,10 +21,10 @@ func rangesOf(cols []plan.LeafCol, rows [][]column.Value) RangeFunc {
 				continue
 			}
 			r.AllNull = false
-			if !r.HasRange || fn.CompareValues(v, r.Min) < 0 {
+			if !r.HasRange || pgtype.CompareValues(v, r.Min) < 0 {
 				r.Min = v
 			}
-			if !r.HasRange || fn.CompareValues(v, r.Max) > 0 {
+			if !r.HasRange || pgtype.CompareValues(v, r.Max) > 0 {
 				r.Max = v
 			}
 			r.HasRange = true

@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -132,7 +133,7 @@ func aggregateOf(name string, arg plan.Expr, loc int, d fn.Dialect) (plan.Expr, 
 }
 
 func bigintCall(op string, x, y plan.Expr, d fn.Dialect) (plan.Expr, error) {
-	f, _, err := fn.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, d)
+	f, _, err := builtins.Resolve(op, []schema.Type{schema.Int64, schema.Int64}, d)
 	if err != nil {
 		return nil, err
 	}

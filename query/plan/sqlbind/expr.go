@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -454,7 +454,7 @@ func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
 	if err != nil || v.Cast == "" {
 		return e, err
 	}
-	t, _ := fn.ParseTypeName(v.Cast)
+	t, _ := pgtype.ParseTypeName(v.Cast)
 	if e, err = x.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
 		return e, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
@@ -345,7 +346,7 @@ func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*plan.Call, string,
 		}
 		cols[i] = fn.SetCol{Name: d.GetColumnDef().Colname, Type: t}
 	}
-	fun := fn.RecordSet(name, plan.ExprTypes(args), cols)
+	fun := jsonfn.RecordSet(name, plan.ExprTypes(args), cols)
 	if fun == nil && len(args) > 0 && args[0].Type().ID == schema.TypeRecord {
 		return nil, "", sqlerr.Unsupported("a column definition list for " + name).At(int(f.Location))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -124,8 +125,8 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 	case len(f.AggOrder) > 0:
 		what = "ORDER BY specified"
 	}
-	if !fn.Exists(name, x.Dialect) {
-		if err := fn.UnsupportedName(name); err != nil {
+	if !builtins.Exists(name, x.Dialect) {
+		if err := builtins.UnsupportedName(name); err != nil {
 			return typecheck.ErrorAt(err, int(f.Location))
 		}
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))
@@ -162,8 +163,8 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]plan.Expr, error) 
 	if !slices.ContainsFunc(f.Args, func(n *pg.Node) bool { return n.GetNamedArgExpr() != nil }) {
 		return x.exprs(f.Args)
 	}
-	names, defaults := fn.Params(name)
-	if names == nil && fn.UnsupportedName(name) != nil {
+	names, defaults := builtins.Params(name)
+	if names == nil && builtins.UnsupportedName(name) != nil {
 		return nil, sqlerr.Unsupported("calling " + name + " with named arguments").At(int(f.Location))
 	}
 	out := make([]plan.Expr, len(names))
@@ -219,6 +220,6 @@ func lockstep(calls []*plan.Call) *plan.Call {
 	for _, c := range calls {
 		fns, types, args = append(fns, c.Fn), append(types, plan.ExprTypes(c.Args)), append(args, c.Args...)
 	}
-	f := fn.RowsFrom(fns, types)
+	f := builtins.RowsFrom(fns, types)
 	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -308,7 +309,7 @@ func (sb *selectBinder) needsSharing(n *pg.Node) (found bool) {
 		case *pg.FuncCall:
 			name := strings.ToLower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
 			found = found || len(sb.exprs("GROUP BY").userFunctions(call)) > 0 ||
-				slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
+				slices.ContainsFunc(builtins.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
 		}
 	})
 	return found

@@ -14,6 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -56,7 +58,7 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (plan.Expr, err
 		}
 	}
 	own := agg.InPinot(name)
-	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && fn.Exists(name, fn.Pinot) { // the scalar BITAND(a, b) is not the aggregate bit_and
+	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && builtins.Exists(name, fn.Pinot) { // the scalar BITAND(a, b) is not the aggregate bit_and
 		return nil, nil
 	}
 	return x.pinotAgg(f, own)
@@ -120,7 +122,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (plan.Expr, e
 
 // maxRepeats limits how often one expression is bound. A composed aggregate binds its arguments
 // several times, and nesting through subqueries multiplies that.
-const maxRepeats = 4 * fn.MaxFunnelSteps
+const maxRepeats = 4 * pinotfn.MaxFunnelSteps
 
 // multiplyRepeats records that the following expressions are bound n times, until setRepeats
 // restores the count.
@@ -224,7 +226,7 @@ func (x *exprBinder) listAgg(f *pg.FuncCall) (plan.Expr, error) {
 
 // arrayAgg is ARRAYAGG(x, 'type' [, distinct]).
 func (x *exprBinder) arrayAgg(f *pg.FuncCall) (plan.Expr, error) {
-	t, ok := fn.PinotType(f.Args[1].GetAConst().GetSval().GetSval())
+	t, ok := pinotfn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
 	if !ok || t.List {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "the second argument of arrayAgg must name a type, such as 'LONG'").At(sqltree.NodeLoc(f.Args[1]))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -20,7 +21,7 @@ import (
 // calls.
 func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (plan.Expr, error) {
 	name, loc := fn.PinotName(written), int(f.Location)
-	if err := fn.PinotRefuses(written); err != nil {
+	if err := pinotfn.CheckSupported(written); err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
 	if e, err := x.pinotAggregate(f, name); e != nil || err != nil {
@@ -46,7 +47,7 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (plan.Expr, error
 		return x.arrayToMV(f.Args[0])
 	case name == "filtermv" && len(f.Args) == 2:
 		return x.filterMV(f)
-	case fn.PinotIsTyped(name) && len(f.Args) > fn.PinotTypedArg:
+	case pinotfn.HasTypeArg(name) && len(f.Args) > pinotfn.TypeArgIndex:
 		return x.typedCall(f, name)
 	case (strings.HasPrefix(name, "timestampadd") || strings.HasPrefix(name, "timestampdiff") || name == "dateadd" || name == "datediff") && len(f.Args) == 3:
 		return x.unitCall(f, name, loc)
@@ -61,15 +62,15 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	says := plan.ConstText(norm.Fold(x.Ctx, args[fn.PinotTypedArg], false))
+	says := plan.ConstText(norm.Fold(x.Ctx, args[pinotfn.TypeArgIndex], false))
 	if says == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a string constant", fn.PinotTypedArg+1, name).At(loc)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a string constant", pinotfn.TypeArgIndex+1, name).At(loc)
 	}
-	typed, err := fn.PinotTyped(name, says)
+	typed, err := pinotfn.TypedVariant(name, says)
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
-	if t, isType := fn.PinotType(says); isType && len(args) == 4 { // the default
+	if t, isType := pinotfn.TypeByName(says); isType && len(args) == 4 { // the default
 		if t.List {
 			t = t.Elem()
 		}
@@ -83,7 +84,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (plan.Expr, error) {
 // unitCall binds TIMESTAMPADD and similar functions, whose unit may be an unquoted word.
 func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (plan.Expr, error) {
 	word := sqltree.NameParts(f.Args[0].GetColumnRef().GetFields())
-	if len(word) != 1 || !fn.IsPinotField(word[0]) {
+	if len(word) != 1 || !pinotfn.IsExtractField(word[0]) {
 		return nil, nil
 	}
 	args, err := x.exprs(f.Args[1:])

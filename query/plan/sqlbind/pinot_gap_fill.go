@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -38,7 +38,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (plan.Expr, error) {
 		words[i] = c.GetSval().Sval
 	}
 	g := &logical.PinotGaps{Loc: loc}
-	if g.Step, err = fn.GranularityMillis(words[3]); err != nil {
+	if g.Step, err = pinotfn.GranularityMillis(words[3]); err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
 	if err := x.gapTimes(g, time, words); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -244,7 +245,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
 	defer b.enter(rel.Table.OID)()
 	plain := *ctx
-	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, fn.Styles{}, ""
+	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, pgtype.Styles{}, ""
 	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = &plain, "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
 		b.Dialect, b.PinotRules, b.opt.SystemTime = fn.Postgres, plan.PinotRules{}, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -137,7 +138,7 @@ func (x *exprBinder) populateRecord(name string, args []plan.Expr, inFrom bool, 
 	for i, f := range base.Fields {
 		cols[i] = fn.SetCol{Name: base.Names[i], Type: f.Type()}
 	}
-	set := fn.Populated(name, doc.Type(), cols)
+	set := jsonfn.PopulateRecord(name, doc.Type(), cols)
 	call := &plan.Call{Fn: set, Args: append([]plan.Expr{doc}, base.Fields...), Typ: set.Ret}
 	if inFrom {
 		return call, nil

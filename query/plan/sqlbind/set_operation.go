@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
@@ -42,9 +42,9 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 	types := make([]schema.Type, len(l))
 	cols := make([]logical.OutputColumn, len(l))
 	for i := range l {
-		t, ok := fn.CommonType([]schema.Type{l[i].Typ, r[i].Typ})
+		t, ok := pgtype.CommonType([]schema.Type{l[i].Typ, r[i].Typ})
 		if typecheck.DifferInDimensions([]schema.Type{l[i].Typ, r[i].Typ}) {
-			return nil, typecheck.ErrorAt(fn.ErrMixedDimensions(), sqltree.TargetLoc(s.Rarg, i))
+			return nil, typecheck.ErrorAt(pgtype.ErrMixedDimensions(), sqltree.TargetLoc(s.Rarg, i))
 		}
 		if !ok {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", name, typecheck.PlainType(l[i].Typ), typecheck.PlainType(r[i].Typ)).

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
@@ -27,7 +28,7 @@ func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
 	name, space := parts[len(parts)-1], ""
 	if len(parts) > 1 {
 		space = parts[len(parts)-2]
-	} else if low := strings.ToLower(name); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	} else if low := strings.ToLower(name); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return nil
 	}
 	return c.Functions(space, name)

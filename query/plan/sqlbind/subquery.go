@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -255,7 +255,7 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct boo
 	if len(cols) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery has too many columns").At(loc)
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{arg.Type(), cols[0].Typ}, x.Dialect)
+	f, castTo, err := builtins.Resolve(name, []schema.Type{arg.Type(), cols[0].Typ}, x.Dialect)
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
@@ -65,7 +65,7 @@ func (b *binder) checkHorizon(rel *logical.Relation, at plan.Expr) error {
 	if at.Type().IsTime() {
 		since = column.IntValue(schema.TimestampTZ, micros)
 	}
-	known, err := b.Call(fn.MustKnow, []plan.Expr{at, &plan.Const{Value: since}}, -1)
+	known, err := b.Call(sysfn.HistoryCheckName, []plan.Expr{at, &plan.Const{Value: since}}, -1)
 	if err != nil {
 		return err
 	}

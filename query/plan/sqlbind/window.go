@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -153,7 +153,7 @@ func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
 
 // noWindowFunc returns the error for OVER on a scalar or unknown function.
 func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
-	if !fn.Exists(name, x.Dialect) {
+	if !builtins.Exists(name, x.Dialect) {
 		return x.notAggregate(f, name)
 	}
 	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -176,7 +177,7 @@ func callsSet(m protoreflect.Message) (found bool) {
 		return false
 	case *pg.FuncCall:
 		parts := NameParts(n.Funcname)
-		if fn.ReturnsSet(parts[len(parts)-1]) {
+		if builtins.ReturnsSet(parts[len(parts)-1]) {
 			return true
 		}
 	}
@@ -209,7 +210,7 @@ func LoneExpr(s *pg.SelectStmt) *pg.Node {
 			plain = false
 		case *pg.FuncCall:
 			name := strings.ToLower(n.Funcname[len(n.Funcname)-1].GetString_().GetSval())
-			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Set })
+			plain = plain && !agg.Exists(name) && !window.Exists(name) && !slices.ContainsFunc(builtins.Overloads(name), func(f *fn.Func) bool { return f.Set })
 		}
 	})
 	if !plain {

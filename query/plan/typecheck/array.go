@@ -5,7 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -44,7 +45,7 @@ func commonDimensions(list []plan.Expr) (more uint8) {
 	for _, e := range list {
 		t := e.Type()
 		if text, ok := LiteralText(e); ok {
-			t = fn.LiteralType([]byte(text), schema.Text.AsList())
+			t = textio.LiteralType([]byte(text), schema.Text.AsList())
 		}
 		more = max(more, t.More)
 	}
@@ -56,13 +57,13 @@ func commonDimensions(list []plan.Expr) (more uint8) {
 func (tc *Checker) coerceExactly(e plan.Expr, t schema.Type, explicit bool, loc int) (plan.Expr, error) {
 	if from := e.Type(); t.List && from.List && from.More != t.More {
 		if !hasAnyDimensions(e) {
-			return nil, ErrorAt(fn.ErrMixedDimensions(), loc)
+			return nil, ErrorAt(pgtype.ErrMixedDimensions(), loc)
 		}
 		return &plan.Cast{Arg: e, Typ: t}, nil
 	}
 	x, err := tc.Coerce(e, t, explicit, loc)
 	if err == nil && t.List && x.Type().More != t.More {
-		return nil, ErrorAt(fn.ErrMixedDimensions(), loc)
+		return nil, ErrorAt(pgtype.ErrMixedDimensions(), loc)
 	}
 	return x, err
 }

@@ -5,7 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -13,7 +14,7 @@ import (
 // Call resolves a function or operator and converts its arguments.
 func (tc *Checker) Call(name string, args []plan.Expr, loc int) (plan.Expr, error) {
 	args = logical.AsValues(args)
-	f, castTo, err := fn.Resolve(name, plan.ExprTypes(args), tc.Dialect)
+	f, castTo, err := builtins.Resolve(name, plan.ExprTypes(args), tc.Dialect)
 	if err != nil {
 		return nil, ErrorAt(err, loc)
 	}
@@ -56,12 +57,12 @@ func (tc *Checker) ConvertArg(a plan.Expr, t schema.Type, loc int) (plan.Expr, e
 // TypeCall binds the function-style cast type(x). It applies to an untyped literal, and to an
 // argument that no function of that name accepts. It returns nil for other calls.
 func (tc *Checker) TypeCall(name string, args []plan.Expr, loc int) (plan.Expr, error) {
-	t, ok := fn.CalledType(name)
+	t, ok := pgtype.CalledType(name)
 	if !ok || len(args) != 1 || tc.Pinot() {
 		return nil, nil
 	}
 	if from := logical.AsValue(args[0]).Type(); from.ID != schema.TypeUnknown {
-		if _, _, err := fn.Resolve(name, []schema.Type{from}, tc.Dialect); err == nil || !fn.CanCast(from, t, true) {
+		if _, _, err := builtins.Resolve(name, []schema.Type{from}, tc.Dialect); err == nil || !pgtype.CanCast(from, t, true) {
 			return nil, nil
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -120,7 +122,7 @@ func (tc *Checker) Coerce(e plan.Expr, t schema.Type, explicit bool, loc int) (p
 			return tc.coerceArray(x, t, loc)
 		}
 	}
-	if !fn.CanCast(from, t, explicit) {
+	if !pgtype.CanCast(from, t, explicit) {
 		if explicit {
 			return nil, sqlerr.New(CodeCannotCoerce, "cannot cast type %s to %s", PlainType(from), PlainType(t)).At(loc)
 		}
@@ -153,8 +155,8 @@ func (tc *Checker) ParseLiteral(c *plan.Const, t schema.Type, loc int) (plan.Exp
 	if norm.IsReg(t.ID) {
 		return &plan.Cast{Arg: &plan.Const{Value: text}, Typ: t}, nil
 	}
-	t = fn.LiteralType(c.Value.B, t)
-	v, err := fn.ParseText(tc.Ctx, c.Value.B, t)
+	t = textio.LiteralType(c.Value.B, t)
+	v, err := textio.ParseText(tc.Ctx, c.Value.B, t)
 	if err != nil {
 		if l, ok := tc.literals[c]; ok {
 			loc = l
@@ -176,7 +178,7 @@ func (tc *Checker) inferParam(p *plan.Param, t schema.Type, loc int) (plan.Expr,
 	case known.ID == schema.TypeUnknown:
 		tc.Params[p.N-1] = want
 		known = want
-	case known != want && !fn.CanCast(known, want, false):
+	case known != want && !pgtype.CanCast(known, want, false):
 		return nil, sqlerr.New(codeAmbiguousParameter, "inconsistent types deduced for parameter $%d", p.N).At(loc).
 			WithDetail("%s versus %s", known, want)
 	}
@@ -210,13 +212,13 @@ func (tc *Checker) ResolveUnknown(e plan.Expr, loc int) (plan.Expr, error) {
 // CommonType converts expressions to one type; what names the construct.
 func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int) ([]plan.Expr, schema.Type, error) {
 	list = logical.AsValues(list)
-	t, ok := fn.CommonType(plan.ExprTypes(list))
+	t, ok := pgtype.CommonType(plan.ExprTypes(list))
 	if !ok && tc.Pinot() {
 		list = tc.pinotCommon(list)
-		t, ok = fn.CommonType(plan.ExprTypes(list))
+		t, ok = pgtype.CommonType(plan.ExprTypes(list))
 	}
 	if !ok && DifferInDimensions(plan.ExprTypes(list)) {
-		return nil, t, ErrorAt(fn.ErrMixedDimensions(), locs(0))
+		return nil, t, ErrorAt(pgtype.ErrMixedDimensions(), locs(0))
 	}
 	if !ok {
 		return nil, t, mismatch(list, what, locs)
@@ -249,7 +251,7 @@ func mismatch(list []plan.Expr, what string, locs func(int) int) error {
 		case first.ID == schema.TypeInvalid:
 			first = t
 		default:
-			if _, ok := fn.CommonType([]schema.Type{first, t}); !ok {
+			if _, ok := pgtype.CommonType([]schema.Type{first, t}); !ok {
 				return sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", what, PlainType(first), PlainType(t)).At(locs(i))
 			}
 		}

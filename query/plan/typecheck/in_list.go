@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -33,7 +33,7 @@ func (tc *Checker) InArray(left plan.Expr, list []plan.Expr, nodes []*pg.Node, n
 		}
 		values, types, at = append(values, e), append(types, e.Type()), append(at, i)
 	}
-	t, ok := fn.CommonType(types)
+	t, ok := pgtype.CommonType(types)
 	if _, isRecord := left.(*logical.RecordExpr); isRecord || len(values) < 2 || !ok || t.Kind() == schema.KindList {
 		return list, nodes, nil, nil
 	}

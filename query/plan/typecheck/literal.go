@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -31,7 +31,7 @@ func (tc *Checker) Constant(c *pg.A_Const) (plan.Expr, error) {
 		tc.literals[lit] = int(c.Location)
 		return lit, nil
 	}
-	v, err := fn.ParseText(tc.Ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
+	v, err := textio.ParseText(tc.Ctx, []byte(c.GetBsval().GetBsval()), schema.Type{ID: schema.TypeBit})
 	return &plan.Const{Value: v}, ErrorAt(err, int(c.Location))
 }
 

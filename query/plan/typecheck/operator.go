@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -142,7 +142,7 @@ func (tc *Checker) Quantified(prefix, name string, left, right plan.Expr, loc in
 	if err != nil {
 		return nil, err
 	}
-	f, castTo, err := fn.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, tc.Dialect)
+	f, castTo, err := builtins.Resolve(name, []schema.Type{left.Type(), right.Type().Elem()}, tc.Dialect)
 	if err != nil {
 		return nil, ErrorAt(err, loc)
 	}

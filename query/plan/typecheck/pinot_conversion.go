@@ -10,6 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -57,7 +60,7 @@ func (tc *Checker) PinotCast(e plan.Expr, to schema.Type, loc int) (plan.Expr, e
 	}
 	var err error
 	for _, step := range conversionSteps(from, to) {
-		if t, isType := fn.ParseTypeName(step); isType {
+		if t, isType := pgtype.ParseTypeName(step); isType {
 			e, err = tc.Coerce(e, t, true, loc)
 		} else {
 			e, err = tc.Call(step, []plan.Expr{e}, loc)
@@ -200,7 +203,7 @@ func (tc *Checker) PinotList(left plan.Expr, list []plan.Expr, loc int) (err err
 
 // pinotArgs converts the arguments of a function to the closest overload.
 func (tc *Checker) pinotArgs(name string, args []plan.Expr, loc int) ([]plan.Expr, error) {
-	params, ok := fn.PinotParams(name, plan.ExprTypes(args))
+	params, ok := builtins.PinotParams(name, plan.ExprTypes(args))
 	if !ok {
 		return args, nil
 	}
@@ -303,7 +306,7 @@ func (tc *Checker) PinotAggArgs(name string, args []plan.Expr, distinct bool, lo
 func (tc *Checker) PinotFunction(name string, args []plan.Expr, loc int) (plan.Expr, error) {
 	args = logical.AsValues(args)
 	switch short := fn.PinotName(name); {
-	case short == "extract" && len(args) == 2 && fn.IsPinotField(plan.ConstText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
+	case short == "extract" && len(args) == 2 && pinotfn.IsExtractField(plan.ConstText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
 		name = "extractfield"
 	case (short == "regexplike" || short == "regexplikevar") && len(args) == 2:
 		if name = "regexp_like"; args[0].Type().List {

@@ -3,6 +3,8 @@ package typecheck
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
@@ -50,7 +52,7 @@ func (tc *Checker) multiValue(name string, left, right plan.Expr, loc int) (plan
 
 // anyElement binds the predicate that "element op single" holds for any element of list.
 func (tc *Checker) anyElement(op string, list, single plan.Expr, loc int) (plan.Expr, error) {
-	f, castTo, err := fn.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, tc.Dialect)
+	f, castTo, err := builtins.Resolve(op, []schema.Type{list.Type().Elem(), single.Type()}, tc.Dialect)
 	if err != nil {
 		return nil, ErrorAt(err, loc)
 	}
@@ -108,7 +110,7 @@ func (tc *Checker) elementsEqual(mv plan.Expr, list []plan.Expr, negated bool, l
 // ElementBetween binds mv BETWEEN lo AND hi. The same element must satisfy both bounds.
 func (tc *Checker) ElementBetween(mv, lo, hi plan.Expr, loc int) (plan.Expr, error) {
 	elem := mv.Type().Elem()
-	if t, ok := fn.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
+	if t, ok := pgtype.CommonType([]schema.Type{elem, lo.Type(), hi.Type()}); ok && isNumber(t) && t != elem {
 		mv, elem = &plan.Cast{Arg: mv, Typ: t.AsList()}, t
 	}
 	for _, bound := range []*plan.Expr{&lo, &hi} {

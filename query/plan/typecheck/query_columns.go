@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -24,7 +24,7 @@ func (tc *Checker) MergedColumn(kind plan.JoinKind, l, r plan.Expr) (plan.Expr, 
 		return logical.CoalesceOf(list, t), nil
 	}
 	if l.Type() != r.Type() {
-		if t, ok := fn.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != l.Type() {
+		if t, ok := pgtype.CommonType([]schema.Type{l.Type(), r.Type()}); ok && t != l.Type() {
 			return &plan.Cast{Arg: l, Typ: t}, nil
 		}
 	}
@@ -162,7 +162,7 @@ func (tc *Checker) MatchStep(def *logical.CTEDef, loc int) error {
 	types := make([]schema.Type, len(cols))
 	for i := range cols {
 		types[i] = def.Cols[i].Typ
-		if t, ok := fn.CommonType([]schema.Type{types[i], cols[i].Typ}); !ok || PlainType(t) != PlainType(types[i]) {
+		if t, ok := pgtype.CommonType([]schema.Type{types[i], cols[i].Typ}); !ok || PlainType(t) != PlainType(types[i]) {
 			return sqlerr.New(sqlerr.DatatypeMismatch,
 				"recursive query %q column %d has type %s in non-recursive term but type %s overall", def.Name, i+1, types[i], t).At(loc).
 				WithHint("Cast the output of the non-recursive term to the correct type.")

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -57,7 +57,7 @@ func takes(f *plan.Function, args []plan.Expr, exact bool) bool {
 			continue
 		}
 		from, to := a.Type(), f.Args[i].Type
-		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !fn.CanCast(from, to, false)) {
+		if from.OID() != to.OID() && from.ID != schema.TypeUnknown && (exact || !pgtype.CanCast(from, to, false)) {
 			return false
 		}
 	}

@@ -3,7 +3,7 @@ package typecheck
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -39,7 +39,7 @@ func (tc *Checker) RangeOffset(f *plan.WindowFrame, b *plan.FrameBound, order pl
 	if !ok || key.List {
 		return sqlerr.New(sqlerr.FeatureNotSupported, unsupported, PlainType(key)).At(loc)
 	}
-	if t := offset.Type(); t.ID != schema.TypeUnknown && !fn.CanCast(t, types.offset, false) {
+	if t := offset.Type(); t.ID != schema.TypeUnknown && !pgtype.CanCast(t, types.offset, false) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, unsupported+" and offset type %s", PlainType(key), PlainType(t)).At(loc).
 			WithHint("Cast the offset value to an appropriate type.")
 	}

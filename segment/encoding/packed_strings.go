@@ -1,0 +1,252 @@
+package encoding
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// stringBlockEntry describes a block of front-coded strings.
+type stringBlockEntry struct {
+	Offset uint32 // in the body
+	Raw    uint32 // bytes before compression
+	Codec  uint8
+	Width  uint8 // bytes of a length: 1, 2 or 4
+	_      [2]byte
+}
+
+const (
+	stringBlockEntryBytes = int(unsafe.Sizeof(stringBlockEntry{}))
+	stringsHead           = 64
+	maxStringBlockShift   = 16
+)
+
+// PackedStrings reads sorted, distinct strings that are front-coded and compressed in blocks of
+// 2^shift. The layout, with each header section padded to 64 bytes, is
+//
+//	total string bytes (uint64), shift (1 byte)
+//	a 12-byte entry per block
+//	offsets (uint32) and bytes of the first string of each block
+//	compressed blocks: shared prefix lengths, suffix lengths, suffixes
+//
+// A lookup binary-searches the first strings and decompresses one block. Decompressed blocks are
+// cached in stringCache. PackedStrings is safe for concurrent use.
+type Texts struct {
+	typ     schema.Type
+	n       int
+	shift   uint8
+	size    int64
+	entries []stringBlockEntry
+	firsts  column.Vector
+	body    []byte
+	cached  []atomic.Pointer[stringBlock]
+}
+
+var _ segment.Parts = (*Texts)(nil)
+
+// NewPackedStrings returns a reader of n strings.
+func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
+	if len(buf) < stringsHead || n < 1 {
+		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
+	}
+	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
+	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxStringBlockShift {
+		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", x.size, x.shift)
+	}
+	count := (n-1)>>x.shift + 1
+	table, heads := align64(count*stringBlockEntryBytes), 4*(count+1)
+	if len(buf)-stringsHead < table+heads {
+		return nil, segment.Corruptf("the buffer for %d string blocks is truncated to %d bytes", count, len(buf))
+	}
+	x.entries = View[stringBlockEntry](buf[stringsHead:])[:count]
+	rest := buf[stringsHead+table:]
+	x.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
+	end := align64(heads + int(x.firsts.Offsets[count]))
+	if !ascendFrom0(x.firsts.Offsets) || end > len(rest) {
+		return nil, segment.Corruptf("the index of string blocks extends beyond its buffer")
+	}
+	x.firsts.Data, x.body = rest[heads:end], rest[end:]
+	for i := range x.entries {
+		if !x.checkEntry(i) {
+			return nil, segment.Corruptf("string block %d extends beyond its buffer", i)
+		}
+	}
+	x.cached = make([]atomic.Pointer[stringBlock], count)
+	return x, nil
+}
+
+func ascendFrom0(offsets []uint32) bool {
+	prev := uint32(0)
+	for _, o := range offsets {
+		if o < prev {
+			return false
+		}
+		prev = o
+	}
+	return offsets[0] == 0
+}
+
+func (x *Texts) checkEntry(i int) bool {
+	e := &x.entries[i]
+	return uint64(e.Offset) <= uint64(x.end(i)) && x.end(i) <= len(x.body) && (i > 0 || e.Offset == 0) &&
+		(e.Width == 1 || e.Width == 2 || e.Width == 4) && e.Codec <= uint8(CodecZSTD) &&
+		e.Raw <= maxChunkBytes && 2*int(e.Width)*(x.count(i)-1) <= int(e.Raw)
+}
+
+// end returns where block i ends in the body.
+func (x *Texts) end(i int) int {
+	if i+1 < len(x.entries) {
+		return int(x.entries[i+1].Offset)
+	}
+	return len(x.body)
+}
+
+// count returns the number of strings in block i.
+func (x *Texts) count(i int) int { return min(1<<x.shift, x.n-i<<x.shift) }
+
+// Len returns the number of strings.
+func (x *Texts) Len() int { return x.n }
+
+// UnpackedBytes implements segment.Parts.
+func (x *Texts) UnpackedBytes() int64 { return x.size + 4*int64(x.n+1) }
+
+// Part implements segment.Parts.
+func (x *Texts) Part(id uint32) (*column.Vector, uint32) {
+	p, err := x.part(int(id >> x.shift))
+	if err != nil {
+		panic(&segment.Damage{At: uintptr(unsafe.Pointer(unsafe.SliceData(x.body))), Err: err})
+	}
+	return &p.values, id >> x.shift << x.shift
+}
+
+// LowerBound returns the smallest id whose string is >= b, or Len if there is none.
+func (x *Texts) LowerBound(b []byte) uint32 {
+	block := sort.Search(len(x.entries), func(i int) bool { return bytes.Compare(x.firsts.Bytes(i), b) >= 0 })
+	if block == 0 {
+		return 0
+	}
+	if block < len(x.entries) && bytes.Equal(x.firsts.Bytes(block), b) {
+		return uint32(block) << x.shift
+	}
+	v, first := x.Part(uint32(block-1) << x.shift)
+	return first + uint32(sort.Search(v.N, func(i int) bool { return bytes.Compare(v.Bytes(i), b) >= 0 }))
+}
+
+// Append appends the strings with the given ids to dst.
+func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
+	var p *stringBlock
+	at := uint32(math.MaxUint32)
+	for _, id := range ids {
+		if block := id >> x.shift; block != at {
+			var err error
+			if p, err = x.part(int(block)); err != nil {
+				return err
+			}
+			at = block
+		}
+		b := p.values.Bytes(int(id - at<<x.shift))
+		if uint64(len(dst.Data))+uint64(len(b)) > math.MaxUint32 {
+			return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
+		}
+		dst.AppendBytes(b)
+	}
+	return nil
+}
+
+// Check decompresses all blocks and verifies the sort order.
+func (x *Texts) Check() error {
+	var last []byte
+	size := int64(0)
+	for i := range x.entries {
+		v := column.Vector{Type: x.typ}
+		if err := x.unpack(i, &v); err != nil {
+			return err
+		}
+		for j := range v.N {
+			b := v.Bytes(j)
+			if (i > 0 || j > 0) && bytes.Compare(last, b) >= 0 {
+				return segment.Corruptf("dictionary values are not in ascending order")
+			}
+			last = b
+		}
+		size += int64(len(v.Data))
+	}
+	if size != x.size {
+		return segment.Corruptf("string data has %d bytes, expected %d", size, x.size)
+	}
+	return nil
+}
+
+var rawBlockPool = sync.Pool{New: func() any { return new([]byte) }}
+
+// unpack decompresses block i into v.
+func (x *Texts) unpack(i int, v *column.Vector) error {
+	e := &x.entries[i]
+	buf := rawBlockPool.Get().(*[]byte)
+	defer rawBlockPool.Put(buf)
+	raw, err := Codec(e.Codec).decompress((*buf)[:0], x.body[e.Offset:x.end(i)], int(e.Raw))
+	if err != nil {
+		return err
+	}
+	if *buf = raw; cap(raw) > cacheMaxChunk {
+		*buf = nil
+	}
+	n := x.count(i)
+	v.N, v.Offsets = n, make([]uint32, n+1)
+	lengths := 2 * int(e.Width) * (n - 1)
+	if !decodeOffsets(v.Offsets, x.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
+		return segment.Corruptf("invalid lengths in string block %d", i)
+	}
+	v.Data = make([]byte, v.Offsets[n])
+	decodeFrontCoded(v, x.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
+	return nil
+}
+
+// decodeOffsets computes offsets from the prefix and suffix lengths of a block. It reports whether
+// they are valid and the suffixes total size bytes.
+func decodeOffsets(offsets []uint32, first, lengths []byte, width, size int) bool {
+	n := len(offsets) - 1
+	length, pos, used := uint64(len(first)), uint64(len(first)), uint64(0)
+	offsets[1] = uint32(pos)
+	for i := range n - 1 {
+		same, more := uint64(lengthAt(lengths, i, width)), uint64(lengthAt(lengths, n-1+i, width))
+		if same > length {
+			return false
+		}
+		length, used = same+more, used+more
+		pos += length
+		if pos > math.MaxUint32 {
+			return false
+		}
+		offsets[i+2] = uint32(pos)
+	}
+	return used == uint64(size)
+}
+
+func lengthAt(b []byte, i, width int) uint32 {
+	if width == 1 {
+		return uint32(b[i])
+	}
+	return readLength(b, i, uint8(width))
+}
+
+// decodeFrontCoded fills v.Data, building each string from a prefix of its predecessor and its own
+// suffix.
+func decodeFrontCoded(v *column.Vector, first, same []byte, width int, rest []byte) {
+	data := v.Data
+	copy(data, first)
+	for i := 1; i < v.N; i++ {
+		from, to := v.Offsets[i], v.Offsets[i+1]
+		shared := lengthAt(same, i-1, width)
+		copy(data[from:from+shared], data[v.Offsets[i-1]:])
+		rest = rest[copy(data[from+shared:to], rest):]
+	}
+}

@@ -1,0 +1,121 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// awaitStopped waits until the cluster state shows partition 0 as stopped, and returns the reason.
+func (c *cluster) awaitStopped() string {
+	c.t.Helper()
+	var stop *pb.PartitionStop
+	eventually(c.t, "the partition is known to be stopped", func() bool {
+		if t := c.srv.View().State().TableByName("events"); t != nil {
+			stop = t.Partitions[0].GetStop()
+		}
+		return stop != nil
+	})
+	return stop.Reason
+}
+
+// awaitResumed waits until the table has n rows and no partition is stopped.
+func (c *cluster) awaitResumed(n int64) {
+	c.t.Helper()
+	eventually(c.t, "the partition goes on", func() bool {
+		got, _, err := c.total()
+		return err == nil && got == n && c.srv.View().State().TableByName("events").Partitions[0].Stop == nil
+	})
+	if h, _ := c.srv.Health(); h["table events partition 0"] != "" {
+		c.t.Errorf("health still says %v", h)
+	}
+}
+
+// Every remedy in the error message works.
+func TestGapRemedies(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testGapRemedies)
+}
+
+func testGapRemedies(t *testing.T) {
+	f := func(rows int64, missing int64, act func(c *cluster)) {
+		t.Helper()
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 100)
+		c.awaitEvents(100)
+		c.loseRecords()
+		why := c.awaitStopped()
+		for _, call := range []string{"POST /tables/events/resumeConsumption?consumeFrom=smallest", `"alluvium.on.gap": "resume"`, "50 missing"} {
+			if !strings.Contains(why, call) {
+				t.Errorf("the reason %q does not say %q", why, call)
+			}
+		}
+		act(c)
+		c.awaitResumed(rows)
+		if g := c.gaps(1)[0]; g.Missing != missing {
+			t.Errorf("gap %v, want %d missing", g, missing)
+		}
+		c.checkLedger()
+	}
+	resume := func(from string) func(*cluster) {
+		return func(c *cluster) { c.call("POST", "/tables/events/resumeConsumption"+from, nil) }
+	}
+	f(150, 50, resume(""))
+	f(150, 50, resume("?consumeFrom=smallest"))
+	f(100, 100, resume("?consumeFrom=largest"))
+	f(110, 90, resume("?consumeFrom=offset:190&partitions=0"))
+	f(150, 50, func(c *cluster) { c.call("PUT", "/tables/events", eventTable(1, 1000, `,"alluvium.on.gap":"resume"`)) })
+}
+
+// An impossible resume request is reported, and a later one still works.
+func TestImpossibleResume(t *testing.T) { testutil.VirtualTime(t, testImpossibleResume) }
+
+func testImpossibleResume(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 100)
+	c.awaitEvents(100)
+	c.loseRecords()
+	c.awaitStopped()
+	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=offset:20", nil)
+	eventually(t, "the refusal", func() bool { return strings.Contains(c.awaitStopped(), "the stream begins at 150") })
+	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=smallest", nil)
+	c.awaitResumed(150)
+}
+
+// A truncated stream stops the partition until an operator chooses where to resume.
+func TestStreamTruncated(t *testing.T) { testutil.VirtualTime(t, testStreamTruncated) }
+
+func testStreamTruncated(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 100)
+	c.awaitEvents(100)
+	c.srv.Close()
+	c.stream.Cut(0, 60)
+	c.start()
+	if why := c.awaitStopped(); !strings.Contains(why, "beyond the end of the stream (60)") || !strings.Contains(why, "consumeFrom=largest") {
+		t.Errorf("reason %q", why)
+	}
+	c.call("POST", "/tables/events/resumeConsumption?consumeFrom=largest", nil)
+	c.awaitResumed(100)
+	c.add(0, 100, 10)
+	c.awaitResumed(110)
+}
+
+// The stop is cleared when the missing offsets reappear.
+func TestStopEndsByItself(t *testing.T) { testutil.VirtualTime(t, testStopEndsByItself) }
+
+func testStopEndsByItself(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 100)
+	c.awaitEvents(100)
+	c.srv.Close()
+	c.stream.Cut(0, 60)
+	c.start()
+	c.awaitStopped()
+	c.srv.Close()
+	c.add(0, 60, 60)
+	c.start()
+	c.awaitResumed(120)
+}

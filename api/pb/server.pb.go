@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A fragment of a query for one server. fragment is plan.EncodeFragment's
+// A fragment of a query for one server. fragment is fragcodec.Encode's
 // bytes; it names the segments.
 type QueryRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`

@@ -10,7 +10,7 @@ import (
 )
 
 // partitionTopN retains the top N rows of each partition for a Window above the leaf
-// (plan.LeafFirst). Like topN, it reads only the keys during the scan and materializes the output
+// (plan.PartitionTopN). Like topN, it reads only the keys during the scan and materializes the output
 // late. Each worker emits its own candidates, and the Window makes the final selection.
 //
 // A worker that eliminates few rows, because partitions are tiny, passes its remaining rows

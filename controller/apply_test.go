@@ -5,15 +5,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // apply sends documents, each from a file named by its position.
-func (n *testNode) apply(t *testing.T, query string, status int, docs ...string) applyResult {
+func (n *testNode) apply(t *testing.T, query string, status int, docs ...string) tableapi.ApplyResult {
 	t.Helper()
-	req := applyRequest{}
+	req := tableapi.ApplyRequest{}
 	for i, d := range docs {
-		req.Documents = append(req.Documents, applyDocument{string(rune('a'+i)) + ".json", json.RawMessage(d)})
+		req.Documents = append(req.Documents, tableapi.ApplyDocument{Source: string(rune('a'+i)) + ".json", Document: json.RawMessage(d)})
 	}
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -23,9 +24,9 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	if got != status {
 		t.Fatalf("apply %s: %d, want %d: %s", query, got, status, answer)
 	}
-	out := applyResult{Things: []appliedThing{{Note: answer}}}
+	out := tableapi.ApplyResult{Things: []tableapi.AppliedThing{{Note: answer}}}
 	if status == 200 {
-		out = applyResult{}
+		out = tableapi.ApplyResult{}
 		if err := json.Unmarshal([]byte(answer), &out); err != nil {
 			t.Fatal(err)
 		}
@@ -33,8 +34,8 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	return out
 }
 
-// actions names what was done, in order.
-func (r applyResult) actions() string {
+// actionsOf lists the result's actions in order.
+func actionsOf(r tableapi.ApplyResult) string {
 	var out []string
 	for _, t := range r.Things {
 		out = append(out, t.Action+" "+t.Name)
@@ -48,11 +49,11 @@ func testApply(t *testing.T) {
 	n := one(t, nil)
 	const settings = `{"clusterConfigs":{"alluvium.reassign.grace":"1m"}}`
 	const other = `{"schemaName":"other","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`
-	f := func(query string, changed bool, want string, docs ...string) applyResult {
+	f := func(query string, changed bool, want string, docs ...string) tableapi.ApplyResult {
 		t.Helper()
 		res := n.apply(t, query, 200, docs...)
-		if res.Changed != changed || res.actions() != want {
-			t.Errorf("apply %s: %v, %s; want %v, %s", query, res.Changed, res.actions(), changed, want)
+		if res.Changed != changed || actionsOf(res) != want {
+			t.Errorf("apply %s: %v, %s; want %v, %s", query, res.Changed, actionsOf(res), changed, want)
 		}
 		return res
 	}
@@ -68,7 +69,7 @@ func testApply(t *testing.T) {
 		t.Error("applying the same again wrote to the log")
 	}
 
-	// One document that is wrong keeps all from being applied, and all faults are told.
+	// One invalid document fails the whole request, and all errors are reported.
 	res := n.apply(t, "", 400, strings.Replace(testTable, `"ts"`, `"tss"`, 1), strings.Replace(settings, "1m", "soon", 1), `{"x":1}`, other, other)
 	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: is not a schema", "e.json: other is also defined in d.json"} {
 		if !strings.Contains(res.Things[0].Note, want) {
@@ -82,7 +83,7 @@ func testApply(t *testing.T) {
 		t.Errorf("differences %v", res.Things[0].Differences)
 	}
 
-	// Two tenants share the free servers out.
+	// Two tenants get different untagged servers.
 	const tenant = `{"tenantName":"NAME","tenantRole":"SERVER","numberOfInstances":1}`
 	for _, id := range []string{"Server_1", "Server_2"} {
 		register(t, n, serverInstance(id, 1))

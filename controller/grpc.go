@@ -3,28 +3,15 @@ package controller
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 )
-
-// forwardedKey marks calls that one controller passes to another, so that they
-// are not passed on in circles.
-const forwardedKey = "alluvium-forwarded"
-
-func forwarded(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, forwardedKey, "1")
-}
-
-func wasForwarded(ctx context.Context) bool {
-	md, _ := metadata.FromIncomingContext(ctx)
-	return len(md.Get(forwardedKey)) > 0
-}
 
 // RegisterGRPC adds the controller's service to a gRPC server, which must have
 // been made with api.ServerOptions.
@@ -46,8 +33,8 @@ func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.
 
 // Heartbeat implements pb.ControllerServer.
 func (g *grpcService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	res, err := g.c.Heartbeat(ctx, r)
 	return res, api.ToStatus(err)
@@ -138,18 +125,18 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
-	res, err := g.c.applyHere(ctx, cmd)
-	if err != nil && tryAgain(err) {
+	res, err := g.c.cluster.ApplyAsLeader(ctx, cmd)
+	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.node.Spread(res.GetIndex()) // the controller that has sent it waits for it
+	g.c.cluster.Node.Spread(res.GetIndex()) // the forwarding controller waits for this index
 	return res, api.ToStatus(err)
 }
 
@@ -158,7 +145,7 @@ func (g *grpcService) Join(ctx context.Context, r *pb.JoinRequest) (*pb.JoinResp
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	res, err := g.c.join(ctx, r, wasForwarded(ctx))
+	res, err := g.c.members.Join(ctx, r, proposer.WasForwarded(ctx))
 	return res, api.ToStatus(err)
 }
 
@@ -167,11 +154,11 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	res, err := g.c.changeControllers(ctx, r)
-	if err != nil && tryAgain(err) {
+	res, err := g.c.members.Change(ctx, r)
+	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return res, api.ToStatus(err)
@@ -179,16 +166,16 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 
 // Status implements pb.ControllerServer.
 func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	if r.GetLatest() {
 		index, err := g.c.LatestIndex(ctx)
 		if err != nil {
 			return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "%v", err))
 		}
-		if wasForwarded(ctx) {
-			g.c.node.Spread(index)
+		if proposer.WasForwarded(ctx) {
+			g.c.cluster.Node.Spread(index)
 		}
 		return &pb.StatusResponse{Index: index}, nil
 	}
@@ -196,55 +183,44 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 	return res, api.ToStatus(err)
 }
 
-func errNotLeader() error {
-	return api.Errorf(http.StatusServiceUnavailable, "this controller is not the leader")
+// Scale implements pb.ControllerServer.
+func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, api.ToStatus(err)
+	}
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
+	}
+	res, err := g.c.advisor.Scale(ctx)
+	return res, api.ToStatus(err)
 }
 
-func (c *Controller) leads() bool { return c.node != nil && c.node.IsLeader() }
-
-// Status returns the leader and the latest heartbeats, asked of the leader.
-func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	if !c.leads() {
-		leader, err := c.leaderClient()
-		if err != nil {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
-		}
-		res, err := leader.Status(forwarded(ctx), &pb.StatusRequest{})
-		return res, api.FromStatus(err)
-	}
-	res := &pb.StatusResponse{LeaderId: c.cfg.ID, LeaderGrpc: c.cfg.AdvertiseGRPC, Index: c.State().Index,
-		LeaseMillis: c.cfg.Lease.Milliseconds(), LeadingMillis: c.leases.leading().Milliseconds()}
-	for id, o := range c.leases.all() {
-		beat := o.beat
-		if beat == nil {
-			beat = &pb.HeartbeatRequest{InstanceId: id}
-		}
-		res.Heartbeats = append(res.Heartbeats, beat)
-		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.age.Milliseconds())
-	}
-	return res, nil
+// ReadUsage implements pb.ControllerServer.
+func (g *grpcService) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
+	res, err := g.c.ReadUsage(ctx, r)
+	return res, api.ToStatus(err)
 }
 
-// observed returns what the leader knows of every instance.
-func (c *Controller) observed(ctx context.Context) map[string]observation {
-	var out map[string]observation
-	var leading time.Duration
-	lease := c.cfg.Lease
-	if c.leads() {
-		out, leading = c.leases.all(), c.leases.leading()
-	} else if res, err := c.Status(ctx); err == nil {
-		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
-		out = make(map[string]observation, len(res.Heartbeats))
-		for i, h := range res.Heartbeats {
-			out[h.InstanceId] = observe(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
-		}
-	} else {
-		out = map[string]observation{}
+// LeaseUnits implements pb.ControllerServer.
+func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	for in := range c.State().Instances() {
-		if _, heard := out[in.Id]; !heard {
-			out[in.Id] = observe(nil, false, leading, lease)
-		}
+	res, err := g.c.LeaseUnits(ctx, r)
+	return res, api.ToStatus(err)
+}
+
+// ReportUnit implements pb.ControllerServer.
+func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	return out
+	res, err := g.c.ReportUnit(ctx, r)
+	return res, api.ToStatus(err)
+}
+
+// ReadAudit implements pb.ControllerServer.
+func (g *grpcService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+	res, err := g.c.ReadAudit(ctx, r)
+	return res, api.ToStatus(err)
 }

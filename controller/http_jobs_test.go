@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestJobsAreCarriedOut lets the leader do a job step by step, with a step that
+// TestJobLifecycle lets the leader do a job step by step, with a step that
 // fails once, a pause and a cancellation.
-func TestJobsAreCarriedOut(t *testing.T) { testutil.VirtualTime(t, testJobsAreCarriedOut) }
+func TestJobLifecycle(t *testing.T) { testutil.VirtualTime(t, testJobLifecycle) }
 
-func testJobsAreCarriedOut(t *testing.T) {
+func testJobLifecycle(t *testing.T) {
 	n := one(t, nil)
 	steps := make(chan struct{})
 	failed := false
@@ -34,13 +35,13 @@ func testJobsAreCarriedOut(t *testing.T) {
 		}
 		return next, nil
 	}
-	n.jobs.put("count", count)
-	job, err := n.beginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
+	n.jobs.Register("count", count)
+	job, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	status := func() string {
-		var info jobInfo
+		var info httpapi.JobInfo
 		n.get(t, "/v1/jobs/"+job.Id, &info)
 		return info.Status
 	}
@@ -57,7 +58,7 @@ func testJobsAreCarriedOut(t *testing.T) {
 	if code, _ := n.call(t, "POST", "/v1/jobs/"+job.Id+"/cancel", ""); code != 409 {
 		t.Errorf("cancelling what is done: %d", code)
 	}
-	var list struct{ Jobs []jobInfo }
+	var list struct{ Jobs []httpapi.JobInfo }
 	n.get(t, "/v1/jobs?kind=count&status=done", &list)
 	if len(list.Jobs) != 1 || list.Jobs[0].Done != 2 {
 		t.Errorf("jobs: %+v", list.Jobs)

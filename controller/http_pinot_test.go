@@ -17,12 +17,17 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/pinot-controller-api.md")
 
-// pinotOp is one of Pinot's: a method and a path whose parameters are {}.
+// pinotOp is a Pinot operation, with {} for path parameters.
 type pinotOp struct{ method, path string }
 
 func pinotOperations(t *testing.T) (out []pinotOp) {
@@ -38,15 +43,15 @@ func pinotOperations(t *testing.T) (out []pinotOp) {
 	return out
 }
 
-// TestPinotOperations asks for each operation of Pinot's controller: it is there, or
-// says what to use in its place. docs/reference/pinot-controller-api.md tells the same.
+// Every Pinot controller operation is implemented or names an alternative, and
+// docs/reference/pinot-controller-api.md matches the routes.
 func TestPinotOperations(t *testing.T) {
 	c := &Controller{}
-	routes := map[pinotOp]*route{}
+	routes := map[pinotOp]*httpapi.Route{}
 	list := c.routes()
 	for i := range list {
-		path := pathParam.ReplaceAllString(list[i].path, "{}")
-		routes[pinotOp{list[i].method, path}] = &list[i]
+		path := httpapi.PathParam.ReplaceAllString(list[i].Path, "{}")
+		routes[pinotOp{list[i].Method, path}] = &list[i]
 	}
 	var doc bytes.Buffer
 	doc.WriteString(pinotIntro)
@@ -56,13 +61,13 @@ func TestPinotOperations(t *testing.T) {
 			t.Errorf("%s %s is neither served nor refused with a sentence", op.method, op.path)
 			continue
 		}
-		if rt.lacks == "" {
-			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.method, rt.path, rt.summary)
+		if rt.Unsupported == "" {
+			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.Method, rt.Path, rt.Summary)
 		}
 	}
 	doc.WriteString("\n## Unsupported operations (HTTP 501)\n\n| Operations | Alternative |\n|---|---|\n")
-	for _, l := range lacking {
-		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.ops, "`, `"), l.why)
+	for _, l := range httpapi.Unsupported {
+		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.Ops, "`, `"), l.Why)
 	}
 	const path = "../docs/reference/pinot-controller-api.md"
 	if *rewrite {
@@ -95,14 +100,14 @@ These differences apply to all operations:
 |---|---|
 `
 
-// asked is a request and what its answer must contain.
-type asked struct {
+// requestCase is a request and its expected response.
+type requestCase struct {
 	method, path, body string
 	status             int
 	want               string
 }
 
-func (n *testNode) ask(t *testing.T, list []asked) {
+func (n *testNode) ask(t *testing.T, list []requestCase) {
 	t.Helper()
 	for _, a := range list {
 		status, body := n.call(t, a.method, a.path, a.body)
@@ -139,7 +144,7 @@ func TestTableState(t *testing.T) { testutil.VirtualTime(t, testTableState) }
 
 func testTableState(t *testing.T) {
 	n, _, _ := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/state", "", 200, `"enabled"`},
 		{"PUT", "/tables/events/state?state=off", "", 400, "enable or disable"},
 		{"PUT", "/tables/nothing/state?state=disable", "", 404, "nothing"},
@@ -161,7 +166,7 @@ func TestPinotTables(t *testing.T) { testutil.VirtualTime(t, testPinotTables) }
 
 func testPinotTables(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/consumerWatermarks", "", 200, `{"watermarks":[{"partitionGroupId":0,"sequenceNumber":1,"offset":10}]}`},
 		{"GET", "/tables/events/badLLCSegmentsPerPartition", "", 200, `{}`},
 		{"GET", "/tables/events/pauselessDebugInfo", "", 200, `{"instanceToErrorSegmentsMap":{},"committingSegments":[]}`},
@@ -182,12 +187,12 @@ func testPinotTables(t *testing.T) {
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=x", "", 404, "no segment"},
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=" + sealed.Name, "", 503, "could not get the stream's offsets"},
 	})
-	layout := layoutsOf(n.State().TableByName("events"))(sealed.SchemaVersion)
+	layout := lookup.LayoutsOf(n.State().TableByName("events"))(sealed.SchemaVersion)
 	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_a_1", Segments: []*pb.SegmentReport{
 		{Name: sealed.Name, State: "ONLINE", Rows: 10, Layout: layout}}}); err != nil {
 		t.Fatal(err)
 	}
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/indexes", "", 200, `"user":{"forward_index":1,"inverted_index":1}`},
 		{"GET", "/segments/events/isStale", "", 200, `{"Server_a_1":{"staleSegmentList":[],"validResponse":true,"errorMessage":""}}`},
 	})
@@ -198,8 +203,8 @@ func TestPinotCluster(t *testing.T) { testutil.VirtualTime(t, testPinotCluster) 
 func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
-	n.ask(t, []asked{
-		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.leader() + `","tableNames":["events_REALTIME"]}`},
+	n.ask(t, []requestCase{
+		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.Leader() + `","tableNames":["events_REALTIME"]}`},
 		{"GET", "/leader/tables/cat", "", 404, "cat"},
 		{"GET", "/invalidconfigs", "", 200, "{}"},
 		{"GET", "/schemas/fieldSpec", "", 200, `"LONG":{"storedType":"LONG","size":8,"numeric":true}`},
@@ -247,7 +252,7 @@ func TestZooKeeperView(t *testing.T) { testutil.VirtualTime(t, testZooKeeperView
 
 func testZooKeeperView(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/zk/ls?path=/", "", 200, `["alluvium"]`},
 		{"GET", "/zk/ls?path=/alluvium", "", 200, `["CONFIGS","EXTERNALVIEW","IDEALSTATES","INSTANCES","LIVEINSTANCES","PROPERTYSTORE"]`},
 		{"GET", "/zk/ls?path=/alluvium/PROPERTYSTORE/SEGMENTS/events_REALTIME", "", 200, `["` + sealed.Name + `","` + open.Name + `"]`},
@@ -264,21 +269,7 @@ func testZooKeeperView(t *testing.T) {
 	})
 }
 
-// TestNodesThatGo lists a node that is gone when it is opened, as a segment may be.
-func TestNodesThatGo(t *testing.T) {
-	n := &zkNode{list: func() []string { return []string{"a", "gone"} }, open: func(name string) *zkNode {
-		return map[string]*zkNode{"a": {}}[name]
-	}}
-	var got []string
-	for name, child := range n.children {
-		got = append(got, name, child.read().ID)
-	}
-	if !slices.Equal(got, []string{"a", "a"}) {
-		t.Errorf("below are %q", got)
-	}
-}
-
-// TestSegmentFiles adds a segment by itself, and loads it down again.
+// TestSegmentFiles uploads a single segment and downloads it.
 func TestSegmentFiles(t *testing.T) { testutil.VirtualTime(t, testSegmentFiles) }
 
 func testSegmentFiles(t *testing.T) {
@@ -296,7 +287,7 @@ func testSegmentFiles(t *testing.T) {
 	f(nil, 400, "empty")
 	f([]byte("\x28\xb5\x2f\xfd a segment of Pinot"), 415, "tar.gz")
 	f([]byte("neither"), 400, "neither an Alluvium segment")
-	l.serve("ONLINE", "a") // before it is asked for: the commit need not wait
+	l.serve("ONLINE", "a") // in advance, so that the commit does not wait
 	form := slices.Concat([]byte("--x\r\nContent-Disposition: form-data; name=\"a\"; filename=\"a\"\r\n\r\n"), file, []byte("\r\n--x--\r\n"))
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
 		t.Fatalf("%d %s", status, text)
@@ -309,36 +300,36 @@ func testSegmentFiles(t *testing.T) {
 	if status, body := l.call(t, "GET", "/segments/events/a", ""); status != 200 || body != string(file) {
 		t.Errorf("loaded down: %d, %d bytes of %d", status, len(body), len(file))
 	}
-	var meta tableMetadata
+	var meta segmentapi.TableMetadata
 	_, body := l.call(t, "GET", "/tables/events/metadata?columns=user", "")
 	if err := json.Unmarshal([]byte(body), &meta); err != nil || meta.Cardinality["user"] != 1 {
 		t.Errorf("metadata %s", body)
 	}
 }
 
-// TestReplaceSegments goes through Pinot's three steps, and back.
+// TestReplaceSegments starts, completes and reverts a replacement.
 func TestReplaceSegments(t *testing.T) { testutil.VirtualTime(t, testReplaceSegments) }
 
 func testReplaceSegments(t *testing.T) {
 	l := newLoader(t)
 	upload := func(name string, status int, want string) {
 		t.Helper()
-		l.ask(t, []asked{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
+		l.ask(t, []requestCase{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
 	}
 	const segments = "/segments/events"
 	l.serve("ONLINE", "a", "b")
 	upload("a", 200, "segment: a")
 	status, body := l.call(t, "POST", segments+"/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b"]}`)
-	var entry replaceEntry
+	var entry loadapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil || status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
 	id := "?type=OFFLINE&segmentLineageEntryId=" + entry.ID
 	visible := func(want string) {
 		t.Helper()
-		l.ask(t, []asked{{"GET", segments, "", 200, `["` + want + `"]`}})
+		l.ask(t, []requestCase{{"GET", segments, "", 200, `["` + want + `"]`}})
 	}
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "are both empty"},
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already adding or replacing segment a"},
 		{"POST", segments + "/endReplaceSegments" + id, "", 409, "not uploaded yet: b"},
@@ -346,24 +337,23 @@ func testReplaceSegments(t *testing.T) {
 	})
 	upload("b", 200, "segment: b")
 	visible("a")
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"GET", segments + "/lineage", "", 200, `"segmentsFrom":["a"],"segmentsTo":["b"],"state":"IN_PROGRESS"`},
 		{"POST", segments + "/endReplaceSegments" + id, "", 200, "Replaced 1 segments"},
 		{"GET", segments + "/lineage", "", 200, `"COMPLETED"`},
 	})
 	visible("b")
-	l.ask(t, []asked{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
+	l.ask(t, []requestCase{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
 	visible("a")
 }
 
-// TestIngestFile has a build function in the place of the one that reads files, and sees
-// what the controller makes of requests.
+// TestIngestFile checks how requests are translated, using a fake BuildFile.
 func TestIngestFile(t *testing.T) { testutil.VirtualTime(t, testIngestFile) }
 
 func testIngestFile(t *testing.T) {
 	l := newLoader(t)
 	l.serve("ONLINE", "a")
-	var got FileLoad
+	var got loads.FileLoad
 	form := "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"rows.csv\"\r\n\r\na|b\n1|2\n\r\n--x--\r\n"
 	f := func(query string, status int, want string) {
 		t.Helper()
@@ -374,7 +364,7 @@ func testIngestFile(t *testing.T) {
 		}
 	}
 	f("", 422, "alluvium ingest")
-	l.Controller.cfg.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	l.loads.BuildFile = func(ctx context.Context, load *loads.FileLoad) (names, unused []string, err error) {
 		raw, err := os.ReadFile(load.Path)
 		if err != nil || string(raw) != "a|b\n1|2\n" {
 			return nil, nil, fmt.Errorf("read %q, %v", raw, err)
@@ -394,23 +384,23 @@ func testIngestFile(t *testing.T) {
 		t.Errorf("asked for %+v", got)
 	}
 	f("", 200, "already")
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
 		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
-	l.Controller.cfg.BuildFile = func(context.Context, *FileLoad) (names, unused []string, err error) {
-		return nil, nil, l.deleteTable(t.Context(), "events", "OFFLINE")
+	l.loads.BuildFile = func(context.Context, *loads.FileLoad) (names, unused []string, err error) {
+		return nil, nil, l.tables.DeleteTable(t.Context(), "events", "OFFLINE")
 	}
 	form = strings.ReplaceAll(form, "1|2", "3|4")
 	f("", 409, "its table was deleted")
 }
 
-func TestFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
-	testutil.VirtualTime(t, testFaultsOfSchemaAndConfigComeTogether)
+func TestSchemaAndConfigErrorsAreCombined(t *testing.T) {
+	testutil.VirtualTime(t, testSchemaAndConfigErrorsAreCombined)
 }
 
-func testFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
+func testSchemaAndConfigErrorsAreCombined(t *testing.T) {
 	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
 		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
-	one(t, nil).ask(t, []asked{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
+	one(t, nil).ask(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
 }

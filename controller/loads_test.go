@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,26 +15,26 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-const offlineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
+const testOfflineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["user"]}}`
 
-// loader is a controller with a deep store, a server that reports what it is
-// told to, and an OFFLINE table.
+// loader is a controller with a deep store, a scripted server and an OFFLINE table.
 type loader struct {
 	*testNode
 	t      *testing.T
 	deep   objstore.Store
-	store  *movable // deep, as the controller has it
+	store  *movable // the controller's wrapper of deep
 	folder string
 	now    atomic.Int64 // µs; the controller reads it too
 }
@@ -67,7 +65,7 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 	l.serve("ONLINE", "a")
 	l.commit(load.ID, 1, 200, nil)
 	l.store.moved.Store(true)
-	if err := l.keepLoads(t.Context()); err != nil {
+	if err := l.reconcileLoads(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if left := l.objects(); len(left) != 1 {
@@ -87,7 +85,7 @@ func newLoader(t *testing.T) *loader {
 		c.DeepStore, c.DataDir = l.store, t.TempDir()
 		c.Now = func() time.Time { return time.UnixMicro(l.now.Load()) }
 	})
-	if _, err := l.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := l.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	register(t, l, serverInstance(loadServer, 1))
@@ -133,7 +131,7 @@ func (l *loader) segmentFile(name string, change func(*schema.Table, *segment.Me
 	return raw
 }
 
-// answer makes a request and decodes its answer when it has the wanted status.
+// answer sends a request, checks its status and decodes the response.
 func (l *loader) answer(method, path string, body []byte, status int, out any) string {
 	l.t.Helper()
 	got, text := l.call(l.t, method, "/v1/tables/events/loads"+path, string(body))
@@ -148,9 +146,9 @@ func (l *loader) answer(method, path string, body []byte, status int, out any) s
 	return text
 }
 
-func (l *loader) begin(key, mode string) loadInfo {
+func (l *loader) begin(key, mode string) loadapi.LoadInfo {
 	l.t.Helper()
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("POST", "", fmt.Appendf(nil, `{"key":%q,"mode":%q}`, key, mode), 200, &info)
 	return info
 }
@@ -228,7 +226,7 @@ func testLoadOverHTTP(t *testing.T) {
 	if text := l.commit(load.ID, 1, 409, nil); !strings.Contains(text, "2 staged") {
 		t.Errorf("commit of another number: %s", text)
 	}
-	var done loadInfo
+	var done loadapi.LoadInfo
 	l.commit(load.ID, 2, 200, &done)
 	if done.Status != "COMMITTED" || done.Rows != 3 || l.visible() != 2 {
 		t.Errorf("%+v, %d visible", done, l.visible())
@@ -239,9 +237,9 @@ func testLoadOverHTTP(t *testing.T) {
 	}
 }
 
-func TestStageRefusals(t *testing.T) { testutil.VirtualTime(t, testStageRefusals) }
+func TestStageErrors(t *testing.T) { testutil.VirtualTime(t, testStageErrors) }
 
-func testStageRefusals(t *testing.T) {
+func testStageErrors(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	good := l.segmentFile("a", nil, 1)
@@ -284,9 +282,9 @@ func testStageRefusals(t *testing.T) {
 	}
 }
 
-func TestBeginRefusals(t *testing.T) { testutil.VirtualTime(t, testBeginRefusals) }
+func TestBeginLoadErrors(t *testing.T) { testutil.VirtualTime(t, testBeginLoadErrors) }
 
-func testBeginRefusals(t *testing.T) {
+func testBeginLoadErrors(t *testing.T) {
 	l := newLoader(t)
 	f := func(body string, status int, want string) {
 		t.Helper()
@@ -301,13 +299,13 @@ func testBeginRefusals(t *testing.T) {
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" must be a date or timestamp`)
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
 	f(`nonsense`, 400, "must be JSON")
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
 	}
 	bare := one(t, nil)
-	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	if status, text := bare.call(t, "POST", "/v1/tables/events/loads", `{"key":"k","mode":"append"}`); status != 503 || !strings.Contains(text, "--deep-store") {
@@ -333,7 +331,7 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 	f := func(after time.Duration, want bool) {
 		t.Helper()
 		l.now.Add(after.Microseconds())
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := l.State().Segment("a") != nil; got != want {
@@ -355,14 +353,14 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	// A controller died between the deep store and the log.
-	orphan := loadPrefix("events", load.ID) + "lost-00000000.seg"
+	// Simulate a crash between the upload and the log entry.
+	orphan := loads.KeyPrefix("events", load.ID) + "lost-00000000.seg"
 	if err := l.deep.Put(t.Context(), orphan, strings.NewReader("x"), 1); err != nil {
 		t.Fatal(err)
 	}
 	keep := func() {
 		t.Helper()
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -373,7 +371,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	}
 	l.now.Add((2 * time.Second).Microseconds())
 	keep()
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("GET", fmt.Sprint("/", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || !strings.Contains(info.Reason, "24h") || l.State().Segment("a") != nil {
 		t.Errorf("%+v", info)
@@ -391,7 +389,7 @@ func testAbortLoad(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("DELETE", fmt.Sprintf("/%d?reason=bad+file", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || info.Reason != "bad file" || l.State().NumSegments() != 0 {
 		t.Errorf("%+v", info)
@@ -416,15 +414,15 @@ func testAbortWithoutServers(t *testing.T) {
 		t.Fatalf("replicas %v, objects %v", got, l.objects())
 	}
 	l.answer("DELETE", fmt.Sprint("/", load.ID), nil, 200, nil)
-	if err := l.keepLoads(t.Context()); err != nil || len(l.objects()) != 0 {
+	if err := l.reconcileLoads(t.Context()); err != nil || len(l.objects()) != 0 {
 		t.Errorf("left are %v, %v", l.objects(), err)
 	}
 }
 
-// A load that is taken up shortly before it would expire does not.
-func TestResumedLoadsRest(t *testing.T) { testutil.VirtualTime(t, testResumedLoadsRest) }
+// Resuming a load resets its expiry.
+func TestResumeResetsLoadExpiry(t *testing.T) { testutil.VirtualTime(t, testResumeResetsLoadExpiry) }
 
-func testResumedLoadsRest(t *testing.T) {
+func testResumeResetsLoadExpiry(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	for range 2 {
@@ -432,7 +430,7 @@ func testResumedLoadsRest(t *testing.T) {
 		if again := l.begin("k", "append"); again.ID != load.ID || again.Version != l.State().TableByName("events").Version {
 			t.Fatalf("%+v, before %+v", again, load)
 		}
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -441,60 +439,7 @@ func testResumedLoadsRest(t *testing.T) {
 	}
 }
 
-// A body of which nothing arrives any more fails, and the request goes on.
-func TestStalledUpload(t *testing.T) {
-	got := make(chan error, 2)
-	srv := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, err := io.ReadAll(&moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: 50 * time.Millisecond})
-		got <- err
-		time.Sleep(100 * time.Millisecond)
-		got <- r.Context().Err()
-	}))
-	defer srv.Close()
-	f := func(length int, fails bool) {
-		t.Helper()
-		conn, err := memnet.Dial(t.Context(), srv.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		fmt.Fprintf(conn, "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\nabc", length)
-		if err := <-got; fails != errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%d bytes: %v", length, err)
-		}
-		if err := <-got; !fails && err != nil {
-			t.Errorf("the request ended with its body: %v", err)
-		}
-	}
-	f(10, true)
-	f(3, false)
-}
-
-func TestLoadRange(t *testing.T) {
-	f := func(field schema.Field, text string, want int64) {
-		t.Helper()
-		if got, err := timeOf(&field, text); err != nil || got != want {
-			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
-		}
-	}
-	stamp := schema.Field{Type: schema.Timestamp}
-	f(stamp, "1970-01-02", 86400e6)
-	f(stamp, "1970-01-01 00:00:01.5", 1500000)
-	f(stamp, "1970-01-01T01:00:00+01:00", 0)
-	epoch := func(u schema.TimeUnit, size int64) schema.Field {
-		return schema.Field{Type: schema.Int64, Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: u, Size: size}}
-	}
-	f(epoch(schema.UnitDays, 1), "1970-01-11", 10)
-	f(epoch(schema.UnitDays, 1), "1970-01-11T00:00:01Z", 11)
-	f(epoch(schema.UnitDays, 1), "19700", 19700)
-	f(epoch(schema.UnitMillis, 0), "1970-01-01T00:00:01", 1000)
-	f(epoch(schema.UnitNanos, 1), "1970-01-01T00:00:01", 1e9)
-	if _, err := timeOf(&stamp, "17"); err == nil {
-		t.Error("a number passes for a timestamp")
-	}
-}
-
-// The controller that took a load in dies; the others go on with it.
+// A load survives the death of the controller that started it.
 func TestLoadSurvivesTheLeader(t *testing.T) { testutil.VirtualTime(t, testLoadSurvivesTheLeader) }
 
 func testLoadSurvivesTheLeader(t *testing.T) {
@@ -505,7 +450,7 @@ func testLoadSurvivesTheLeader(t *testing.T) {
 	}
 	nodes := three(t, func(c *Config) { c.DeepStore = deep })
 	first := leader(t, nodes)
-	if _, err := first.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := first.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	register(t, first, serverInstance(loadServer, 1))

@@ -12,15 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// crew is servers that do what the state asks of them: each has a new copy ready at
-// the next call of work.
-type crew struct {
+// fakeServers simulates servers that load their assigned replicas on each call to work.
+type fakeServers struct {
 	t   *testing.T
 	n   *testNode
 	ids []string
 }
 
-func (c *crew) join(ids ...string) {
+func (c *fakeServers) join(ids ...string) {
 	c.t.Helper()
 	for i, id := range ids {
 		register(c.t, c.n, serverInstance(id, uint32(8100+len(c.ids)+i)))
@@ -28,14 +27,14 @@ func (c *crew) join(ids ...string) {
 	c.ids = append(c.ids, ids...)
 }
 
-func (c *crew) work() {
+func (c *fakeServers) work() {
 	c.t.Helper()
 	for _, id := range c.ids {
 		serve := &pb.ServeSegments{InstanceId: id}
 		for seg := range c.n.State().Segments() {
 			serve.On = append(serve.On, seg.Name)
 		}
-		if _, err := c.n.propose(c.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
+		if _, err := c.n.cluster.Propose(c.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
 			c.t.Fatal(err)
 		}
 		beat(c.t, c.n, id)
@@ -43,13 +42,13 @@ func (c *crew) work() {
 }
 
 // held returns how many segments a server holds.
-func (c *crew) held(id string) int {
+func (c *fakeServers) held(id string) int {
 	h := c.n.State().Held(0, id)
 	return h.Consuming + h.Sealed
 }
 
 // until lets the servers work until a condition holds.
-func (c *crew) until(what string, ok func() bool) {
+func (c *fakeServers) until(what string, ok func() bool) {
 	c.t.Helper()
 	eventually(c.t, what, func() bool {
 		c.work()
@@ -57,8 +56,8 @@ func (c *crew) until(what string, ok func() bool) {
 	})
 }
 
-// done waits until a job that an answer names is over, and wants it to have ended well.
-func (c *crew) done(answer string) {
+// done waits for the job in a response to succeed.
+func (c *fakeServers) done(answer string) {
 	c.t.Helper()
 	var res struct{ JobID, ID string }
 	if err := json.Unmarshal([]byte(answer), &res); err != nil || res.JobID+res.ID == "" {
@@ -74,8 +73,8 @@ func (c *crew) done(answer string) {
 	}
 }
 
-// must sends a request that has to have a status and returns the answer.
-func (c *crew) must(method, path string, status int, want ...string) string {
+// must sends a request, checks its status and returns the body.
+func (c *fakeServers) must(method, path string, status int, want ...string) string {
 	c.t.Helper()
 	got, body := c.n.call(c.t, method, path, "")
 	if got != status {
@@ -89,12 +88,12 @@ func (c *crew) must(method, path string, status int, want ...string) string {
 	return body
 }
 
-// TestAutoscalingCalls plays what scripts for Pinot do when servers come and go.
+// TestAutoscalingCalls replays the calls of Pinot's autoscaling scripts.
 func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalingCalls) }
 
 func testAutoscalingCalls(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance":"off"}`); status != 200 {
 		t.Fatal(body)
 	}
@@ -135,7 +134,7 @@ func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 
 func testDrain(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2)
@@ -148,12 +147,12 @@ func testDrain(t *testing.T) {
 	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
 }
 
-// TestSpreadsByItself lets a server join, without anybody asking for a rebalance.
-func TestSpreadsByItself(t *testing.T) { testutil.VirtualTime(t, testSpreadsByItself) }
+// A new server triggers an automatic rebalance.
+func TestAutomaticRebalance(t *testing.T) { testutil.VirtualTime(t, testAutomaticRebalance) }
 
-func testSpreadsByItself(t *testing.T) {
+func testAutomaticRebalance(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance.delay":"0s"}`); status != 200 {
 		t.Fatal(body)
 	}
@@ -168,7 +167,7 @@ func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
 
 func testTenants(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1", "Server_b_1", "Server_c_1")
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
@@ -225,11 +224,10 @@ func testTenants(t *testing.T) {
 	f("DELETE", "/tenants/x?type=server", "", 200)
 }
 
-// TestDrainAskedAtOnce has several ask for the same drain: it is one, and nobody is
-// refused.
-func TestDrainAskedAtOnce(t *testing.T) { testutil.VirtualTime(t, testDrainAskedAtOnce) }
+// Concurrent drain requests all succeed and share one job.
+func TestConcurrentDrainRequests(t *testing.T) { testutil.VirtualTime(t, testConcurrentDrainRequests) }
 
-func testDrainAskedAtOnce(t *testing.T) {
+func testConcurrentDrainRequests(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	var all sync.WaitGroup
@@ -243,14 +241,13 @@ func testDrainAskedAtOnce(t *testing.T) {
 	all.Wait()
 }
 
-// TestDrainIsMarkedWithItsJob has a drain that cannot begin: the server is not marked, or
-// it would get no segments and keep those that it has.
+// If the drain job cannot start, the server must not be marked as draining.
 func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDrainIsMarkedWithItsJob) }
 
 func testDrainIsMarkedWithItsJob(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
-	other, err := n.beginJob(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
+	other, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

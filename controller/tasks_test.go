@@ -27,19 +27,19 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 			{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name, RowSum: 1}}},
 			{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: "u"}}},
 		} {
-			if _, err := n.propose(t.Context(), cmd); err != nil {
+			if _, err := n.cluster.Propose(t.Context(), cmd); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 }
 
-// A minion that falls silent loses its piece, and whatever it still says is refused.
-func TestSilentMinionLosesItsPiece(t *testing.T) {
-	testutil.VirtualTime(t, testSilentMinionLosesItsPiece)
+// An unresponsive minion loses its subtask, and its later reports are rejected.
+func TestSubtaskLeaseExpires(t *testing.T) {
+	testutil.VirtualTime(t, testSubtaskLeaseExpires)
 }
 
-func testSilentMinionLosesItsPiece(t *testing.T) {
+func testSubtaskLeaseExpires(t *testing.T) {
 	var ahead atomic.Int64 // a time.Duration
 	n := one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -75,7 +75,7 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	if other := lease("Minion_b_1"); other != nil {
 		t.Errorf("two minions have the same piece: %v", other)
 	}
-	ahead.Add(int64(time.Minute)) // the lease of the piece is over; it rests a moment
+	ahead.Add(int64(time.Minute)) // past the lease; a backoff follows
 	eventually(t, "the piece waits again", func() bool {
 		var states map[string]string
 		n.json(t, "GET", "/tasks/subtask/"+task+"/state", "", &states)
@@ -116,7 +116,7 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	}
 }
 
-// mergeWait is longer than segments rest before they are merged.
+// mergeWait exceeds the minimum age for merging.
 const mergeWait = 20 * time.Minute
 
 // json sends a request that must succeed and decodes the answer, unless out is nil.
@@ -133,7 +133,7 @@ func (n *testNode) json(t *testing.T, method, path, body string, out any) {
 	}
 }
 
-// Files that somebody needs, or may be about to need, are no orphans.
+// Referenced files and uploads in progress are not orphans.
 func TestOrphans(t *testing.T) { testutil.VirtualTime(t, testOrphans) }
 
 func testOrphans(t *testing.T) {
@@ -151,7 +151,7 @@ func testOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := func(name string, crc int) string { return fmt.Sprintf("segments/events/%s-%08x.seg", name, crc) }
-	ask := func(keys ...string) string { return strings.Join(n.orphans(n.State(), keys), " ") }
+	ask := func(keys ...string) string { return strings.Join(n.gc.Orphans(n.State(), keys), " ") }
 	if got := ask(key(open, 1), key("gone", 1), "state/x/1.snapshot", "segments/odd", "loads/events/7/s-00000001.seg"); got != key("gone", 1)+" loads/events/7/s-00000001.seg" {
 		t.Errorf("orphans: %s", got)
 	}
@@ -166,15 +166,15 @@ func testOrphans(t *testing.T) {
 	}
 
 	// A backup keeps the files and the ledger of a table that is gone.
-	m, err := n.manifest(t.Context(), tab, true, time.Minute)
+	m, err := n.backups.CreateManifest(t.Context(), tab, true, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := n.backUp(t.Context(), "b", m)
+	b, err := n.backups.Create(t.Context(), "b", m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.deleteTable(t.Context(), tab.Name, ""); err != nil {
+	if err := n.tables.DeleteTable(t.Context(), tab.Name, ""); err != nil {
 		t.Fatal(err)
 	}
 	manifest, _ := deep.Key(b.Uri)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
@@ -90,7 +90,7 @@ func newStateImport() *cobra.Command {
 const exitRowsMissing = 2
 
 // checkComplete fails with exitRowsMissing if committed rows are not in the deep store.
-func checkComplete(stderr io.Writer, f *controller.Founding) error {
+func checkComplete(stderr io.Writer, f *recovery.Restored) error {
 	rows := f.MissingRows()
 	if rows == 0 {
 		return nil
@@ -99,7 +99,7 @@ func checkComplete(stderr io.Writer, f *controller.Founding) error {
 	return &cli.ExitError{Code: exitRowsMissing}
 }
 
-func printRestoreReport(out io.Writer, f *controller.Founding, dir string, dry bool) {
+func printRestoreReport(out io.Writer, f *recovery.Restored, dir string, dry bool) {
 	point := "unknown"
 	if !f.Time.IsZero() {
 		point = f.Time.UTC().Format(time.RFC3339)
@@ -119,7 +119,7 @@ func printRestoreReport(out io.Writer, f *controller.Founding, dir string, dry b
 	}
 }
 
-func printRestoredTable(out io.Writer, t controller.FoundedTable) {
+func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
 	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
 	if t.UnsealedRows > 0 {
 		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))

@@ -1,0 +1,47 @@
+// Package dashboardapi serves the endpoints for dashboards, saved queries, share links and API
+// tokens.
+package dashboardapi
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// Config holds the dependencies of Handlers. Options are documented in controller.Config.
+type Config struct {
+	Cluster *proposer.Proposer
+	Authz   *authz.Authorizer
+	SQL     *httpapi.SQLProxy
+
+	Log        *slog.Logger
+	Gate       *auth.Gate
+	Secret     string
+	Now        func() time.Time
+	TableNames func(sql string) ([]string, error)
+	ReadsOnly  func(sql string) bool
+}
+
+// handlers implements this package's routes.
+// It is safe for concurrent use.
+type handlers struct {
+	Config
+	linkSlots chan struct{} // semaphore for the queries of links
+}
+
+// New returns the Handlers for cfg. It starts no goroutines.
+func New(cfg Config) *handlers {
+	return &handlers{Config: cfg, linkSlots: make(chan struct{}, linkQueries)}
+}
+
+// Routes returns the routes of this package.
+func (h *handlers) Routes() []httpapi.Route {
+	return slices.Concat(
+		h.dashboardRoutes(),
+	)
+}

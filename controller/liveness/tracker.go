@@ -1,0 +1,175 @@
+// Package liveness tracks heartbeats: which instances are alive, and what they report about their
+// segments and consumers. This is soft state of the leader. It is not replicated, so a new leader
+// waits one lease before it treats any instance as dead.
+package liveness
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+)
+
+// Config holds the dependencies of Tracker. Options are documented in controller.Config.
+type Config struct {
+	Cluster *proposer.Proposer
+
+	Log           *slog.Logger
+	ID            string
+	AdvertiseGRPC string
+	Lease         time.Duration
+	ForgetAfter   time.Duration
+	Now           func() time.Time
+}
+
+// Tracker receives heartbeats and reports which instances are alive.
+// It is safe for concurrent use.
+type Tracker struct {
+	Config
+	// Leases is meaningful only on the leader.
+	Leases   *Leases
+	dataDirs dataDirs
+}
+
+// New returns a Tracker for cfg. It starts no goroutines.
+func New(cfg Config) *Tracker {
+	return &Tracker{Config: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
+}
+
+// CountPeerBrokers returns the number of live brokers that share a tenant, and thus table quotas, with
+// the broker id, including itself. It returns 0 for other roles.
+func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
+	st := t.Cluster.State()
+	self := st.Instance(id)
+	if self.GetRole() != pb.Role_ROLE_BROKER {
+		return 0
+	}
+	own := assign.Tenants(self)
+	for inst := range st.Instances() {
+		beside := slices.ContainsFunc(assign.Tenants(inst), func(tenant string) bool { return slices.Contains(own, tenant) })
+		if inst.Role == pb.Role_ROLE_BROKER && (inst == self || beside) && t.Leases.Alive(inst.Id) {
+			n++
+		}
+	}
+	return n
+}
+
+// Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
+func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	if !t.Cluster.IsLeader() {
+		leader, err := t.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.Status(proposer.Forwarded(ctx), &pb.StatusRequest{})
+		return res, api.FromStatus(err)
+	}
+	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
+		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds()}
+	for id, o := range t.Leases.All() {
+		beat := o.Heartbeat
+		if beat == nil {
+			beat = &pb.HeartbeatRequest{InstanceId: id}
+		}
+		res.Heartbeats = append(res.Heartbeats, beat)
+		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.Age.Milliseconds())
+	}
+	return res, nil
+}
+
+// Observe returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
+// that fails, no instance is alive.
+func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
+	var out map[string]Observation
+	var leading time.Duration
+	lease := t.Lease
+	if t.Cluster.IsLeader() {
+		out, leading = t.Leases.All(), t.Leases.TermAge()
+	} else if res, err := t.Status(ctx); err == nil {
+		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
+		out = make(map[string]Observation, len(res.Heartbeats))
+		for i, h := range res.Heartbeats {
+			out[h.InstanceId] = NewObservation(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
+		}
+	} else {
+		out = map[string]Observation{}
+	}
+	for in := range t.Cluster.State().Instances() {
+		if _, heard := out[in.Id]; !heard {
+			out[in.Id] = NewObservation(nil, false, leading, lease)
+		}
+	}
+	return out
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// Heartbeat records a heartbeat. A follower forwards it to the leader.
+func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if t.Cluster.Node == nil || !t.Cluster.Node.IsLeader() {
+		leader, err := t.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.Heartbeat(proposer.Forwarded(ctx), r)
+		return res, api.FromStatus(err)
+	}
+	if err := t.dataDirs.claim(r, t.Now()); err != nil {
+		return nil, err
+	}
+	if err := t.removeIfReplaced(ctx, r); err != nil {
+		return nil, err
+	}
+	return t.recordHeartbeat(r), nil
+}
+
+func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
+	known := t.Cluster.State().Instance(r.InstanceId) != nil
+	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
+	if known {
+		res.Heard = t.Leases.record(r)
+	}
+	return res
+}
+
+// RequireHorizons returns an error that names a live broker or server without support for history
+// retention.
+func (t *Tracker) RequireHorizons() error {
+	for in := range t.Cluster.State().Instances() {
+		if !api.KnowsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
+			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
+		}
+	}
+	return nil
+}
+
+// StreamTimeout limits a request about a stream, across all servers tried.
+const StreamTimeout = 10 * time.Second
+
+// TryServers calls ask on each live server until one call succeeds.
+func (t *Tracker) TryServers(ctx context.Context, ask func(pb.ServerClient) error) error {
+	observed := t.Observe(ctx)
+	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
+	for in := range t.Cluster.State().Instances() {
+		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].Alive {
+			continue
+		}
+		conn, dialErr := t.Cluster.Peers.Conn(in.GrpcAddr)
+		if dialErr != nil {
+			return dialErr
+		}
+		if err = api.FromStatus(ask(pb.NewServerClient(conn))); err == nil {
+			return nil
+		}
+	}
+	return err
+}

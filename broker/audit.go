@@ -26,7 +26,7 @@ func (s *source) Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBloc
 	return page.Blocks, nil
 }
 
-// auditEntry returns an entry of the audit trail by its number.
+// auditEntry fetches the audit log entry with sequence number seq.
 func (s *source) auditEntry(ctx context.Context, seq uint64) (*audit.Line, error) {
 	blocks, err := s.Audit(ctx, &pb.AuditRequest{ProtocolVersion: api.ProtocolVersion, From: seq, To: seq, MinMicros: math.MinInt64, MaxMicros: math.MaxInt64})
 	if err != nil {

@@ -1,7 +1,6 @@
-// Package broker is the role that answers: it follows the cluster's state,
-// plans statements, scatters their leaves to servers, and speaks to clients
-// over the PostgreSQL wire protocol and Pinot's HTTP interface. It holds no
-// rows and no durable state.
+// Package broker assembles the broker role. A broker watches the cluster state, plans statements,
+// scatters their leaves to servers, and serves clients over the PostgreSQL wire protocol and
+// Pinot's HTTP API. It stores no table data and has no durable state.
 package broker
 
 import (
@@ -57,35 +56,33 @@ type Config struct {
 	Servers scatter.Servers
 	// DisableHedging turns off hedged requests to slow servers. It is for tests.
 	DisableHedging bool
-	// TLS is offered on the PostgreSQL wire; nil means none. RequireTLS and OnlyTLS are those
-	// of pgwire.Config.
+	// TLS configures the PostgreSQL listener; nil disables TLS. For RequireTLS and OnlyTLS, see
+	// pgwire.Config.
 	TLS                 *tls.Config
 	RequireTLS, OnlyTLS bool
-	// Dial opens connections to the HTTP ports of other brokers, and PeerTLS is asked of their
-	// PostgreSQL wire; nil means plain text.
+	// Dial connects to the HTTP ports of other brokers. PeerTLS is the client configuration for
+	// their PostgreSQL ports. nil means plaintext.
 	Dial    certs.Dialer
 	PeerTLS *tls.Config
-	// Demo lets connections from this host in without a password as long as
-	// the cluster has no user.
+	// Demo accepts local connections without a password while the cluster has no users.
 	Demo bool
 	// Secret is the cluster secret.
 	Secret string
-	// HeartbeatInterval is how often the controller hears of this broker; 0
-	// means 1 s.
+	// HeartbeatInterval is the time between heartbeats to the controller; 0 means 1 s.
 	HeartbeatInterval time.Duration
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
-	// Files are those that COPY reads and writes beside the client's.
+	// Files gives COPY access to server-side files.
 	Files session.Files
 	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// Meter counts the queries of tables; nil counts nothing.
 	Meter *metering.Meter
-	// Memory is what the statements of this process share; nil has no end.
+	// Memory is the pool shared by all statements of the process; nil means unlimited.
 	Memory *resource.Pool
-	// Spill takes what statements cannot hold in memory; nil: they fail.
+	// Spill provides disk space for statements that exceed their memory. If nil, they fail.
 	Spill      *resource.Spill
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -111,18 +108,18 @@ type Broker struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	started  time.Time
-	news     chan struct{} // has a value when the next heartbeat should not wait
+	news     chan struct{} // triggers an immediate heartbeat
 
-	brokers atomic.Uint32 // that are alive, as the leader last said; 0 unknown
+	brokers atomic.Uint32 // live brokers according to the leader; 0 if unknown
 	latest  *latest
-	quiet   atomic.Int64 // until when catchUp asks nobody, in ns since 1970
+	quiet   atomic.Int64 // Unix ns until which best-effort catch-ups are skipped
 
 	mu       sync.Mutex // guards the fields below
-	contact  error      // of the last heartbeat
+	contact  error      // result of the last heartbeat
 	draining bool
 }
 
-// New returns a broker that is not yet following the cluster.
+// New returns a broker. Call Start to connect it to the cluster.
 func New(cfg Config) *Broker {
 	if cfg.HeartbeatInterval == 0 {
 		cfg.HeartbeatInterval = time.Second
@@ -191,8 +188,8 @@ func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (
 // connectionLimit implements pgwire.Config.ConnectionLimit.
 func (b *Broker) connectionLimit(user string) int { return access.ConnectionLimit(b.view.Role(user)) }
 
-// boundary returns the time column of a hybrid table and up to which value of it the
-// OFFLINE half is read.
+// boundary returns the time column of a hybrid table and its time boundary, the value up to which
+// queries read the OFFLINE table.
 func (b *Broker) boundary(table string) (column, value string, ok bool) {
 	raw, _ := schema.SplitTableName(table)
 	t := b.view.State().TableByName(raw + "_" + string(schema.Offline))
@@ -202,15 +199,15 @@ func (b *Broker) boundary(table string) (column, value string, ok bool) {
 	return t.Def.Config.TimeColumn, api.BoundaryText(t.Def, t.Boundary()), true
 }
 
-// loginEnded is the error of a statement whose login no longer stands.
+// loginEnded returns the error that cancels a statement whose credentials are no longer valid.
 func loginEnded(why error) error {
 	return sqlerr.New(sqlerr.InvalidAuthorization, "canceling statement: %v", why)
 }
 
-// open tells whether connections from this host need no password.
+// trustsLocalClients reports whether local connections need no password.
 func (b *Broker) open() bool { return b.cfg.Demo && b.view.NoUsers() }
 
-// syncedOnly puts requests off until the cluster's users are known.
+// syncedOnly responds with 503 until the cluster state, which includes the users, has arrived.
 func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !b.view.State().Synced {
@@ -223,10 +220,11 @@ func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 	})
 }
 
-// Gate tells who may come in.
+// Gate returns the broker's authenticator.
 func (b *Broker) Gate() *auth.Gate { return b.gate }
 
-// Start begins to follow the cluster and serves the PostgreSQL protocol on l.
+// Start starts watching the cluster state and serves the PostgreSQL protocol on l. It does not
+// block.
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
 	safego.Daemon(&b.wg, b.heartbeats)
@@ -245,7 +243,7 @@ func (b *Broker) Handler() http.Handler { return b.http }
 // View returns the broker's copy of the cluster state.
 func (b *Broker) View() *clusterview.View { return b.view }
 
-// Leave has the controllers name other brokers to those who ask for one.
+// Leave reports the broker as draining, so that the controllers direct clients to other brokers.
 func (b *Broker) Leave() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -256,14 +254,14 @@ func (b *Broker) Leave() {
 	}
 }
 
-// Drain turns new connections away and lets running statements and open transactions
-// end until ctx does.
+// Drain rejects new connections and waits until running statements and open transactions finish or
+// ctx is done.
 func (b *Broker) Drain(ctx context.Context) {
 	b.Leave()
 	b.pg.Drain(ctx)
 }
 
-// Close ends everything.
+// Close closes all connections and stops the broker's goroutines.
 func (b *Broker) Close() error {
 	b.pg.Close()
 	b.queries.Close()
@@ -276,8 +274,8 @@ func (b *Broker) Close() error {
 	return nil
 }
 
-// Health reports the broker's components; it is ready once it has the cluster's
-// state and does not drain.
+// Health returns the status of each component and whether the broker is ready, meaning that it has
+// the cluster state and is not draining.
 func (b *Broker) Health() (map[string]string, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -302,8 +300,8 @@ func (b *Broker) Health() (map[string]string, bool) {
 	return h, synced && !b.draining
 }
 
-// heartbeats registers this broker and reports its state until it closes; what
-// failed is tried again soon.
+// runHeartbeatLoop registers the broker and sends heartbeats until Close. Failures are retried with
+// backoff.
 func (b *Broker) heartbeats() {
 	registered := false
 	for pause := time.Duration(0); ; {
@@ -332,7 +330,7 @@ func (b *Broker) beat(registered *bool) error {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, plan.FragmentVersion
 		inst.Audits = true
-		inst.SegmentFormat = segment.FormatVersion // it tells which tiers this broker knows
+		inst.SegmentFormat = segment.FormatVersion // indicates which tiers this broker supports
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

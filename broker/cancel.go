@@ -11,19 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// brokerNumber is the number that the process ids of a broker's sessions begin with. Two
-// brokers rarely have the same; both are then asked.
+// brokerNumber returns the prefix of the process IDs of a broker's sessions. If two brokers hash to
+// the same number, cancel requests go to both.
 func brokerNumber(id string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(id)) // never fails (hash.Hash)
 	return 1 + h.Sum32()%2047
 }
 
-// cancelElsewhere asks the brokers that a session may belong to for the end of its
-// statement.
+// forwardCancel forwards a cancel request to the brokers that may own the session.
 func (b *Broker) cancelElsewhere(ctx context.Context, r session.CancelRequest) bool {
 	if r.PID < 0 {
-		return false // anybody could have all brokers asked
+		return false // otherwise any client could trigger a broadcast
 	}
 	for _, in := range b.othersOf(r.PID) {
 		if in.PgAddr != "" && b.peers.Cancel(ctx, in.PgAddr, r) {
@@ -33,11 +32,11 @@ func (b *Broker) cancelElsewhere(ctx context.Context, r session.CancelRequest) b
 	return false
 }
 
-// activityTime bounds how long other brokers may take to tell what their sessions do.
+// activityTimeout bounds the wait for the session lists of other brokers.
 const activityTime = time.Second
 
-// activities lists what the sessions of all brokers do that answer: behind a balancer, who
-// looks for a session to end it may have come to another broker.
+// activities lists the sessions of all brokers that respond. Behind a load balancer, the session
+// that a user wants to terminate may be on any broker.
 func (b *Broker) activities(ctx context.Context) []session.Activity {
 	ctx, cancel := context.WithTimeout(ctx, activityTime)
 	defer cancel()
@@ -59,8 +58,8 @@ func (b *Broker) activities(ctx context.Context) []session.Activity {
 	return out
 }
 
-// othersOf returns the other brokers that may have the session with a process id, for a
-// negative one all.
+// otherBrokers returns the other brokers that may own session pid, or all other brokers if pid is
+// negative.
 func (b *Broker) othersOf(pid int32) (out []*pb.Instance) {
 	for id, in := range b.view.State().Instances {
 		if in.Role == pb.Role_ROLE_BROKER && id != b.cfg.Instance.Id && (pid < 0 || brokerNumber(id) == session.BrokerOf(pid)) {

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// catchUpTime bounds how long a statement waits for the controllers that can go on without them.
+	// catchUpTimeout bounds a best-effort catch-up, after which the statement uses the local state.
 	catchUpTime = 250 * time.Millisecond
-	// mustCatchUpTime is that of one that cannot.
+	// strictCatchUpTimeout bounds a catch-up that the statement requires.
 	mustCatchUpTime = 5 * time.Second
-	// writeCatchUpTime is that of a write, which outlasts a leader election as its commit does.
+	// writeCatchUpTimeout bounds the catch-up before a write. Like a commit, it outlasts a leader
+	// election.
 	writeCatchUpTime = 15 * time.Second
-	// quietTime is how long nobody waits again after no controller answered.
+	// catchUpBackoff is how long best-effort catch-ups are skipped after one has failed.
 	quietTime = 2 * time.Second
 )
 
@@ -82,7 +83,8 @@ func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
 	return err
 }
 
-// alone tells whether the cluster has no other broker: what SQL commits comes from here then.
+// isOnlyBroker reports whether the cluster has no other broker, so that all SQL commits originate
+// here.
 func (b *Broker) alone() bool {
 	for id, in := range b.view.State().Instances {
 		if in.Role == pb.Role_ROLE_BROKER && id != b.cfg.Instance.Id {

@@ -32,10 +32,10 @@ func callController[Req, Res any](ctx context.Context, call func(context.Context
 	return call(ctx, req)
 }
 
-// definer brings changes of definitions to the controllers, for sessions.
+// ddlApplier sends the DDL of sessions to the controllers.
 type definer struct {
 	src  *source
-	made atomic.Uint64 // private catalogs so far
+	made atomic.Uint64 // number of session catalogs created
 }
 
 var _ session.Definer = (*definer)(nil)
@@ -85,17 +85,17 @@ func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) session.Cata
 	return catalog.New(&privateSource{source: d.src, changes: changes, temps: temps, id: d.made.Add(1)})
 }
 
-// privateSource is the cluster as one session sees it: with the changes of its open
-// transaction, and its temporary tables.
+// sessionSource is the cluster as one session sees it, including its uncommitted DDL and its
+// temporary tables.
 type privateSource struct {
 	*source
 	changes []*pb.Change
 	temps   []*plan.Virtual
 	id      uint64
-	own     atomic.Pointer[tableList] // what Tables returned last
+	own     atomic.Pointer[tableList] // cached result of Tables
 }
 
-// Tables implements catalog.Source. No other catalog has the version.
+// Tables implements catalog.Source. The version is unique to this catalog.
 func (p *privateSource) Tables() ([]*schema.Table, uint64) {
 	const bits = 36
 	st := p.b.view.State()
@@ -118,8 +118,8 @@ func (p *privateSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(p.b.view.State().With(p.changes).Users))
 }
 
-// dropOwnPending drops the tables that transactions of this broker made before it was
-// started anew: nobody can end them.
+// dropOwnPending drops uncommitted tables that this broker's transactions created before it
+// restarted. Those transactions can no longer commit or roll back.
 func (b *Broker) dropOwnPending() {
 	st, err := b.view.WaitFor(b.ctx, func(st *clusterview.State) bool { return st.Synced })
 	if err != nil {

@@ -8,16 +8,16 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 )
 
-// Keys implements catalog.Source. A key is in use unless it has locked the table: whether its keeper
-// answers only those know who ask it.
+// Keys implements catalog.Source. The broker does not contact key providers, so it assumes that a
+// key is available unless the key has locked the table.
 func (s *source) Keys() (out []catalog.Key) {
 	st := s.b.view.State()
-	clusterKey, _ := api.ClusterKey(maps.Values(st.Instances)) // the health of controllers tells if they differ
+	clusterKey, _ := api.ClusterKey(maps.Values(st.Instances)) // the controllers' health check reports a mismatch
 	for _, t := range sortedTables(st) {
 		uses, lock := api.KeyUses(t.Def.Config.Encryption, clusterKey, slices.Values(t.Sorted())), t.Disabled()
 		locked := lock.GetCode() == api.TableLocked
 		if locked && !slices.ContainsFunc(uses, func(u api.KeyUse) bool { return u.Key == lock.Key }) {
-			uses = append(uses, api.KeyUse{Key: lock.Key}) // that of the cluster, which all tables need
+			uses = append(uses, api.KeyUse{Key: lock.Key}) // the cluster key, which every table needs
 		}
 		for _, u := range uses {
 			k := catalog.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}

@@ -20,10 +20,12 @@ type offlineCoverage struct {
 	steps    []coverageStep // by ascending time and commit
 }
 
-// coverageStep says that the OFFLINE half has reached a time of rows since committedMicros.
+// coverageStep records that the OFFLINE table has covered row timestamps up to time since
+// committedMicros.
 type coverageStep struct{ time, committedMicros int64 }
 
-// coverageOf returns the coverage that hides rows of the table.
+// coverageOf returns the coverage of the OFFLINE counterpart of the REALTIME table t, if it has
+// one.
 func coverageOf(st *clusterview.State, t *clusterview.Table) offlineCoverage {
 	for _, offline := range st.Tables {
 		if t.Def.Type == schema.Realtime && offline.Name == t.Name && offline != t && offline.Boundary() != nil {
@@ -47,8 +49,8 @@ func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
 	return c
 }
 
-// hasLateRows reports whether a REALTIME segment has rows behind the boundary that were sealed too
-// late to be in the OFFLINE half. Rows that were sealed earlier are its normal overlap.
+// hasLateRows reports whether a REALTIME segment has rows at or before the time boundary that were
+// sealed too late to be in the OFFLINE table. Rows sealed earlier are the normal overlap.
 func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
 	if !g.HasTime || !api.Visible(g) || g.MinTime > c.boundary {
 		return false

@@ -18,7 +18,7 @@ func (s *source) Lineage() []catalog.Descent {
 	return out
 }
 
-// segmentLineage says which commits the rows of each segment are of.
+// segmentLineage returns the range of commits whose rows each segment contains.
 func segmentLineage(t *clusterview.Table) (out []catalog.Descent) {
 	for _, g := range t.Sorted() {
 		if !api.Visible(g) || g.Partition != api.WritePartition {

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// observedFor is how long an answer of the controllers about the instances is
-	// good enough: a page of system tables asks once.
+	// observationTTL is how long the instance status is cached, so that a burst of system table
+	// queries makes one request.
 	observedFor = time.Second
 	// observeTimeout bounds the wait for a leader; without one the state of
 	// instances is unknown.
 	observeTimeout = 2 * time.Second
 )
 
-// observer asks the controllers what they heard of the instances.
+// observer fetches the status of instances from the controllers and caches it.
 type observer struct {
 	status func(context.Context) (*pb.StatusResponse, error)
-	// instances are the ids of all that are registered.
+	// instances returns the IDs of all registered instances.
 	instances func() iter.Seq[string]
 
-	mu   sync.Mutex // guards the fields below, and is held while one asks for all
+	mu   sync.Mutex // guards the fields below; held during a fetch so that callers share it
 	at   time.Time
 	last catalog.Observation
 }
@@ -48,7 +48,8 @@ func (o *observer) get(ctx context.Context) catalog.Observation {
 	return o.last
 }
 
-// observation sorts what the leader answered; ids are those of all instances.
+// observation converts the leader's response. ids lists all registered instances, including those
+// without a heartbeat.
 func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) catalog.Observation {
 	out := catalog.Observation{}
 	lease := time.Duration(res.LeaseMillis) * time.Millisecond

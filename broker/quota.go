@@ -19,7 +19,7 @@ import (
 // Standings implements catalog.Source.
 func (s *source) Standings() []resource.Standing { return s.b.budgets.Standings(s.Rules()) }
 
-// boundedWriter takes no rows for tables that a quota of storage has no room for.
+// quotaWriter rejects writes to tables that exceed a storage quota.
 type boundedWriter struct {
 	*write.Writer
 	view   *clusterview.View
@@ -27,14 +27,14 @@ type boundedWriter struct {
 	last   atomic.Pointer[fullTables]
 }
 
-// fullTables says why tables are full, by their ids.
+// fullTables maps the IDs of tables that exceed a storage quota to the reason.
 type fullTables struct {
 	why   map[uint32]string
 	rules *resource.Rules
 	at    time.Time
 }
 
-// fullFor is how long it is not looked again which tables are full: that takes a look at all segments.
+// fullTablesTTL is how long fullTables is cached. Computing it visits every segment.
 const fullFor = time.Second
 
 // Stage implements session.Writer.

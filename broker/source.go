@@ -30,7 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// source shows the cluster to the catalog.
+// source implements catalog.Source on the broker's view of the cluster.
 type source struct {
 	b       *Broker
 	servers scatter.Servers
@@ -38,7 +38,7 @@ type source struct {
 	listed  atomic.Pointer[tableList]
 }
 
-// tableList is what Tables returned last.
+// tableList is a cached result of Tables.
 type tableList struct {
 	tables  []*schema.Table
 	version uint64
@@ -60,7 +60,7 @@ func (s *source) Tables() ([]*schema.Table, uint64) {
 // tablesOf lists the tables that statements can name.
 func tablesOf(st *clusterview.State) []*schema.Table {
 	out := make([]*schema.Table, 0, len(st.Tables))
-	unreadable := map[string]bool{} // half of a hybrid table would be half an answer
+	unreadable := map[string]bool{} // hide both parts of a hybrid table to avoid partial results
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			unreadable[t.Name] = true
@@ -320,12 +320,11 @@ func (s *source) Settings() []catalog.Setting {
 	return out
 }
 
-// askTime bounds the wait for a server's rows of a system table.
+// systemTableTimeout bounds the wait for a server's rows of a system table.
 const askTime = 5 * time.Second
 
-// ask gathers the rows of a system table from all servers, and returns what those
-// failed with that did not answer, by their id. Servers that are known to be
-// silent are not asked.
+// queryServers fetches a system table from all servers and calls row serially for each row. It
+// returns errors by server ID. Servers known to be unresponsive fail without a request.
 func (s *source) ask(ctx context.Context, table string, row func(instance string, b *column.Batch, i int)) map[string]error {
 	st, seen := s.b.view.State(), s.Observe(ctx)
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -377,14 +376,14 @@ func (s *source) askOne(ctx context.Context, st *clusterview.State, id, table st
 
 func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(i)) }
 
-// Consumers implements catalog.Source. Partitions whose server does not answer are
-// among them: nothing is known of them.
+// Consumers implements catalog.Source. Partitions on unreachable servers are listed with an unknown
+// state.
 func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
 	var out []catalog.Consumer
 	failed := s.ask(ctx, api.SystemConsumers, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		var since, heard time.Time
-		if len(b.Cols) > 10 { // older servers don't tell
+		if len(b.Cols) > 10 { // older servers lack this column
 			since = micros(n(10))
 		}
 		if len(b.Cols) > 11 {
@@ -403,7 +402,7 @@ func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
 	return out, nil
 }
 
-// unheard returns the consuming segments of servers that do not answer.
+// unreachableConsumers returns the consuming segments of the failed servers.
 func unheard(st *clusterview.State, failed map[string]error) []catalog.Consumer {
 	var out []catalog.Consumer
 	if len(failed) == 0 {
@@ -464,7 +463,8 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 	return out, holders(s.b.view.State(), failed)
 }
 
-// StreamReads implements catalog.Source. A sum must not leave a server out.
+// StreamReads implements catalog.Source. It fails if a server with segments is unreachable, because
+// totals would be too low.
 func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
 	var out []catalog.StreamRead
 	failed := s.ask(ctx, api.SystemStreamReads, func(inst string, b *column.Batch, i int) {
@@ -481,7 +481,7 @@ func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) 
 	return out, holders(s.b.view.State(), failed)
 }
 
-// RemoteReads implements catalog.Source. Servers that do not answer have no rows.
+// RemoteReads implements catalog.Source. Unreachable servers are omitted.
 func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
 	var out []catalog.RemoteReads
 	s.ask(ctx, api.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
@@ -497,7 +497,7 @@ func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
 	return out
 }
 
-// holders returns the errors of those servers that hold segments.
+// replicaErrors joins the errors of the failed servers that hold segments.
 func holders(st *clusterview.State, failed map[string]error) error {
 	if len(failed) == 0 {
 		return nil

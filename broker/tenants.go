@@ -14,25 +14,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// missingWait bounds the wait for what this broker has not heard of yet.
+// missingWait bounds the catch-up that an unknown table name triggers.
 const missingWait = time.Second
 
-// latest asks the controllers how far the state is. Those who ask at the same time share
-// an answer.
+// latestIndexFetcher fetches the controllers' latest log index. Concurrent callers share a request,
+// but only one that started after they arrived, so the index is never older than the call.
 type latest struct {
-	turn  chan struct{} // has room for the one who asks for all; he alone uses the fields below
-	began time.Time     // of the last question
-	index uint64        // 0: nobody answered
+	turn  chan struct{} // cancelable mutex that guards the fields below
+	began time.Time     // start of the last request
+	index uint64        // 0 if the request failed
 }
 
 func newLatest() *latest { return &latest{turn: make(chan struct{}, 1)} }
 
-// get returns 0 when nobody answers before ctx ends.
+// get returns the latest index, or 0 if no controller responds before ctx is done.
 func (l *latest) get(ctx context.Context, c api.Controller) uint64 {
 	came := time.Now()
 	select {
 	case l.turn <- struct{}{}:
-	case <-ctx.Done(): // whoever asks may have more time
+	case <-ctx.Done(): // the request in flight may have a later deadline
 		return 0
 	}
 	defer func() { <-l.turn }()
@@ -45,14 +45,14 @@ func (l *latest) get(ctx context.Context, c api.Controller) uint64 {
 		index = 0
 	}
 	if ctx.Err() != nil {
-		l.began = time.Time{} // whoever waits asks himself
+		l.began = time.Time{} // waiters must not share a canceled request
 	}
 	l.index = index
 	return index
 }
 
-// Missing implements catalog.Source: a table that was made, or given to this broker's
-// tenant, before the question is known when it returns.
+// Missing implements catalog.Source. It waits up to missingWait for tables that were created, or
+// assigned to this broker's tenant, before the call.
 func (s *source) Missing(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, missingWait)
 	defer cancel()
@@ -70,7 +70,7 @@ func (s *source) Missing(ctx context.Context, name string) error {
 	return nil
 }
 
-// answeredElsewhere refuses a query for a table of another tenant.
+// wrongTenantError returns the error for a query on a table of another broker tenant.
 func answeredElsewhere(st *clusterview.State, t *pb.Table) error {
 	tenant := api.BrokerTenant(t)
 	var who []string

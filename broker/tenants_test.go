@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// script is a controller that tells of a table a moment after it was made.
+// scriptedController delivers a new table shortly after its creation.
 type script struct{ api.Controller }
 
 func tableNamed(id uint32, name string) *pb.Table {
@@ -29,7 +29,7 @@ func (script) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEve
 	}})
 	time.Sleep(100 * time.Millisecond)
 	f(&pb.WatchEvent{Index: 7, ClusterId: "c", Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: &pb.Segment{TableId: 2, Name: "s"}}}}})
-	time.Sleep(100 * time.Millisecond) // a large table comes in parts
+	time.Sleep(100 * time.Millisecond) // a large table arrives in several events
 	f(&pb.WatchEvent{Index: 7, ClusterId: "c", Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: tableNamed(2, "late")}}}})
 	<-ctx.Done()
 	return ctx.Err()
@@ -37,7 +37,7 @@ func (script) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEve
 
 func (script) LatestIndex(context.Context) (uint64, error) { return 7, nil }
 
-// leaver is a controller whose caller goes before the answer.
+// cancelingController cancels the caller's context before it responds.
 type leaver struct {
 	api.Controller
 	leave context.CancelFunc
@@ -48,7 +48,7 @@ func (l leaver) LatestIndex(ctx context.Context) (uint64, error) {
 	return 0, ctx.Err()
 }
 
-// Those who wait for the answer to another one's question do not take his leaving for one.
+// A canceled request must not be shared with the callers that wait for it.
 func TestLatestOfOneWhoLeft(t *testing.T) {
 	l := newLatest()
 	came := time.Now()
@@ -59,7 +59,7 @@ func TestLatestOfOneWhoLeft(t *testing.T) {
 	}
 }
 
-// silent is a controller that does not answer.
+// silentController never responds.
 type silent struct{ api.Controller }
 
 func (silent) LatestIndex(ctx context.Context) (uint64, error) {
@@ -67,7 +67,7 @@ func (silent) LatestIndex(ctx context.Context) (uint64, error) {
 	return 0, ctx.Err()
 }
 
-// Who can go on without the answer waits as long as he says, whoever asks for him.
+// A caller's own deadline applies while another caller's request is in flight.
 func TestLatestWithLittleTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLatest()
@@ -85,7 +85,8 @@ func TestLatestWithLittleTime(t *testing.T) {
 	})
 }
 
-// A name that is not known here is waited for, and refused with those who know it.
+// An unknown name triggers a catch-up. The error for another tenant's table names that tenant's
+// brokers.
 func TestMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: script{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})

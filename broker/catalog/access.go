@@ -37,14 +37,14 @@ type role struct {
 	oid uint32
 }
 
-// people are the roles of one snapshot, and what they may do.
+// roleSet holds the roles and privileges of one snapshot.
 type people struct {
 	model *access.Model
-	roles []role // those of the state by name, then the predefined ones
+	roles []role // user-defined roles sorted by name, then predefined roles
 	oids  map[string]uint32
 	names map[uint32]string
-	// admin is the first administrator. It has the object id of PostgreSQL's bootstrap user, and stands as the
-	// owner of what has none.
+	// admin is the first administrator. It has the OID of PostgreSQL's bootstrap user and is shown
+	// as the owner of unowned objects.
 	admin string
 }
 
@@ -73,7 +73,7 @@ func (c *Catalog) newPeople(users []*pb.User, objects []*pb.SQLObject) *people {
 
 func (c *Catalog) roles() []role { return c.snapshot().people().roles }
 
-// roleOID returns the object id of a role, 0 for PUBLIC and for a name of none.
+// roleOID returns the OID of a role, or 0 for PUBLIC or an unknown name.
 func (s *snapshot) roleOID(name string) uint32 { return s.people().oids[name] }
 
 // RoleName returns the name of a role.
@@ -88,10 +88,10 @@ func (c *Catalog) LookupRole(name string) (oid uint32, ok bool) {
 	return oid, ok
 }
 
-// Access returns the roles, privileges and policies that belong to the tables of now.
+// Access returns the roles, privileges and policies of the current snapshot.
 func (c *Catalog) Access() *access.Model { return c.snapshot().people().model }
 
-// protected returns an entry as what privileges are granted on; ok is false for nil, and for what is the session's own.
+// protected returns e as a privilege target. ok is false if e is nil or temporary.
 func (e *entry) protected() (o access.Object, ok bool) {
 	if e == nil || e.temp != nil || e.space == tempSpace {
 		return o, false
@@ -106,8 +106,8 @@ func (e *entry) protected() (o access.Object, ok bool) {
 	return o, true
 }
 
-// Protected returns a relation, function or schema as what privileges are granted on. ok is false for those of the
-// system, and for temporary ones.
+// Protected returns a relation, function or schema as a privilege target. It returns false for
+// built-in and temporary objects.
 func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	s := c.snapshot()
 	if e := s.byOID[oid]; e != nil {
@@ -128,10 +128,11 @@ func (c *Catalog) ProtectedTable(raw string) (access.Object, bool) {
 	return e.protected()
 }
 
-// OID returns the object id in SQL of a table or object of the cluster's state.
+// OID converts the ID of a table or object in the cluster state to its SQL OID.
 func OID(id uint32) uint32 { return tableOID(id) }
 
-// TableID returns the id of a table by its raw name, also of one that no statement can name; 0 if there is none.
+// TableID returns the ID of the table with a raw name, or 0. It also finds tables that are hidden
+// from SQL.
 func (c *Catalog) TableID(raw string) uint32 {
 	tables, _ := c.src.Tables()
 	if i := slices.IndexFunc(tables, func(t *schema.Table) bool { return t.Name == raw }); i >= 0 {
@@ -140,8 +141,9 @@ func (c *Catalog) TableID(raw string) uint32 {
 	return 0
 }
 
-// MadeOf returns the relations that a materialized view with rows of its own has them from, and its query as a relation.
-// Both are nil for anything else. The query of one of Pinot's is for the cluster alone: its relation is refused.
+// MaterializedSources returns the source relations and the query of a materialized view that stores
+// its own rows, or nil for any other relation. Sessions cannot run the query of a Pinot view, so
+// that relation carries a permission error.
 func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
@@ -169,7 +171,8 @@ func (e *entry) pinotQuery() string {
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }
 
-// withSources is withUsed of one relation that also follows the queries of Pinot's views. A name in these counts in all schemas.
+// withSources is like withUsed for one relation, but also follows the queries of Pinot views. A
+// name in such a query matches in every schema.
 func (s *snapshot) withSources(id uint32) []uint32 {
 	ids := s.withUsed([]uint32{id})
 	for i := 0; i < len(ids); i++ {
@@ -177,7 +180,7 @@ func (s *snapshot) withSources(id uint32) []uint32 {
 		if text == "" {
 			continue
 		}
-		names, _ := plan.TableNames(text) // the controller has refused what is no SQL
+		names, _ := plan.TableNames(text) // the controller has validated the SQL
 		for _, e := range s.entries {
 			if schema.Mentioned(names, e.name) && !slices.Contains(ids, ObjectID(e.oid)) {
 				ids = s.withUsed(append(ids, ObjectID(e.oid)))
@@ -187,13 +190,13 @@ func (s *snapshot) withSources(id uint32) []uint32 {
 	return ids
 }
 
-// PolicyDefinition is what the state keeps of a policy, as JSON.
+// PolicyDefinition is the JSON form of a policy in the cluster state.
 type PolicyDefinition struct {
 	access.Policy
 	Refs []Ref `json:"refs,omitempty"`
 }
 
-// Policy returns what the state has of a policy.
+// Policy returns a stored policy, or a serialization failure if it has been dropped.
 func (c *Catalog) Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error) {
 	o, def := c.snapshot().objects[id], &PolicyDefinition{}
 	if o == nil {
@@ -202,7 +205,7 @@ func (c *Catalog) Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error) {
 	return o.SQLObject, def, json.Unmarshal(o.SQLObject.Definition, def)
 }
 
-// Rule returns an expression of a policy as the planner takes it.
+// Rule parses a policy expression for the planner. The result is cached and shared.
 func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error) {
 	o := c.snapshot().objects[p.ID]
 	if o == nil {
@@ -228,7 +231,8 @@ func PolicyTitle(p *access.Policy) string {
 	return "policy " + fn.QuoteIdent(p.Name)
 }
 
-// mayScan refuses relations of the schema system that are about the cluster, unless the session monitors that.
+// mayScan requires the MONITOR privilege for system tables that describe the cluster rather than
+// tables.
 func mayScan(rights *access.Rights, d *relDef) error {
 	if _, ofTables := d.index["table_name"]; ofTables || d.name == "commits" || rights.Can(access.Monitor) {
 		return nil
@@ -253,13 +257,14 @@ func (c *Catalog) ProtectedIn(space string, kind access.Kind) (out []access.Obje
 	return out
 }
 
-// ofTheSystem are the privileges of everybody on what the system has, by the kind in has_…_privilege.
+// builtinPrivileges lists PUBLIC's privileges on built-in objects, by the object kind of
+// has_*_privilege.
 var ofTheSystem = map[string]access.Privileges{
 	"table": access.Select, "any_column": access.Select, "column": access.Select, "function": access.Execute,
 	"schema": access.Usage, "type": access.Usage, "language": access.Usage,
 }
 
-// Allowed answers has_table_privilege and its like. known is false for a column that is not there.
+// Allowed implements the has_*_privilege functions. known is false if the column does not exist.
 func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeQuestion) (allowed, known bool) {
 	want, _ := access.Named(q.Privilege)
 	o, protected := c.Protected(q.Object)

@@ -16,11 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// auditBatch is how many rows of system.audit are made at once.
+// auditBatch is the batch size of system.audit in rows.
 const auditBatch = 2048
 
-// auditRows is plan.Virtual's Where of system.audit. Rows come as they are read, the newest first; conditions on
-// seq and at spare the blocks that cannot match.
+// auditRows implements plan.Virtual.Where for system.audit. It streams entries, newest first.
+// Predicates on seq and at prune blocks.
 func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
 	if d.schema != "system" || d.name != "audit" {
 		return nil
@@ -46,8 +46,8 @@ func auditBounds(d *relDef, filter plan.Expr) *pb.AuditRequest {
 	return r
 }
 
-// boundsOf returns between which values, both included, a filter wants a column, as far as comparisons with
-// constants of some types tell.
+// boundsOf returns the inclusive bounds that filter implies for a column, based on comparisons with
+// constants of the given types.
 func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int64) {
 	least, most = math.MinInt64, math.MaxInt64
 	switch e := filter.(type) {
@@ -76,14 +76,14 @@ func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int6
 	return least, most
 }
 
-// trail reads the audit trail backwards.
+// auditReader reads the audit log backward.
 type trail struct {
 	ctx    context.Context
 	src    Source
 	def    *relDef
-	bounds *pb.AuditRequest // of what was not asked for yet
-	blocks []*pb.AuditBlock // that were not opened yet
-	lines  [][]byte         // that were not given yet, the newest last
+	bounds *pb.AuditRequest // range that remains to be read
+	blocks []*pb.AuditBlock // fetched but not yet decoded
+	lines  [][]byte         // decoded but not yet returned, newest last
 }
 
 func (t *trail) next() (*column.Batch, error) {
@@ -111,7 +111,7 @@ func (t *trail) next() (*column.Batch, error) {
 	return r.done(nil), nil
 }
 
-// open takes up the next block; false means that there is none.
+// open decodes the next block. It returns false at the end.
 func (t *trail) open() (more bool, err error) {
 	if len(t.blocks) == 0 && t.bounds.To >= t.bounds.From {
 		if t.blocks, err = t.src.Audit(t.ctx, t.bounds); err != nil {
@@ -142,7 +142,7 @@ func addEntry(r *rowset, l *audit.Line, text []byte) {
 		for i, p := range l.Context.Parameters {
 			values[i] = p.Value
 		}
-		params, _ = json.Marshal(values) // texts cannot fail
+		params, _ = json.Marshal(values) // marshaling strings cannot fail
 	}
 	r.add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
 		l.Instance, unlessZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),

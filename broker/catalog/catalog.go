@@ -13,15 +13,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Catalog resolves names and makes the rows of the catalogs. It is safe for
-// concurrent use. Rows that follow from the tables alone are made once per
-// version of the table set; rows of what runs are made for each query.
+// Catalog resolves names and builds the rows of the system catalogs. Rows that depend only on
+// definitions are cached per catalog version; rows that show runtime state are built for each
+// query. It is safe for concurrent use.
 type Catalog struct {
 	src     Source
 	virtual map[string]map[string]*plan.Virtual // by schema and name
 	defs    map[uint32]*relDef
 	current atomic.Pointer[snapshot]
-	model   atomic.Pointer[access.Model] // the latest, of which the next takes what is the same
+	model   atomic.Pointer[access.Model] // latest model; the next one reuses its unchanged parts
 }
 
 var _ plan.Catalog = (*Catalog)(nil)
@@ -51,7 +51,7 @@ func (c *Catalog) virtualOf(d *relDef) *plan.Virtual {
 	}
 }
 
-// scan makes or finds the rows of a virtual relation.
+// scan returns the rows of a virtual relation, from the cache if possible.
 func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	key := d.schema + "." + d.name
 	if live := liveRelations[key]; live != nil {
@@ -96,8 +96,8 @@ func (c *Catalog) Version() uint64 {
 	return v
 }
 
-// Relation implements plan.Catalog. An unqualified name is looked up in
-// pg_catalog, then in public; In gives it another path.
+// Relation implements plan.Catalog. An unqualified name is looked up in pg_catalog, pg_temp and
+// public. Use In for another search path.
 func (c *Catalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	return c.along(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
 }
@@ -132,7 +132,7 @@ func (c *Catalog) along(ctx context.Context, path []string, schemaName, name str
 	if schemaName != "" && c.virtual[in] != nil {
 		return nil, nil
 	}
-	// It may be so new that the broker has not heard of it, or be answered for by others.
+	// The table may be too new for this broker's state, or belong to another tenant.
 	if err := c.src.Missing(ctx, schema.JoinSchema(schemaName, name)); err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (c *Catalog) along(ctx context.Context, path []string, schemaName, name str
 	return c.located(r, schemaName), err
 }
 
-// located says in which schema an unqualified name was found.
+// withSchema records in r the schema in which an unqualified name was found.
 func (c *Catalog) located(r *plan.Relation, schemaName string) *plan.Relation {
 	if r == nil || schemaName != "" {
 		return r
@@ -151,7 +151,7 @@ func (c *Catalog) located(r *plan.Relation, schemaName string) *plan.Relation {
 	return r
 }
 
-// stored finds a table or view in the first of some schemas that has it.
+// findUserRelation returns the relation from the first of the schemas that contains name.
 func (c *Catalog) stored(spaces []string, name string, quoted bool) (*plan.Relation, error) {
 	s := c.snapshot()
 	for _, space := range spaces {
@@ -166,7 +166,7 @@ func (c *Catalog) stored(spaces []string, name string, quoted bool) (*plan.Relat
 	return nil, nil
 }
 
-// relationOf is what the name of an entry reads.
+// relationOf returns the planner's relation for e.
 func (c *Catalog) relationOf(e *entry) (*plan.Relation, error) {
 	switch {
 	case e.view != nil:

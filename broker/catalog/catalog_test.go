@@ -90,8 +90,7 @@ func TestRegclass(t *testing.T) {
 	}
 }
 
-// TestVersion checks that rows are kept for a version of the table set and
-// made anew for another.
+// TestVersion checks that rows are cached until the catalog version changes.
 func TestVersion(t *testing.T) {
 	src := newFakeSource()
 	c := New(src)
@@ -182,7 +181,7 @@ func TestSystemTables(t *testing.T) {
 	f("select setting, enumvals from pg_settings where name = 'float_sum'", "fast|{exact,fast}")
 	f("select relname, n_live_tup from pg_stat_user_tables order by 1", "WebLog|0", "events|1012")
 
-	// What nobody tells is unknown, not 0.
+	// Unreported values are NULL, not 0.
 	c.src.(*fakeSource).silent = true
 	f("select state, rows, online_replicas from system.segments order by 1", "CONSUMING||", "DURABLE|1000|")
 	f("select rows, bytes from system.tables where table_name = 'events'", "|")
@@ -235,8 +234,7 @@ func manyTables() *Catalog {
 	return New(src)
 }
 
-// TestManyTables asks for the metadata of one table among 10,000, as clients do: once
-// the rows of the catalog are made, that takes milliseconds.
+// TestManyTables checks that clients' metadata queries for one table among 10,000 stay cheap.
 func TestManyTables(t *testing.T) {
 	testutil.Slow(t)
 	c := manyTables()
@@ -266,18 +264,19 @@ func TestManyTables(t *testing.T) {
 				best = min(best, took)
 			}
 		}
-		// However busy the machine is: the rows of all tables take a million allocations.
+		// Allocations do not depend on machine load. Building the rows of all tables takes a
+		// million.
 		if n := testing.AllocsPerRun(1, func() { mustQuery(t, c, s) }); n > 100_000 {
 			t.Errorf("%.0f allocations: the rows of other tables are made for %s", n, s)
 		}
-		// The machine of a test may be busy; alone it takes less than 20 ms.
+		// The limit allows for a loaded machine. An idle one takes under 20 ms.
 		if t.Logf("%v for %.80s", best, s); best > time.Minute {
 			t.Errorf("%v for %s", best, s)
 		}
 	}
 }
 
-// typesOf is how asyncpg asks for the type of a table's rows and those that it is made of.
+// typesOf returns asyncpg's introspection query for a table's row type.
 func typesOf(t *testing.T, c *Catalog, table string) string {
 	text, err := os.ReadFile("testdata/clients/asyncpg.sql")
 	if err != nil {
@@ -287,7 +286,7 @@ func typesOf(t *testing.T, c *Catalog, table string) string {
 	return strings.Replace(first, "{1016}", "{"+mustQuery(t, c, "select reltype from pg_class where relname = '"+table+"'")[0]+"}", 1)
 }
 
-// A table that is too new to be known is found, and one of others is refused as theirs.
+// A table that the broker has not yet seen is found, and another tenant's table is rejected.
 func TestMissingTables(t *testing.T) {
 	src := newFakeSource()
 	late := *src.tables[1]

@@ -21,14 +21,15 @@ type Commit struct {
 	Number                 uint64
 	At                     time.Time
 	Author, Message, Token string
-	Tables                 []string // names of those that are still there
+	Tables                 []string // excludes dropped tables
 	Rows                   uint64
-	Rollback               uint64 // the commit that a table went back to, 0 for none
+	Rollback               uint64 // target commit of a rollback, or 0
 	Hash                   []byte
-	// Removed counts the rows that it took from tables for good, and Erased names those of which ERASE took some.
+	// Removed counts the rows that the commit purged. Erased lists the IDs of the tables that ERASE
+	// removed rows from.
 	Removed uint64
 	Erased  []uint32
-	Horizon uint64 // the earliest commit that a table knows from then on, 0 where that did not change
+	Horizon uint64 // new oldest retained commit, or 0 if unchanged
 }
 
 // ParseTag reads the definition of a tag.
@@ -72,7 +73,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 	return r.done(nil), nil
 }
 
-// named returns the objects of a kind by name, and the names of tables.
+// objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
 func (c *Catalog) named(kind string) ([]*pb.SQLObject, map[uint32]string) {
 	objects, _ := c.src.Objects()
 	tables, _ := c.src.Tables()
@@ -105,7 +106,8 @@ func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	return r.done(nil), nil
 }
 
-// erasedBy names the commits that erased rows after a tag's: what the tag shows may lack them.
+// erasedBy formats the commits that erased rows after a tag's commit. Reads at the tag may lack the
+// erased rows.
 func erasedBy(commits []uint64) any {
 	var out []string
 	for _, n := range commits {
@@ -131,12 +133,12 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	return r.done(nil), nil
 }
 
-// Descent says what a segment, or the state of a temporal table, was made of.
+// LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
 type Descent struct {
 	Table, Kind, Name string
-	From, To          uint64 // the commits whose rows it has, or the one that it goes back to
+	From, To          uint64 // range of commits covered, or the target of a rollback
 	Rows, Removed     uint64
-	Parts             uint64 // segments that it was made of, 1 for one that was not merged
+	Parts             uint64 // number of source segments; 1 if not merged
 	At                time.Time
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Definitions are kept as they were written, with what their names meant. Printed, they must
-// mean the same to those who read them: names of today, and with schemas where these are not in
+// Definitions are stored as written, together with the objects that their names resolved to. To
+// keep its meaning, a printed definition uses the current names and qualifies those that are not on
 // the search path.
 
 // definedText returns the query of a view or function for a search path.
@@ -34,7 +34,8 @@ func (s *snapshot) definedText(o *object, path []string) string {
 	return out.String() + text[at:]
 }
 
-// nameNow returns what is to be printed for a name; ok is false where it is to stay.
+// currentName returns the replacement text for a reference. ok is false if the reference stays as
+// written.
 func (s *snapshot) nameNow(refs []Ref, r *sql.Reference, path []string) (text string, ok bool) {
 	i := slices.IndexFunc(refs, func(x Ref) bool {
 		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
@@ -90,7 +91,7 @@ func fieldByID(s *schema.Schema, id uint32) *schema.Field {
 	return nil
 }
 
-// visibleName is a name as SQL writes it, with its schema if the search path does not have that.
+// visibleName quotes a name, and qualifies it if its schema is not on the search path.
 func visibleName(space, name string, path []string) string {
 	if slices.Contains(path, space) {
 		return fn.QuoteIdent(name)

@@ -9,17 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Control is what operators have set: the definitions of tables with their authors,
-// pauses, and the settings of the cluster.
+// Control is the configuration set by operators: table versions, paused consumption and cluster
+// settings.
 type Control struct {
 	Versions []TableVersion
-	Paused   map[uint32]string // by table id: why it consumes nothing
-	// Boundaries are those of hybrid tables, by name, as values of the time column.
+	Paused   map[uint32]string // reason for paused consumption, by table ID
+	// Boundaries maps the names of hybrid tables to their time boundaries, as values of the time
+	// column.
 	Boundaries map[string]string
 	Settings   map[string]string
 }
 
-// TableVersion is a definition that a table had.
+// TableVersion is an entry in the history of a table's definition.
 type TableVersion struct {
 	Table                  string
 	Version, SchemaVersion uint32

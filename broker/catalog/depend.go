@@ -10,9 +10,9 @@ const (
 	oidPgAttrdef    = 2604
 )
 
-// dependRows says what goes with what: the index of a primary key with its constraint, that and
-// other indexes with the columns, the type of the rows with the table, a default with its
-// sequence, that with the column that it numbers, views and functions with what they read.
+// dependRows builds pg_depend. A key's index depends on its constraint, constraints and other
+// indexes on their columns, a row type on its table, a default on its sequences, a sequence on its
+// owning column, and views and functions on the objects they use.
 func dependRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
 	s.extensionParts(r)
@@ -67,7 +67,7 @@ func dependRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"objsubid": 0})
 }
 
-// uses adds what a view or function cannot be without.
+// uses adds the dependencies of a view or function.
 func (s *snapshot) uses(r *rowset, class int, oid uint32, ids []uint32) {
 	for _, id := range ids {
 		other := oidPgClass
@@ -78,7 +78,7 @@ func (s *snapshot) uses(r *rowset, class int, oid uint32, ids []uint32) {
 	}
 }
 
-// rewriteRows has the rule of each view, through which PostgreSQL says what a view reads.
+// rewriteRows builds pg_rewrite. PostgreSQL attaches a view's dependencies to its _RETURN rule.
 func rewriteRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "ev_class")
 	for _, e := range s.entries {
@@ -89,7 +89,7 @@ func rewriteRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"rulename": "_RETURN", "ev_type": "1", "ev_enabled": "O", "is_instead": true})
 }
 
-// sequenceUses adds the column that a sequence numbers.
+// sequenceUses adds the dependency of a sequence on its owning column.
 func (s *snapshot) sequenceUses(r *rowset, e *entry) {
 	q := e.seq.Sequence
 	table := s.byOID[tableOID(q.Table)]

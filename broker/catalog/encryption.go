@@ -7,13 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Key is what a table has of one key.
+// Key describes one table's use of one encryption key.
 type Key struct {
-	// Key is "" for segments that are still in clear. Current tells that new segments get it.
+	// Key is "" for unencrypted segments. Current is true if new segments use the key.
 	Key, Table               string
 	Current                  bool
 	Segments, Bytes, Retired int64
-	// State is IN_USE, RETIRED or, with an Error, why the key has locked the table. LockedSince is set if any has.
+	// State is IN_USE, RETIRED or, together with Error, the reason why the key has locked the
+	// table. LockedSince is set if any key has locked the table.
 	State, Error string
 	LockedSince  time.Time
 }

@@ -2,8 +2,8 @@ package catalog
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// The schema system and its relations are shown as parts of an extension that is built in, as
-// they are no definitions of users: pg_dump leaves them out then.
+// The system schema and its relations appear as members of a built-in extension, so that pg_dump
+// skips them.
 const (
 	oidPgExtension = 3079
 	oidExtension   = 13999

@@ -23,8 +23,8 @@ type fakeSource struct {
 	tables  []*schema.Table
 	objects []*pb.SQLObject
 	version uint64
-	silent  bool // no leader answers
-	// late is a table that is not heard of before somebody misses it.
+	silent  bool // simulates a missing leader
+	// late is a table that appears only after Missing is called for it.
 	late *schema.Table
 }
 
@@ -154,7 +154,7 @@ func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) 
 	return []IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}, nil
 }
 
-// fakeSession is a session over a catalog, as the broker makes one.
+// fakeSession is a minimal session over a catalog.
 type fakeSession struct {
 	fn.Session // nil: the tests call only the methods below
 	c          *Catalog

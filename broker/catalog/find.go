@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Clients ask for one table among thousands. The rows of a few tables are made faster than
-// those of all are read, and need not be kept.
+// Clients usually query the catalog for one table among thousands. Building the rows of a few
+// tables on demand is faster than scanning the rows of all tables, and needs no cache.
 
-// keyColumns are the columns by which the rows of single tables are found: by an object id
-// of the table or of what belongs to it, or by a name.
+// keyColumns lists the columns that support lookups: names, and the OIDs of tables and their
+// dependent objects.
 var keyColumns = map[string]bool{
 	"pg_attribute.attrelid": true, "pg_class.oid": true, "pg_class.relname": true, "pg_class.reltype": true, "pg_index.indrelid": true,
 	"pg_index.indexrelid": true, "pg_constraint.conrelid": true, "pg_constraint.confrelid": true, "pg_constraint.oid": true, "pg_description.objoid": true,
@@ -26,8 +26,8 @@ var keyColumns = map[string]bool{
 
 func (d *relDef) keyed(col int) bool { return keyColumns[d.name+"."+d.cols[col].Name] }
 
-// find makes the rows that have one of the keys in a column, perhaps with others; nil if it
-// cannot.
+// find builds a superset of the rows whose column col is in keys. It returns nil if a full scan is
+// needed.
 func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 	build := tableRelations[d.schema+"."+d.name]
 	if build == nil || !d.keyed(col) {
@@ -41,7 +41,7 @@ func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 		case keys.Kind() == schema.KindBytes:
 			few.addNamed(s, string(keys.Bytes(i)))
 		case keys.Value(i).I == 0 && (d.cols[col].Name == "reltype" || d.cols[col].Name == "confrelid"):
-			return nil // indexes have no type, most constraints no other table
+			return nil // 0 matches every index, or every constraint except foreign keys
 		case d.cols[col].Name == "confrelid":
 			few.addReferring(s, uint32(keys.Value(i).I))
 		case !few.addID(c, s, uint32(keys.Value(i).I)):
@@ -51,7 +51,7 @@ func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 	return build(c, s.only(few.entries, few.defs), d)
 }
 
-// selection is what some keys mean: tables, and relations of the system.
+// selection is the set of user and built-in relations that lookup keys match.
 type selection struct {
 	entries []*entry
 	defs    []*relDef
@@ -81,7 +81,7 @@ func (f *selection) addNamed(s *snapshot, name string) {
 	}
 }
 
-// addReferring adds the tables with foreign keys that refer to one.
+// addReferring adds the tables whose foreign keys reference table oid.
 func (f *selection) addReferring(s *snapshot, oid uint32) {
 	e := s.byOID[oid]
 	if e == nil || !e.stored() {
@@ -92,8 +92,8 @@ func (f *selection) addReferring(s *snapshot, oid uint32) {
 	}
 }
 
-// addID adds what has an object id; false if that may be something else than a relation or a
-// part of one.
+// addID adds the relation that oid belongs to. It returns false if oid may identify another kind of
+// object.
 func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	if oid < firstUserOID {
 		for _, d := range []*relDef{c.defs[oid], rowTypeDef(oid)} {
@@ -113,7 +113,7 @@ func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	return e != nil
 }
 
-// defsByName has the system's relations by name.
+// defsByName indexes the built-in relations by name.
 var defsByName = sync.OnceValue(func() map[string][]*relDef {
 	m := map[string][]*relDef{}
 	for _, d := range relDefs() {
@@ -159,7 +159,7 @@ func (s *snapshot) allNames(t schema.Type) *column.Vector {
 	return v
 }
 
-// byName makes the map of names.
+// byName indexes the entries by their own names and the names of their indexes.
 func (s *snapshot) byName() map[string][]*entry {
 	m := make(map[string][]*entry, 2*len(s.entries))
 	for _, e := range s.entries {
@@ -171,13 +171,13 @@ func (s *snapshot) byName() map[string][]*entry {
 	return m
 }
 
-// perTable is about how many rows a table has in relations that have many of each.
+// perTable estimates the rows per table of the relations that have a row per column.
 var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
 
-// liveRows is about how many rows a relation has that shows what runs.
+// liveRows is the row estimate for relations that show runtime state.
 const liveRows = 100
 
-// perObject tells that a relation has rows of each table.
+// perObject reports whether the relation has rows for every table.
 func (d *relDef) perObject() bool {
 	for i := range d.cols {
 		if d.keyed(i) {
@@ -187,8 +187,8 @@ func (d *relDef) perObject() bool {
 	return false
 }
 
-// rowsOf estimates the rows of a relation, for those who choose what to read first. Where they
-// are few and kept it counts them.
+// rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
+// exactly.
 func (c *Catalog) rowsOf(d *relDef) func() int {
 	key, perObject := d.schema+"."+d.name, d.perObject()
 	build := tableRelations[key]
@@ -208,7 +208,7 @@ func (c *Catalog) rowsOf(d *relDef) func() int {
 	}
 }
 
-// distinctOf estimates how many values a column has; 0 means unknown.
+// distinctOf returns an estimator of a column's distinct values; 0 means unknown.
 func (c *Catalog) distinctOf(d *relDef) func(int) int {
 	rows, perObject, columns := c.rowsOf(d), d.perObject(), perTable[d.schema+"."+d.name]
 	return func(col int) int {
@@ -226,7 +226,7 @@ func (c *Catalog) distinctOf(d *relDef) func(int) int {
 	}
 }
 
-// only is the same catalog with a few of the tables and of the system's relations.
+// only returns a view of s that is restricted to the given user and built-in relations.
 func (s *snapshot) only(entries []*entry, defs []*relDef) *snapshot {
 	return &snapshot{
 		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
@@ -235,14 +235,14 @@ func (s *snapshot) only(entries []*entry, defs []*relDef) *snapshot {
 	}
 }
 
-// keptTables is up to how many tables the rows of all columns are kept once they are made.
+// maxCachedTables is the number of tables up to which per-column relations are cached.
 const keptTables = 1000
 
-// tablesAtOnce is for how many tables such rows are made at once where they are not kept.
+// tablesPerBatch is the batch size of per-column relations that are not cached.
 const tablesAtOnce = 64
 
-// batchesOf is plan.Virtual's Batches for relations that have many rows of each table: where
-// there are thousands of tables the rows are made as they are read.
+// batchesOf implements plan.Virtual.Batches for per-column relations. Above maxCachedTables, their
+// rows are streamed.
 func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.Batch, error) {
 	build := tableRelations[d.schema+"."+d.name]
 	if perTable[d.schema+"."+d.name] == 0 {

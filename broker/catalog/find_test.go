@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestFoundRows asks for the rows of each key that a relation has, where it can find them,
-// and compares them with those that a condition without a key leaves of all.
+// TestKeyLookupMatchesScan compares a lookup on each key column with a filtered full scan.
 func TestFoundRows(t *testing.T) {
 	c := New(newFakeSource())
 	for key := range keyColumns {

@@ -8,15 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// userProc describes a function that SQL made as a row of pg_proc does.
+// userProc is the pg_proc row of a user-defined function.
 type userProc struct {
 	*object
 	in       []uint32 // types of the parameters
-	all      []uint32 // those of the columns of the result behind them; nil without columns
+	all      []uint32 // parameter types, then result column types; nil without result columns
 	names    []string
 	modes    []string
 	result   uint32
-	defaults []string // of the last parameters
+	defaults []string // for the trailing parameters
 }
 
 const oidRecord = 2249
@@ -52,7 +52,7 @@ func procOf(o *object) userProc {
 	return p
 }
 
-// userProcs returns the functions that SQL made, by name.
+// userProcs returns the user-defined functions, sorted by name.
 func (s *snapshot) userProcs() []userProc {
 	var out []userProc
 	for _, list := range s.functions {

@@ -10,21 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// index is an index as clients see it: that of a primary key, or one that CREATE INDEX named.
-// Indexes that a table config lists without a name have none to show.
+// index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.
+// Unnamed indexes in the table config are not shown.
 type index struct {
 	oid     uint32
 	name    string
 	method  string
-	columns []int16             // by number, 0 for an expression
-	include []int16             // of INCLUDE, which stand behind the columns
-	special *schema.UniqueIndex // an index of expressions or of some rows, else nil
+	columns []int16             // attribute numbers; 0 for an expression
+	include []int16             // attribute numbers of the INCLUDE columns
+	special *schema.UniqueIndex // set for an expression or partial index
 	primary bool
-	unique  bool       // of a UNIQUE constraint, or made so
-	made    *ddl.Index // by CREATE INDEX, nil for that of a constraint
+	unique  bool       // UNIQUE constraint or CREATE UNIQUE INDEX
+	made    *ddl.Index // from CREATE INDEX; nil for a constraint's index
 }
 
-// accessMethods are those of indexes with their object ids: PostgreSQL's, then our own.
+// accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
 var accessMethods = []struct {
 	name string
 	oid  uint32
@@ -42,7 +42,7 @@ func methodOID(name string) uint32 {
 	return oidBtree
 }
 
-// addIndexes gives the tables their indexes. The tables are known by their object ids already.
+// addIndexes attaches indexes to their tables. s.byOID must be populated.
 func (s *snapshot) addIndexes() {
 	for _, e := range s.entries {
 		if e.keyed() {
@@ -82,7 +82,7 @@ func (s *snapshot) addIndexes() {
 	}
 }
 
-// takeSpecial makes an index what one of expressions or of some rows is of.
+// resolveExpressions sets the key parts and predicate of an expression or partial index.
 func (x *index) takeSpecial(s *schema.Schema) {
 	if x.unique {
 		if at := slices.IndexFunc(s.UniqueIndexes, func(u schema.UniqueIndex) bool { return u.Name == x.name }); at >= 0 {
@@ -101,7 +101,7 @@ func (x *index) takeSpecial(s *schema.Schema) {
 	}
 }
 
-// predicate is the condition of the rows that an index is of, nil for all.
+// predicate returns the predicate of a partial index, or nil.
 func (x *index) predicate() any {
 	if x.special == nil || x.special.Where == "" {
 		return nil
@@ -109,7 +109,7 @@ func (x *index) predicate() any {
 	return "(" + x.special.Where + ")"
 }
 
-// expressions are those that an index is of, nil for none.
+// expressions returns pg_index.indexprs, which is nil if all key parts are columns.
 func (x *index) expressions() any {
 	var list []string
 	for i, n := range x.columns {
@@ -140,7 +140,7 @@ func (s *snapshot) indexOf(oid uint32) (*entry, *index) {
 	return nil, nil
 }
 
-// parts are what an index is of, as SQL writes it.
+// parts returns the key columns and expressions as SQL.
 func (x *index) parts(e *entry) []string {
 	out := make([]string, len(x.columns))
 	for i, n := range x.columns {
@@ -153,7 +153,7 @@ func (x *index) parts(e *entry) []string {
 	return out
 }
 
-// option is what stands behind a part of the index.
+// option returns the suffix of key part i, such as " DESC".
 func (x *index) option(i int) string {
 	if x.made == nil || i >= len(x.made.Options) {
 		return ""
@@ -204,7 +204,7 @@ func (x *index) definition(e *entry) string {
 	return text
 }
 
-// IndexDef returns the definition of an index; for column n > 0 its text.
+// IndexDef implements pg_get_indexdef. For n > 0 it returns only the nth column.
 func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 	e, x := c.snapshot().indexOf(oid)
 	switch {
@@ -218,7 +218,7 @@ func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 	return x.definition(e), true
 }
 
-// options are what WITH (…) of a table says.
+// options returns pg_class.reloptions.
 func (e *entry) options() any {
 	if e.view != nil {
 		return listOrNull(e.view.viewOptions())
@@ -235,7 +235,7 @@ func (e *entry) options() any {
 	return listOrNull(ddl.Shown(e.table, made))
 }
 
-// indexNamed finds an index by the name of its schema and its own.
+// indexNamed looks up an index by schema and name.
 func (s *snapshot) indexNamed(space, name string) *index {
 	for _, o := range s.objects {
 		if o.Kind == KindIndex && o.name == name && o.space == space {

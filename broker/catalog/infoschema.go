@@ -24,8 +24,8 @@ func schemataRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"catalog_name": c.src.Database(), "schema_owner": owner})
 }
 
-// eachRelation calls f for the virtual relations, the tables and the views: the standard knows
-// no materialized ones.
+// eachRelation calls f for built-in relations, tables and views. It skips materialized views, which
+// the SQL standard lacks.
 func eachRelation(s *snapshot, f func(schemaName, name string, view, writes bool)) {
 	for _, v := range s.defs {
 		f(v.schema, v.name, v.kind == "v", false)
@@ -121,7 +121,7 @@ func dataType(t schema.Type) string {
 	return t.String()
 }
 
-// facets are the limits of a type; nil where it has none.
+// facets holds the length and precision attributes of a type. Attributes that do not apply are nil.
 type facets struct {
 	length, octets, precision, radix, scale, timePrecision any
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Job is long-running work of the cluster. A zero time means not yet.
+// Job is a long-running cluster operation. Times of events that have not happened are zero.
 type Job struct {
 	ID, Kind, Subject string
 	Status            string // RUNNING, PAUSED, DONE, FAILED or CANCELLED
@@ -17,7 +17,7 @@ type Job struct {
 	Error             string
 	Created, Changed  time.Time
 	Finished          time.Time
-	// Parameters and Progress are JSON of the kind's own, "" for none.
+	// Parameters and Progress are JSON specific to Kind, or "".
 	Parameters, Progress string
 }
 

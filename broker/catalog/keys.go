@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Unique and foreign keys beside the primary key, as clients see them.
+// This file presents unique and foreign key constraints to clients.
 
 // Referrer is a foreign key of a table.
 type Referrer struct {
@@ -19,7 +19,7 @@ type Referrer struct {
 // Referring returns the foreign keys that refer to a table, by its raw name.
 func (c *Catalog) Referring(table string) []Referrer { return c.snapshot().refers[table] }
 
-// addReferrers notes which foreign keys refer to what.
+// addReferrers indexes foreign keys by referenced table.
 func (s *snapshot) addReferrers() {
 	s.refers = map[string][]Referrer{}
 	for _, e := range s.entries {
@@ -33,8 +33,8 @@ func (s *snapshot) addReferrers() {
 	}
 }
 
-// hasForeignKeys tells that a table refers to others, or they to it. PostgreSQL has triggers for
-// that, and its tools ask for the keys of tables with triggers alone.
+// hasForeignKeys reports whether a table is on either side of a foreign key. PostgreSQL implements
+// foreign keys with triggers, so its tools look for them only if relhastriggers is set.
 func (s *snapshot) hasForeignKeys(e *entry) bool {
 	return e.stored() && (len(e.table.Schema.ForeignKeys) > 0 || len(s.refers[e.table.Name]) > 0)
 }
@@ -47,11 +47,11 @@ func (e *entry) refersTo(f *schema.ForeignKey) string {
 	return f.Table
 }
 
-// The object ids of constraints follow from those of the table, as those of checks do.
+// The OIDs of key constraints are derived from the table's ID.
 const (
 	firstUniqueOID  = 6 << ruleBits
 	firstForeignOID = 7 << ruleBits
-	// constraintBit tells a unique constraint from its index.
+	// constraintBit distinguishes the OID of a unique constraint from that of its index.
 	constraintBit = 0x80
 )
 
@@ -61,7 +61,7 @@ func (e *entry) foreignOID(i int) uint32 {
 	return firstForeignOID | e.id()<<8&ruleMask | uint32(i)&0xff
 }
 
-// numbersOf returns the numbers of some columns.
+// attributeNumbers returns the 1-based positions of the named columns.
 func numbersOf(t *schema.Table, names []string) []int16 {
 	out := make([]int16, len(names))
 	for i, name := range names {
@@ -70,7 +70,7 @@ func numbersOf(t *schema.Table, names []string) []int16 {
 	return out
 }
 
-// uniqueIndexes are those that unique constraints have.
+// uniqueIndexes returns the indexes that back UNIQUE constraints.
 func (e *entry) uniqueIndexes() (out []*index) {
 	if !e.stored() {
 		return nil
@@ -83,16 +83,16 @@ func (e *entry) uniqueIndexes() (out []*index) {
 	return out
 }
 
-// constraint is a unique or foreign key as pg_constraint has it.
+// constraint is the pg_constraint row of a primary, unique or foreign key.
 type constraint struct {
 	oid, index, other uint32
 	name, kind        string
 	columns, keys     []int16
 	onDelete          string // one of actionCodes
 	onUpdate          string
-	definition        string // up to the name of the table that it refers to
-	to                *entry // nil for none
-	rest              string // behind that name
+	definition        string // text before the referenced table's name
+	to                *entry // referenced table, or nil
+	rest              string // text after the referenced table's name
 }
 
 // text is the definition for a search path.
@@ -103,13 +103,14 @@ func (k *constraint) text(path []string) string {
 	return k.definition + visibleName(k.to.space, k.to.name, path) + k.rest
 }
 
-// actionCodes are what pg_constraint calls the actions of foreign keys, and actionRules what the standard does.
+// actionCodes maps referential actions to pg_constraint codes. actionRules maps the codes to
+// standard SQL names.
 var (
 	actionCodes = map[string]string{"": "a", "cascade": "c", "set null": "n", "set default": "d"}
 	actionRules = map[string]string{"a": "NO ACTION", "c": "CASCADE", "n": "SET NULL", "d": "SET DEFAULT"}
 )
 
-// keyConstraints are the constraints of a table beside its primary key and its checks.
+// keyConstraints returns a table's unique and foreign key constraints.
 func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 	if !e.stored() {
 		return nil
@@ -145,7 +146,7 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 	return out
 }
 
-// keyed are all constraints of a table that are about keys, the primary one first.
+// allKeyConstraints returns the primary key, if any, followed by keyConstraints.
 func (s *snapshot) keyed(e *entry) []constraint {
 	rest := s.keyConstraints(e)
 	if !e.keyed() {
@@ -186,7 +187,8 @@ func keyColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
 }
 
-// constraintColumnRows has the columns that constraints are about: of a foreign key, those that it refers to.
+// constraintColumnRows builds constraint_column_usage, which lists the referenced columns for a
+// foreign key.
 func constraintColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {

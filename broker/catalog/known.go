@@ -10,21 +10,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Known is a relation that definitions can be about.
+// ResolvedRelation is a relation that DDL can target.
 type Known struct {
 	ID      uint32
-	Raw     string // name as the state has it: with the schema unless that is public
+	Raw     string // name in the cluster state; qualified unless the schema is public
 	Table   *schema.Table
-	Offline *schema.Table // the other half of a hybrid table
-	Object  *pb.SQLObject // of a view
-	Store   *schema.Table // with the rows of a materialized view, nil without
-	// Temporary tells that it is a temporary table of the session, System that it is a
-	// relation that nobody can change.
+	Offline *schema.Table // OFFLINE table of a hybrid table
+	Object  *pb.SQLObject // set for a view or sequence
+	Store   *schema.Table // backing table of a materialized view, or nil
+	// Temporary marks a temporary table, and System a read-only built-in relation.
 	Temporary, System bool
 }
 
-// Find returns the relation that a name means, nil for none. Names are as the parser folds
-// them.
+// Find resolves a name that the parser has case-folded. It returns nil if there is no such
+// relation.
 func (c *Catalog) Find(ctx context.Context, path []string, schemaName, name string) (*Known, error) {
 	quoted := name != strings.ToLower(name)
 	r, err := c.In(path).Relation(ctx, schemaName, name, quoted)
@@ -46,7 +45,7 @@ func (c *Catalog) ByID(id uint32) *Known {
 	return nil
 }
 
-// Columns describes the columns of a relation as a table has them.
+// Columns returns the columns of any user relation in the form of a table definition.
 func (c *Catalog) Columns(k *Known) *schema.Table {
 	if k.Table != nil {
 		return k.Table
@@ -70,7 +69,7 @@ func (e *entry) known() *Known {
 	return k
 }
 
-// Objects returns what SQL knows beside tables, by id.
+// Objects returns all SQL objects other than tables, sorted by ID.
 func (c *Catalog) Objects() []*pb.SQLObject {
 	objects, _ := c.src.Objects()
 	return objects
@@ -94,8 +93,8 @@ func (c *Catalog) ObjectNamed(kind, raw string) *pb.SQLObject {
 	return nil
 }
 
-// Dependents returns the objects that cannot be without one, without its own parts: those
-// that depend on others of them first.
+// Dependents returns the objects that transitively depend on id, in an order in which they can be
+// dropped. It omits parts of the object itself, such as indexes, comments and ACLs.
 func (c *Catalog) Dependents(id uint32) []*pb.SQLObject {
 	var out []*pb.SQLObject
 	seen := map[uint32]bool{}

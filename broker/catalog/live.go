@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// liveRelations make the rows of relations that show what runs: they are made
-// for each query.
+// liveRelations holds the builders of relations that show runtime state. Their rows are never
+// cached.
 var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Batch, error){
 	"pg_catalog.pg_roles":                 rolesRows,
 	"pg_catalog.pg_user":                  userRows,
@@ -51,7 +51,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Bat
 	"system.lineage":                      systemLineage,
 }
 
-// settingValue is the session's value of a setting, its default without one.
+// settingValue returns the session's value of a setting, or the default without a session.
 func settingValue(ctx *fn.Context, s Setting) (value, source string) {
 	value, source = s.Default, "default"
 	if ctx.Session == nil {
@@ -79,7 +79,7 @@ func sortedSettings(c *Catalog) []Setting {
 	return out
 }
 
-// optional is NULL for an empty text.
+// optional maps "" to NULL.
 func optional(s string) any {
 	if s == "" {
 		return nil
@@ -94,12 +94,12 @@ func enumOf(s Setting) any {
 	return s.Enum
 }
 
-// shownTo returns what a user sees of a statement of somebody: as in PostgreSQL, those of others are for
-// administrators only.
+// queryTextFilter returns a function that hides the SQL of other users from non-administrators, as
+// in PostgreSQL.
 func (c *Catalog) shownTo(ctx *fn.Context) func(owner, text string) string {
 	user, all := ctx.User, c.Access().Role(ctx.User).GetAdmin()
 	if rights := rightsOf(ctx); rights != nil {
-		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil { // others may have its name
+		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil { // other principals may share the name
 			user = ""
 		}
 	}
@@ -131,12 +131,11 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error)
 // tableStats are sums over the segments of a table.
 type tableStats struct {
 	segments, consuming, rows, bytes int64
-	// partial tells that rows of consuming segments are missing in the sums, since
-	// nobody tells how many there are.
+	// partial is true if no server reported the size of some consuming segment.
 	partial bool
 }
 
-// stats sums the segments up, by table name with type.
+// stats returns segment totals by table name with type suffix.
 func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	out := map[string]*tableStats{}
 	seen := c.src.Observe(ctx)
@@ -161,8 +160,8 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	return out
 }
 
-// size returns the rows and bytes of a segment. Those of a consuming one are what
-// its servers tell; ok is false when none does.
+// size returns the rows and bytes of a segment. For a consuming segment they come from heartbeats,
+// and ok is false if no replica reported them.
 func (o Observation) size(s *Segment) (rows, bytes int64, ok bool) {
 	if s.State != "CONSUMING" {
 		return s.Rows, s.Bytes, true
@@ -186,7 +185,7 @@ func (o Observation) liveRows(s *Segment, stored int64) int64 {
 	return max(stored-hidden, 0)
 }
 
-// ifKnown is NULL for what is not known.
+// ifKnown returns v if known, and NULL otherwise.
 func ifKnown[T any](known bool, v T) any {
 	if !known {
 		return nil

@@ -75,7 +75,7 @@ func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
 	return "", false
 }
 
-// quoted is the name as SQL writes it, with its schema unless that is public.
+// quoted returns the quoted name, qualified unless the relation is temporary or in public.
 func (e *entry) quoted() string {
 	if e.space == schema.PublicSchema || e.temp != nil {
 		return fn.QuoteIdent(e.name)
@@ -106,8 +106,7 @@ func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 	return oid, true
 }
 
-// RegtypeName returns the name of the type that a relation's rows have, or of an array
-// over it.
+// RegtypeName returns the name of a relation's row type or of its array type.
 func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
 	row, relation := uint32(0), uint32(0)
 	if d := rowTypeDef(oid); d != nil {
@@ -125,8 +124,8 @@ func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
 	return "", false
 }
 
-// LookupRegproc finds the object id of a function by its name, behind which the types of its
-// parameters may stand. Without them it must be the only one of users that has the name.
+// LookupRegproc returns the OID of a function given as "name" or "name(types)". A name that matches
+// several user-defined functions is not found.
 func (c *Catalog) LookupRegproc(name string) (oid uint32, ok bool) {
 	name, args, typed := strings.Cut(name, "(")
 	parts, ok := c.splitName(name)
@@ -148,7 +147,8 @@ func (c *Catalog) LookupRegproc(name string) (oid uint32, ok bool) {
 	return tableOID(found[0].Id), true
 }
 
-// takes tells whether a function has parameters of some types, which stand between commas.
+// hasParameterTypes reports whether the function's parameters match a comma-separated list of
+// types.
 func (o *object) takes(types string) bool {
 	list := strings.Split(types, ",")
 	if strings.TrimSpace(types) == "" {
@@ -198,8 +198,8 @@ func (c *Catalog) TableVisible(searchPath []string, oid uint32) bool {
 	return e != nil && (e.temp != nil || len(searchPath) == 0 && e.space == schema.PublicSchema || slices.Contains(searchPath, e.space))
 }
 
-// databaseOwner is PostgreSQL's role of whoever owns the database. It owns the schema public,
-// and nobody logs in as it.
+// databaseOwner is PostgreSQL's implicit role for the database owner. It owns schema public and
+// cannot log in.
 const (
 	databaseOwner    = "pg_database_owner"
 	oidDatabaseOwner = 6171
@@ -258,7 +258,7 @@ func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
 	return comment, comment != ""
 }
 
-// comment is what was said about a relation, or about its column sub (from 1).
+// comment returns the comment on a relation (sub 0) or on its column sub.
 func (s *snapshot) comment(e *entry, sub int) string {
 	id := (e.oid - firstUserOID) / oidsPerTable
 	if sub == 0 {
@@ -277,7 +277,7 @@ func (c *Catalog) TakesWrites(oid uint32) bool {
 	return e != nil && e.oid == oid && e.takesWrites()
 }
 
-// takesWrites tells that SQL writes the rows: those of streams come from there alone.
+// isWritable reports whether SQL writes the relation's rows, as opposed to a stream.
 func (e *entry) takesWrites() bool { return e.temp != nil || e.stored() && e.realtime == nil }
 
 // RelationBytes returns the stored size of a table.

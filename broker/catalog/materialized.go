@@ -8,17 +8,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Defined is a view as its definition has it.
+// ViewDefinition is a parsed view or materialized view.
 type Defined struct {
 	Definition
 	ID   uint32
-	Name string // raw
+	Name string // raw name
 	Stmt *sql.Statement
-	// Catalog knows what the names in Stmt mean.
+	// Catalog resolves the names in Stmt.
 	Catalog plan.Catalog
 }
 
-// Defined returns a view or materialized view, nil if there is none.
+// ViewDefinition returns the view or materialized view with an ID, or nil.
 func (c *Catalog) Defined(id uint32) (*Defined, error) {
 	o := c.snapshot().objects[id]
 	if o == nil || o.Kind != KindView && o.Kind != KindMaterialized {
@@ -31,7 +31,7 @@ func (c *Catalog) Defined(id uint32) (*Defined, error) {
 	return &Defined{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &definedCatalog{c, o.Refs}}, nil
 }
 
-// Rollups returns the materialized views whose aggregations segments of a table keep.
+// Rollups returns the populated materialized views that are pre-aggregated in a table's segments.
 func (c *Catalog) Rollups(table uint32) (out []*Defined) {
 	for id, o := range c.snapshot().objects {
 		if o.Kind != KindMaterialized || o.Rollup != table || o.Empty {
@@ -44,7 +44,7 @@ func (c *Catalog) Rollups(table uint32) (out []*Defined) {
 	return out
 }
 
-// withUsed returns the ids of some tables and objects, and of all that these use.
+// withUsed returns ids and their transitive dependencies.
 func (s *snapshot) withUsed(ids []uint32) []uint32 {
 	ids = slices.Clone(ids)
 	for i := 0; i < len(ids); i++ {
@@ -55,7 +55,8 @@ func (s *snapshot) withUsed(ids []uint32) []uint32 {
 	return ids
 }
 
-// KeyedBelow returns the first table with a key of its own among some relations and all that these use, nil for none.
+// FirstEncrypted returns the first table with its own encryption config among ids and their
+// transitive dependencies, or nil.
 func (c *Catalog) KeyedBelow(ids []uint32) *schema.Table {
 	for _, id := range c.snapshot().withUsed(ids) {
 		k := c.ByID(id)

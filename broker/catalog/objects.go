@@ -34,21 +34,22 @@ const (
 	KindSequence     = "sequence"
 )
 
-// Definition is what the state keeps of a view or a function, as JSON.
+// Definition is the JSON form of a SQL object in the cluster state. The object's kind determines
+// which fields are set.
 type Definition struct {
 	SQL string `json:"sql"` // a SELECT
-	// Columns are those of a view, or of the rows that a function returns.
+	// Columns lists the output columns of a view or table function.
 	Columns []Column `json:"columns,omitempty"`
-	// Named tells that CREATE VIEW names the columns, not the query.
+	// Named is true if CREATE VIEW had a column list.
 	Named bool `json:"named,omitempty"`
 	// Barrier and Invoker are the options security_barrier and security_invoker of a view.
 	Barrier bool `json:"barrier,omitempty"`
 	Invoker bool `json:"invoker,omitempty"`
-	// Refs say what the names in SQL meant when it was written: a rename changes nothing.
+	// Refs binds the names in SQL to object IDs, so that the definition survives renames.
 	Refs []Ref `json:"refs,omitempty"`
 
-	// A materialized view either has its rows in the table Store, or segments of the table
-	// Rollup keep what answers it. Empty tells that it was not filled yet.
+	// A materialized view is either stored in table Store or pre-aggregated in the segments of
+	// table Rollup. Empty is true until it is populated.
 	Store  uint32 `json:"store,omitempty"`
 	Rollup uint32 `json:"rollup,omitempty"`
 	Empty  bool   `json:"empty,omitempty"`
@@ -63,18 +64,19 @@ type Definition struct {
 	Tag  *api.Tag  `json:"tag,omitempty"`
 	Hold *api.Hold `json:"hold,omitempty"`
 
-	// Settings are those that sessions of a role, in a database, begin with; "" stands for all.
+	// Settings holds the session defaults for Role in Database. An empty Role or Database matches
+	// all.
 	Settings map[string]string `json:"settings,omitempty"`
 	Role     string            `json:"role,omitempty"`
 	Database string            `json:"database,omitempty"`
 
-	// Table and Column say what a comment is about: column 0 is the whole.
+	// Table and Column identify the target of a comment. Column 0 means the object itself.
 	Table  uint32 `json:"table,omitempty"`
 	Column uint32 `json:"column,omitempty"`
 	Text   string `json:"text,omitempty"`
 }
 
-// viewOptions returns what stands in WITH (…) of a view.
+// viewOptions returns the WITH options of a view.
 func (d *Definition) viewOptions() (out []string) {
 	if d.Barrier {
 		out = append(out, "security_barrier=true")
@@ -85,43 +87,43 @@ func (d *Definition) viewOptions() (out []string) {
 	return out
 }
 
-// Column is a column or parameter with its type, as SQL writes it.
+// Column is a column or parameter with its SQL type name.
 type Column struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
-	// Default is the expression that a parameter is in calls without it, "" for none.
+	// Default is a parameter's default expression, or "".
 	Default string `json:"default,omitempty"`
 }
 
-// Ref is a name in a definition.
+// Ref binds a name in a definition to the object that it resolved to at creation.
 type Ref struct {
-	Schema string `json:"schema,omitempty"` // "" where none is written
+	Schema string `json:"schema,omitempty"` // "" if unqualified
 	Name   string `json:"name"`
-	// ID is that of the table or object, 0 for a relation of the system.
+	// ID identifies the table or object. It is 0 for a built-in relation.
 	ID uint32 `json:"id,omitempty"`
-	// Half is the type that the name ends with, if it means one half of a table.
+	// Half is set if the name has an _OFFLINE or _REALTIME suffix.
 	Half schema.TableType `json:"half,omitempty"`
-	// Columns are those that a table had, by id.
+	// Columns lists the table's columns at the time of the definition.
 	Columns []RefColumn `json:"columns,omitempty"`
 }
 
-// RefColumn is a column of a table under the name that it had.
+// RefColumn is a column's ID and its name at the time of the definition.
 type RefColumn struct {
 	ID   uint32 `json:"id"`
 	Name string `json:"name"`
 }
 
-// object is an SQLObject that was read.
+// object is a decoded SQLObject.
 type object struct {
 	*pb.SQLObject
 	Definition
 	space, name string
 
-	once     sync.Once // for the fields below
+	once     sync.Once // initializes stmt and parseErr
 	stmt     *sql.Statement
 	parseErr error
 
-	rules sync.Map // of a policy: *plan.RowRule by their texts
+	rules sync.Map // for a policy, caches *plan.RowRule by expression text
 }
 
 func readObject(o *pb.SQLObject) *object {
@@ -130,10 +132,10 @@ func readObject(o *pb.SQLObject) *object {
 	if out.space == "" {
 		out.space = schema.PublicSchema
 	}
-	if o.Kind == KindFunction { // the types of parameters tell functions of one name apart
+	if o.Kind == KindFunction { // the stored name includes the parameter types
 		out.name, _, _ = strings.Cut(out.name, "(")
 	}
-	if o.Kind == access.KindACL { // which the model of privileges reads
+	if o.Kind == access.KindACL { // decoded by package access
 		return out
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
@@ -166,7 +168,7 @@ func columnOf(c Column) plan.OutCol {
 	return plan.OutCol{Name: c.Name, Type: t}
 }
 
-// columnsTable describes columns as a table has them.
+// columnsTable wraps columns in a synthetic table definition.
 func columnsTable(id uint32, name string, cols []plan.OutCol) *schema.Table {
 	s := &schema.Schema{Name: name}
 	for i, c := range cols {
@@ -175,7 +177,7 @@ func columnsTable(id uint32, name string, cols []plan.OutCol) *schema.Table {
 	return &schema.Table{ID: id, Name: name, Type: schema.Offline, Schema: s, Config: &schema.TableConfig{}}
 }
 
-// addObjects adds what SQL knows beside tables.
+// addObjects adds temporary tables and all objects that are not tables.
 func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 	for _, raw := range objects {
 		o := readObject(raw)
@@ -212,8 +214,8 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool { return e.table == nil })
 }
 
-// takeStore takes the table with the rows of a materialized view out of the entries: nobody
-// asks for it by its name.
+// takeStore removes the backing table of a materialized view from the entries, so that SQL cannot
+// name it, and returns it.
 func (s *snapshot) takeStore(id uint32) *schema.Table {
 	i := slices.IndexFunc(s.entries, func(e *entry) bool { return e.oid == tableOID(id) })
 	if i < 0 {
@@ -227,11 +229,11 @@ func (s *snapshot) takeStore(id uint32) *schema.Table {
 
 type commentKey struct{ id, column uint32 }
 
-// space is a schema of SQL.
+// namespace is a SQL schema.
 type space struct {
 	name string
 	oid  uint32
-	id   uint32 // of the object, 0 for one that exists by itself
+	id   uint32 // object ID; 0 for a built-in or implied schema
 }
 
 func (s *snapshot) addSpace(x space) {
@@ -244,7 +246,8 @@ func (s *snapshot) addSpace(x space) {
 	s.spaces = append(s.spaces, x)
 }
 
-// impliedSpace is the schema of a table that was made by other means than SQL.
+// impliedNamespace returns the schema for a table that was created outside SQL, without CREATE
+// SCHEMA.
 func impliedSpace(name string) space {
 	h := fnv.New32a()
 	h.Write([]byte(name))
@@ -269,7 +272,7 @@ func (s *snapshot) spaceName(oid uint32) (string, bool) {
 	return "", false
 }
 
-// view returns a view as the planner takes it.
+// view returns the planner's relation for a view or materialized view.
 func (c *Catalog) view(e *entry) (*plan.Relation, error) {
 	if e.view.Empty || e.view.Store != 0 && e.store == nil {
 		return &plan.Relation{OID: e.oid, Refused: sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", e.name).
@@ -326,13 +329,13 @@ func (c *Catalog) FunctionByID(id uint32) *plan.Function {
 	return nil
 }
 
-// FunctionOf returns a function as the planner takes it; names in stmt mean what c says.
+// FunctionOf converts a function definition for the planner. c resolves the names in stmt.
 func FunctionOf(name string, d *Definition, stmt *sql.Statement, c plan.Catalog) *plan.Function {
 	f := &plan.Function{Name: name, Set: d.Set, Stmt: stmt, Catalog: c}
 	for _, a := range d.Args {
 		arg := plan.FunctionArg{Name: a.Name, Type: columnOf(a).Type}
 		if a.Default != "" {
-			if list, err := sql.Parse("SELECT "+a.Default, false); err == nil { // it was read when the function was made
+			if list, err := sql.Parse("SELECT "+a.Default, false); err == nil { // validated by CREATE FUNCTION
 				arg.Default = &list[0]
 			}
 		}
@@ -345,7 +348,8 @@ func FunctionOf(name string, d *Definition, stmt *sql.Statement, c plan.Catalog)
 	return f
 }
 
-// ObjectID returns the id in the cluster's state of what has an object id in SQL.
+// ObjectID converts a SQL OID to an ID in the cluster state. It returns 0 for OIDs below the user
+// range.
 func ObjectID(oid uint32) uint32 {
 	if oid < firstUserOID {
 		return 0
@@ -353,7 +357,7 @@ func ObjectID(oid uint32) uint32 {
 	return (oid - firstUserOID) / oidsPerTable
 }
 
-// definedCatalog knows what the names in a definition mean.
+// boundCatalog resolves the names in a stored definition through its Refs.
 type definedCatalog struct {
 	c    *Catalog
 	refs []Ref
@@ -386,7 +390,7 @@ func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, 
 	return nil, nil
 }
 
-// half is Half, which need not be written for a type in capitals: no table's name ends so.
+// half returns Half, or derives it from an uppercase suffix, which no table name can end with.
 func (r *Ref) half() schema.TableType {
 	if r.Half != "" {
 		return r.Half
@@ -395,7 +399,7 @@ func (r *Ref) half() schema.TableType {
 	return typ
 }
 
-// referred returns what has an id, which for a table may be that of either half; nil if nothing has.
+// referred returns the entry with an ID, or nil. Both IDs of a hybrid table match.
 func (s *snapshot) referred(id uint32) *entry {
 	if e := s.byOID[tableOID(id)]; e != nil {
 		return e
@@ -403,8 +407,7 @@ func (s *snapshot) referred(id uint32) *entry {
 	return s.byHalf[id]
 }
 
-// columnsOf returns the columns under the names that the definition knows, nil where these
-// are all that the table has today.
+// columnsOf returns the columns as of the definition, or nil if the table's columns are unchanged.
 func (r *Ref) columnsOf(now *schema.Schema) []plan.KnownColumn {
 	same := len(now.Fields) == len(r.Columns)
 	var out []plan.KnownColumn

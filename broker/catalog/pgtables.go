@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// tableRelations make the rows of the relations that follow from the tables
-// alone. A relation that is neither here nor in liveRelations is empty.
+// tableRelations holds the builders of relations that depend only on definitions. A relation that
+// is neither here nor in liveRelations is empty.
 var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,
@@ -73,7 +73,7 @@ func namespaceRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	for _, x := range s.spaces {
 		model := s.people().model
 		acl, _ := model.ACL(model.Schema(x.name))
-		if x.oid == oidPublic && acl.Owner == "" { // as PostgreSQL makes it, or pg_dump writes down the difference
+		if x.oid == oidPublic && acl.Owner == "" { // match PostgreSQL's default, or pg_dump emits the difference
 			r.add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, fn.QuoteIdent))
 			continue
 		}
@@ -91,7 +91,7 @@ type classRow struct {
 	hasIndex           bool
 	options            any // WITH (…), nil for none
 	checks             int
-	empty              bool // a materialized view that was not filled yet
+	empty              bool // unpopulated materialized view
 	rules, triggers    bool
 	acl                access.ACL
 }
@@ -209,7 +209,7 @@ func notNull(e *entry, f *schema.Field) bool {
 	return false
 }
 
-// physical is what pg_attribute says of a type beside its id.
+// physical holds the storage attributes of a type for pg_attribute.
 type physical struct {
 	length, dims   int
 	byVal          bool
@@ -275,7 +275,8 @@ func constraintRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	})
 }
 
-// commented has the catalogs of objects that have comments beside relations.
+// commented maps the other kinds of objects that take comments, besides relations, to their
+// catalog's OID.
 var commented = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
 
 func descriptionRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
@@ -332,7 +333,7 @@ func tablespaceRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"spcowner": oidOwner})
 }
 
-// maintenanceDatabase is the name by which tools connect that know no other.
+// maintenanceDatabase is the database that tools connect to by default.
 const maintenanceDatabase = "postgres"
 
 func databaseRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {

@@ -37,8 +37,7 @@ func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	})
 }
 
-// rowTypes returns what the types of tables' rows, and of arrays over them, have from
-// record and record[].
+// rowTypes returns pg_type templates for the row types of tables and for their array types.
 func rowTypes() (row, array fn.PGType) {
 	for _, t := range fn.PGTypes() {
 		switch t.Name {

@@ -68,7 +68,7 @@ func applicableRoleRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, 
 	return r.done(nil), nil
 }
 
-// aclOf returns the ACL of a relation, which is empty for one that cannot have any.
+// aclOf returns the ACL of a relation. It is empty for a temporary one.
 func (s *snapshot) aclOf(e *entry) (acl access.ACL) {
 	if o, ok := e.protected(); ok {
 		acl, _ = s.people().model.ACL(o)
@@ -76,7 +76,8 @@ func (s *snapshot) aclOf(e *entry) (acl access.ACL) {
 	return acl
 }
 
-// items shows the grants on an object or its column as an array of aclitem, NULL where nothing differs from how it began.
+// aclItems returns the grants on an object or column as aclitem[], or NULL for the default
+// privileges.
 func (s *snapshot) items(acl *access.ACL, kind access.Kind, column uint32) any {
 	if !slices.ContainsFunc(acl.Grants, func(g access.Grant) bool { return g.Column == column }) && (column != 0 || acl.Waived == 0) {
 		return nil
@@ -84,11 +85,10 @@ func (s *snapshot) items(acl *access.ACL, kind access.Kind, column uint32) any {
 	return append([]string{}, acl.Items(kind, column, s.people().admin, fn.QuoteIdent)...)
 }
 
-// ownerOID returns the object id of the owner that an ACL has.
 func (s *snapshot) ownerOID(acl *access.ACL) uint32 { return cmp.Or(s.roleOID(acl.Owner), oidOwner) }
 
-// eachGrant calls f for each privilege of some that is granted on a relation, or on a column of it too. Those of the system
-// may be read by everybody.
+// eachGrant calls f for each privilege in some that is granted on the relation or on the given
+// column. A nil e is a built-in relation, which PUBLIC may read.
 func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f func(grantor, grantee, privilege, grantable string)) {
 	acl := access.ACL{Grants: []access.Grant{{Role: access.Public, Privileges: access.Select}}}
 	if e != nil {
@@ -153,7 +153,8 @@ func defaultACLRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(nil)
 }
 
-// eachPolicy calls f for the masks, or else for the other policies, with their tables.
+// eachPolicy calls f for each column mask if masks is true, and otherwise for each row-level
+// security policy.
 func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
 	for _, p := range s.people().model.Policies(0) {
 		if e := s.byOID[tableOID(p.Table)]; e != nil && (p.Mask != nil) == masks {
@@ -195,7 +196,7 @@ func policiesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 func maskRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "shows")
 	s.eachPolicy(true, func(e *entry, p *access.Policy) {
-		var name any // of a column that only the table's past has
+		var name any // NULL for a dropped column
 		if i := e.table.Schema.IndexID(p.Mask.Column); i >= 0 {
 			name = e.table.Schema.Fields[i].Name
 		}
@@ -204,14 +205,15 @@ func maskRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(nil)
 }
 
-// forEverybody are the relations of the schema system that tell nothing of tables' rows, the cluster, or other people.
+// publicSystemTables lists the system tables that need no privilege.
 var forEverybody = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
-// withValues are those that show values of rows.
+// withValues lists the system tables that expose row values.
 var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
 
-// shownRows returns those rows of a relation of the schema system that a session may see. Figures of a table are for who
-// monitors it or may read all of it, values only for the latter; what is about no table is for who monitors the cluster.
+// visibleRows filters a system table by privilege. A table's statistics require MONITOR or
+// unrestricted read access, and its values require the latter. Rows that belong to no table require
+// MONITOR on the database.
 func (c *Catalog) shownRows(rights *access.Rights, d *relDef, rows *column.Batch) *column.Batch {
 	col, ofTables := d.index["table_name"]
 	if d.name == "commits" && !rights.Can(access.Monitor) {
@@ -233,24 +235,25 @@ func (c *Catalog) shownRows(rights *access.Rights, d *relDef, rows *column.Batch
 	})
 }
 
-// SeesFigures tells whether a session may learn how large a relation is.
+// SeesFigures reports whether a session may see the size of a relation.
 func (c *Catalog) SeesFigures(rights *access.Rights, oid uint32) bool {
 	o, ok := c.Protected(oid)
 	return !ok || rights == nil || rights.SeesFigures(o) && !c.madeOfHidden(rights, oid)
 }
 
-// madeOfHidden tells that a relation is a materialized view whose size would tell of rows that a session does not see.
+// hasHiddenSource reports whether a relation is a materialized view whose size would leak
+// information about hidden rows.
 func (c *Catalog) madeOfHidden(rights *access.Rights, oid uint32) bool {
-	from, _, _ := c.MadeOf(oid) // the error is that of its query
+	from, _, _ := c.MadeOf(oid) // the error concerns only the query
 	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.SeesFigures(o) })
 }
 
-// holdsHidden is madeOfHidden for the table that has the rows of the view.
+// storesHiddenRows is hasHiddenSource for the view's backing table.
 func (c *Catalog) holdsHidden(rights *access.Rights, raw string) bool {
 	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.madeOfHidden(rights, e.oid) })
 }
 
-// readsAny tells whether one of a list of tables may be read.
+// readsAny reports whether the session may read at least one of the named tables.
 func (c *Catalog) readsAny(rights *access.Rights, names *column.Vector) bool {
 	for i := 0; names != nil && i < names.N; i++ {
 		if o, ok := c.snapshot().exact[string(names.Bytes(i))].protected(); ok && rights.OnAnyColumn(o).Has(access.Select) {

@@ -20,8 +20,8 @@ import (
 const (
 	// firstOperatorOID numbers the operators.
 	firstOperatorOID = 100_000
-	// firstCastOID numbers the casts. pg_dump takes those from firstUserOID on for casts of
-	// users, of which there are none.
+	// firstCastOID numbers the casts. They stay below firstUserOID, or pg_dump would treat them as
+	// user-defined.
 	firstCastOID = 10_000
 )
 
@@ -45,8 +45,8 @@ type procTable struct {
 	byOID  map[uint32]string
 }
 
-// procs lists the functions: those that read and print types, with
-// PostgreSQL's object ids, then those of the query engine.
+// procs lists the built-in functions: type I/O functions with PostgreSQL's OIDs, then the query
+// engine's functions.
 var procs = sync.OnceValue(func() *procTable {
 	p := &procTable{byName: map[string]uint32{}, byOID: map[uint32]string{}}
 	for _, t := range fn.PGTypes() {
@@ -112,8 +112,7 @@ func (p *procTable) find(oid uint32) *proc {
 	return p.sorted[i]
 }
 
-// idOf makes the object id of a function of what it is called and takes, so that it is the
-// same in every release.
+// idOf hashes a function's signature to an OID, so that the OID is stable across releases.
 func (p *procTable) idOf(name string, args []schema.Type) uint32 {
 	h := fnv.New32a()
 	fmt.Fprint(h, name, args)
@@ -219,8 +218,7 @@ func operatorRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	})
 }
 
-// viaText tells the conversions between texts and other types that are their reading and
-// printing: PostgreSQL does not list them.
+// viaText reports whether a cast is an I/O conversion, which PostgreSQL does not list in pg_cast.
 func viaText(from, to schema.Type) bool {
 	if from.IsText() == to.IsText() {
 		return false

@@ -24,7 +24,7 @@ var relationList string
 //go:embed data/system.txt
 var systemList string
 
-// Object ids of schemas and of what PostgreSQL fixes.
+// Fixed OIDs of schemas and built-in objects.
 const (
 	oidPgCatalog         = 11
 	oidPgToast           = 99
@@ -35,13 +35,13 @@ const (
 	oidHeap              = 2
 	oidBtree             = 403
 	oidHash              = 405
-	oidMaintenance       = 5     // the database postgres, a second name of the only one
-	oidDatabase          = 16384 // clients take smaller ones for the system's
+	oidMaintenance       = 5     // database postgres, an alias of the only database
+	oidDatabase          = 16384 // clients treat lower OIDs as system databases
 	oidPgClass           = 1259
 	oidPgProc            = 1255
 	oidPgNamespace       = 2615
-	firstVirtualOID      = 13100 // of relations without one of PostgreSQL's
-	firstRowTypeOID      = 15000 // of the types of their rows, each with that of arrays behind it
+	firstVirtualOID      = 13100 // built-in relations without a PostgreSQL OID
+	firstRowTypeOID      = 15000 // built-in row types, each followed by its array type
 	firstUserOID         = 16384
 )
 
@@ -50,14 +50,14 @@ type relDef struct {
 	schema  string
 	name    string
 	oid     uint32
-	rowType uint32 // that of arrays over it is the next, as schema.RowOf has it
+	rowType uint32 // the array type is rowType+1, as in schema.RowOf
 	kind    string // r or v
 	cols    []plan.OutCol
 	index   map[string]int // column by name
-	skip    []bool         // columns that nobody reads; nil for none
+	skip    []bool         // columns that the query does not read; may be nil
 }
 
-// only is the same relation where some columns alone are read.
+// only returns a copy of d that skips all columns except need.
 func (d *relDef) only(need []int) *relDef {
 	part := *d
 	part.skip = make([]bool, len(d.cols))
@@ -82,7 +82,7 @@ var relDefs = sync.OnceValue(func() []*relDef {
 	return out
 })
 
-// rowTypeDef returns the relation whose rows have a type, or arrays over them; nil for none.
+// rowTypeDef returns the built-in relation whose row type or array type is oid, or nil.
 func rowTypeDef(oid uint32) *relDef {
 	if i := (int(oid) - firstRowTypeOID) / 2; oid >= firstRowTypeOID && i < len(relDefs()) {
 		return relDefs()[i]
@@ -123,10 +123,10 @@ func columnType(name string) schema.Type {
 	if _, ok := fn.NamedType(name); !ok && name != "_pg_statistic" {
 		panic("catalog: unknown column type " + name)
 	}
-	return schema.Text // types without values here, of relations without rows
+	return schema.Text // unsupported types occur only in empty relations
 }
 
-// schemas are the schemas that exist, with their object ids.
+// schemas lists the built-in schemas.
 var schemas = []space{
 	{name: "pg_catalog", oid: oidPgCatalog}, {name: "public", oid: oidPublic}, {name: "information_schema", oid: oidInformationSchema},
 	{name: "system", oid: oidSystem}, {name: "pg_toast", oid: oidPgToast},

@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// SettingsOf returns the settings that sessions of a user begin with: later ones take the place
-// of those before.
+// SettingsOf returns a user's session defaults in increasing order of precedence.
 func (c *Catalog) SettingsOf(user string) (out []map[string]string) {
 	list := c.snapshot().settings
 	if len(list) == 0 {

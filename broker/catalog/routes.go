@@ -7,15 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Route is what a broker thinks of a server that it asks.
+// Route is a broker's view of one server's health and latency.
 type Route struct {
 	Server string
 	State  string    // GOOD, LEAVING, SLOW, STARTING, SILENT
-	Since  time.Time // of the state; zero means that it always was so
-	// Running counts parts of queries under way, Asked all that ended, Failed those that
-	// the server could not answer, Outrun those that another replica answered first.
+	Since  time.Time // last state change, or zero
+	// Running counts requests in flight and Asked completed ones. Failed counts errors, and Outrun
+	// requests that lost to a hedged request.
 	Running, Asked, Failed, Outrun int64
-	// Pace is how long parts take compared with others of their kind: 1 is usual.
+	// Pace is the latency relative to similar requests; 1 is typical.
 	Pace      float64
 	P50, P99  time.Duration
 	LastError string

@@ -12,7 +12,7 @@ import (
 type rowset struct {
 	def   *relDef
 	batch column.Batch
-	vary  []*column.Vector // nil for a column that nobody reads
+	vary  []*column.Vector // nil for a skipped column
 }
 
 // newRowset begins the rows of a relation whose named columns vary.
@@ -44,8 +44,7 @@ func (r *rowset) add(vals ...any) {
 	r.batch.N++
 }
 
-// done gives the rows; the other columns have the given values, NULL where
-// there is none.
+// done returns the batch. The remaining columns are filled from constants, or with NULL.
 func (r *rowset) done(constants map[string]any) *column.Batch {
 	for i, v := range r.batch.Cols {
 		if v != nil {
@@ -57,10 +56,9 @@ func (r *rowset) done(constants map[string]any) *column.Batch {
 	return &r.batch
 }
 
-// empty gives no rows.
 func empty(def *relDef) *column.Batch { return newRowset(def).done(nil) }
 
-// valueOf makes a value of a Go value; nil is NULL.
+// valueOf converts a Go value to type t. nil becomes NULL.
 func valueOf(t schema.Type, x any) column.Value {
 	v := column.Value{Type: t}
 	switch x := x.(type) {
@@ -105,7 +103,7 @@ func valueOf(t schema.Type, x any) column.Value {
 	return v
 }
 
-// number puts a whole number where the type keeps it.
+// number converts an integer to type t.
 func number(t schema.Type, x int64) column.Value {
 	switch t.Kind() {
 	case schema.KindFloat32, schema.KindFloat64:

@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// What tables say of rows that SQL writes: defaults and CHECK constraints.
+// This file presents defaults, CHECK constraints and other stored expressions to clients.
 
-// defaultOf returns the DEFAULT of a column as SQL has it, nil for none. Identity columns have
-// none to show, and the defaults of Pinot's documents stand for NULL.
+// defaultOf returns a column's DEFAULT as SQL, or nil. It omits identity columns, and Pinot's
+// default null values, which only substitute for NULL.
 func defaultOf(e *entry, f *schema.Field) any {
 	switch {
 	case f.Identity != "" && !ddl.Generated(f):
@@ -51,7 +51,7 @@ func yesNo(yes bool) string {
 
 func itoa64(n int64) string { return strconv.FormatInt(n, 10) }
 
-// The object ids of defaults and checks follow from those of the table.
+// The OIDs of defaults and CHECK constraints are derived from the table's ID.
 const (
 	firstDefaultOID = 4 << ruleBits
 	firstCheckOID   = 5 << ruleBits
@@ -79,7 +79,7 @@ func (c *Catalog) check(oid uint32) *schema.Check {
 	return &e.table.Schema.Checks[oid&0xff]
 }
 
-// checkColumns returns the numbers of the columns that a constraint is about.
+// checkColumns returns the attribute numbers that a CHECK constraint references.
 func checkColumns(e *entry, c *schema.Check) []int16 {
 	out := []int16{}
 	for _, i := range plan.ReferencedFields(e.table.Schema, c.Expression) {

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Sequence is what the state keeps of a sequence, as JSON. Its numbers are counted from Last.
+// Sequence is the JSON form of a sequence in the cluster state. Values are allocated as offsets
+// from Last.
 type Sequence struct {
 	Type      string `json:"type"`
 	Start     int64  `json:"start"`
@@ -24,17 +25,17 @@ type Sequence struct {
 	Max       int64  `json:"max"`
 	Cache     int64  `json:"cache"`
 	Cycle     bool   `json:"cycle,omitempty"`
-	// Last was given out if Called, else it is the first number. Set counts how often setval or
-	// RESTART chose it: the numbers drawn before are then void.
+	// Last has already been returned if Called, and is otherwise the first value. Set counts setval
+	// and RESTART operations, each of which invalidates earlier allocations.
 	Last   int64  `json:"last"`
 	Called bool   `json:"called,omitempty"`
 	Set    uint32 `json:"set,omitempty"`
-	// Table and Column are what the sequence goes with; 0 for nothing.
+	// Table and Column identify the owning column, or are 0.
 	Table  uint32 `json:"table,omitempty"`
 	Column uint32 `json:"column,omitempty"`
 }
 
-// Value returns number n of the sequence, counted from 0; ok is false behind its end.
+// Value returns the value at the zero-based offset n. ok is false if the sequence is exhausted.
 func (q *Sequence) Value(n uint64) (v int64, ok bool) {
 	if !q.Called {
 		if n == 0 {
@@ -42,7 +43,7 @@ func (q *Sequence) Value(n uint64) (v int64, ok bool) {
 		}
 		n--
 	}
-	left := q.steps(q.Last) // numbers behind Last
+	left := q.steps(q.Last) // values remaining after Last
 	if n < left {
 		return q.Last + int64(n+1)*q.Increment, true
 	}
@@ -59,7 +60,7 @@ func (q *Sequence) Value(n uint64) (v int64, ok bool) {
 	return first + int64(n-left)*q.Increment, true
 }
 
-// steps returns how many numbers follow one before the end.
+// steps returns how many values remain after from.
 func (q *Sequence) steps(from int64) uint64 {
 	if q.Increment > 0 {
 		return (uint64(q.Max) - uint64(from)) / uint64(q.Increment)
@@ -67,10 +68,10 @@ func (q *Sequence) steps(from int64) uint64 {
 	return (uint64(from) - uint64(q.Min)) / uint64(-q.Increment)
 }
 
-// Few is how many numbers a broker may take without wasting a sequence that has not many.
+// MaxPrefetch returns how many values a broker may preallocate without exhausting a short sequence.
 func (q *Sequence) Few() uint64 { return q.steps(q.Last)/1024 + 1 }
 
-// LastOf returns what a sequence shows of itself once n numbers were drawn.
+// LastOf returns last_value and is_called after n values have been allocated.
 func (q *Sequence) LastOf(n uint64) (last int64, called bool) {
 	if n == 0 {
 		return q.Last, q.Called
@@ -85,7 +86,7 @@ func (q *Sequence) LastOf(n uint64) (last int64, called bool) {
 	return v, true
 }
 
-// KnownSequence is a sequence with its definition.
+// ResolvedSequence is a sequence with its SQL object.
 type KnownSequence struct {
 	*Sequence
 	Object *pb.SQLObject
@@ -99,7 +100,7 @@ func (c *Catalog) Sequence(oid uint32) *KnownSequence {
 	return nil
 }
 
-// SequenceOf returns the object id of the sequence that numbers a column, 0 for none.
+// SequenceOf returns the OID of the sequence that a column owns, or 0.
 func (c *Catalog) SequenceOf(table, column uint32) uint32 {
 	for _, e := range c.snapshot().entries {
 		if e.seq != nil && e.seq.Sequence.Table == table && e.seq.Sequence.Column == column {
@@ -146,7 +147,7 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, err
 			continue
 		}
 		last, called, err := fn.SequenceState(ctx, e.oid)
-		if err != nil && sqlerr.Code(err) != sqlerr.InsufficientPrivilege { // who may not read it sees NULL
+		if err != nil && sqlerr.Code(err) != sqlerr.InsufficientPrivilege { // last_value is NULL without the privilege
 			return nil, err
 		}
 		var shown any

@@ -12,23 +12,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// entry is a table as SQL names it: one name for both halves of a hybrid table.
+// entry is a user relation. The OFFLINE and REALTIME tables of a hybrid table share one entry.
 type entry struct {
-	space    string        // its schema
-	name     string        // in the schema
-	view     *object       // of a view; table has its columns
+	space    string        // schema name
+	name     string        // unqualified
+	view     *object       // set for a view; table has its columns
 	temp     *plan.Virtual // a temporary table of the session; table has its columns
-	seq      *object       // of a sequence
-	store    *schema.Table // has the rows of a materialized view, nil without
-	table    *schema.Table // the half that the columns are taken from
+	seq      *object       // set for a sequence
+	store    *schema.Table // backing table of a materialized view, or nil
+	table    *schema.Table // defines the columns
 	realtime *schema.Table // nil when there is none
 	offline  *schema.Table
 	oid      uint32
-	indexes  []*index // that of the primary key first
+	indexes  []*index // sorted by OID
 }
 
-// The object ids of a table are 8 apart: the table, the index of its primary
-// key, the constraint, the type of its rows, that of arrays over them, the rule of a view.
+// oidsPerTable is the number of OIDs reserved per table. In order, they identify the table, its
+// primary key's index and constraint, its row type, the array type, and a view's rule.
 const oidsPerTable = 8
 
 func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
@@ -36,10 +36,10 @@ func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
 func (e *entry) indexOID() uint32      { return e.oid + 1 }
 func (e *entry) constraintOID() uint32 { return e.oid + 2 }
 func (e *entry) rowTypeOID() uint32    { return e.oid + 3 }
-func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as schema.RowOf has it
+func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as in schema.RowOf
 func (e *entry) ruleOID() uint32       { return e.oid + 5 }
 
-// keyed reports whether the table has a primary key to show: one that holds.
+// hasPrimaryKey reports whether the table has an enforced primary key.
 func (e *entry) keyed() bool { return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.KeyHolds() }
 
 // keyColumns returns the column numbers of the primary key.
@@ -51,17 +51,16 @@ func (e *entry) keyColumns() []int16 {
 	return out
 }
 
-// snapshot is the catalog for one set of tables. It is immutable but for the
-// rows that it keeps once they are made.
+// snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {
 	version uint64
-	entries []*entry // by name
+	entries []*entry // sorted by name
 	exact   map[string]*entry
 	folded  map[string][]*entry   // by lower-case name
 	byOID   map[uint32]*entry     // by the ids of the table, its primary key and that key's index
-	byHalf  map[uint32]*entry     // hybrid tables by the ids of their halves
+	byHalf  map[uint32]*entry     // hybrid tables by OFFLINE and REALTIME table ID
 	indexed map[uint32]*entry     // by the ids of other indexes
-	refers  map[string][]Referrer // foreign keys, by what they refer to
+	refers  map[string][]Referrer // foreign keys by referenced table
 
 	spaces    []space
 	objects   map[uint32]*object
@@ -70,12 +69,12 @@ type snapshot struct {
 	settings  map[string]*object // by role@database
 
 	people func() *people
-	defs   []*relDef                  // the system's relations
+	defs   []*relDef                  // built-in relations
 	names  func() map[string][]*entry // tables by their names and those of their indexes
 
 	mu   sync.Mutex // guards the fields below
 	rows map[*relDef]*column.Batch
-	keys map[schema.Type]*column.Vector // all names
+	keys map[schema.Type]*column.Vector // cache for allNames
 }
 
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {
@@ -135,7 +134,7 @@ func (s *snapshot) addEntry(raw string, e *entry) {
 	s.addSpace(impliedSpace(e.space))
 }
 
-// shown is the name by which the entry is found without a search path.
+// displayName returns the name, qualified unless the schema is public.
 func (e *entry) shown() string {
 	if e.space == schema.PublicSchema {
 		return e.name
@@ -143,7 +142,7 @@ func (e *entry) shown() string {
 	return e.space + "." + e.name
 }
 
-// stored tells that the entry is a table of the cluster.
+// isTable reports whether the entry is a permanent table.
 func (e *entry) stored() bool { return e.view == nil && e.temp == nil && e.seq == nil }
 
 // sequence returns the definition of a sequence, nil for anything else.
@@ -154,10 +153,9 @@ func (e *entry) sequence() *Sequence {
 	return e.seq.Sequence
 }
 
-// materialized tells that the entry is a materialized view.
 func (e *entry) materialized() bool { return e.view != nil && e.view.Kind == KindMaterialized }
 
-// holder is the raw name of the table that has the rows, "" for none.
+// storageTable returns the raw name of the table that stores the rows, or "".
 func (e *entry) holder() string {
 	switch {
 	case e.stored():
@@ -182,7 +180,7 @@ func (e *entry) kind() string {
 	return "r"
 }
 
-// relation is what the name of the entry reads.
+// relation returns the planner's relation for a table.
 func (e *entry) relation() *plan.Relation {
 	r := &plan.Relation{Table: e.table, OID: e.oid, RowType: e.rowTypeOID()}
 	if e.realtime != nil {
@@ -191,7 +189,7 @@ func (e *entry) relation() *plan.Relation {
 	return r
 }
 
-// half is what the name of the entry reads with a type at its end, nil if it has no such half.
+// half returns only the OFFLINE or REALTIME table of e, or nil if it does not exist.
 func (e *entry) half(typ schema.TableType) *plan.Relation {
 	t := e.realtime
 	if typ == schema.Offline {
@@ -240,7 +238,7 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 	return nil
 }
 
-// cached returns the rows of a relation, made at most once.
+// cached returns the rows of a relation, and builds them on first use.
 func (s *snapshot) cached(d *relDef, build func() *column.Batch) *column.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,7 +1,6 @@
-// Package catalog answers pg_catalog, information_schema and the system schema
-// as virtual relations that the ordinary query engine reads, and resolves the
-// names of tables. It knows tables and PostgreSQL's catalogs; where tables,
-// segments and running queries come from is the business of Source.
+// Package catalog resolves SQL names for the planner and implements pg_catalog, information_schema
+// and the system schema as virtual relations, which the ordinary query engine reads. All cluster
+// metadata and runtime state comes from a Source.
 package catalog
 
 import (
@@ -14,48 +13,49 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Source is what the catalog shows. Implementations are safe for concurrent
-// use; what they return is not changed afterwards.
+// Source supplies the catalog's data. Implementations must be safe for concurrent use and must not
+// modify values after returning them.
 type Source interface {
 	// Tables returns the tables as the broker knows them and a version that
 	// changes whenever they do. Both halves of a hybrid table are listed.
 	Tables() (tables []*schema.Table, version uint64)
-	// Objects returns what SQL knows beside tables, and the temporary tables of a session;
-	// the version that Tables returns is theirs, too.
+	// Objects returns the SQL objects other than tables, and the session's temporary tables. The
+	// version from Tables covers both.
 	Objects() ([]*pb.SQLObject, []*plan.Virtual)
-	// Missing is called for a name that no table has. It waits, for a short time, until
-	// all is known here that the cluster knew, and returns an error that names those who
-	// answer for the table if others do.
+	// Missing is called for an unknown table name. It waits briefly for the broker to catch up with
+	// the controllers. If the table belongs to another tenant, it returns an error that names that
+	// tenant's brokers.
 	Missing(ctx context.Context, name string) error
-	// Broker is the id of this broker: what runs, and what it cost, is told by each.
+	// Broker returns this broker's ID, which labels per-broker rows such as running queries.
 	Broker() string
 	// Database is the name of the database.
 	Database() string
-	// Users lists the roles; the version that Tables returns is theirs, too.
+	// Users lists the roles. The version from Tables covers them.
 	Users() []*pb.User
 	// Instances lists the processes of the cluster.
 	Instances() []Instance
 	// Segments lists the segments with their desired replicas.
 	Segments() []Segment
-	// Keys lists what each table has of each key that it is encrypted with.
+	// Keys lists the encryption keys of each table.
 	Keys() []Key
-	// Observe returns what the controllers last heard of the instances.
+	// Observe returns the instances' status from their latest heartbeats.
 	Observe(ctx context.Context) Observation
-	// QueryStats lists what statements cost by their shape, at this broker.
+	// QueryStats lists this broker's statistics per statement fingerprint.
 	QueryStats() []QueryStat
 	// Routes lists the servers as this broker has seen them.
 	Routes() []Route
 	// Jobs lists the cluster's long-running work, the newest first.
 	Jobs() []Job
-	// Commits lists those of temporal tables, the first one first.
+	// Commits lists the commits of temporal tables, oldest first.
 	Commits(ctx context.Context) ([]Commit, error)
-	// Erasures returns the commits after one by which ERASE took rows from a table, 0 for all tables, rising.
+	// Erasures returns, in ascending order, the ERASE commits on a table that follow commit after.
+	// Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
-	// Lineage tells what segments and states of temporal tables were made of.
+	// Lineage lists the origin of the segments of temporal tables.
 	Lineage() []Descent
-	// Usage asks the controllers what tables have used.
+	// Usage fetches metered table usage from the controllers.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
-	// Standings lists what is left of each quota at this broker.
+	// Standings lists the remaining balance of each quota at this broker.
 	Standings() []resource.Standing
 	// Audit asks the controllers for a page of the audit log.
 	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
@@ -63,23 +63,23 @@ type Source interface {
 	Gaps() []Gap
 	// Queries lists the running queries of this broker.
 	Queries() []Query
-	// Sessions lists those of all brokers, also idle ones.
+	// Sessions lists the sessions of all brokers, including idle ones.
 	Sessions(ctx context.Context) []Session
-	// Rules are those about statements: which are blocked, and their lanes.
+	// Rules returns the rules that block statements or assign them to workload classes.
 	Rules() *resource.Rules
-	// Control is what operators have set.
+	// Control returns the configuration set by operators.
 	Control() Control
 	// Settings lists the session settings with their defaults.
 	Settings() []Setting
 	// Consumers asks the servers for the state of their consuming partitions.
 	Consumers(ctx context.Context) ([]Consumer, error)
-	// RemoteReads asks the servers for what they read from the deep store.
+	// RemoteReads fetches the servers' statistics on deep store reads.
 	RemoteReads(ctx context.Context) []RemoteReads
-	// IngestionErrors asks the servers for records that were refused.
+	// IngestionErrors fetches rejected records from the servers.
 	IngestionErrors(ctx context.Context) ([]IngestionError, error)
 	// IngestionMismatches lists columns without values and record fields without columns.
 	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
-	// StreamReads asks the servers what they have read of streams that charge for it.
+	// StreamReads fetches the servers' statistics on streams that bill for reads.
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }
 
@@ -94,26 +94,23 @@ type Instance struct {
 	Tags     []string
 	Version  string
 	Started  time.Time // zero means unknown
-	// Processor is the name of its processor, Kernels the vector instructions that
-	// its loops use; "" means unknown.
+	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
 }
 
-// Observation is what the leader of the controllers knows of each instance.
+// Observation is the controller leader's status of each instance, by instance ID.
 type Observation map[string]InstanceReport
 
-// InstanceReport is the latest report of an instance. The zero value is that of one
-// of which nothing is known.
+// InstanceReport is the latest status of an instance. The zero value means unknown.
 type InstanceReport struct {
-	// State is ALIVE, DRAINING, SILENT when nothing was heard for a lease, UNKNOWN or
-	// "" when the leader cannot tell.
+	// State is ALIVE, DRAINING, SILENT (no heartbeat for a lease period), or UNKNOWN or "".
 	State string
 	Seen  time.Time // zero means unknown
-	// Segments are those that a server has, by name.
+	// Segments holds a server's replicas by segment name.
 	Segments map[string]SegmentReport
 }
 
-// SegmentReport is a copy of a segment as its server reports it.
+// SegmentReport is a segment replica as its server reports it.
 type SegmentReport struct {
 	State       string // ONLINE, CONSUMING, LOADING, …
 	Rows, Bytes int64
@@ -122,13 +119,13 @@ type SegmentReport struct {
 	Error      string
 }
 
-// known tells whether the leader can tell how an instance does.
+// known reports whether the leader knows the instance's state.
 func (r *InstanceReport) known() bool { return r.State != "" && r.State != "UNKNOWN" }
 
-// answers tells whether an instance is there, as far as is known.
+// responsive reports whether the instance is known to send heartbeats.
 func (r *InstanceReport) answers() bool { return r.known() && r.State != "SILENT" }
 
-// QueryStat is what statements of one shape cost.
+// QueryStat holds the statistics of one statement fingerprint.
 type QueryStat struct {
 	Shape                       string
 	Calls, Errors, Rows, Values int64
@@ -152,31 +149,32 @@ type Segment struct {
 	End       string // offset after the last, "" while consuming
 	Created   time.Time
 	URI       string
-	// Encryption and KMSKey say how S3 encrypted it by the table's config, "" where that says nothing.
+	// Encryption and KMSKey are the S3 server-side encryption settings from the table config, or
+	// "".
 	Encryption, KMSKey string
-	Warnings           []string // about the times of its rows
-	Servers            []string // that should have it
-	Tier               string   // that it belongs to, "" for none
-	Remote             bool     // the tier has it read from the deep store
+	Warnings           []string // problems with row timestamps
+	Servers            []string // assigned replicas
+	Tier               string   // "" if none
+	Remote             bool     // queries read it from the deep store
 }
 
-// RemoteReads is what one server has of a table's segments that it reads from the deep store, and
-// what they have cost since its start.
+// RemoteReads holds one server's statistics, since startup, on the segments of a table that it
+// reads from the deep store.
 type RemoteReads struct {
-	Table, Instance string // the table with its type
+	Table, Instance string // Table includes the type suffix
 	Segments, Bytes int64
-	// InMemory and OnDisk are the bytes that the block cache has of them.
+	// InMemory and OnDisk are the bytes in the block cache.
 	InMemory, OnDisk   int64
 	Requests, Failures int64
 	// Fetched, FromDisk and FromMemory are the bytes that queries got from each place.
 	Fetched, FromDisk, FromMemory int64
-	Error                         string // of the last query that could not read them
+	Error                         string // last read error
 }
 
-// visible tells whether queries see the segment.
+// visible reports whether queries see the segment.
 func (s *Segment) visible() bool { return s.State != "STAGED" && s.State != "RETIRED" }
 
-// StreamRead is what one server has read of one stream.
+// StreamRead holds one server's read statistics for one stream.
 type StreamRead struct {
 	Instance, Stream, Billing, Consumer, Note string
 	Since                                     time.Time
@@ -200,7 +198,7 @@ type Consumer struct {
 	Rows      int64
 	Error     string
 	Since     time.Time // zero means unknown
-	Heard     time.Time // when the stream last answered; zero means unknown
+	Heard     time.Time // last response from the stream; zero if unknown
 }
 
 // Gap is a range of a stream that was lost before it was consumed.
@@ -221,7 +219,7 @@ type IngestionMismatch struct {
 	Since             time.Time
 }
 
-// IngestionError is a record that was refused.
+// IngestionError is a rejected record.
 type IngestionError struct {
 	Table     string
 	Partition int32
@@ -263,13 +261,13 @@ type Setting struct {
 	// Type is bool, string, integer, real or enum.
 	Type        string
 	Description string
-	// Context is user for what a session may change, internal for what nobody may.
+	// Context is "user" if a session may change the setting, and "internal" if it is read-only.
 	Context string
 	Enum    []string
-	// Least and Most bound a number; "" without.
+	// Min and Max bound a numeric setting; "" if unbounded.
 	Least, Most string
-	// Base returns a value in the form of pg_settings, which has numbers without their
-	// unit; nil where that is the same.
+	// Base converts a value to the unitless form of pg_settings. It is nil if no conversion is
+	// needed.
 	Base func(shown string) string
 }
 

@@ -40,7 +40,7 @@ func systemTables(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error)
 	return r.done(nil), nil
 }
 
-// quotaOf is NULL without a bound.
+// quotaOf maps 0 (unlimited) to NULL.
 func quotaOf[N int64 | float64](n N) any {
 	if n == 0 {
 		return nil
@@ -72,8 +72,8 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 	return r.done(nil), nil
 }
 
-// serving returns how many copies of a segment answer queries, NULL when that is
-// not known, and what their servers say is wrong.
+// serving returns the number of queryable replicas of a segment, or NULL if unknown, and the
+// replicas' errors.
 func (o Observation) serving(s *Segment) (online any, errs []string) {
 	errs = []string{}
 	n, known := 0, true

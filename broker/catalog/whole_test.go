@@ -12,9 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestOneTableIsFound runs what clients ask about one table among 10,000. None of the relations
-// that have rows of each table may be read whole for it, whatever the order in which a statement
-// names them.
+// TestSingleTableQueriesAvoidFullScans runs clients' queries for one table among 10,000. No
+// per-table relation may be scanned in full, whatever the join order.
 func TestOneTableIsFound(t *testing.T) {
 	c := manyTables()
 	whole := map[string]bool{}
@@ -62,7 +61,8 @@ func TestOneTableIsFound(t *testing.T) {
 	}
 }
 
-// TestNearestOfAll asks for the nearest of all rows, of which a join then wants another one.
+// TestKeyLookupStopsAtAsOfJoin checks that an enclosing join's keys do not restrict the candidates
+// of an ASOF join.
 func TestNearestOfAll(t *testing.T) {
 	const nearest = "SELECT c.oid FROM (VALUES (2000000000::oid)) x(most) ASOF JOIN pg_class c ON x.most >= c.oid"
 	c := manyTables()

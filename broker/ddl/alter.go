@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Alter carries out one command of ALTER TABLE.
+// Alter applies one ALTER TABLE subcommand.
 func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	switch c.Subtype {
 	case pg.AlterTableType_AT_AddColumn:
@@ -68,7 +68,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 				return nil
 			}
 		}
-		if t.Foreign(c.Name) != nil { // its rows were looked at when it was added
+		if t.Foreign(c.Name) != nil { // validated when it was added
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
@@ -97,7 +97,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	return sqlerr.Unsupported("ALTER TABLE … " + strings.TrimPrefix(c.Subtype.String(), "AT_"))
 }
 
-// Proof is a constraint that the existing rows must satisfy for a change to be made. If neither
+// Validation is a constraint that existing rows must satisfy before a change is applied. If neither
 // Check nor NotNull is set, the table must be empty.
 type Proof struct {
 	Check   string // an expression that must not be false
@@ -105,10 +105,11 @@ type Proof struct {
 	Err     error  // is returned if a row violates the constraint
 }
 
-// Quote writes a name as SQL.
+// Quote quotes an identifier.
 func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// prove has a CHECK constraint validated before the change, unless Rechecks covers it.
+// requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
+// covers it.
 func (t *Table) prove(k schema.Check) {
 	if !t.usesChangedColumn(k) {
 		t.Prove = append(t.Prove, t.proofOf(k))
@@ -135,7 +136,8 @@ func (t *Table) Rechecks() (proofs []Proof) {
 	return proofs
 }
 
-// addConstraint adds a constraint of the table, which its rows fulfil unless it is NOT VALID.
+// addConstraint adds a table constraint. A CHECK is validated against existing rows unless it is
+// NOT VALID.
 func (t *Table) addConstraint(c *pg.Constraint) error {
 	before := len(t.Schema.Checks)
 	if err := t.constraint(c, nil); err != nil {
@@ -213,7 +215,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	if err := t.checkGenerated(); err != nil {
 		return err
 	}
-	if t.Type == schema.Realtime { // whose rows nobody can write anew
+	if t.Type == schema.Realtime { // stream tables cannot be backfilled
 		return t.checkRules()
 	}
 	switch f := &t.Schema.Fields[len(t.Schema.Fields)-1]; {
@@ -254,7 +256,7 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 	return nil
 }
 
-// remove takes a column away, with the rules and indexes that are about it.
+// remove drops column i with its constraints and indexes.
 func (t *Table) remove(i int) {
 	name := t.Schema.Fields[i].Name
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
@@ -266,7 +268,7 @@ func (t *Table) remove(i int) {
 	delete(strategies, name)
 }
 
-// numberedOr says which kind of column f is that has no default of its own.
+// generatedOrIdentity names the kind of column for an error message.
 func numberedOr(f *schema.Field) string {
 	if Generated(f) {
 		return "a generated"
@@ -274,8 +276,8 @@ func numberedOr(f *schema.Field) string {
 	return "an identity"
 }
 
-// retype gives a column another type. Where not every value of the one is one of the other, or
-// an expression says what becomes of them, its rows are written anew.
+// alterType changes a column's type. It schedules a rewrite unless the types are compatible and
+// USING does not transform the values.
 func (t *Table) retype(c *pg.AlterTableCmd) error {
 	def := c.Def.GetColumnDef()
 	return t.column(c, func(f *schema.Field) error {
@@ -314,10 +316,10 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 	})
 }
 
-// Rewrite is a column that takes the place of another one once all rows have its values.
+// Rewrite is a type change in which the new column Next is backfilled and then replaces Column.
 type Rewrite struct {
 	Column, Next string
-	Using        string // SQL, over the columns of before
+	Using        string // SQL expression over the old columns
 }
 
 func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
@@ -358,7 +360,7 @@ func unbounded(typ schema.Type) schema.Type {
 	return typ
 }
 
-// Replace ends a rewrite: the new column is called like the old one, which goes.
+// Replace completes a rewrite: it drops the old column and gives its name to the new one.
 func (t *Table) Replace(x Rewrite) {
 	i := t.Schema.Index(x.Column)
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
@@ -383,7 +385,7 @@ func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
 	return err == nil && i >= 0 && t.Schema.Fields[i].Name == column
 }
 
-// RenameColumn gives a column another name, also in the config.
+// RenameColumn renames a column in the schema and the config.
 func (t *Table) RenameColumn(old, now string) error {
 	i, err := t.Find(old)
 	if err != nil {
@@ -403,7 +405,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameInConfig(doc, was, now, plan.RenameColumns) })
 }
 
-// reset takes options back to what they are without having been set.
+// reset restores options to their defaults.
 func (t *Table) reset(list []*pg.Node) error {
 	for _, n := range list {
 		name := optionName(n.GetDefElem())

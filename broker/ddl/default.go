@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// setDefault gives a column a default. NULL takes it away.
+// setDefault sets a column's default. NULL removes it.
 func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	f.Default, f.HasDefault, f.Computed = "", false, ""
 	text, null, ok := constant(n, f.Type)
@@ -92,7 +92,7 @@ func ExpressionText(n *pg.Node) (string, error) {
 	return text, nil
 }
 
-// Numbered is a column whose values come from a sequence that is to be made with the table.
+// SerialColumn is a serial or identity column whose sequence must still be created.
 type Numbered struct {
 	Column  string
 	Type    schema.Type
@@ -101,7 +101,7 @@ type Numbered struct {
 	Sequence string
 }
 
-// number has a sequence give a column its values. Which one is settled when it has a name.
+// addSerial marks f as needing a sequence. SetSequence links the two once the sequence has a name.
 func (t *Table) number(f *schema.Field, options []*pg.Node) error {
 	if !f.Type.IsInteger() {
 		return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
@@ -114,7 +114,7 @@ func (t *Table) number(f *schema.Field, options []*pg.Node) error {
 	return nil
 }
 
-// TakeNumbers has a column take its values from a sequence, which is named as SQL does.
+// SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
 func (t *Table) TakeNumbers(column, sequence string) {
 	f := &t.Schema.Fields[t.Schema.Index(column)]
 	f.Computed = "nextval('" + strings.ReplaceAll(sequence, "'", "''") + "'::regclass)"
@@ -122,7 +122,7 @@ func (t *Table) TakeNumbers(column, sequence string) {
 
 var identities = map[string]string{"a": "always", "d": "default"}
 
-// check adds a CHECK constraint, of one column where f is not nil.
+// check adds a CHECK constraint.
 func (t *Table) check(c *pg.Constraint) error {
 	text, err := t.storedText(c.RawExpr, "check constraint")
 	if err != nil {
@@ -139,7 +139,8 @@ func (t *Table) check(c *pg.Constraint) error {
 	return nil
 }
 
-// checkName makes up a name as PostgreSQL does: with the column, if it is about one.
+// checkName generates a constraint name as PostgreSQL does. It includes the column if exactly one
+// is referenced.
 func (t *Table) checkName(k *schema.Check) string {
 	about := ""
 	if fields := plan.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
@@ -148,7 +149,8 @@ func (t *Table) checkName(k *schema.Check) string {
 	return t.freeName(about + "check")
 }
 
-// checkRules refuses rules about rows that SQL writes for a table whose rows come from a stream.
+// checkRules validates generated columns, and rejects defaults and constraints that a stream table
+// cannot enforce.
 func (t *Table) checkRules() error {
 	if err := t.checkGenerated(); err != nil {
 		return err
@@ -161,7 +163,7 @@ func (t *Table) checkRules() error {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}
-	if t.UniqueKey() && t.replaces() { // servers see to it
+	if t.UniqueKey() && t.replaces() { // servers enforce the key
 		delete(t.config, "uniqueKey")
 	}
 	if t.LooseKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {

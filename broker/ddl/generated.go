@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// generated is schema.Field.Identity of a column that is GENERATED ALWAYS AS (expression) STORED; its Computed is the
-// expression. Who writes a row computes it of the row's other columns.
+// generated is the schema.Field.Identity of a GENERATED ALWAYS AS (expression) STORED column.
+// Computed holds the expression, which the writer evaluates.
 const generated = schema.GeneratedStored
 
-// Generated tells whether a column is computed of the others of its row.
+// Generated reports whether f is a stored generated column.
 func Generated(f *schema.Field) bool { return f.Identity == generated }
 
 // generate makes f a generated column.
@@ -32,7 +32,7 @@ func (t *Table) generate(f *schema.Field, c *pg.Constraint) error {
 	return nil
 }
 
-// checkGenerated refuses generated columns that are computed of each other.
+// checkGenerated rejects generated columns that reference other generated columns.
 func (t *Table) checkGenerated() error {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -48,12 +48,13 @@ func (t *Table) checkGenerated() error {
 	return nil
 }
 
-// DependsOn tells whether a generated column is computed of another one.
+// DependsOn reports whether f is a generated column that references column.
 func DependsOn(f *schema.Field, column string) bool {
 	return Generated(f) && plan.ReferencesColumn(column, f.Computed)
 }
 
-// dropGenerated drops the generated columns that a column is needed for, or refuses to.
+// dropGenerated drops the generated columns that depend on column. Without cascade, it fails if
+// there are any.
 func (t *Table) dropGenerated(column string, cascade bool) error {
 	var users []string
 	for i := range t.Schema.Fields {
@@ -73,7 +74,7 @@ func (t *Table) dropGenerated(column string, cascade bool) error {
 	return nil
 }
 
-// dropExpression makes a generated column one like others, with the values that it has.
+// dropExpression turns a generated column into an ordinary one that keeps its values.
 func (t *Table) dropExpression(c *pg.AlterTableCmd, f *schema.Field) error {
 	switch {
 	case Generated(f):

@@ -11,35 +11,37 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// indexKeys are the lists of tableIndexConfig by the method of CREATE INDEX … USING.
+// indexKeys maps access methods to the column lists of tableIndexConfig.
 var indexKeys = map[string]string{
 	"inverted": "invertedIndexColumns", "hash": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
 	"json": "jsonIndexColumns", "text": "textIndexColumns",
 }
 
-// Index is an index of CREATE INDEX: the columns of a list of the config.
+// Index is the stored definition of a CREATE INDEX. It is implemented by adding its columns to
+// lists in the table config.
 type Index struct {
 	Method  string   `json:"method"`
 	Columns []string `json:"columns"`
-	// IDs are those of the columns, which may have other names by now.
+	// IDs identifies Columns across renames.
 	IDs []uint32 `json:"ids,omitempty"`
-	// Lists are the lists of the config that the columns are in, if not those of the method.
+	// Lists names the config list of each column. If absent, Method determines the list.
 	Lists []string `json:"lists,omitempty"`
-	// Unique tells that the schema has a unique key of the index's name.
+	// Unique is true if the schema has a unique key with the index's name.
 	Unique bool `json:"unique,omitempty"`
-	// Parts and Where are SQL for an index of expressions or of some rows that is not unique, and Names the
-	// columns that they name, with their ids.
+	// Parts and Where are the SQL of a non-unique expression or partial index. Names maps the
+	// columns that they reference to IDs.
 	Parts []string          `json:"parts,omitempty"`
 	Where string            `json:"where,omitempty"`
 	Names map[string]uint32 `json:"names,omitempty"`
-	// Options stand behind the parts, such as DESC or an operator class. Include are the ids of the columns of INCLUDE.
+	// Options holds the suffix of each key part, such as DESC or an operator class. Include holds
+	// the IDs of the INCLUDE columns.
 	Options []string `json:"options,omitempty"`
 	Include []uint32 `json:"include,omitempty"`
-	// With are the options of WITH that have an effect, as SQL writes them.
+	// With holds the effective WITH options as SQL.
 	With []string `json:"with,omitempty"`
 }
 
-// Fields returns the columns that an index has today, by their position in a schema.
+// Fields returns the positions in s of the index's columns that still exist.
 func (x *Index) Fields(s *schema.Schema) (out []int) {
 	for i := range x.Columns {
 		if at := x.field(s, i); at >= 0 {
@@ -49,7 +51,7 @@ func (x *Index) Fields(s *schema.Schema) (out []int) {
 	return out
 }
 
-// field returns the position of a column, -1 for one that is gone.
+// field returns the position of index column i in s, or -1 if it was dropped.
 func (x *Index) field(s *schema.Schema, i int) int {
 	if i < len(x.IDs) {
 		return s.IndexID(x.IDs[i])
@@ -57,7 +59,7 @@ func (x *Index) field(s *schema.Schema, i int) int {
 	return s.Index(x.Columns[i])
 }
 
-// list returns the list of the config that a column is in, whose position in the schema is at.
+// list returns the config list of index column i, which is field at of s.
 func (x *Index) list(s *schema.Schema, i, at int) string {
 	if i < len(x.Lists) {
 		return x.Lists[i]
@@ -65,7 +67,7 @@ func (x *Index) list(s *schema.Schema, i, at int) string {
 	return indexKeys[methodFor(x.Method, s.Fields[at].Type)]
 }
 
-// listed tells whether a column is in a list of the config because of the index.
+// listed reports whether the index puts field at in the config list key.
 func (x *Index) listed(s *schema.Schema, at int, key string) bool {
 	for i := range x.Columns {
 		if x.field(s, i) == at && x.list(s, i, at) == key {
@@ -75,8 +77,8 @@ func (x *Index) listed(s *schema.Schema, at int, key string) bool {
 	return false
 }
 
-// CreateIndex adds what CREATE INDEX asks for to the config, each column with an index of
-// its own. Servers build it in the background. A unique one is a key of the schema besides.
+// CreateIndex applies CREATE INDEX to the config. Each column gets a separate index, which servers
+// build in the background. A unique index also adds a key to the schema.
 func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 	if strings.EqualFold(x.AccessMethod, vectorMethod) {
 		return t.createVectorIndex(x)
@@ -99,7 +101,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		e := n.GetIndexElem()
 		out.Options = append(out.Options, partOptions(e))
 		switch {
-		case e.Expr != nil && x.Unique: // nothing serves it but looking
+		case e.Expr != nil && x.Unique: // enforced by scanning
 			continue
 		case e.Expr != nil:
 			err = t.serve(out, special.Parts[i])
@@ -151,7 +153,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
 	if x.Unique && f.Type.Kind() == schema.KindInterval {
-		return nil // intervals are not ordered as they are stored: keys are found by looking
+		return nil // intervals do not sort by their stored form, so key checks scan
 	}
 	if !f.Type.AllowsDictionary() && strings.EqualFold(x.Method, "btree") {
 		t.noticeScanned(f)
@@ -171,7 +173,7 @@ func noMethod(name string) error {
 		WithHint("Available access methods are btree, hash, inverted, range, bloom, json, gin, text and hnsw.")
 }
 
-// KeyPart writes what an index is of as SQL: an expression or the name of a column.
+// KeyPart returns an index column or expression as SQL.
 func KeyPart(e *pg.IndexElem) (string, error) {
 	if e.Expr == nil {
 		return Quote(e.Name), nil
@@ -179,7 +181,7 @@ func KeyPart(e *pg.IndexElem) (string, error) {
 	return ExpressionText(e.Expr)
 }
 
-// methodFor chooses the index that serves what people want of PostgreSQL's methods.
+// methodFor maps a PostgreSQL access method to the closest segment index for a type.
 func methodFor(method string, typ schema.Type) string {
 	text := typ.IsText() || typ.ID == schema.TypeBool || typ.List || typ.ID == schema.TypeUUID || typ.ID == schema.TypeNested
 	switch strings.ToLower(method) {
@@ -210,8 +212,8 @@ func (t *Table) addToList(key, name string) {
 	}
 }
 
-// DropIndex takes the columns of an index out of the config, but for those that others of the
-// same method have as well.
+// DropIndex removes an index's columns from the config, except for entries that an index in others
+// also needs.
 func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 	ix := t.section("tableIndexConfig")
 	if x.Unique {
@@ -235,7 +237,7 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 	}
 }
 
-// forget takes a column out of all lists of the config.
+// removeFromConfig removes a column from all index settings.
 func (t *Table) forget(column string) {
 	ix := t.section("tableIndexConfig")
 	for key, part := range ix {
@@ -266,7 +268,7 @@ func (t *Table) forgetFieldConfig(column string) {
 	}
 }
 
-// editConfig changes the config as a document.
+// editConfig applies edit to the config's JSON.
 func (t *Table) editConfig(edit func([]byte) ([]byte, error)) error {
 	doc, err := json.Marshal(t.config)
 	if err == nil {

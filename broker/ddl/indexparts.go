@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Indexes belong to columns. A condition on an expression over a single column is evaluated once for each of its
-// distinct values, and its rows are then found by the index of the column: that is what an index of an expression
-// becomes. One of some rows is one of all.
+// Segments index only columns. A predicate on a single-column expression is evaluated once per
+// distinct value, and the column's index then finds the rows. An expression index therefore becomes
+// an index on its column. A partial index covers all rows.
 
-// specialIndex reads an index of expressions or of some rows; nil for any other.
+// expressionIndex parses an expression or partial index. It returns nil for a plain index.
 func (t *Table) specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
 	if x.WhereClause == nil && !slices.ContainsFunc(x.IndexParams, func(n *pg.Node) bool { return n.GetIndexElem().Expr != nil }) {
 		return nil, nil
@@ -43,7 +43,7 @@ func (t *Table) specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex,
 	return out, err
 }
 
-// describe keeps what an index is of, and which columns that names.
+// describe records the key parts, the predicate and the columns that they reference.
 func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
 	for _, i := range plan.ReferencedFields(s, special.Expressions()...) {
@@ -51,8 +51,8 @@ func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	}
 }
 
-// Special returns what an index of expressions or of some rows is of, by the names that its columns have today;
-// nil for one of columns and all rows.
+// ExpressionIndex returns the parts and predicate of an expression or partial index, using current
+// column names. It returns nil for a plain index.
 func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
 	if len(x.Parts) == 0 {
 		return nil
@@ -76,7 +76,8 @@ func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
 	return out
 }
 
-// Lost tells whether a column of the index is gone, with which PostgreSQL drops it.
+// UsesDroppedColumn reports whether a column of the index was dropped, in which case PostgreSQL
+// drops the index.
 func (x *Index) Lost(s *schema.Schema) bool {
 	gone := func(id uint32) bool { return s.IndexID(id) < 0 }
 	for _, id := range x.Names {
@@ -87,7 +88,8 @@ func (x *Index) Lost(s *schema.Schema) bool {
 	return slices.ContainsFunc(x.IDs, gone) || slices.ContainsFunc(x.Include, gone)
 }
 
-// Renumber gives the index the ids of columns that took the place of others; ok is false if it has none of them.
+// Renumber maps the index's column IDs through now after a rewrite, and reports whether any
+// matched.
 func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	next := func(id uint32) uint32 {
 		if n := now[id]; n != 0 {
@@ -108,7 +110,7 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	return ok
 }
 
-// serve gives the only column of an expression the index by which its rows are found.
+// indexExpression indexes the column of a single-column expression.
 func (t *Table) serve(x *Index, part string) error {
 	fields := plan.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {
@@ -136,7 +138,7 @@ func (t *Table) serve(x *Index, part string) error {
 	return nil
 }
 
-// include keeps the columns of INCLUDE, which segments have at hand anyway.
+// include records the INCLUDE columns, which have no effect on columnar segments.
 func (t *Table) include(x *Index, list []*pg.Node) error {
 	for _, n := range list {
 		i, err := t.Find(n.GetIndexElem().Name)
@@ -148,8 +150,8 @@ func (t *Table) include(x *Index, list []*pg.Node) error {
 	return nil
 }
 
-// partOptions writes what stands behind a part of an index, with a space before it. Segments order values as they
-// need it, so it is only shown.
+// partOptions returns the collation, operator class and ordering of a key part, with a leading
+// space. Segments choose their own order, so the text is only for display.
 func partOptions(e *pg.IndexElem) string {
 	var out strings.Builder
 	if n := len(e.Collation); n > 0 {

@@ -18,10 +18,10 @@ var vectorClasses = map[string]schema.Distance{
 	"vector_l2_ops": schema.DistanceL2, "vector_cosine_ops": schema.DistanceCosine, "vector_ip_ops": schema.DistanceInnerProduct,
 }
 
-// vectorOptions are the keys of the config by the options of WITH.
+// vectorOptions maps WITH options to config keys.
 var vectorOptions = map[string]string{"m": "maxCon", "ef_construction": "beamWidth", "dimensions": "vectorDimension"}
 
-// createVectorIndex adds what CREATE INDEX … USING hnsw asks for to the config of its column.
+// createVectorIndex applies CREATE INDEX … USING hnsw to the column's config.
 func (t *Table) createVectorIndex(x *pg.IndexStmt) (*Index, error) {
 	e := x.IndexParams[0].GetIndexElem()
 	if x.Unique || len(x.IndexParams) > 1 || e.Expr != nil || x.WhereClause != nil || len(x.IndexIncludingParams) > 0 {
@@ -69,12 +69,12 @@ func vectorSettings(x *Index, class, options []*pg.Node) (map[string]any, error)
 		if vectorOptions[name] == "" {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).WithHint("Valid parameters are m, ef_construction and dimensions.")
 		}
-		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'") // the config takes only numbers
+		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'") // needs no escaping: only numbers are valid
 	}
 	return out, nil
 }
 
-// fieldConfig returns the entry of a column in fieldConfigList, which it makes if there is none.
+// fieldConfig returns a column's entry in fieldConfigList, creating it if needed.
 func (t *Table) fieldConfig(column string) map[string]any {
 	list, _ := t.config["fieldConfigList"].([]any)
 	for _, v := range list {
@@ -87,7 +87,7 @@ func (t *Table) fieldConfig(column string) map[string]any {
 	return field
 }
 
-// dropVectorIndex takes the vector index of a column out of the config, and what is empty without it.
+// dropVectorIndex removes a column's vector index and any config entries that become empty.
 func (t *Table) dropVectorIndex(column string) {
 	field := t.fieldConfig(column)
 	indexes, _ := field["indexes"].(map[string]any)

@@ -12,10 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Keys returns by what no two rows of the table may be alike.
+// Keys returns the table's enforced primary and unique keys.
 func (t *Table) Keys() []schema.Unique { return t.Schema.KeysOf(t.Schema.Name, t.UniqueKey()) }
 
-// keyFields resolves the columns of a key: those that are named, or the one that it stands behind.
+// keyFields resolves the columns of a key: names for a table constraint, or f for a column
+// constraint.
 func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc int) ([]string, error) {
 	var out []string
 	if f != nil {
@@ -54,7 +55,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.old && !f.NotNull { // an old column stays as it is: whoever writes to the key checks it
+		if t.old && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
 			t.proveNotNull(f)
 		} else {
 			f.NotNull = true
@@ -96,7 +97,7 @@ func (t *Table) addUnique(u schema.Unique) error {
 	return nil
 }
 
-// freeName makes up a name of a constraint as PostgreSQL does.
+// freeName generates an unused constraint name as PostgreSQL does.
 func (t *Table) freeName(about string) string {
 	_, base := schema.SplitSchema(t.Schema.Name)
 	base += "_" + about
@@ -107,7 +108,6 @@ func (t *Table) freeName(about string) string {
 	return name
 }
 
-// constrained tells whether the table has a constraint of that name.
 func (t *Table) constrained(name string) bool {
 	return slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name }) ||
 		slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
@@ -115,7 +115,7 @@ func (t *Table) constrained(name string) bool {
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
 }
 
-// dropConstraint takes a constraint away; ok is false if there is none of that name.
+// dropConstraint drops a constraint and reports whether it existed.
 func (t *Table) dropConstraint(name string) (ok bool) {
 	s := t.Schema
 	n := len(s.Checks) + len(s.Uniques) + len(s.ForeignKeys)
@@ -133,7 +133,7 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	return false
 }
 
-// RenameConstraint gives a constraint another name; ok is false if there is none of the old one.
+// RenameConstraint renames a constraint and reports whether it existed.
 func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 	if t.constrained(now) {
 		return false, sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", now, t.Schema.Name)
@@ -163,7 +163,7 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 	return ok, nil
 }
 
-// forgetKeys takes the keys away that a column was a part of.
+// dropKeysOn drops the keys that include a column.
 func (t *Table) forgetKeys(column string) {
 	s := t.Schema
 	if slices.Contains(s.PrimaryKey, column) {
@@ -175,7 +175,6 @@ func (t *Table) forgetKeys(column string) {
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
-// keyed tells whether a column is a part of a key.
 func (t *Table) keyed(column string) bool {
 	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) }) ||
@@ -192,10 +191,9 @@ func (t *Table) Foreign(name string) *schema.ForeignKey {
 	return nil
 }
 
-// Reference is a new foreign key. Which columns it refers to is settled by whoever knows the other
-// table.
+// Reference is a new foreign key. The caller resolves the referenced table and columns.
 type Reference struct {
-	Name string // of the constraint
+	Name string // constraint name
 	To   *pg.RangeVar
 }
 

@@ -87,7 +87,7 @@ func OptionNames() []string {
 	return names
 }
 
-// streamOptions are short names of keys of streamConfigs; KIND is that of the stream.
+// streamOptions maps short option names to keys of streamConfigs. KIND stands for the stream type.
 var streamOptions = map[string]string{
 	"topic": "stream.KIND.topic.name", "brokers": "stream.kafka.broker.list", "start": "stream.KIND.consumer.prop.auto.offset.reset",
 	"decoder": "stream.KIND.decoder.class.name", "flush_rows": "realtime.segment.flush.threshold.rows",
@@ -110,7 +110,7 @@ func split(v string) (out []string) {
 	return out
 }
 
-// names sets a key of a section to columns, after it found them.
+// setColumnList resolves a comma-separated list of columns and stores it in the config.
 func (t *Table) names(section, key, value string) error {
 	list := []any{}
 	for _, name := range split(value) {
@@ -128,7 +128,7 @@ func listOption(key string) func(*Table, string) error {
 	return func(t *Table, v string) error { return t.names("tableIndexConfig", key, v) }
 }
 
-// merge puts a patch into an object; null takes a key away.
+// merge applies a JSON merge patch, in which null deletes a key.
 func merge(into, patch map[string]any) {
 	for key, v := range patch {
 		old, isOld := into[key].(map[string]any)
@@ -308,13 +308,13 @@ func (t *Table) setStream(kind string) error {
 	t.streams()["streamType"] = kind
 	for i := range t.Schema.Fields {
 		if f := &t.Schema.Fields[i]; f.Type.ID == schema.TypeJSONB {
-			f.Type.ID = schema.TypeJSON // as records have it
+			f.Type.ID = schema.TypeJSON // stored as it appears in the records
 		}
 	}
 	return nil
 }
 
-// setEncryption sets the mode, and takes a key away that does not go with it.
+// setEncryption sets the S3 encryption mode, and clears the KMS key unless the mode is SSE-KMS.
 func (t *Table) setEncryption(mode string) error {
 	if mode = strings.ToUpper(mode); mode != "" && mode != "SSE-S3" && mode != "SSE-KMS" {
 		return badOption("encryption", strings.ToLower(mode), "sse-s3 or sse-kms")
@@ -331,7 +331,7 @@ func (t *Table) setKey(key string) error {
 	return nil
 }
 
-// InheritKey has a table encrypted as another one is, unless it was told how. from may be nil.
+// InheritKey copies the encryption config of from, which may be nil, unless t has its own.
 func (t *Table) InheritKey(from *schema.Table) error {
 	const name = "encryptionConfig"
 	if from == nil || t.config[name] != nil {
@@ -344,7 +344,7 @@ func (t *Table) InheritKey(from *schema.Table) error {
 	return err
 }
 
-// setEncryptionPart sets a part of encryptionConfig, or takes it out for "".
+// setEncryptionPart sets a key of encryptionConfig, or deletes it if value is "".
 func (t *Table) setEncryptionPart(name, value string) {
 	e := t.section("encryptionConfig")
 	if e[name] = value; value == "" {
@@ -355,7 +355,7 @@ func (t *Table) setEncryptionPart(name, value string) {
 	}
 }
 
-// setPaths says where records have the values of columns.
+// setPaths maps columns to paths in stream records.
 func (t *Table) setPaths(list string) error {
 	for _, one := range split(list) {
 		name, path, ok := strings.Cut(one, "=")
@@ -371,7 +371,7 @@ func (t *Table) setPaths(list string) error {
 	return nil
 }
 
-// modes are the ways in which rows of a stream that have one key are made one.
+// modes maps values of the mode option to Pinot's upsert modes; "" means deduplication.
 var modes = map[string]string{"upsert": "FULL", "partial_upsert": "PARTIAL", "dedup": ""}
 
 func (t *Table) setMode(mode string) error {
@@ -405,7 +405,6 @@ func keyOption(option, key string) func(*Table, string) error {
 	}
 }
 
-// replaces tells whether rows of the table's stream replace others with the same key.
 func (t *Table) replaces() bool {
 	return t.config["upsertConfig"] != nil || t.config["dedupConfig"] != nil
 }
@@ -478,7 +477,7 @@ var retentionUnits = map[string]string{
 	"minute": "MINUTES", "min": "MINUTES", "hour": "HOURS", "h": "HOURS", "day": "DAYS", "d": "DAYS",
 }
 
-// snapshotUnits are those of snapshot_retention, without an s at the end.
+// snapshotUnits lists the units of snapshot_retention, without a trailing s.
 var snapshotUnits = map[string]time.Duration{
 	"": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
 	"h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,

@@ -11,7 +11,7 @@ import (
 
 const starTrees = "starTreeIndexConfigs"
 
-// AddRollup has segments keep a star-tree. One that they keep already is shared.
+// AddRollup adds a star-tree to the config unless an identical one exists.
 func (t *Table) AddRollup(c *schema.StarTreeConfig) error {
 	doc, err := treeDocument(c)
 	if err != nil {
@@ -38,7 +38,7 @@ func (t *Table) DropRollup(c *schema.StarTreeConfig) error {
 	return nil
 }
 
-// treeDocument returns a star-tree as a table config has it.
+// treeDocument converts a star-tree to its table config form.
 func treeDocument(c *schema.StarTreeConfig) (any, error) {
 	type aggregation struct {
 		Function   string `json:"aggregationFunction"`
@@ -72,7 +72,7 @@ func sameDocument(want any) func(any) bool {
 	}
 }
 
-// mentions tells whether a star-tree has a column in it.
+// mentions reports whether a star-tree references a column.
 func mentions(tree any, column string) bool {
 	doc, err := json.Marshal(map[string]any{"tableIndexConfig": map[string]any{starTrees: []any{tree}}})
 	if err != nil {

@@ -15,8 +15,8 @@ var listOptions = map[string]string{
 	"json_index": "jsonIndexColumns", "text_index": "textIndexColumns", "no_dictionary": "noDictionaryColumns",
 }
 
-// Shown returns the options that make a table as it is, in the order of their names: what
-// WITH (…) of its CREATE TABLE would say. Indexes that CREATE INDEX made are left out.
+// TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
+// It omits the given indexes, which CREATE INDEX recreates.
 func Shown(t *schema.Table, indexes []*Index) []string {
 	def, err := Open(t)
 	if err != nil {
@@ -50,7 +50,7 @@ func Shown(t *schema.Table, indexes []*Index) []string {
 	}
 	delete(def.config, "tableName")
 	delete(def.config, "tableType")
-	delete(def.config, "uniqueKey") // PRIMARY KEY says it, which may come later
+	delete(def.config, "uniqueKey") // implied by PRIMARY KEY, which may be added later
 	if rest := pruned(def.config); rest != nil {
 		if doc, err := json.Marshal(rest); err == nil {
 			found["config"] = string(doc)
@@ -65,7 +65,7 @@ func Shown(t *schema.Table, indexes []*Index) []string {
 	return out
 }
 
-// take removes a text from a section and returns it.
+// take removes a string from a config section and returns it.
 func (t *Table) take(section, key string) string {
 	s := t.section(section)
 	v, _ := s[key].(string)
@@ -118,7 +118,7 @@ func (t *Table) takeLists(found map[string]string) {
 	}
 }
 
-// pruned returns what is not empty of a part of a config, nil for nothing.
+// pruned returns a config value without its empty parts, or nil if nothing remains.
 func pruned(v any) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -1,6 +1,6 @@
-// Package ddl turns the definitions of SQL into schemas and table configs: columns,
-// options and indexes. It knows syntax trees and documents; who may change what, and how it
-// reaches the controllers, is the business of sessions.
+// Package ddl translates CREATE TABLE, ALTER TABLE and CREATE INDEX syntax trees into schemas and
+// table configs. The session checks privileges, validates existing rows and sends the result to the
+// controllers.
 package ddl
 
 import (
@@ -18,29 +18,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Table is the definition of a table while it is made or changed.
+// Table is a table definition that a DDL statement is building or changing. It is not safe for
+// concurrent use.
 type Table struct {
 	Schema *schema.Schema
 	Type   schema.TableType
 	// Renamed maps new names of columns to old ones.
 	Renamed map[string]string
-	// Notices say what is not as it was written.
+	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
-	// LooseKeys leaves out foreign keys, and lets constraints be written that nobody enforces.
+	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
 	LooseKeys bool
-	// Fill are new columns whose default rows of before get, too.
+	// Backfill lists new columns whose default must be written to existing rows.
 	Fill []string
-	// Rewrites are columns that get another type.
+	// Rewrites lists type changes that must convert existing rows.
 	Rewrites []Rewrite
-	// Prove are conditions that rows of before must not fulfil.
+	// Validations lists the constraints to check against existing rows.
 	Prove []Proof
-	// Numbered are the columns that need sequences.
+	// SerialColumns lists the columns that need sequences.
 	Numbered []Numbered
 	// References are the new foreign keys.
 	References []Reference
 
 	config map[string]any
-	old    bool // it exists
+	old    bool // false during CREATE TABLE
 	// changed names the columns that are new, or whose values or operators changed with their type.
 	changed []string
 	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
@@ -55,7 +56,7 @@ func New(name string) *Table {
 	}
 }
 
-// Open returns the definition of a table that exists, to be changed.
+// Open returns a mutable copy of an existing table's definition.
 func Open(t *schema.Table) (*Table, error) {
 	s := *t.Schema
 	s.Fields, s.PrimaryKey, s.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
@@ -85,7 +86,7 @@ func (t *Table) Rename(name string) error {
 	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameTable(doc, name) })
 }
 
-// section returns an object of the config, which is made if it is missing.
+// section returns a top-level config object, creating it if needed.
 func (t *Table) section(name string) map[string]any {
 	if s, ok := t.config[name].(map[string]any); ok {
 		return s
@@ -95,12 +96,12 @@ func (t *Table) section(name string) map[string]any {
 	return s
 }
 
-// UniqueKey tells whether no two rows may have the same primary key.
+// UniqueKey reports whether the primary key is enforced.
 func (t *Table) UniqueKey() bool { return t.config["uniqueKey"] == true }
 
 func (t *Table) notice(text string) { t.Notices = append(t.Notices, text) }
 
-// Find returns the position of the column that a name means, as the parser folds it.
+// Find returns the position of a column, given its name as case-folded by the parser.
 func (t *Table) Find(name string) (int, error) {
 	if i := t.Schema.Index(name); i >= 0 {
 		return i, nil
@@ -123,7 +124,7 @@ func (t *Table) Find(name string) (int, error) {
 	return -1, e
 }
 
-// AddField appends a column that is made by other means than a definition.
+// AddField appends a column that has no column definition, as in CREATE TABLE AS.
 func (t *Table) AddField(name string, typ schema.Type) error {
 	typ, err := t.stored(name, typ, -1)
 	if err != nil {
@@ -149,14 +150,14 @@ func (t *Table) checkNames() error {
 	return nil
 }
 
-// SQLSTATEs of definitions.
+// SQLSTATEs of DDL errors.
 const (
 	reservedName      = "42939"
 	invalidDefinition = "42P16"
 	invalidName       = "42602"
 )
 
-// Create reads CREATE TABLE. like finds the tables of LIKE.
+// Create applies a CREATE TABLE statement. like resolves the tables of LIKE clauses.
 func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
 	switch {
 	case len(c.InhRelations) > 0 && c.Partbound != nil:
@@ -312,7 +313,7 @@ func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {
 	return t.stored(c.Colname, typ, int(c.TypeName.Location))
 }
 
-// nested returns the type of a column with arrays of several dimensions, which keeps them as texts.
+// nested returns the storage type of a multidimensional array, whose values are stored as text.
 func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, error) {
 	more := typ.More
 	typ.More = 0
@@ -332,7 +333,7 @@ func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, er
 	return schema.NestedOf(typ), nil
 }
 
-// serials are the types of columns that number rows, by the names that stand for them.
+// serials maps the serial pseudo-types to integer types.
 var serials = map[string]schema.Type{
 	"smallserial": schema.Int16, "serial2": schema.Int16, "serial": schema.Int32, "serial4": schema.Int32, "bigserial": schema.Int64, "serial8": schema.Int64,
 }
@@ -341,8 +342,8 @@ func isSerial(t *pg.TypeName) bool {
 	return t != nil && len(t.Names) == 1 && serials[t.Names[0].GetString_().GetSval()] != schema.Type{}
 }
 
-// stored returns the type that a column has, which is that of its definition but for those
-// that only PostgreSQL tells apart.
+// storageType maps a declared type to the column's type, for example name to text. It rejects types
+// that cannot be stored.
 func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, error) {
 	if typ.More > 0 {
 		return t.nested(column, typ, loc)
@@ -354,7 +355,7 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 		return typ, nil
 	case schema.TypeJSONB:
 		if t.Type == schema.Realtime {
-			typ.ID = schema.TypeJSON // as records have it
+			typ.ID = schema.TypeJSON // stored as it appears in the records
 		}
 	case schema.TypeNumeric:
 		p, scale := typ.Digits()
@@ -383,7 +384,7 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 	return typ, nil
 }
 
-// constraint reads a constraint of a column, or of the table where f is nil.
+// constraint applies a constraint of column f, or a table constraint if f is nil.
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch c.Contype {

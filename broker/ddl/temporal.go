@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Version makes the table one that keeps its history, by what CREATE TABLE says of its key and valid
-// time.
+// MakeTemporal configures a temporal table from its key and valid-time clauses. A nil v changes
+// nothing.
 func (t *Table) Version(v *sql.Versioning) error {
 	if v == nil {
 		return nil
@@ -53,7 +53,7 @@ func (t *Table) Version(v *sql.Versioning) error {
 	return t.Retain(v.Retain)
 }
 
-// PartitionBy sets which rows of a temporal table lie together; nil changes nothing.
+// PartitionBy sets the partitioning of a temporal table; nil changes nothing.
 func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 	config, _ := t.config["temporalConfig"].(map[string]any)
 	if terms == nil || config == nil {
@@ -81,7 +81,7 @@ func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 	return nil
 }
 
-// Retain sets for how long a temporal table knows its past.
+// Retain sets the history retention of a temporal table.
 func (t *Table) Retain(r sql.Retention) error {
 	config, _ := t.config["temporalConfig"].(map[string]any)
 	if config == nil {

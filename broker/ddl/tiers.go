@@ -9,21 +9,20 @@ import (
 	"time"
 )
 
-// tierText is one tier of the option tiers: its age, how its segments are kept, their storage
-// class and the tag of their servers.
+// tierText matches one element of the tiers option: age, backend, storage class and server tag.
 var tierText = regexp.MustCompile(`(?i)^(\d{1,6})\s*([a-z]+)\s*:\s*(local|s3)(?:\s+(\w+))??(?:\s+on\s+(\S+))?$`)
 
 // ageUnits are the units of segmentAge.
 var ageUnits = map[time.Duration]string{time.Second: "s", time.Minute: "m", time.Hour: "h", 24 * time.Hour: "d"}
 
-// tierConfigs returns the tiers of a text as a table config has them.
+// tierConfigs parses the tiers option into its table config form.
 func tierConfigs(text string) (list []any, ok bool) {
 	for _, one := range split(text) {
 		m := tierText.FindStringSubmatch(one)
 		if m == nil {
 			return nil, false
 		}
-		n, _ := strconv.Atoi(m[1]) // a few digits
+		n, _ := strconv.Atoi(m[1]) // tierText allows at most six digits
 		word := strings.TrimSuffix(strings.ToLower(m[2]), "s")
 		if word == "week" {
 			n, word = 7*n, "day"
@@ -60,7 +59,7 @@ func (t *Table) setTiers(text string) error {
 	return nil
 }
 
-// takeTiers shows tiers as the option, if that would make them as they are.
+// takeTiers moves the tiers from the config to found, if the tiers option can express them exactly.
 func (t *Table) takeTiers(found map[string]string) {
 	list, _ := t.config["tierConfigs"].([]any)
 	var texts []string

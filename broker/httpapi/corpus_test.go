@@ -60,7 +60,7 @@ func shopHandler(t testing.TB) *Handler {
 	return newHandler(t, c, nil)
 }
 
-// withEmptyLists returns segments with lists of no elements in the place of those that are NULL.
+// withEmptyLists returns a copy of segments in which NULL lists are empty.
 func withEmptyLists(fields []schema.Field, segments [][][]string) [][][]string {
 	out := make([][][]string, len(segments))
 	for i, rows := range segments {
@@ -130,7 +130,7 @@ func TestPinotCorpus(t *testing.T) {
 	}
 }
 
-// differs returns the answer to a line of the corpus if it is not the wanted one.
+// differs runs a corpus query and returns its result if that is not want, and "" otherwise.
 func differs(t *testing.T, h *Handler, query, want string) string {
 	t.Helper()
 	single := !beginsStatement.MatchString(query)
@@ -176,7 +176,7 @@ func readJSON(t *testing.T, raw []byte) (v any) {
 	return v
 }
 
-// alike compares whole numbers exactly, and others to 9 digits.
+// approxEqual compares integers exactly and other numbers to 9 digits.
 func alike(got, want any) bool {
 	switch w := want.(type) {
 	case []any:
@@ -194,7 +194,8 @@ func alike(got, want any) bool {
 	return got == want
 }
 
-// Defaults must leave conditions and keys in the form that indexes and pruning know.
+// Substituting default null values must keep predicates and group keys usable by indexes and
+// pruning.
 func TestDefaultsKeepConditionsPlain(t *testing.T) {
 	h := shopHandler(t)
 	f := func(query string, want ...string) {
@@ -216,7 +217,8 @@ func TestDefaultsKeepConditionsPlain(t *testing.T) {
 	f("SELECT tags, count(*) FROM shop GROUP BY tags", "ELSE tags END), #1")
 }
 
-// The arguments of ADD become a chain, and calls within each other one that is deeper than any text may nest.
+// ADD expands to a chain of additions, so nested calls can exceed the depth limit although their
+// text does not.
 func TestChainsAreBounded(t *testing.T) {
 	h := shopHandler(t)
 	ones := strings.Repeat(", 1", 600) + ")"
@@ -228,7 +230,8 @@ func TestChainsAreBounded(t *testing.T) {
 	}
 }
 
-// Aggregations that are made of several bind their arguments for each: within each other, that would take for ever.
+// Composite aggregates bind their arguments several times, so nesting them would take exponential
+// time.
 func TestRepeatedBindingIsBounded(t *testing.T) {
 	h := shopHandler(t)
 	for _, around := range []string{

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// appendTo appends the response as encoding/json writes it, without its opening brace:
-// what small queries are answered with must not take longer than the queries.
+// appendTo appends the response as encoding/json would, without the opening brace. It is
+// hand-written so that encoding does not dominate the cost of small queries.
 func (r *response) appendTo(dst []byte) []byte {
 	dst = strconv.AppendInt(append(dst, `"numRowsResultSet":`...), r.NumRowsResultSet, 10)
 	dst = strconv.AppendBool(append(dst, `,"partialResult":`...), r.PartialResult)
@@ -60,7 +60,7 @@ func (r *response) appendTo(dst []byte) []byte {
 		dst = append(dst, `,"writes":true`...)
 	}
 	if r.cursorPage != nil {
-		page, _ := json.Marshal(r.cursorPage) // numbers and a text: it cannot fail
+		page, _ := json.Marshal(r.cursorPage) // numbers and strings cannot fail
 		return append(append(dst, ','), page[1:]...)
 	}
 	return append(dst, '}')

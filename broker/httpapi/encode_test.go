@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestResponseIsWrittenAsItsTagsSay compares with encoding/json, so that no new field is
-// forgotten.
+// TestResponseMatchesEncodingJSON fails if appendTo omits a field.
 func TestResponseIsWrittenAsItsTagsSay(t *testing.T) {
 	f := func(r *response) {
 		t.Helper()

@@ -71,8 +71,7 @@ func pinotCode(err error) int {
 	return errorQueryExecution
 }
 
-// errorText is the message with the detail, hint and SQLSTATE that a PostgreSQL
-// client would see apart.
+// errorText combines an error's message, detail, hint and SQLSTATE.
 func errorText(err error) string {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) {

@@ -1,6 +1,6 @@
-// Package httpapi serves Pinot's broker interface over HTTP: POST and GET
-// /query/sql with Pinot's response shape, listing and cancelling of queries.
-// It turns requests into sessions of broker/session.
+// Package httpapi implements Pinot's broker HTTP API: /query/sql with Pinot's response format,
+// cursors, and listing and canceling queries. It can also stream results as CSV, JSON Lines, Arrow
+// or Parquet. Each request runs in its own session.
 package httpapi
 
 import (
@@ -33,31 +33,32 @@ type Config struct {
 	Database string
 	// User returns the authenticated user of a request.
 	User func(*http.Request) string
-	// Reader tells that the user is no administrator; nil means that all are.
+	// Reader reports whether the user is not an administrator. If nil, all users are
+	// administrators.
 	Reader func(*http.Request) bool
 	Logger *slog.Logger
 	// MaxBodyBytes bounds a request; 0 means 16 MiB.
 	MaxBodyBytes int64
 	// DefaultLimit is the LIMIT of statements without one; 0 means Pinot's 10.
 	DefaultLimit int64
-	// MaxRows bounds the rows of one JSON answer, which is built in memory; 0
-	// means 1,000,000.
+	// MaxRows bounds the rows of a JSON response, which is built in memory; 0 means 1,000,000.
 	MaxRows int64
-	// Boundary returns where a hybrid table is divided, if the caller may know it; nil knows none.
+	// Boundary returns a hybrid table's time boundary if the caller may see it. It may be nil.
 	Boundary func(r *http.Request, table string) (column, value string, ok bool)
-	// Host and Port are those of this broker, as answers that are kept name them.
+	// Host and Port identify this broker in cursor responses.
 	Host string
 	Port int
-	// Elsewhere returns the HTTP addresses of the other brokers that may have the session with
-	// a process id, for a negative one those of all; nil without any.
+	// PeerAddrs returns the HTTP addresses of the other brokers that may own session pid, or of all
+	// others if pid is negative. It may be nil.
 	Elsewhere func(pid int32) []string
 	// Dial opens connections to other brokers; nil means plain TCP.
 	Dial certs.Dialer
-	// Onward returns the credentials with which a request goes to another broker; nil means its own.
+	// ForwardAuth returns the Authorization header for a forwarded request. If nil, the original
+	// header is used.
 	Onward func(*http.Request) string
 }
 
-// timeBoundary answers as Pinot does where a hybrid table is divided.
+// timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.
 func (h *Handler) timeBoundary(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("table")
 	if h.cfg.Boundary != nil {
@@ -98,7 +99,7 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
 	h.mux.HandleFunc("GET /responseStore/{id}/results", h.kept(h.keptPage))
-	for _, end := range []string{"", "/{$}"} { // Pinot's Java client writes a slash
+	for _, end := range []string{"", "/{$}"} { // Pinot's Java client adds a trailing slash
 		h.mux.HandleFunc("GET /responseStore"+end, h.keptList)
 		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.kept(h.keptHead))
 		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.kept(h.keptDrop))
@@ -106,8 +107,7 @@ func New(cfg Config) *Handler {
 	return h
 }
 
-// ServeHTTP implements http.Handler. Most requests are queries, which need no search for
-// their route.
+// ServeHTTP implements http.Handler. Queries, the most common requests, bypass the mux.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && r.URL.Path == "/query/sql" {
 		h.post(w, r)
@@ -181,8 +181,8 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 	h.run(w, r, req)
 }
 
-// refuse answers a request that is none: as Pinot does, with status 200, unless rows are to
-// be streamed, whose reader looks at the status alone.
+// reject responds to a malformed request. Like Pinot it uses status 200, except for streaming
+// clients, which check only the status.
 func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why string) {
 	if f, err := streamFormat(r); f != nil || err != nil {
 		httpError(w, http.StatusBadRequest, why)
@@ -191,8 +191,8 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why string) {
 	h.write(w, failure(errorJSONParsing, why))
 }
 
-// run executes the statements of a request. Pinot answers 200 for failed
-// queries too: errors stand in "exceptions".
+// run executes the statements of a request. Like Pinot, it reports query errors in "exceptions"
+// with status 200.
 func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	f, err := streamFormat(r)
 	switch {
@@ -271,7 +271,7 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	})
 }
 
-// statements runs a text; the answer is that of the last statement.
+// statements runs the request's SQL and returns the result of the last statement.
 func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *applied, req request) (*response, error) {
 	stmts, err := s.Parse(req.SQL)
 	if err != nil {
@@ -311,7 +311,7 @@ func scopeOf(stmts []session.Statement) session.Scope {
 	return session.StatementScope
 }
 
-// begin runs a statement whose rows are streamed up to its first rows.
+// begin prepares and starts a statement whose rows will be streamed.
 func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Result, error) {
 	p, params, err := h.prepare(ctx, s, a, stmt, given)
 	if err != nil {
@@ -351,8 +351,7 @@ func (h *Handler) statement(ctx context.Context, s *session.Session, p *session.
 	return resp, nil
 }
 
-// list answers with the running statements by id, as Pinot's broker does; readers see their own.
-// system.queries tells more.
+// list serves Pinot's GET /queries. Non-administrators see only their own statements.
 func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 	out := map[string]string{}
 	for _, q := range h.cfg.Engine.Running() {
@@ -365,8 +364,8 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 
 func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h.cfg.Reader(r) }
 
-// owner is the user whose statements a reader sees and ends. For a token with filters that is nobody:
-// its maker's name is that of all its other tokens too.
+// owner returns the user whose statements a non-administrator may list and cancel. For a token with
+// row filters it matches no user, because other tokens of the same creator share the user name.
 func (h *Handler) owner(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
 		return h.asker(r)
@@ -374,8 +373,8 @@ func (h *Handler) owner(r *http.Request) string {
 	return h.cfg.User(r)
 }
 
-// cancel ends a statement of any broker, with client=true those to which the client gave the
-// id; readers may end their own.
+// cancel cancels a statement on any broker by query ID, or by clientQueryId if client=true.
+// Non-administrators may cancel only their own statements.
 func (h *Handler) cancel(w http.ResponseWriter, r *http.Request) {
 	id, by := r.PathValue("id"), ""
 	if h.reader(r) {

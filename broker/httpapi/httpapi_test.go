@@ -36,7 +36,7 @@ func newHandler(t testing.TB, c *testengine.Cluster, change func(*Config)) *Hand
 	return New(cfg)
 }
 
-// reply is an answer as a client reads it; rows stay as they were written.
+// reply is a decoded response whose rows remain raw JSON.
 type reply struct {
 	ResultTable *struct {
 		DataSchema struct{ ColumnNames, ColumnDataTypes []string }
@@ -61,7 +61,7 @@ func call(h http.Handler, method, target string, body []byte) (int, []byte) {
 	return w.Code, w.Body.Bytes()
 }
 
-// post sends a request's JSON and reads the answer.
+// post sends a JSON request and decodes the response.
 func post(t testing.TB, h http.Handler, body any) *reply {
 	t.Helper()
 	raw, err := json.Marshal(body)
@@ -294,7 +294,7 @@ func TestPartialAnswer(t *testing.T) {
 	}
 }
 
-// An answer that lacks new rows says so beside what the options say.
+// A stopped partition adds a warning to those about options.
 func TestStoppedTableWarns(t *testing.T) {
 	c := testengine.New(t)
 	c.Stop("a partition is stopped")
@@ -304,7 +304,7 @@ func TestStoppedTableWarns(t *testing.T) {
 	}
 }
 
-// TestListAndCancel cancels a query through another broker, as a balancer has it.
+// TestListAndCancel cancels a query through another broker, as happens behind a load balancer.
 func TestListAndCancel(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	srv := httptest.NewServer(h)

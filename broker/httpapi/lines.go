@@ -12,26 +12,27 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// linesType is the form for programs that show rows while they come. Its first line
+// linesType is a streaming format for clients that display rows incrementally. The first line
 // describes the columns:
 //
 //	{"requestId":"7-1","sqlTypes":["bigint"],"dataSchema":{"columnNames":["id"],"columnDataTypes":["LONG"]}}
 //
-// each further one is the array of a row's values, and the last is Pinot's response without
-// its table. An error after the first rows stands there, among the exceptions. With the
-// parameter rows=n no more rows come, and "moreRows" says that there were others; with
-// statement=hidden errors do not quote the statement. "writes" says that the request may have
-// changed something, so the client must not repeat it automatically. "warnings" includes the
-// notices of all statements in the request.
+// Each row follows as a JSON array. The last line is Pinot's response without resultTable. Its
+// "exceptions" holds any error after the first rows, and "warnings" the notices of all statements.
+// "writes" means that the request may have changed data, so the client must not retry it
+// automatically.
+//
+// The media type parameter rows=n limits the rows, and "moreRows" reports truncation. With
+// statement=hidden, errors do not quote the statement.
 const linesType = "application/vnd.alluvium.rows"
 
-// rowLines writes the rows of such an answer.
+// rowLines writes a linesType response.
 type rowLines struct {
 	out  *streamed
 	ctx  *fn.Context
 	buf  []byte
 	rows int64
-	most int64 // 0: any number
+	most int64 // 0 means no limit
 }
 
 func (l *rowLines) begin(res *session.Result) error {
@@ -50,7 +51,7 @@ func (l *rowLines) begin(res *session.Result) error {
 	return l.flush()
 }
 
-// add writes the rows of a batch; all is false when some had no place.
+// add writes the rows of a batch. all is false if the row limit cut it short.
 func (l *rowLines) add(b *column.Batch) (all bool, err error) {
 	n := b.N
 	if l.most > 0 {
@@ -66,12 +67,12 @@ func (l *rowLines) add(b *column.Batch) (all bool, err error) {
 func (l *rowLines) flush() error {
 	_, err := l.out.Write(l.buf)
 	l.buf = l.buf[:0]
-	l.out.control.Flush() // where it is not supported the rows come later
+	l.out.control.Flush() // if unsupported, rows are only delayed
 	return err
 }
 
-// sendLines answers with a result in this form. The error is one before the first row, or
-// means that the client is gone.
+// sendLines streams a result as linesType. It returns an error only before the first row, or if the
+// client has disconnected.
 func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql string, most int64, writes bool, commit func() error) error {
 	b, err := res.Next()
 	if err != nil {
@@ -124,7 +125,7 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 // addNotice reports a statement's notice to the client as a warning.
 func (a *applied) addNotice(n session.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
 
-// mostRows reads the parameter rows of the media type.
+// rowLimit parses the media type's rows parameter.
 func mostRows(params map[string]string) int64 {
 	n, err := strconv.ParseInt(params["rows"], 10, 64)
 	if err != nil || n < 0 {
@@ -133,8 +134,7 @@ func mostRows(params map[string]string) int64 {
 	return n
 }
 
-// placeOf returns the character of the statement that an error points at, from 1 on, as
-// PostgreSQL counts; 0 for none.
+// errorPosition returns an error's 1-based character position in sql, or 0.
 func placeOf(err error, sql string) int {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) || e.Position <= 0 || e.Position > len(sql)+1 || sql == "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// optionError is a query option that is refused.
+// optionError is an invalid or unsupported query option.
 type optionError struct{ text string }
 
 func (e *optionError) Error() string { return e.text }
@@ -41,9 +41,9 @@ var optionSettings = map[string]string{
 	"star_tree":              "star_tree",
 }
 
-// optionIgnored are Pinot's options that cannot change an answer here: they tune Pinot's own
-// engine, ask for what is always so, or set where it cuts an answer short, which is never done.
-// Their use is named in the response's warnings.
+// optionIgnored lists Pinot options that cannot affect a result here. They tune Pinot's engine,
+// request the only behavior, or set truncation limits, and results are never truncated. Using one
+// adds a warning.
 var optionIgnored = strings.Fields(strings.ToLower(`
 	accurateGroupByWithoutOrderBy allowReverseOrder AndScanReordering chunkSizeExtractFinalResult collectGCStats
 	enableMaterializedViewRewrite errorOnNumGroupsLimit excludeVirtualColumns explainAskingServers explainPlanVerbose
@@ -65,8 +65,8 @@ var optionIgnored = strings.Fields(strings.ToLower(`
 	vectorExactRerank vectorMaxCandidates vectorNprobe vectorUseBoundedQueue vectorUseRelativeDistance
 	windowOverflowMode workloadName`))
 
-// optionRefused are Pinot's options that ask for another answer than is given here, unless they
-// are false, with what to do instead.
+// optionRejected maps unsupported Pinot options that would change the result to a hint. Only the
+// value false is accepted.
 var optionRefused = map[string]string{
 	"skipupsert":                          "rows superseded by an upsert cannot be read",
 	"skipupsertdelete":                    "rows that mark a key as deleted cannot be read",
@@ -82,18 +82,19 @@ var optionRefused = map[string]string{
 // optionClientID names the option whose value the response repeats.
 const optionClientID = "clientqueryid"
 
-// applied is what options led to.
+// requestOptions holds the query options that are not session settings.
 type applied struct {
 	clientID *string
 	// warnings name options without effect.
 	warnings []string
 	rules    plan.PinotRules
-	// cursor tells that the answer is kept, and pageRows how many rows its first page has: 0 leaves it to the URL.
+	// cursor requests a stored result. pageRows is the size of its first page; 0 defers to the URL.
 	cursor   bool
 	pageRows int64
 }
 
-// appliedAt is what holds for a request without options: /query is the path of Pinot's second engine.
+// defaultOptions returns the options implied by the URL. /query is the path of Pinot's multi-stage
+// engine.
 func appliedAt(r *http.Request) applied {
 	return applied{rules: plan.PinotRules{Defaults: true, Multistage: r.URL.Path == "/query"}, cursor: wantsCursor(r)}
 }
@@ -200,7 +201,8 @@ func (a *applied) apply(s *session.Session, opts map[string]string) error {
 	return nil
 }
 
-// checkDatabase refuses another of Pinot's databases than the only one: a table of the same name would answer for its.
+// checkDatabase rejects Pinot databases other than "default". Ignoring the name could query the
+// wrong table.
 func checkDatabase(name string) error {
 	if name != "" && name != "default" {
 		return &optionError{fmt.Sprintf(`database %q does not exist; all tables are in database "default"`, name)}

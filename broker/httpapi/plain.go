@@ -2,9 +2,9 @@ package httpapi
 
 import "github.com/alluviumdb/alluvium/internal/jsontext"
 
-// readPlain reads a body as clients mostly send it: an object of nothing but "sql" and
-// "queryOptions", both texts without escapes. It returns false for all others, which
-// encoding/json reads in many times the time.
+// parseRequestFast parses the common request body: an object with only "sql" and "queryOptions",
+// both unescaped ASCII strings. It returns false for any other body, which needs the much slower
+// encoding/json.
 func readPlain(body []byte, req *request) bool {
 	i := jsontext.SkipSpace(body, 0)
 	for sep := byte('{'); ; sep = ',' {
@@ -34,8 +34,8 @@ func readPlain(body []byte, req *request) bool {
 	}
 }
 
-// plainText returns the text that begins at i, with its quotes, and its end. It returns nil
-// if there is none, or one that is not written as it is.
+// plainText returns the JSON string at b[i:], including its quotes, and its end. It returns nil
+// unless the string is unescaped printable ASCII.
 func plainText(b []byte, i int) (text []byte, end int) {
 	if i >= len(b) || b[i] != '"' {
 		return nil, i

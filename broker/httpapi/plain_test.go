@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzReadPlain has what is read here read by encoding/json in the same way.
+// FuzzReadPlain checks that parseRequestFast agrees with encoding/json.
 func FuzzReadPlain(f *testing.F) {
 	for _, s := range []string{
 		`{"sql":"SELECT 1"}`, ` { "sql" : "SELECT 1" , "queryOptions" : "a=b;c=d" } `, `{"sql":"a","sql":"b"}`, `{"queryOptions":"","sql":""}`,

@@ -19,7 +19,7 @@ import (
 // Handler.write.
 type response struct {
 	table                         *resultTable
-	fault                         string      // of the program, for the log only
+	fault                         string      // logged but not sent to the client
 	NumRowsResultSet              int64       `json:"numRowsResultSet"`
 	PartialResult                 bool        `json:"partialResult"`
 	Exceptions                    []exception `json:"exceptions"`
@@ -46,9 +46,9 @@ type response struct {
 	Snapshot                      string      `json:"snapshot,omitempty"`
 	Warnings                      []string    `json:"warnings,omitempty"`
 	Command                       string      `json:"command,omitempty"`  // as in PostgreSQL: INSERT 0 3
-	MoreRows                      bool        `json:"moreRows,omitempty"` // than were asked for
+	MoreRows                      bool        `json:"moreRows,omitempty"` // the row limit truncated the result
 	Writes                        bool        `json:"writes,omitempty"`   // the request may have changed something
-	*cursorPage                               // of an answer that is kept
+	*cursorPage                               // set for a stored result
 }
 
 type resultTable struct {
@@ -76,8 +76,8 @@ func failure(code int, message string) *response {
 	return r
 }
 
-// addRows pulls the rows of a result into the response, of which they take at
-// most limit bytes (0: any number).
+// addRows reads a result into the response. It fails above maxRows rows or limit bytes (0 means no
+// byte limit).
 func (r *response) addRows(res *session.Result, maxRows, limit int64) error {
 	cols := res.Columns()
 	if cols == nil {
@@ -120,7 +120,8 @@ func (r *response) addStats(st session.LeafStats) {
 	r.NumEntriesScannedPostFilter = st.EntriesScannedPostFilter
 	r.NumServersQueried, r.NumServersResponded = st.ServersQueried, st.ServersResponded
 	if st.ServersQueried == 0 && len(st.Missing) == 0 {
-		// No segment could match, or the answer was at hand. Trino takes an answer of no server for a failure.
+		// The query needed no server, for example because all segments were pruned. Trino treats
+		// zero servers as a failure.
 		r.NumServersQueried, r.NumServersResponded = 1, 1
 	}
 	r.NumSegmentsQueried = st.SegmentsQueried
@@ -215,12 +216,12 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 	}
 	format := byte('f')
 	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {
-		format = 'e' // as JSON is written elsewhere
+		format = 'e' // same thresholds as encoding/json
 	}
 	at := len(dst)
 	dst = strconv.AppendFloat(dst, f, format, -1, bits)
 	if !bytes.ContainsAny(dst[at:], ".e") {
-		dst = append(dst, ".0"...) // a double stays a double for clients that look
+		dst = append(dst, ".0"...) // so that clients parse it as a double
 	}
 	return dst
 }

@@ -20,36 +20,34 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Pinot's cursors: with getCursor=true an answer is kept, its first page returned, and others
-// under /responseStore. A client behind a balancer reaches any broker with them: the id tells
-// which one has the rows, and the request is passed on to it.
+// Pinot's cursors: with getCursor=true, the broker stores the result, returns its first page, and
+// serves the others under /responseStore. Behind a load balancer those requests can reach any
+// broker, which uses the request ID to forward them to the owner.
 
 const (
-	// keepTime is how long an answer is kept.
 	keepTime = time.Hour
-	// maxKept bounds the answers of a user at a broker.
+	// maxStoredPerUser bounds one user's stored results on a broker.
 	maxKept = 100
-	// pageRows is the length of pages of which the client does not say it.
+	// pageRows is the default page size.
 	pageRows = 10_000
 )
 
-// responseStore has the kept answers of this broker. It is safe for concurrent use.
+// responseStore holds this broker's stored results. It is safe for concurrent use.
 type responseStore struct {
-	mu   sync.Mutex // guards kept
+	mu   sync.Mutex // guards stored
 	kept map[string]*keptResponse
 }
 
-// keptResponse is a kept answer.
 type keptResponse struct {
 	user  string
-	timer *time.Timer // ends it
+	timer *time.Timer // expires the result
 
-	mu     sync.Mutex // guards the fields below; never locked before that of the store
+	mu     sync.Mutex // guards the fields below; never acquired before responseStore.mu
 	answer *session.Kept
 	resp   response // without rows
 }
 
-// cursorPage is what Pinot tells of a page beside its rows.
+// cursorPage is Pinot's metadata for a page.
 type cursorPage struct {
 	Offset                  int64  `json:"offset"`
 	NumRows                 int64  `json:"numRows"`
@@ -62,7 +60,7 @@ type cursorPage struct {
 	BytesWritten            int64  `json:"bytesWritten"`
 }
 
-// pageWanted reads offset and numRows of a request.
+// pageParams parses the offset and numRows parameters.
 func pageWanted(r *http.Request) (skip, rows int64, err error) {
 	q := r.URL.Query()
 	for _, p := range []struct {
@@ -81,12 +79,12 @@ func pageWanted(r *http.Request) (skip, rows int64, err error) {
 	return skip, rows, nil
 }
 
-// wantsCursor tells whether the URL asks that a query is answered by pages.
+// wantsCursor reports whether the URL has getCursor=true.
 func wantsCursor(r *http.Request) bool {
 	return r.URL.RawQuery != "" && strings.EqualFold(r.URL.Query().Get("getCursor"), "true")
 }
 
-// keep runs the last statement of a request, keeps its answer and returns the first page.
+// storeResult runs the last statement of a request, stores its result and returns the first page.
 func (h *Handler) keep(ctx context.Context, r *http.Request, s *session.Session, a *applied, p *session.Prepared, params []column.Value) (*response, error) {
 	_, rows, err := pageWanted(r)
 	if err != nil {
@@ -116,7 +114,7 @@ func (h *Handler) keep(ctx context.Context, r *http.Request, s *session.Session,
 	return resp, nil
 }
 
-// page returns an answer with up to n rows behind the first skip.
+// page returns a response with up to n rows, starting at offset skip.
 func (k *keptResponse) page(skip, n, most, memory int64) (*response, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -142,7 +140,7 @@ func (k *keptResponse) page(skip, n, most, memory int64) (*response, error) {
 
 var errNotKept = sqlerr.New(sqlerr.InvalidCursorName, "the stored result is no longer available").WithHint("Run the query again.")
 
-// add keeps an answer until its time is over.
+// add stores a result for storedResultTTL.
 func (s *responseStore) add(k *keptResponse) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +163,7 @@ func (s *responseStore) add(k *keptResponse) error {
 	return nil
 }
 
-// get returns an answer that the user may see; nil for none.
+// get returns a stored result of the user by, or nil. An empty by matches all users.
 func (s *responseStore) get(id, by string) *keptResponse {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,7 +173,7 @@ func (s *responseStore) get(id, by string) *keptResponse {
 	return nil
 }
 
-// drop forgets an answer, once a page of it that is read is written.
+// drop deletes a stored result. It waits for a concurrent page read.
 func (s *responseStore) drop(id string) {
 	s.mu.Lock()
 	k := s.kept[id]
@@ -191,7 +189,7 @@ func (s *responseStore) drop(id string) {
 	k.answer = nil
 }
 
-// list returns the answers of a user, "" for all, the oldest first.
+// list returns a user's stored results, oldest first. An empty by matches all users.
 func (s *responseStore) list(by string) []*response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,14 +205,14 @@ func (s *responseStore) list(by string) []*response {
 	return out
 }
 
-// Close forgets all kept answers.
+// Close deletes all stored results.
 func (h *Handler) Close() {
 	for _, r := range h.store.list("") {
 		h.store.drop(r.RequestID)
 	}
 }
 
-// seenBy is the user that a request is limited to, "" for an administrator.
+// ownerFilter returns the identity whose results a request may access, or "" for an administrator.
 func (h *Handler) seenBy(r *http.Request) string {
 	if h.reader(r) {
 		return h.asker(r)
@@ -222,7 +220,8 @@ func (h *Handler) seenBy(r *http.Request) string {
 	return ""
 }
 
-// asker tells those apart who may not see each other's answers. Tokens of one user may have different filters.
+// identity returns a key for the request's principal. The user name alone is not enough, because a
+// user's tokens can have different filters.
 func (h *Handler) asker(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil {
 		return fmt.Sprintf("%q %t %q %q %q", p.User, p.External, p.Roles, p.Attributes, p.Filters)
@@ -230,7 +229,8 @@ func (h *Handler) asker(r *http.Request) string {
 	return h.cfg.User(r)
 }
 
-// kept finds the answer that a request is about, or has another broker answer.
+// withStored looks up the request's stored result for f, or forwards the request to the broker that
+// has it.
 func (h *Handler) kept(f func(w http.ResponseWriter, r *http.Request, k *keptResponse)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id := r.PathValue("id")
@@ -277,17 +277,17 @@ func newPeerClient(dial certs.Dialer) *http.Client {
 	}}
 }
 
-// anywhere stands for the process id of a session that may be at any broker.
+// anyBroker is the process ID of a session whose broker is unknown.
 const anywhere = -1
 
-// elsewhere has another broker answer that may have the session with a process id; false means
-// that none did.
+// forward proxies a request to the brokers that may own session pid, and reports whether one
+// handled it. A request is forwarded at most once.
 func (h *Handler) elsewhere(w http.ResponseWriter, r *http.Request, pid int32) bool {
 	return r.Header.Get(api.PassedHeader) == "" && h.cfg.Elsewhere != nil && h.pass(w, r, h.cfg.Elsewhere(pid))
 }
 
-// pass has the first of some brokers answer that has what a request is about. The caller's
-// credentials go with it, since they ask for the same.
+// proxy sends the request with the caller's credentials to each address in turn, and relays the
+// first response other than 404.
 func (h *Handler) pass(w http.ResponseWriter, r *http.Request, addrs []string) bool {
 	for _, addr := range addrs {
 		req, err := http.NewRequestWithContext(r.Context(), r.Method, "http://"+addr+r.URL.RequestURI(), nil)
@@ -313,7 +313,7 @@ func (h *Handler) pass(w http.ResponseWriter, r *http.Request, addrs []string) b
 		w.Header().Set("Content-Type", res.Header.Get("Content-Type"))
 		w.WriteHeader(res.StatusCode)
 		if _, err := io.Copy(w, res.Body); err != nil {
-			panic(http.ErrAbortHandler) // the client must not take a part for all
+			panic(http.ErrAbortHandler) // a truncated response must not look complete
 		}
 		return true
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// pageReply is a page of a kept answer as clients read it.
+// pageReply is a decoded page of a stored result.
 type pageReply struct {
 	reply
 	Offset, NumRows                    int64
@@ -33,8 +33,7 @@ func getPage(t *testing.T, h http.Handler, method, target, body string) (int, *p
 
 const manyNumbers = `{"sql":"SELECT g FROM generate_series(1, 25) g ORDER BY g LIMIT 100"}`
 
-// TestKeptAnswers pages through an answer, at the broker that has it and at another one, which
-// passes requests on.
+// TestStoredResults pages through a result on its own broker and through a forwarding broker.
 func TestKeptAnswers(t *testing.T) {
 	user := "admin"
 	own := newHandler(t, testengine.New(t), func(c *Config) {
@@ -73,7 +72,7 @@ func TestKeptAnswers(t *testing.T) {
 		t.Errorf("the session %d was asked for, of query %s", asked, first.RequestID)
 	}
 
-	user = "reader" // sees its own answers only
+	user = "reader" // sees only its own results
 	if status, _ := getPage(t, own, "GET", "/responseStore/"+first.RequestID, ""); status != http.StatusNotFound {
 		t.Errorf("another user's answer: status %d", status)
 	}
@@ -89,7 +88,8 @@ func TestKeptAnswers(t *testing.T) {
 	}
 }
 
-// TestCursorByOptions asks for pages without the URL, and ends them at the paths that Pinot's Java client writes.
+// TestCursorByOptions requests a cursor through query options, and uses the trailing-slash paths of
+// Pinot's Java client.
 func TestCursorByOptions(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	t.Cleanup(h.Close)
@@ -116,7 +116,7 @@ func TestCursorByOptions(t *testing.T) {
 	}
 }
 
-// TestKeptAnswersAreBounded keeps as many answers as one user may have.
+// TestStoredResultsAreBounded checks the per-user limit and invalid cursor requests.
 func TestKeptAnswersAreBounded(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	t.Cleanup(h.Close)

@@ -9,16 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// rowBlocks is the rows of an answer as JSON. They are held until the last one
-// is there, since an error takes their place, but only once: in blocks, which
-// are written as they are.
+// rowBlocks buffers JSON rows until the result is complete, because an error replaces them.
+// Separate blocks avoid copying the whole result as it grows.
 type rowBlocks struct {
 	blocks [][]byte
 	limit  int64 // bytes; 0: none
 	held   int64
 }
 
-// rowBlockBytes is the room of a block.
+// rowBlockBytes is the initial capacity of a block.
 const rowBlockBytes = 64 << 10
 
 // add appends the rows of a batch.
@@ -43,7 +42,7 @@ func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
 	return r.check()
 }
 
-// begin starts another block. The first is small: so are most answers.
+// begin starts a block. The first block is small, because most results are.
 func (r *rowBlocks) begin() error {
 	room := rowBlockBytes
 	if len(r.blocks) == 0 {
@@ -74,8 +73,7 @@ func (r *rowBlocks) write(w io.Writer) {
 	io.WriteString(w, "]")
 }
 
-// write answers with a response: what json.Encoder writes, but for the rows,
-// which are JSON already.
+// write sends a response, splicing in the pre-encoded rows.
 func (h *Handler) write(w http.ResponseWriter, resp *response) {
 	if resp.table == nil {
 		writeJSON(w, http.StatusOK, resp)

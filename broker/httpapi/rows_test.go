@@ -68,7 +68,7 @@ func TestRowBlocksAreLimited(t *testing.T) {
 	}
 }
 
-// Pinot's clients look for another broker when this one does not answer for the table.
+// Code 410 makes Pinot's clients try another broker.
 func TestTablesOfOtherTenants(t *testing.T) {
 	if code := pinotCode(sqlerr.New(sqlerr.ObjectNotInState, "%w", sqlerr.ErrTenant)); code != 410 {
 		t.Errorf("code %d", code)

@@ -22,14 +22,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// rowFormat is a form in which rows are streamed: while they are made, without end.
+// rowFormat is a streaming response format with its media type parameters.
 type rowFormat struct {
 	mediaType string
-	// header tells whether CSV begins with the names of the columns.
+	// header is true if CSV output starts with the column names.
 	header bool
-	// most bounds the rows of linesType, 0 does not.
+	// maxRows limits linesType responses; 0 means no limit.
 	most int64
-	// quiet tells that errors must not quote the statement, which who reads the answer may not know.
+	// hideSQL keeps the statement out of errors, for readers who may not see it.
 	quiet bool
 }
 
@@ -41,7 +41,7 @@ func (f *rowFormat) quotes(sql string) string {
 	return sql
 }
 
-// Media types of streams. The first of each kind is what an answer is labelled with.
+// streamTypes maps the accepted streaming media types to their canonical form.
 var streamTypes = map[string]string{
 	"application/x-ndjson": "application/x-ndjson", "application/jsonl": "application/x-ndjson", "application/json-lines": "application/x-ndjson",
 	"text/csv":                            "text/csv",
@@ -50,9 +50,8 @@ var streamTypes = map[string]string{
 	linesType:                             linesType,
 }
 
-// streamFormat returns the form that a request accepts most; nil if that is JSON as Pinot has
-// it, which every answer is in that no header asks to be otherwise. It fails if there is none
-// in which an answer can be.
+// streamFormat negotiates the format from the Accept header. It returns nil for Pinot's JSON, which
+// is the default, and an error if no format is acceptable.
 func streamFormat(r *http.Request) (*rowFormat, error) {
 	accepted := strings.Join(r.Header.Values("Accept"), ",")
 	if accepted == "" || accepted == "*/*" || accepted == "application/json" {
@@ -80,13 +79,13 @@ func streamFormat(r *http.Request) (*rowFormat, error) {
 	return best, nil
 }
 
-// jsonTypes are what a client accepts that takes JSON as Pinot has it.
+// jsonTypes lists the Accept values that select Pinot's JSON.
 var jsonTypes = map[string]bool{"application/json": true, "application/*": true, "*/*": true}
 
-// streamNames are the media types of streams that people ask for.
+// streamNames lists the streaming formats that error messages advertise.
 var streamNames = []string{"application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream", "application/vnd.apache.parquet"}
 
-// weight is how much a client wants a media type: 1 unless it says less.
+// weight returns a media type's q value, which defaults to 1.
 func weight(params map[string]string) float64 {
 	q, err := strconv.ParseFloat(params["q"], 64)
 	if err != nil {
@@ -95,7 +94,7 @@ func weight(params map[string]string) float64 {
 	return q
 }
 
-// rowWriter writes the rows of an answer in a format.
+// rowWriter encodes rows in a streaming format.
 type rowWriter interface {
 	add(b *column.Batch) error
 	end() error
@@ -140,7 +139,7 @@ func (c columnarWriter) add(b *column.Batch) error {
 
 func (c columnarWriter) end() error { return c.w.Close() }
 
-// csvLines writes CSV as COPY does: NULL is nothing, an empty text is "".
+// csvLines writes CSV as COPY does: NULL is an empty field, and an empty string is "".
 type csvLines struct {
 	w    io.Writer
 	rows *session.CopyWriter
@@ -205,9 +204,8 @@ func (j *jsonLines) add(b *column.Batch) error {
 
 func (j *jsonLines) end() error { return nil }
 
-// stream answers with the rows of the last statement as they come. An error before the
-// first of them has a status of its own; later it breaks the answer off, so that no client
-// takes a part for the whole.
+// stream streams the rows of the last statement. An error before the first byte sets the HTTP
+// status. A later error aborts the response, so that it cannot be mistaken for a complete one.
 func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f *rowFormat) {
 	out := &streamed{w: w, control: http.NewResponseController(w), start: time.Now()}
 	err := h.streamRows(r.Context(), r, req, f, out)
@@ -229,7 +227,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f 
 	panic(http.ErrAbortHandler)
 }
 
-// streamed is an answer under way.
+// streamWriter writes a streaming response and tracks whether it has started.
 type streamed struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
@@ -239,12 +237,12 @@ type streamed struct {
 
 func (s *streamed) passed() time.Duration { return time.Since(s.start) }
 
-// writeTime is how long a client may read nothing.
+// writeTimeout bounds each write to a client.
 const writeTime = time.Minute
 
 func (s *streamed) Write(b []byte) (int, error) {
 	s.begun = true
-	s.control.SetWriteDeadline(time.Now().Add(writeTime)) // where it is not supported there is none
+	s.control.SetWriteDeadline(time.Now().Add(writeTime)) // best effort
 	return s.w.Write(b)
 }
 
@@ -259,7 +257,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 	}
 	defer s.Close()
 	a := appliedAt(r)
-	a.rules.Defaults = false // Pinot has no such answers, and a file should have what is stored
+	a.rules.Defaults = false // Pinot has no streaming formats, and exports should keep NULLs
 	if err := a.apply(s, opts); err != nil {
 		return err
 	}
@@ -311,8 +309,8 @@ func drain(res *session.Result) error {
 	}
 }
 
-// send streams the rows of a result. The first are there before the answer begins. The
-// response is only completed if commit succeeds.
+// send streams a result. It reads the first batch before writing, so that early errors get a status
+// code. It completes the response only if commit succeeds.
 func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string, commit func() error) error {
 	first, err := res.Next()
 	if err != nil {
@@ -345,7 +343,7 @@ func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string, 
 		return sqlerr.New(sqlerr.PartialResult, "partial result: missing %s", strings.Join(st.Missing, ", ")).
 			WithHint("Streaming formats cannot return partial results. Request application/json instead.")
 	}
-	if st := res.Stats(); st.Snapshot != nil { // known only now: it comes behind the rows
+	if st := res.Stats(); st.Snapshot != nil { // known only after the rows, so it is a trailer
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
 	}
 	if err := commit(); err != nil {
@@ -375,8 +373,7 @@ func statusOf(err error) int {
 	return http.StatusBadRequest
 }
 
-// parameters turns what a request gives for $1, $2, … into values of the types that the
-// statement has for them.
+// parameters converts the request's JSON parameters to the statement's parameter types.
 func parameters(ctx *fn.Context, p *session.Prepared, given []json.RawMessage) ([]column.Value, error) {
 	if len(given) != len(p.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement requires %d parameters, but the request supplies %d", len(p.ParamTypes), len(given))

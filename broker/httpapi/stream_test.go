@@ -72,8 +72,7 @@ func TestColumnarStreams(t *testing.T) {
 	}
 }
 
-// TestStreamErrors checks that an error has a status of its own, and that one after the first
-// rows breaks the answer off.
+// An early error sets the HTTP status, and an error after the first rows aborts the response.
 func TestStreamErrors(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	f := func(sql string, status int, code string, params ...any) {
@@ -96,8 +95,8 @@ func TestStreamErrors(t *testing.T) {
 	accept(t, h, "text/csv", map[string]any{"sql": "SELECT CAST(CASE WHEN g = 90000 THEN 'x' ELSE '1' END AS int) FROM generate_series(1, 100000) g"})
 }
 
-// TestAccept checks which form an answer has, and that what is no query is refused in a way
-// that who asked for a stream notices.
+// TestAccept checks content negotiation, and that streaming clients get an error status for a
+// malformed request.
 func TestAccept(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	f := func(accepted, sql string, status int, mediaType string) {
@@ -127,8 +126,7 @@ func TestRowLinesReportTypesAndNotices(t *testing.T) {
 	}
 }
 
-// TestRowLines checks the form that shows rows while they come: columns first, then rows, then
-// what the statement did, an error after the first rows among it.
+// TestRowLines checks linesType: the header, the rows, and a trailer that includes late errors.
 func TestRowLines(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	type end struct {
@@ -163,7 +161,7 @@ func TestRowLines(t *testing.T) {
 	if text := accept(t, h, linesType+"; statement=hidden", map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "nosuch") || strings.Contains(text, "secret") || strings.Contains(text, "position") {
 		t.Errorf("an error quotes a hidden statement: %s", text)
 	}
-	// The place of an error is counted in characters.
+	// Error positions count characters, not bytes.
 	w := accept(t, h, linesType, map[string]any{"sql": "SELECT 'ünï', nosuch FROM events"})
 	var e struct{ Position int }
 	if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || w.Code != http.StatusBadRequest || e.Position != 15 {

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Manifests are Avro files. They are written, and read again, with one schema each, so that no more of Avro
-// is needed than its numbers, texts and lists.
+// Manifests are Avro container files. This package reads only the schemas that it writes, so it
+// needs only a small subset of Avro.
 
 var avroMagic = []byte("Obj\x01")
 
@@ -32,7 +32,7 @@ func (e *encoder) text(s string) { e.bytes([]byte(s)) }
 func (e *encoder) missing() { e.long(0) }
 func (e *encoder) present() { e.long(1) }
 
-// entries writes a map with numbers for keys, which is a list of pairs, if there is one.
+// entries writes an optional integer-keyed map as an array of pairs.
 func entries[V any](e *encoder, m map[int32]V, value func(V)) {
 	if m == nil {
 		e.missing()
@@ -54,7 +54,7 @@ func entries[V any](e *encoder, m map[int32]V, value func(V)) {
 	e.long(0)
 }
 
-// avroFile makes a file of records: meta are names and values that tell of it.
+// avroFile builds an uncompressed container file. meta holds additional header entries.
 func avroFile(schema string, meta [][2]string, records []encoder) []byte {
 	e := encoder(bytes.Clone(avroMagic))
 	meta = append([][2]string{{"avro.schema", schema}, {"avro.codec", "null"}}, meta...)
@@ -75,7 +75,8 @@ func avroFile(schema string, meta [][2]string, records []encoder) []byte {
 	return e
 }
 
-// decoder reads what encoder wrote. An error stays, and what is read after it is nothing.
+// decoder reads Avro's binary encoding. The first error is sticky, and later reads return zero
+// values.
 type decoder struct {
 	b   []byte
 	err error
@@ -126,7 +127,8 @@ func readEntries[V any](d *decoder, value func() V) map[int32]V {
 	return m
 }
 
-// readAvro calls f for each record of a file with a schema, errForeign for one with another.
+// readAvro calls f for each record. It returns errForeign if the file has another schema or is
+// compressed.
 func readAvro(data []byte, schema string, f func(d *decoder)) error {
 	d := &decoder{b: data}
 	if !bytes.Equal(d.take(int64(len(avroMagic))), avroMagic) {

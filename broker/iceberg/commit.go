@@ -14,27 +14,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Snapshot is a state of the rows of a table.
+// Snapshot describes an Iceberg snapshot to write.
 type Snapshot struct {
-	// ID is its number, above that of all earlier states. 0 stands for the next free one, and for no snapshot if
-	// the rows are those of the latest.
+	// ID must increase with the version of the source data. 0 picks the next free ID, and skips the
+	// snapshot if the rows are unchanged.
 	ID int64
-	// Mark is what tells it from another state of that number.
+	// Mark distinguishes snapshots with the same ID from different commit histories.
 	Mark string
-	At   time.Time // when the rows became what they are
-	// Summary tells of it.
+	At   time.Time // time of the source version
+	// Summary holds additional snapshot summary entries.
 	Summary map[string]string
-	// Tags are names of this and other snapshots of the table by their numbers.
+	// Tags maps tag names to the IDs of this or other snapshots.
 	Tags map[string]int64
 }
 
-// Entries in the summary of a snapshot: its Mark, and by which spec its rows are divided.
+// Summary keys for a snapshot's Mark and partition spec ID.
 const (
 	propertyMark = "alluvium.mark"
 	propertySpec = "alluvium.partition-spec"
 )
 
-// Has tells whether a snapshot is there, and how many rows it has. Its tags are brought up to date.
+// Has reports whether the snapshot already exists. If so, it returns the row count and applies
+// s.Tags.
 func (w *Writer) Has(ctx context.Context, s *Snapshot) (rows int64, ok bool, err error) {
 	t := w.table
 	old, err := t.meta.has(s)
@@ -64,16 +65,16 @@ func (m *metadata) has(s *Snapshot) (*snapshot, error) {
 	return old, nil
 }
 
-// Commit makes a snapshot of the rows that were added, in place of all that the table had before. If that is there
-// already, because another one was faster, nothing happens.
+// Commit writes a snapshot that consists of exactly the added rows. If a concurrent writer has
+// committed the same snapshot, it only applies the tags.
 func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 	if err := w.endAll(ctx); err != nil {
 		return err
 	}
-	var written []string // lists of manifests, of earlier attempts too
+	var written []string // manifest lists of all attempts
 	return w.table.update(ctx, func(m *metadata) (bool, error) {
 		for i := range m.Snapshots {
-			if slices.Contains(written, m.Snapshots[i].List) { // the answer to the first attempt was lost
+			if slices.Contains(written, m.Snapshots[i].List) { // an earlier attempt succeeded, but its response was lost
 				return false, nil
 			}
 		}
@@ -95,7 +96,7 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 	})
 }
 
-// looks are the columns, partitions and order that a table has now.
+// tableDefaults identifies a table's current schema, partition spec and sort order.
 type looks struct {
 	schema, spec, sort int32
 	columns            string // propertyColumns
@@ -105,8 +106,8 @@ func (m *metadata) looks() looks {
 	return looks{m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns]}
 }
 
-// snapshot writes the manifests of a snapshot and adds it to the document. An earlier state leaves the looks that
-// the table had before.
+// snapshot writes a snapshot's manifests and adds it to m. A snapshot older than the current one
+// restores the defaults in before.
 func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before looks) (list string, changed bool, err error) {
 	parent, current, err := m.place(s.ID)
 	if err != nil {
@@ -141,13 +142,13 @@ func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before 
 		m.Properties[propertyLatest] = strconv.FormatInt(x.ID, 10)
 	} else {
 		m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns] = before.schema, before.spec, before.sort, before.columns
-		// No branch leads there: a tag keeps it from being expired.
+		// The snapshot is on no branch, so a tag protects it from expiry.
 		m.tag(map[string]int64{"commit-" + strconv.FormatInt(x.ID, 10): x.ID})
 	}
 	return x.List, true, nil
 }
 
-// place returns behind which snapshot one of a number comes, nil for none, and whether it becomes the current one.
+// place returns the parent for snapshot id, or nil, and whether the snapshot becomes current.
 func (m *metadata) place(id int64) (parent *snapshot, current bool, err error) {
 	latest, err := m.latest()
 	if err != nil {
@@ -162,7 +163,7 @@ func (m *metadata) place(id int64) (parent *snapshot, current bool, err error) {
 	return parent, true, nil
 }
 
-// before returns our latest snapshot with a lower number, nil for none.
+// before returns Alluvium's newest snapshot with a lower ID, or nil.
 func (m *metadata) before(id int64) (found *snapshot) {
 	for i := range m.Snapshots {
 		if s := &m.Snapshots[i]; s.ID < id && s.Summary[propertySource] != "" && (found == nil || s.ID > found.ID) {
@@ -172,15 +173,15 @@ func (m *metadata) before(id int64) (found *snapshot) {
 	return found
 }
 
-// counts tells what a snapshot changes.
+// counts holds the totals for a snapshot summary.
 type counts struct {
 	added, removed, total                int64 // files
 	addedRows, removedRows, totalRows    int64
 	addedBytes, removedBytes, totalBytes int64
 }
 
-// compare finds which files a snapshot adds to and takes from those of another one. None comes back that had
-// gone: programs that expire snapshots delete what one of them took away.
+// compare diffs the writer's files against the parent's files in old. It fails rather than re-add a
+// file that was concurrently removed, because snapshot expiry deletes removed files.
 func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c counts, err error) {
 	kept := map[string]bool{}
 	for _, f := range w.files {
@@ -229,7 +230,7 @@ func (c *counts) summary(s *Snapshot) map[string]string {
 	return out
 }
 
-// manifests writes a manifest for the files of each spec, and the list of these.
+// manifests writes one manifest per partition spec and the manifest list, whose URI it returns.
 func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema, s *snapshot, all []*entry) (list string, err error) {
 	var lines []encoder
 	for len(all) > 0 {
@@ -262,8 +263,8 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 	return t.store.URI(t.prefix + name), t.put(ctx, name, avroFile(listSchema, meta, lines))
 }
 
-// files returns the files of a snapshot by their names; none of one whose manifests another program has written, or
-// deleted.
+// files returns a snapshot's live data files by path. The result is empty if another program wrote
+// or deleted the manifests.
 func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string]*entry, error) {
 	out := map[string]*entry{}
 	if s == nil {
@@ -301,7 +302,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 
 func (t *Table) read(ctx context.Context, uri, schema string, f func(d *decoder)) error {
 	key, err := t.store.Key(uri)
-	if err != nil { // other programs write addresses in other ways
+	if err != nil { // other programs use other URI forms
 		return errForeign
 	}
 	data, err := t.fetch(ctx, key)

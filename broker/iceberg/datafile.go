@@ -16,20 +16,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// dataFile is a file of rows as a manifest describes it. Maps are by the ids of columns.
+// dataFile is a data file's description in a manifest. The maps are keyed by field ID.
 type dataFile struct {
 	path         string
-	spec         int32 // by which it is of a partition
+	spec         int32 // partition spec ID
 	partition    []any // a value for each field of the spec: nil, bool, int32, int64 or string
 	rows, bytes  int64
 	sizes        map[int32]int64 // compressed
-	values       map[int32]int64 // with NULLs
+	values       map[int32]int64 // including NULLs
 	nulls        map[int32]int64
 	lower, upper map[int32][]byte
 	sort         int32
 }
 
-// rowFile writes a Parquet file of one row group, whose columns have the ids of a schema.
+// rowFile writes a Parquet file with one row group and Iceberg field IDs.
 type rowFile struct {
 	layout *layout
 	out    bytes.Buffer
@@ -71,7 +71,7 @@ func (c *field) node(f form) (pq.Node, error) {
 	return pq.ListOfWithName(c.Name, element, optional, c.ID)
 }
 
-// add writes rows of flat vectors, whose memory the file keeps.
+// add writes flat vectors. The file retains their memory.
 func (f *rowFile) add(b *column.Batch) error {
 	for i, v := range b.Cols {
 		to, err := f.group.Column(i)
@@ -86,8 +86,8 @@ func (f *rowFile) add(b *column.Batch) error {
 	return nil
 }
 
-// end closes the file and describes it. Its path is only what its content makes of the name: the same rows are the same
-// file.
+// end closes the file and returns its description. The path is only the content hash, which lets
+// the caller reuse an identical file.
 func (f *rowFile) end() (*dataFile, error) {
 	if err := f.w.Close(); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (f *rowFile) end() (*dataFile, error) {
 	return d, nil
 }
 
-// describe takes over what the footer says of a column. Of lists that is their size alone.
+// describe copies a column's statistics from the Parquet footer. Lists get only a size.
 func (d *dataFile) describe(c *field, f form, chunk *pqmeta.ColumnChunkMetaData) error {
 	if c.Type.Element > 0 {
 		d.sizes[c.Type.Element] = chunk.TotalCompressedSize()
@@ -137,7 +137,7 @@ func (d *dataFile) describe(c *field, f form, chunk *pqmeta.ColumnChunkMetaData)
 	return nil
 }
 
-// signedZero makes of a bound of floating point that is zero the one that has both zeros within.
+// signedZero turns a floating-point zero into -0 for a lower bound and +0 for an upper bound.
 func signedZero(f form, b []byte, lower bool) []byte {
 	negative := uint64(0)
 	if lower {

@@ -10,44 +10,43 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Column is a column of the rows that a table gets.
+// Column is a column to export.
 type Column struct {
 	Name string
 	Type schema.Type
-	// Source tells a column from others for good: as long as it stays, a column keeps its id, whatever
-	// its name is.
+	// Source is the column's stable identity, which preserves its field ID across renames.
 	Source string
 }
 
-// Partition divides rows by a column, or by something made of it.
+// Partition is a partition field: a transform of the column at an index.
 type Partition struct {
 	Column    int
 	Transform string // identity, year, month, day or hour
 }
 
-// Shape is what the rows of a table are like.
+// Shape is the schema, partitioning and sort order of the rows to export.
 type Shape struct {
-	// Source says what they are of. A table takes rows of one source only.
+	// Source identifies where the rows come from. A table accepts only one source.
 	Source  string
 	Columns []Column
-	// Partition is nil for that which the table has; a new one has none.
+	// Partition, if nil, keeps the table's partitioning. A new table is then unpartitioned.
 	Partition []Partition
-	Sort      []int // columns by which the rows of each partition are in order
+	Sort      []int // indexes of the columns that sort each partition
 }
 
-// layout is a shape in the ids of a table.
+// layout is a Shape resolved to a table's field IDs.
 type layout struct {
 	Schema     tableSchema
 	Spec       partitionSpec
 	Sort       int32
 	Partitions []Partition
-	forms      []form // of the columns
+	forms      []form // one per column
 }
 
-// firstPartitionField is the least id of a field of a partition.
+// firstPartitionField is the lowest partition field ID.
 const firstPartitionField = 1000
 
-// arrange lets a table have a shape from now on.
+// applyShape evolves the table's schema, partition spec and sort order to match s.
 func (m *metadata) arrange(s *Shape) (*layout, error) {
 	if was := m.Properties[propertySource]; len(m.Schemas) > 0 && was != s.Source {
 		if was == "" {
@@ -77,8 +76,8 @@ func elementOf(t schema.Type) schema.Type {
 	return t
 }
 
-// setSchema finds the ids of columns. One that became what Iceberg does not read its old values as is a
-// new column.
+// setSchema assigns field IDs. A column gets a new ID if its type change is not a valid Iceberg
+// promotion.
 func (m *metadata) setSchema(s *Shape, l *layout) error {
 	ids := map[string]int32{}
 	if text := m.Properties[propertyColumns]; text != "" {
@@ -125,7 +124,7 @@ func (m *metadata) setSchema(s *Shape, l *layout) error {
 	return nil
 }
 
-// next returns an id above all others, from 0 on.
+// next returns the highest ID in list plus one, or 0.
 func next[T any](list []T, id func(T) int32) int32 {
 	n := int32(0)
 	for _, x := range list {
@@ -176,7 +175,7 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 		if p.Transform != "identity" {
 			f.Name += "_" + p.Transform
 			for slices.ContainsFunc(l.Schema.Fields, func(c field) bool { return c.Name == f.Name }) {
-				f.Name += "_" // readers want a name that no column has
+				f.Name += "_" // readers reject a name that clashes with a column
 			}
 		}
 		if slices.ContainsFunc(fields, func(x partitionField) bool { return x.Name == f.Name }) {
@@ -211,7 +210,7 @@ func (m *metadata) partitionField(f partitionField) int32 {
 	return 0
 }
 
-// setSort sets the order of the rows in a file. The order 0 is none.
+// setSort sets the default sort order. Order 0 means unsorted.
 func (m *metadata) setSort(s *Shape, l *layout) {
 	fields := []sortField{}
 	for _, i := range s.Sort {
@@ -226,7 +225,7 @@ func (m *metadata) setSort(s *Shape, l *layout) {
 	m.SortID = l.Sort
 }
 
-// kinds returns the types in Avro of the fields of a spec.
+// kinds returns the Avro types of a spec's fields.
 func (m *metadata) kinds(spec *partitionSpec) []string {
 	out := make([]string, len(spec.Fields))
 	for i, f := range spec.Fields {

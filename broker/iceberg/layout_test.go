@@ -67,7 +67,7 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// TestPartitionNames: other programs refuse a table with two fields of a name.
+// Readers reject a table in which two fields have the same name.
 func TestPartitionNames(t *testing.T) {
 	cols := []Column{{"day", schema.Date, "1"}, {"day_month", schema.Int32, "2"}}
 	l, err := newMetadata("", "").arrange(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "identity"}}})

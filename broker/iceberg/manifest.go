@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// What happened to a file in the snapshot of a manifest.
+// Status values of manifest entries.
 const (
 	fileKept    = 0
 	fileAdded   = 1
 	fileRemoved = 2
 )
 
-// entry is a file in a manifest: which snapshot added or removed it, and the number of the change that
-// brought it.
+// entry is a manifest entry: a data file, the snapshot that added or removed it, and its data
+// sequence number.
 type entry struct {
 	status   int64
 	snapshot int64
@@ -23,12 +23,12 @@ type entry struct {
 	file     *dataFile
 }
 
-// manifest is a line of the list of manifests that a snapshot has.
+// manifest is a record of a manifest list.
 type manifest struct {
 	path                 string
 	length               int64
 	spec                 int32
-	sequence, least      int64 // least is that of the files in it
+	sequence, least      int64 // least is min_sequence_number
 	snapshot             int64
 	added, kept, removed int64 // files
 	addedRows, keptRows  int64
@@ -51,7 +51,7 @@ var listSchema = compact(`{"type":"record","name":"manifest_file","fields":[
 	{"name":"existing_rows_count","type":"long","field-id":513},
 	{"name":"deleted_rows_count","type":"long","field-id":514}]}`)
 
-// entrySchema is that of manifests; %s are the fields of a partition.
+// entrySchema is the Avro schema of manifests. %s stands for the partition fields.
 var entrySchema = compact(`{"type":"record","name":"manifest_entry","fields":[
 	{"name":"status","type":"int","field-id":0},
 	{"name":"snapshot_id","type":["null","long"],"default":null,"field-id":1},
@@ -72,7 +72,8 @@ var entrySchema = compact(`{"type":"record","name":"manifest_entry","fields":[
 		{"name":"split_offsets","type":["null",{"type":"array","items":"long","element-id":133}],"default":null,"field-id":132},
 		{"name":"sort_order_id","type":["null","int"],"default":null,"field-id":140}]}}]}`)
 
-// mapSchema is a map with a number for key: a list of pairs, which have the ids key and key+1.
+// mapSchema returns the schema of an integer-keyed map: an array of pairs with field IDs key and
+// key+1.
 func mapSchema(key int, value string) string {
 	return fmt.Sprintf(`{"type":"array","logicalType":"map","items":{"type":"record","name":"k%d_v%d","fields":[
 		{"name":"key","type":"int","field-id":%d},{"name":"value","type":"%s","field-id":%d}]}}`, key, key+1, key, value, key+1)
@@ -90,7 +91,7 @@ func schemaOf(spec *partitionSpec, kinds []string) string {
 	return fmt.Sprintf(entrySchema, strings.Join(fields, ","))
 }
 
-// avroName makes a name that Avro takes: other characters become _x and their number.
+// avroName escapes characters that Avro names cannot contain as _x and the hex code point.
 func avroName(name string) string {
 	var b strings.Builder
 	for i, r := range name {
@@ -106,12 +107,12 @@ func avroName(name string) string {
 	return b.String()
 }
 
-// write appends an entry. An added file gets its numbers from the list of manifests.
+// write appends an entry. An added file inherits its sequence numbers from the manifest list.
 func (x *entry) write(e *encoder) {
 	e.long(x.status)
 	e.present()
 	e.long(x.snapshot)
-	for range 2 { // the number of the data, and of the file
+	for range 2 { // sequence_number and file_sequence_number
 		if x.status == fileAdded {
 			e.missing()
 			continue
@@ -120,7 +121,7 @@ func (x *entry) write(e *encoder) {
 		e.long(x.sequence)
 	}
 	f := x.file
-	e.long(0) // rows, not deletions
+	e.long(0) // content: data
 	e.text(f.path)
 	e.text("PARQUET")
 	for _, v := range f.partition {
@@ -201,7 +202,7 @@ func (x *entry) read(d *decoder, spec int32, kinds []string) {
 	f.sort = int32(d.long())
 }
 
-// manifestFile makes a manifest of files of one spec, and counts what is in it.
+// manifestFile encodes a manifest for one spec and returns it with its manifest list record.
 func manifestFile(s *tableSchema, spec *partitionSpec, kinds []string, list []*entry) ([]byte, manifest) {
 	m := manifest{spec: spec.ID}
 	records := make([]encoder, len(list))

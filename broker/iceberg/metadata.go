@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// metadata is the document that says what a table is. Each change of the table writes a new one.
+// metadata is Iceberg's table metadata file. Every change writes a new version.
 type metadata struct {
 	FormatVersion       int               `json:"format-version"`
 	UUID                string            `json:"table-uuid"`
@@ -44,7 +44,7 @@ type tableSchema struct {
 	Keys   []int32 `json:"identifier-field-ids,omitempty"`
 }
 
-// field is a column. None is required, so that each can change its type and its source.
+// field is a column. All exported fields are optional, so that the schema can always evolve.
 type field struct {
 	ID       int32     `json:"id"`
 	Name     string    `json:"name"`
@@ -53,15 +53,15 @@ type field struct {
 	Doc      string    `json:"doc,omitempty"`
 }
 
-// fieldType is the name of a type, or of that of the elements of a list, which have an id then. Other
-// programs may give a table columns of more types.
+// fieldType is a primitive type or, if the field ID Element is set, a list of that type. other
+// preserves types that other programs have added.
 type fieldType struct {
 	Name    string
 	Element int32
 	other   json.RawMessage
 }
 
-// listType is a list as the document has it.
+// listType is the JSON form of a list type.
 type listType struct {
 	Type     string `json:"type"` // list
 	ID       int32  `json:"element-id"`
@@ -147,19 +147,19 @@ type metadataEntry struct {
 	At   int64  `json:"timestamp-ms"`
 }
 
-// Properties of a table, and entries in the summaries of its snapshots, that are ours.
+// Alluvium's table properties and snapshot summary keys.
 const (
-	// propertySource says what the rows are of, propertyColumns which column has which id, and propertyLatest
-	// which snapshot is our latest.
+	// propertySource holds Shape.Source, propertyColumns the field ID of each Column.Source, and
+	// propertyLatest the ID of Alluvium's latest snapshot.
 	propertySource  = "alluvium.source"
 	propertyColumns = "alluvium.columns"
 	propertyLatest  = "alluvium.snapshot"
 )
 
-// duplicateFile is the SQLSTATE for an address at which there is something else.
+// duplicateFile is the SQLSTATE for a location that holds conflicting data.
 const duplicateFile = "58P02"
 
-// mainBranch is the branch that the current snapshot is of.
+// mainBranch points to the current snapshot.
 const mainBranch = "main"
 
 func newMetadata(uuid, location string) *metadata {
@@ -190,7 +190,7 @@ func parseMetadata(name string, data []byte) (*metadata, error) {
 	return m, nil
 }
 
-// clone returns a document that can be changed.
+// clone returns a copy whose maps can be modified and whose slices can be appended to.
 func (m *metadata) clone() *metadata {
 	out := *m
 	out.Properties, out.Refs = maps.Clone(m.Properties), maps.Clone(m.Refs)
@@ -208,8 +208,8 @@ func (m *metadata) snapshot(id int64) *snapshot {
 	return nil
 }
 
-// latest returns the number of the snapshot whose rows the table shows, 0 for none: the current one, or the one
-// that it has merely brought into other files. One in which another program has changed rows is an error.
+// latest returns the ID of Alluvium's latest snapshot, or 0. It skips compactions by other
+// programs, and fails if another program has changed the rows.
 func (m *metadata) latest() (int64, error) {
 	if m.Current == nil {
 		return 0, nil
@@ -227,7 +227,7 @@ func (m *metadata) latest() (int64, error) {
 	}
 }
 
-// tag lets names stand for snapshots, as far as these are there, and reports whether that is new.
+// tag creates or moves tags to existing snapshots, and reports whether anything changed.
 func (m *metadata) tag(names map[string]int64) (changed bool) {
 	for name, id := range names {
 		if old, ok := m.Refs[name]; name == mainBranch || m.snapshot(id) == nil || ok && (old.Snapshot == id || old.Type != "tag") {
@@ -239,7 +239,7 @@ func (m *metadata) tag(names map[string]int64) (changed bool) {
 	return changed
 }
 
-// add puts a snapshot behind the others; current tells that the table shows it from now on.
+// add appends a snapshot, and makes it the head of the main branch if current is true.
 func (m *metadata) add(s snapshot, current bool) {
 	m.LastSequence = s.Sequence
 	m.Snapshots = append(m.Snapshots, s)
@@ -251,5 +251,4 @@ func (m *metadata) add(s snapshot, current bool) {
 	m.Log = append(m.Log, logEntry{s.ID, s.At})
 }
 
-// isGone tells an object that is not there from other errors.
 func isGone(err error) bool { return errors.Is(err, objstore.ErrNotFound) }

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// transforms make the number of a partition of a moment: years, months, days or hours since 1970.
+// transforms maps a time to years, months, days or hours since 1970.
 var transforms = map[string]func(t time.Time) int64{
 	"identity": nil,
 	"year":     func(t time.Time) int64 { return int64(t.Year() - 1970) },
@@ -24,7 +24,7 @@ func floor(a, b int64) int64 {
 	return a / b
 }
 
-// check refuses what a column cannot be divided by.
+// check rejects a transform that does not apply to the column's type.
 func (p Partition) check(c Column) error {
 	ok := c.Type.IsTime()
 	switch p.Transform {
@@ -40,7 +40,7 @@ func (p Partition) check(c Column) error {
 	return nil
 }
 
-// identityKinds are the types in Avro of columns that rows can be divided by as they are.
+// identityKinds maps the types that support identity partitioning to their Avro types.
 var identityKinds = map[string]string{
 	"boolean": `"boolean"`, "int": `"int"`, "long": `"long"`, "string": `"string"`, "date": avroDate,
 	"timestamp":   `{"type":"long","logicalType":"timestamp-micros","adjust-to-utc":false}`,

@@ -1,20 +1,19 @@
-// Package iceberg writes rows as tables of Apache Iceberg (format version 2) into an object store, which Trino,
-// Spark, DuckDB and others read from there. It knows rows, types and the documents of a table; it knows nothing
-// of statements and of where rows come from.
+// Package iceberg exports rows to Apache Iceberg tables (format version 2) in an object store, for
+// engines such as Trino, Spark and DuckDB. The caller supplies all rows of each snapshot.
 //
-// A table is the prefix of a store:
+// A table occupies a prefix of the store:
 //
-//	data/<n>-<id>-<hash>.parquet rows: added by the nth snapshot, id, and named after their content too
-//	metadata/<uuid>.avro         manifests, which list such files, and lists of manifests
-//	metadata/v<n>.metadata.json  the table after its nth change
-//	metadata/version-hint.text   the latest n, or an earlier one
+//	data/<n>-<id>-<hash>.parquet  data file: sequence number, snapshot ID and content hash
+//	metadata/<uuid>.avro          manifests; manifest lists add the prefix snap-<id>-
+//	metadata/v<n>.metadata.json   table metadata after the nth change
+//	metadata/version-hint.text    the latest n, possibly stale
 //
-// A file whose rows stay is not written again. One that went never comes back under its name, because programs that
-// expire snapshots delete it then.
+// A snapshot reuses its parent's unchanged data files. The name of a removed file is never reused,
+// because snapshot expiry deletes that file.
 //
-// A change writes everything else first, and then the document of the next number, which only one can do: that is
-// the moment from which on others see it. What a crash leaves behind is not named by any document, and is written
-// over by the next attempt, as far as it is rows.
+// A commit writes data files and manifests first, then creates the next metadata version with a
+// conditional put, which is the commit point. Files left by a crash are unreferenced, and a retry
+// overwrites the data files among them.
 package iceberg
 
 import (
@@ -38,23 +37,23 @@ const (
 	dataFolder     = "data/"
 	metadataFolder = "metadata/"
 	hintFile       = metadataFolder + "version-hint.text"
-	// attempts is how often a change is made anew because others changed the table at the same time.
+	// maxAttempts bounds the attempts of an update that conflicts with other writers.
 	attempts = 20
-	// keptBefore is how many earlier documents the latest one names.
+	// maxMetadataLog bounds the earlier versions listed in metadata-log.
 	keptBefore = 100
 )
 
-// Table is a table as it was when it was opened, or after its latest change by this one. It is for one
-// goroutine.
+// Table is a handle with the most recently loaded or written metadata. It is not safe for
+// concurrent use.
 type Table struct {
 	store   objstore.Store
 	prefix  string
-	version int // of the document; 0: there is no table yet
+	version int // metadata version; 0 if the table does not exist
 	hint    int // in hintFile
 	meta    *metadata
 }
 
-// Open opens the table below a prefix, which is empty or ends in a slash. There need not be one.
+// Open opens the table at prefix, which is empty or ends in a slash. The table need not exist yet.
 func Open(ctx context.Context, store objstore.Store, prefix string) (*Table, error) {
 	t := &Table{store: store, prefix: prefix}
 	return t, t.load(ctx)
@@ -62,7 +61,7 @@ func Open(ctx context.Context, store objstore.Store, prefix string) (*Table, err
 
 func versionFile(n int) string { return fmt.Sprintf("%sv%d.metadata.json", metadataFolder, n) }
 
-// load finds the latest document: from the one that the hint names on.
+// load reads the latest metadata, searching forward from the version hint.
 func (t *Table) load(ctx context.Context) error {
 	text, err := t.get(ctx, hintFile)
 	switch {
@@ -92,7 +91,7 @@ func (t *Table) load(ctx context.Context) error {
 	return err
 }
 
-// newest returns the number of the latest document of a table without a hint, 0 for none.
+// newest finds the latest metadata version by listing, or returns 0.
 func (t *Table) newest(ctx context.Context) (n int, err error) {
 	err = t.store.List(ctx, t.prefix+metadataFolder, func(i objstore.Info) error {
 		name, ok := strings.CutSuffix(strings.TrimPrefix(i.Key, t.prefix+metadataFolder+"v"), ".metadata.json")
@@ -121,8 +120,8 @@ func (t *Table) put(ctx context.Context, name string, data []byte) error {
 	return t.store.Put(ctx, t.prefix+name, bytes.NewReader(data), int64(len(data)))
 }
 
-// update changes the document. change is called with a copy of the latest one, anew whenever another change came
-// in between, and reports whether there is anything to write.
+// update changes the metadata with optimistic concurrency. change modifies a copy and reports
+// whether to write it. It runs again after each conflict.
 func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, error)) error {
 	for range attempts {
 		m := t.meta.clone()
@@ -158,8 +157,8 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 	return sqlerr.New(sqlerr.SerializationFailure, "could not commit to the Iceberg table at %s because of repeated concurrent updates", t.meta.Location).WithHint("Try again later.")
 }
 
-// point brings the hint up to date. Others may do so at the same time, and be late: who finds a later document
-// behind its own names that.
+// updateHint writes the version hint. The write may overwrite a concurrent writer's newer hint, so
+// it repeats until no newer version exists.
 func (t *Table) point(ctx context.Context) error {
 	latest := t.version
 	for t.hint != latest {
@@ -175,7 +174,7 @@ func (t *Table) point(ctx context.Context) error {
 	return nil
 }
 
-// after returns the number of the latest document from one on that is there.
+// after probes the versions after n and returns the last one that exists.
 func (t *Table) after(ctx context.Context, n int) (int, error) {
 	for {
 		if _, err := t.store.Head(ctx, t.prefix+versionFile(n+1)); isGone(err) {

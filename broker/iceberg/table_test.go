@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// row is one of the tests' tables: a name and a day.
+// row is a row of the test table.
 type row struct {
 	name string
 	day  int64
@@ -70,7 +70,7 @@ func commit(store objstore.Store, s *Shape, x *Snapshot, rows []row) error {
 	return w.Commit(ctx, x)
 }
 
-// show lists the snapshots of a table: how many rows each has in how many files, and what it did to them.
+// show summarizes each snapshot: its rows, its files, and the files added and removed.
 func show(t *testing.T, store objstore.Store) string {
 	t.Helper()
 	ctx := context.Background()
@@ -112,15 +112,15 @@ func TestSnapshots(t *testing.T) {
 	}
 	const two = "2: 2 rows 1 files +1 -0"
 	f(2, "x", january, two+", current 2", "")
-	f(2, "x", january, two+", current 2", "") // once more is nothing
+	f(2, "x", january, two+", current 2", "") // idempotent
 	f(2, "y", january, two+", current 2", duplicateFile)
 	const four = two + ", 4: 3 rows 2 files +1 -0"
 	f(4, "x", slices.Concat(january, march), four+", current 4", "")
 	const three = four + ", 3: 1 rows 1 files +1 -1"
-	f(3, "x", march, three+", current 4", "") // an earlier state stands beside
+	f(3, "x", march, three+", current 4", "") // an older snapshot does not become current
 	const five = three + ", 5: 0 rows 0 files +0 -2"
 	f(5, "x", nil, five+", current 5", "")
-	f(0, "", nil, five+", current 5", "") // the same rows without a number
+	f(0, "", nil, five+", current 5", "") // no ID and unchanged rows
 	f(0, "", january, five+", 6: 2 rows 1 files +1 -0, current 6", "")
 
 	tab, err := Open(context.Background(), store, "lake/t/")
@@ -145,7 +145,7 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// TestEarlierColumns: a table keeps its columns when an earlier state comes that had others.
+// Exporting an older snapshot with other columns does not change the current schema.
 func TestEarlierColumns(t *testing.T) {
 	store := openFolder(t)
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 5, At: time.UnixMilli(5)}, []row{{"a", 3}}); err != nil {
@@ -170,7 +170,7 @@ func TestEarlierColumns(t *testing.T) {
 	}
 }
 
-// TestOtherPrograms: one may bring rows into other files, and is not overwritten when it changes them.
+// Another program may compact the table, but its changes to rows are not overwritten.
 func TestOtherPrograms(t *testing.T) {
 	for operation, want := range map[string]string{"replace": "", "append": sqlerr.ObjectNotInState} {
 		store := openFolder(t)
@@ -183,7 +183,7 @@ func TestOtherPrograms(t *testing.T) {
 		}
 		err = tab.update(context.Background(), func(m *metadata) (bool, error) {
 			m.add(snapshot{ID: 77, Parent: m.Current, Sequence: 2, At: 2, List: "file:/elsewhere", Summary: map[string]string{"operation": operation}}, true)
-			m.Snapshots = m.Snapshots[1:] // the other one expires
+			m.Snapshots = m.Snapshots[1:] // expire Alluvium's snapshot
 			return true, nil
 		})
 		if err != nil {
@@ -196,8 +196,8 @@ func TestOtherPrograms(t *testing.T) {
 	}
 }
 
-// TestFilesThatWent: rows that come back are another file, since programs that expire a snapshot delete the files
-// that it took away. So are rows whose file is no longer there.
+// Rows that reappear get a new file, because snapshot expiry deletes removed files. So do rows
+// whose file is missing.
 func TestFilesThatWent(t *testing.T) {
 	store, ctx := openFolder(t), context.Background()
 	january, march := []row{{"a", 3}, {"b", 4}}, []row{{"a", 70}}
@@ -225,7 +225,7 @@ func TestFilesThatWent(t *testing.T) {
 			}
 			were[path] = true
 		}
-		if last = files; id == 4 { // another program brought the rows into other files, and told its own catalog
+		if last = files; id == 4 { // simulate a compaction that is recorded in another catalog
 			for path := range files {
 				if err := store.Delete(ctx, "lake/t/"+path[strings.Index(path, dataFolder):]); err != nil {
 					t.Fatal(err)
@@ -235,8 +235,8 @@ func TestFilesThatWent(t *testing.T) {
 	}
 }
 
-// TestCrashes fails each operation in turn, and then does it again: readers see the old table or the new one, and
-// nothing is there twice.
+// TestCrashes fails each store operation in turn and retries the commit. Readers must see the old
+// or the new snapshot, without duplicates.
 func TestCrashes(t *testing.T) {
 	testutil.Slow(t)
 	down := errors.New("the store is away")
@@ -279,7 +279,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// TestRaces lets many make the same and different snapshots at once.
+// TestRaces commits equal and different snapshots concurrently.
 func TestRaces(t *testing.T) {
 	store := openFolder(t)
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, []row{{"a", 3}}); err != nil {
@@ -307,7 +307,7 @@ func TestRaces(t *testing.T) {
 	}
 }
 
-// TestManifests reads a manifest as any other Avro file.
+// TestManifests reads a manifest with an independent Avro reader.
 func TestManifests(t *testing.T) {
 	store, ctx := openFolder(t), context.Background()
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, []row{{"a", 3}, {"b", 70}, {"c", 71}}); err != nil {

@@ -14,21 +14,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// maxDigits is the most that a decimal of Iceberg has.
+// maxDigits is Iceberg's maximum decimal precision.
 const maxDigits = 38
 
-// form is how the values of a type are written: what Iceberg and Parquet call it. Types without a
-// counterpart there are text, as PostgreSQL writes them.
+// typeMapping is the Iceberg and Parquet representation of a SQL type. Types without an equivalent
+// are strings in PostgreSQL's text format.
 type form struct {
 	name     string
 	physical parquet.Type
-	length   int // of values of fixed length, else -1
+	length   int // bytes per fixed-length value, otherwise -1
 	logical  pq.LogicalType
-	digits   int // of a decimal
+	digits   int // decimal precision
 	scale    int
 }
 
-// formOf returns the form of a type, or of the elements of a list.
+// mapType returns the representation of a scalar type or of a list's elements.
 func formOf(t schema.Type) form {
 	of := func(name string, p parquet.Type, l pq.LogicalType) form {
 		return form{name: name, physical: p, length: -1, logical: l}
@@ -67,7 +67,7 @@ func formOf(t schema.Type) form {
 	return of("string", parquet.Types.ByteArray, pq.StringLogicalType{})
 }
 
-// decimalForm is that of numbers with so many digits: in 4 or 8 bytes, or as few as hold them.
+// mapDecimal represents a decimal as int32, int64 or the shortest sufficient fixed-length array.
 func decimalForm(digits, scale int) form {
 	f := form{
 		name: fmt.Sprintf("decimal(%d, %d)", digits, scale), length: -1, digits: digits, scale: scale,
@@ -84,8 +84,7 @@ func decimalForm(digits, scale int) form {
 	return f
 }
 
-// widens tells whether Iceberg lets a column of one type become another one: what was written
-// as the first can then be read as the second.
+// widens reports whether the types are equal or Iceberg allows the promotion.
 func widens(from, to string) bool {
 	var p, s, q, z int
 	if n, _ := fmt.Sscanf(from, "decimal(%d, %d)", &p, &s); n == 2 {
@@ -95,7 +94,8 @@ func widens(from, to string) bool {
 	return from == to || from == "int" && to == "long" || from == "float" && to == "double"
 }
 
-// endless tells an infinite date or timestamp, which Iceberg has not: it is NULL there.
+// isInfinite reports whether a value is an infinite date or timestamp. Iceberg has none, so it is
+// exported as NULL.
 func endless(v *column.Vector, i int) bool {
 	switch v.Type.ID {
 	case schema.TypeDate:
@@ -106,8 +106,8 @@ func endless(v *column.Vector, i int) bool {
 	return false
 }
 
-// bound turns a bound of Parquet's statistics into one of Iceberg's. Long texts are cut, upper ones up:
-// nil if there is none above.
+// bound converts a Parquet statistics bound to an Iceberg bound. It truncates long strings and
+// rounds an upper bound up, or returns nil if that is impossible.
 func (f form) bound(b []byte, upper bool) []byte {
 	const longest = 16
 	switch {
@@ -125,7 +125,7 @@ func (f form) bound(b []byte, upper bool) []byte {
 	return b
 }
 
-// wholeRunes leaves out a character that was cut in two.
+// wholeRunes removes an incomplete UTF-8 sequence from the end of b.
 func wholeRunes(b []byte) []byte {
 	at := len(b) - 1
 	for at > 0 && b[at]&0xc0 == 0x80 {
@@ -149,8 +149,8 @@ func runeBytes(first byte) int {
 	return 1
 }
 
-// above returns the least short value above all that begin with b. A text stays one: its last
-// character of a byte becomes the next.
+// above returns an upper bound for all values with prefix b, or nil. It modifies b. For text it
+// increments only ASCII bytes, so that the result is valid UTF-8.
 func above(b []byte, text bool) []byte {
 	last := byte(0xff)
 	if text {
@@ -165,7 +165,7 @@ func above(b []byte, text bool) []byte {
 	return nil
 }
 
-// decimalBound makes of a bound, which has the form of the values, the shortest number in two's complement.
+// decimalBound converts a Parquet decimal to minimal big-endian two's complement.
 func (f form) decimalBound(b []byte) []byte {
 	if f.physical != parquet.Types.FixedLenByteArray {
 		b = slices.Clone(b)
@@ -185,7 +185,7 @@ func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 	return slices.Clone(b[16-n:])
 }
 
-// fits tells whether a coefficient has no more digits than a decimal.
+// fits reports whether a coefficient is within the precision.
 func (f form) fits(c column.Int128) bool {
 	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(f.digits)) < 0
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Levels of Parquet for values that may be missing, and for those of lists that may be, too.
+// Parquet definition levels for optional values and for optional lists of optional elements.
 const (
 	noValue, aValue                         = 0, 1
 	noList, emptyList, noElement, anElement = 0, 1, 2, 3
 )
 
-// levels are where the values of a column stand in its rows: def says how far each is there, rep
-// which ones go on a list, at which of the vector's elements they are.
+// levels holds Parquet definition and repetition levels. at lists the indexes of the non-NULL
+// values.
 type levels struct {
 	def, rep []int16
 	at       []int
@@ -56,7 +56,7 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 	return l, v.Elems
 }
 
-// write writes a flat vector to its part of a file.
+// write writes a flat vector to a column chunk.
 func (f form) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
 	l, v := levelsOf(v)
 	switch to := to.(type) {
@@ -123,7 +123,7 @@ func pick[T any](at []int, from []T) []T {
 	return out
 }
 
-// check refuses results of computations that have more digits than their type says.
+// check rejects computed values that exceed their type's precision.
 func (f form) check(c column.Int128) error {
 	limit := column.Int128From(0)
 	if f.digits < len(column.PowersOfTen) {
@@ -146,8 +146,8 @@ func (f form) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	return bytesOf(d.Coef, f.length), err
 }
 
-// texts returns values as bytes. Those without a type in Iceberg are formatted. The file keeps some of
-// them, so that their memory is not used again.
+// texts returns values as bytes, formatting types that Iceberg lacks. The Parquet writer retains
+// some values, so buffers must not be reused.
 func texts(v *column.Vector, at []int) []parquet.ByteArray {
 	out := make([]parquet.ByteArray, len(at))
 	if v.Type.IsText() || v.Type.ID == schema.TypeBytea {

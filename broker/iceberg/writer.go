@@ -13,36 +13,36 @@ import (
 )
 
 const (
-	// blockRows are written to a file at once: files are the same for the same rows, in whatever batches these
-	// come.
+	// blockRows is the fixed write size, which makes a file's content independent of input batch
+	// boundaries.
 	blockRows = 8192
-	// fileBytes is the size of rows from which on another file is begun, openBytes that of all files under way,
-	// from which on the largest of them is ended.
+	// A file is closed when it has fileBytes of uncompressed rows. When all open files reach
+	// openBytes, the largest is closed.
 	fileBytes = 64 << 20
 	openBytes = 256 << 20
 )
 
-// Writer takes the rows of a snapshot. It is for one goroutine.
+// Writer writes the data files of one snapshot. It is not safe for concurrent use.
 type Writer struct {
 	table  *Table
 	shape  *Shape
 	layout *layout
-	old    map[string]string // addresses of files of the snapshot before, by stemOf
-	prefix string            // of the names of new files
+	old    map[string]string // URIs of the parent snapshot's files, by stemOf
+	prefix string            // name prefix for new files
 	open   map[string]*part  // by the values of the partition
-	size   int64             // about that of the rows in open files, and on their way there
+	size   int64             // approximate bytes of buffered rows and open files
 	files  []*dataFile
-	ended  map[string]bool // stems of files
+	ended  map[string]bool // stems of finished files
 }
 
-// part is a partition whose file is under way.
+// part is a partition that is being written.
 type part struct {
 	key    string
 	values []any
-	rows   *column.Batch // that are not in the file yet
+	rows   *column.Batch // not yet written to file
 	file   *rowFile
-	size   int64 // of the rows in the file
-	held   int64 // what it has of the writer's size
+	size   int64 // uncompressed bytes in file
+	held   int64 // contribution to Writer.size
 }
 
 // Writer begins a snapshot with rows of a shape.
@@ -67,7 +67,7 @@ func (t *Table) Writer(ctx context.Context, s *Shape, x *Snapshot) (*Writer, err
 	return w, err
 }
 
-// stemOf returns the part of a file's name that its content tells.
+// stemOf returns the content-derived part of a file name.
 func stemOf(path string) string {
 	name := path[strings.LastIndexByte(path, '/')+1:]
 	if parts := strings.SplitN(name, "-", 3); len(parts) == 3 {
@@ -76,13 +76,14 @@ func stemOf(path string) string {
 	return ""
 }
 
-// Partitions returns what the rows are divided by. If the shape has an order, they are to come with these first.
+// Partitions returns the effective partitioning. If the shape is sorted, rows must arrive ordered
+// by partition first.
 func (w *Writer) Partitions() []Partition { return w.layout.Partitions }
 
-// Size is about the memory that the writer takes.
+// Size returns the writer's approximate memory use in bytes.
 func (w *Writer) Size() int64 { return w.size }
 
-// Add takes rows.
+// Add copies rows into the snapshot.
 func (w *Writer) Add(ctx context.Context, b *column.Batch) error {
 	flat := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(b.Cols))}
 	for i, v := range b.Cols {
@@ -109,7 +110,7 @@ func (w *Writer) Add(ctx context.Context, b *column.Batch) error {
 	return nil
 }
 
-// key appends what tells the partition of a row from others.
+// key appends the partition key of row i.
 func (w *Writer) key(dst []byte, b *column.Batch, i int) []byte {
 	for _, p := range w.layout.Partitions {
 		switch v := p.value(b.Cols[p.Column], i).(type) {
@@ -130,7 +131,7 @@ func (w *Writer) key(dst []byte, b *column.Batch, i int) []byte {
 func (w *Writer) append(ctx context.Context, key string, b *column.Batch, from, to int, size int64) error {
 	p := w.open[key]
 	if p == nil {
-		if len(w.shape.Sort) > 0 { // the others are complete
+		if len(w.shape.Sort) > 0 { // the input is sorted, so earlier partitions are complete
 			if err := w.endAll(ctx); err != nil {
 				return err
 			}
@@ -168,7 +169,7 @@ func (w *Writer) append(ctx context.Context, key string, b *column.Batch, from, 
 	return w.end(ctx, p)
 }
 
-// sizeOf returns the size of the values of flat vectors, whatever memory they have.
+// sizeOf returns the logical size of flat vectors in bytes, ignoring spare capacity.
 func sizeOf(b *column.Batch) (n int64) {
 	for _, v := range b.Cols {
 		n += vectorSize(v, 0, v.N)
@@ -214,8 +215,8 @@ func (w *Writer) endAll(ctx context.Context) error {
 	return nil
 }
 
-// end brings the file of a partition to its place, unless the table has it already. Rows that are left begin
-// the next one.
+// end closes a partition's file and uploads it, unless the parent snapshot has an identical one.
+// Remaining rows go to the next file.
 func (w *Writer) end(ctx context.Context, p *part) error {
 	if p.rows.N > 0 && p.size < fileBytes {
 		rest := p.rows
@@ -232,7 +233,7 @@ func (w *Writer) end(ctx context.Context, p *part) error {
 		return err
 	}
 	stem := f.path
-	if w.ended[stem] { // the same rows once more are another file
+	if w.ended[stem] { // identical files in one snapshot need distinct names
 		stem += "-" + strconv.Itoa(len(w.files))
 	}
 	w.ended[stem] = true
@@ -247,8 +248,8 @@ func (w *Writer) end(ctx context.Context, p *part) error {
 	return err
 }
 
-// there returns the address of a file that the snapshot before has, "" for none. Another program may have deleted it,
-// once it had brought the rows into others.
+// reusableFile returns the URI of the parent snapshot's file with a stem, or "". It checks the
+// store, because another program may have deleted the file after compaction.
 func (w *Writer) there(ctx context.Context, stem string) (string, error) {
 	path := w.old[stem]
 	if path == "" {

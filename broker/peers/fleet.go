@@ -1,7 +1,9 @@
-// Package peers holds what a broker has seen of the servers that it asks: which ones
-// answer, how their pace compares, and how much is under way at each. From that it
-// grades them for routing and says when a part of a query has taken so long that
-// another replica should be asked too. It sends nothing but pings.
+// Package peers tracks the health, latency and load of the servers that a broker queries. It ranks
+// the servers for package routing, and decides when package scatter should send a hedged request to
+// another replica (Dean and Barroso, "The Tail at Scale", 2013). The only requests that it sends
+// are pings.
+//
+// Lock order: Peer.mu, then Fleet.mu.
 package peers
 
 import (
@@ -20,27 +22,27 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// Errors of pings that tell nothing about a server's health.
+// Sentinel errors of the ping function.
 var (
-	// ErrNoPing is returned for a server that cannot be pinged: it counts as alive, and
-	// after a failure it is asked again a little later.
+	// ErrNoPing means that the server does not support pings. It is assumed to be alive, and is
+	// retried shortly after a failure.
 	ErrNoPing = errors.New("the server does not support ping")
 	// ErrGone is returned for an instance that is no longer in the cluster.
 	ErrGone = errors.New("the instance is no longer in the cluster")
 )
 
 const (
-	// pingTimeout is how long a server may take for a ping. One that is busy answers
-	// in a few ms; one that is frozen, or behind a broken network, never does.
+	// pingTimeout separates busy servers, which respond within milliseconds, from frozen or
+	// partitioned ones.
 	pingTimeout = 300 * time.Millisecond
-	// A silent server is pinged after minProbe, then ever later up to maxProbe.
+	// An unresponsive server is pinged with exponential backoff from minProbe to maxProbe.
 	minProbe = 100 * time.Millisecond
 	maxProbe = time.Second
-	// respite is how long a silent server that knows no ping is avoided.
+	// noPingBackoff is how long a failed server is avoided if it does not support pings.
 	respite = time.Second
 )
 
-// Fleet knows the servers that a broker asks. It is safe for concurrent use.
+// Fleet tracks all servers that a broker queries. It is safe for concurrent use.
 type Fleet struct {
 	ping    func(ctx context.Context, instance string) error
 	metrics *metrics
@@ -48,11 +50,11 @@ type Fleet struct {
 	kinds   kinds
 	peers   atomic.Pointer[map[string]*Peer]
 	health  atomic.Pointer[routing.Health]
-	ctx     context.Context // ends probes
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	// mu guards changes of peers and health. A peer's own lock is taken before it.
+	// mu guards the fields below and serializes updates of peers and health.
 	mu     sync.Mutex
 	grades map[string]routing.Grade
 	closed bool
@@ -60,7 +62,7 @@ type Fleet struct {
 	hedgingDisabled bool // constant after the first query
 }
 
-// New returns a Fleet that pings servers by a function. reg may be nil.
+// New returns a Fleet that probes servers with ping. reg may be nil.
 func New(ping func(ctx context.Context, instance string) error, reg prometheus.Registerer) *Fleet {
 	f := &Fleet{ping: ping, metrics: newMetrics(reg), grades: map[string]routing.Grade{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
@@ -79,7 +81,7 @@ func (f *Fleet) Close() {
 	f.wg.Wait()
 }
 
-// spawn runs f unless the fleet is closed.
+// spawn calls run in a goroutine unless the fleet is closed.
 func (f *Fleet) spawn(run func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -88,7 +90,7 @@ func (f *Fleet) spawn(run func()) {
 	}
 }
 
-// Peer returns what is known of a server.
+// Peer returns the tracker of a server, creating it if needed.
 func (f *Fleet) Peer(instance string) *Peer {
 	if p := (*f.peers.Load())[instance]; p != nil {
 		return p
@@ -108,13 +110,13 @@ func (f *Fleet) Peer(instance string) *Peer {
 	return p
 }
 
-// Load rates how much a server has to do; see routing.Router.
+// Load implements routing.Router.Load.
 func (f *Fleet) Load(instance string) float64 { return f.Peer(instance).Load() }
 
-// Health returns the grades of the servers; see routing.Router.
+// Health implements routing.Router.Health.
 func (f *Fleet) Health() *routing.Health { return f.health.Load() }
 
-// grade publishes the grade of a server.
+// publishRank publishes a new Health with the server's rank.
 func (f *Fleet) grade(instance string, g routing.Grade) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,7 +128,7 @@ func (f *Fleet) grade(instance string, g routing.Grade) {
 	f.health.Store(routing.NewHealth(next))
 }
 
-// forget drops a server that left the cluster.
+// remove drops a server that has left the cluster.
 func (f *Fleet) forget(p *Peer) {
 	f.grade(p.instance, routing.Good)
 	f.mu.Lock()
@@ -137,7 +139,7 @@ func (f *Fleet) forget(p *Peer) {
 	f.metrics.times.DeleteLabelValues(p.instance)
 }
 
-// Keep drops what is known of servers that are not in the cluster.
+// Retain drops the idle servers for which exists returns false.
 func (f *Fleet) Keep(there func(instance string) bool) {
 	for id, p := range *f.peers.Load() {
 		if !there(id) && p.running.Load() == 0 {
@@ -146,8 +148,8 @@ func (f *Fleet) Keep(there func(instance string) bool) {
 	}
 }
 
-// paceBeside returns the average pace of the other servers that were asked, 1 without
-// any: when all take long, none is to blame.
+// othersSlowdown returns the mean slowdown of the other healthy servers, and at least 1. If all
+// servers are slow, none should be avoided.
 func (f *Fleet) paceBeside(p *Peer) float64 {
 	sum, n := 0., 0.
 	for _, other := range *f.peers.Load() {

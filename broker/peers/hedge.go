@@ -6,27 +6,25 @@ import (
 )
 
 const (
-	// hedgeShare is how many parts must be sent for one that is asked of a second
-	// server merely because it takes long: the load that this adds is bounded by it.
+	// hedgeShare is the number of requests that earn one hedge. It bounds the extra load.
 	hedgeShare = 20
-	// hedgeBurst may be asked at once after a quiet time.
+	// hedgeBurst is the number of hedges that the budget can accumulate.
 	hedgeBurst = 10
 	hedgeUnit  = hedgeShare
-	// minHedge is the least time before a second server is asked, unknownHedge that for
-	// parts of which too few were seen.
+	// minHedge is the minimum hedge delay. unknownHedge is the delay while there are too few
+	// latency samples.
 	minHedge     = 5 * time.Millisecond
 	unknownHedge = 200 * time.Millisecond
-	// MaxHedge is the longest usual time at which slow parts are asked twice: those that
-	// take longer cost too much.
+	// MaxHedge is the largest hedge delay. Requests that normally take longer are too expensive to
+	// duplicate.
 	MaxHedge = 2 * time.Second
-	// enoughTimes is how many times of a kind say what is usual.
+	// minSamples is the number of samples needed to trust a kind's percentiles.
 	enoughTimes = 32
-	// PingAfter is how long a server may take before it is pinged.
+	// PingAfter is how long a request may run before its server is pinged.
 	PingAfter = 200 * time.Millisecond
 )
 
-// Patience returns how long a part may take before another replica is asked as well:
-// longer than 99 of 100 of its kind do.
+// HedgeDelay returns how long to wait before hedging a request: the p99 latency of its kind.
 func (f *Fleet) Patience(kind Kind) time.Duration {
 	u := f.kinds.of(kind).usual()
 	if u.n < enoughTimes {
@@ -35,17 +33,17 @@ func (f *Fleet) Patience(kind Kind) time.Duration {
 	return max(u.p99, minHedge)
 }
 
-// budget bounds hedges to a share of the parts.
+// budget is a token bucket that limits hedges to a fraction of all requests.
 type budget struct{ left atomic.Int64 }
 
-// earn counts a part that is sent.
+// earn credits one request.
 func (b *budget) earn() {
 	if b.left.Load() < hedgeBurst*hedgeUnit {
 		b.left.Add(1)
 	}
 }
 
-// spend tells whether one more may be asked twice.
+// spend takes the tokens for one hedge and reports whether they were available.
 func (b *budget) spend() bool {
 	for {
 		n := b.left.Load()
@@ -58,31 +56,32 @@ func (b *budget) spend() bool {
 	}
 }
 
-// Reason says why a part is asked of another server.
+// Reason is why a request is sent to another server.
 type Reason uint8
 
-// The reasons.
+// Reasons for a retry or hedge.
 const (
-	// AfterFailure tells that the server before answered with an error, or not at all.
+	// AfterFailure means that the previous attempt failed.
 	AfterFailure Reason = iota
-	// WhileSilent tells that the other one is still asked but does not even answer pings.
+	// WhileSilent means that the first attempt is still running, but its server does not respond to
+	// pings.
 	WhileSilent
-	// WhileSlow tells that the other one takes unusually long.
+	// WhileSlow means that the first attempt has exceeded the hedge delay.
 	WhileSlow
 )
 
 // String names the reason in metrics.
 func (r Reason) String() string { return [...]string{"failed", "silent", "slow"}[r] }
 
-// Hedge tells whether one more slow part may be asked of a second server.
+// Hedge reports whether the budget allows a hedged request, and charges it if so.
 func (f *Fleet) Hedge() bool { return !f.hedgingDisabled && f.hedges.spend() }
 
 // DisableHedging makes the Fleet behave as if its budget for hedged requests were always exhausted.
 // It must be called before the first query.
 func (f *Fleet) DisableHedging() { f.hedgingDisabled = true }
 
-// Again counts a part that is asked of another server.
+// RecordRetry counts a request that is sent to another server.
 func (f *Fleet) Again(why Reason) { f.metrics.again[why].Inc() }
 
-// Won counts a second server that was faster than the first.
+// RecordHedgeWin counts a hedged request that beat the first attempt.
 func (f *Fleet) Won() { f.metrics.won.Inc() }

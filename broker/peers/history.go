@@ -7,34 +7,32 @@ import (
 )
 
 const (
-	// historySteps are the buckets of each doubling of time.
+	// historySteps is the number of buckets per power of two.
 	historySteps = 4
 	// historyFrom is the upper bound of the first bucket.
 	historyFrom    = 32 * time.Microsecond
 	historyBuckets = 26 * historySteps // up to half an hour
-	// historyKeeps is how many times are counted before all of them count half.
+	// historyDecayAt is the sample count at which all buckets are halved.
 	historyKeeps = 1024
-	// historyRenew is how many times may come before percentiles are found anew.
+	// historyRefresh is the number of new samples after which percentiles are recomputed.
 	historyRenew = 16
 )
 
-// history is a histogram of times that forgets: what was long ago counts less and
-// less. It is safe for concurrent use.
+// history is an exponentially decaying latency histogram. It is safe for concurrent use.
 type history struct {
 	mu      sync.Mutex
 	n       uint32
 	buckets [historyBuckets]uint32
-	fresh   int // added since known was found
+	fresh   int // samples added since cached was computed
 	known   usual
 }
 
-// usual is what a history tells.
 type usual struct {
-	n             uint32 // how many times it knows
+	n             uint32 // sample count
 	p25, p50, p99 time.Duration
 }
 
-// bucketOf returns the bucket of a time; buckets of one doubling are equally wide.
+// bucketOf returns the log-linear bucket of d.
 func bucketOf(d time.Duration) int {
 	x := uint64(max(d, 0) / (historyFrom / historySteps))
 	if x < historySteps {
@@ -69,7 +67,6 @@ func (h *history) add(d time.Duration) {
 	}
 }
 
-// usual returns the percentiles.
 func (h *history) usual() usual {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,7 +77,7 @@ func (h *history) usual() usual {
 	return h.known
 }
 
-// quantile returns a bound for the time that has so many before it.
+// quantile returns an upper bound for the sample with zero-based rank before.
 func (h *history) quantile(before uint32) time.Duration {
 	for i, n := range h.buckets {
 		if n > before {
@@ -91,22 +88,21 @@ func (h *history) quantile(before uint32) time.Duration {
 	return 0
 }
 
-// Kind tells parts of queries that take alike long: those of a table that read about
-// as many rows.
+// Kind groups requests with comparable latency: those on the same table with a similar row count.
 type Kind struct {
 	Table uint32
-	// Size is the order of magnitude of the sealed rows, Aggregate tells groups from
-	// rows.
+	// Size is about the base-4 logarithm of the sealed row count. Aggregate distinguishes
+	// aggregations from row scans.
 	Size      uint8
 	Aggregate bool
 }
 
-// KindOf returns the kind of a part.
+// KindOf classifies a request.
 func KindOf(table uint32, rows int64, aggregate bool) Kind {
 	return Kind{table, uint8(bits.Len64(uint64(rows)) / 2), aggregate}
 }
 
-// maxKinds bounds what is remembered; beyond it the histories begin anew.
+// maxKinds bounds memory. When it is reached, all histories are discarded.
 const maxKinds = 20_000
 
 // kinds keeps the history of each kind.

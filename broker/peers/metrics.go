@@ -2,7 +2,6 @@ package peers
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are the figures about servers that a broker asks.
 type metrics struct {
 	times  *prometheus.HistogramVec
 	again  [WhileSlow + 1]prometheus.Counter

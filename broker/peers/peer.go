@@ -11,55 +11,54 @@ import (
 )
 
 const (
-	// slowPace is how many times longer than usual, and than those of the other
-	// servers, a server's parts must take on average to be avoided; slowFloor is the
-	// least time that counts as long.
+	// A server is slow if its slowdown exceeds slowFactor times that of the other servers. A
+	// request that takes less than slowFloor never marks a server as slow.
 	slowPace  = 3
 	slowFloor = 10 * time.Millisecond
-	// paceParts is how many parts the average looks back, and how many it needs.
+	// slowdownWindow is the span of the moving average in requests, and the minimum sample count.
 	paceParts = 8
-	// A slow server is avoided for slowTime, each time in a row for twice as long up
-	// to slowMost; then queries try it again.
+	// A slow server is avoided for slowTime, doubling with each repeat up to maxSlowTime.
 	slowTime = time.Second
 	slowMost = 30 * time.Second
 )
 
-// Peer is what was seen of one server. It is safe for concurrent use.
+// Peer tracks one server. It is safe for concurrent use.
 type Peer struct {
 	fleet    *Fleet
 	instance string
 	times    history
 	observe  prometheus.Observer
-	running  atomic.Int64  // parts under way
-	pace     atomic.Uint32 // how long they take, in 1/256 of the usual
-	grade    atomic.Uint32 // a routing.Grade, changed under mu
+	running  atomic.Int64  // requests in flight
+	pace     atomic.Uint32 // moving average of relative latency; 256 is typical
+	grade    atomic.Uint32 // a routing.HealthRank, written under mu
 
 	mu       sync.Mutex // guards the fields below
 	asked    uint64
 	failed   uint64
-	outrun   uint64 // parts that another server answered in its place
-	seen     int    // parts since it was last found slow
+	outrun   uint64 // requests that lost a hedge race
+	seen     int    // samples since the last recovery
 	strikes  int
-	since    time.Time // of the grade
+	since    time.Time // last rank change
 	lastErr  string
 	failedAt time.Time
-	probe    *probe // under way, nil for none
+	probe    *probe // ping in flight, or nil
 }
 
-// Begin counts a part that is sent.
+// Begin records the start of a request and returns the time. The caller must then call exactly one
+// of Succeeded, LostRace, Released and Failed.
 func (p *Peer) Begin() time.Time {
 	p.running.Add(1)
 	p.fleet.hedges.earn()
 	return time.Now()
 }
 
-// Load rates how much the server has to do: what is under way, more if it takes
-// distinctly longer than others.
+// Load returns one plus the requests in flight, scaled up if the server's latency is more than
+// twice the typical one.
 func (p *Peer) Load() float64 {
 	return float64(1+p.running.Load()) * max(1, float64(p.pace.Load())/512)
 }
 
-// Answered ends a part that was answered.
+// Succeeded ends a successful request and records its latency.
 func (p *Peer) Answered(kind Kind, start time.Time) {
 	took := time.Since(start)
 	p.running.Add(-1)
@@ -74,8 +73,8 @@ func (p *Peer) Answered(kind Kind, start time.Time) {
 	}
 }
 
-// Outrun ends a part that another server answered in this one's place, after it took
-// at least so long.
+// LostRace ends a request that another replica completed first. The elapsed time is a lower bound
+// of its latency.
 func (p *Peer) Outrun(kind Kind, start time.Time) {
 	p.running.Add(-1)
 	p.mu.Lock()
@@ -84,7 +83,8 @@ func (p *Peer) Outrun(kind Kind, start time.Time) {
 	p.judge(time.Since(start), p.fleet.kinds.of(kind).usual())
 }
 
-// Left ends a part that nobody waits for any more, or whose error is the query's own.
+// Released ends a request without affecting the server's health, for example after a cancellation
+// or a query error.
 func (p *Peer) Left() {
 	p.running.Add(-1)
 	p.mu.Lock()
@@ -92,8 +92,8 @@ func (p *Peer) Left() {
 	p.asked++
 }
 
-// Failed ends a part that the server could not answer. silent tells that no answer
-// came at all.
+// Failed ends a request that failed because of the server. silent is true if the server was
+// unreachable.
 func (p *Peer) Failed(err error, silent bool) {
 	p.running.Add(-1)
 	p.mu.Lock()
@@ -106,8 +106,8 @@ func (p *Peer) Failed(err error, silent bool) {
 	}
 }
 
-// judge compares the time of a part with what is usual of its kind. The lower quartile
-// is what servers that are well need, as long as a quarter of the parts meet one.
+// updateSlowdown compares a latency with the p25 of its kind, and may mark the server as slow. The
+// p25 reflects healthy servers as long as they serve a quarter of the requests.
 func (p *Peer) judge(took time.Duration, u usual) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,16 +130,15 @@ func (p *Peer) judge(took time.Duration, u usual) {
 	}
 }
 
-// State is what a broker thinks of a server, as system.routes shows it.
+// State is a broker's view of a server, as shown in system.routes.
 type State struct {
 	Instance string
 	Grade    routing.Grade
-	Since    time.Time // when it came into the grade; zero: it always was
+	Since    time.Time // last rank change, or zero
 	Running  int64
-	// Asked counts parts, Failed those without an answer, Outrun those that another
-	// server answered first.
+	// Asked counts completed requests, Failed errors, and Outrun requests that lost a hedge race.
 	Asked, Failed, Outrun uint64
-	// Pace is how long parts take compared with others of their kind: 1 is usual.
+	// Pace is the latency relative to requests of the same kind; 1 is typical.
 	Pace      float64
 	P50, P99  time.Duration
 	LastError string

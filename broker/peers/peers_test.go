@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A time lies below the end of its bucket and at most a quarter below it.
+// A duration is within 25% below the upper bound of its bucket.
 func TestBuckets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(0, int64(20*time.Minute)).Draw(t, "time"))
@@ -59,8 +59,8 @@ func TestHedgesAreBounded(t *testing.T) {
 	}
 }
 
-// Many who doubt a server share one ping; a silent one comes back by itself, one that
-// left the cluster is forgotten.
+// Concurrent callers share a ping. An unresponsive server recovers automatically, and one that has
+// left the cluster is removed.
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pings atomic.Int32

@@ -8,14 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 )
 
-// probe is a ping that several wait for.
+// probe is a ping shared by concurrent callers.
 type probe struct {
 	done  chan struct{}
 	alive bool // set before done is closed
 }
 
-// Alive asks a server whether it is there. It returns true when ctx ends before that
-// is known. All who ask at a time share one ping.
+// Alive pings the server and reports whether it responded. It returns true if ctx is done first.
+// Concurrent callers share one ping.
 func (p *Peer) Alive(ctx context.Context) bool {
 	x := p.Doubt()
 	if x == nil {
@@ -30,8 +30,8 @@ func (p *Peer) Alive(ctx context.Context) bool {
 	return true
 }
 
-// Doubt has a server pinged, without waiting for it; nil means that it is known to be
-// silent.
+// StartProbe pings the server in the background, unless a ping is in flight. It returns nil if the
+// server is already marked unresponsive.
 func (p *Peer) Doubt() *probe {
 	if p.is(routing.Silent) {
 		return nil
@@ -47,7 +47,6 @@ func (p *Peer) Doubt() *probe {
 	return x
 }
 
-// pinged carries out a probe.
 func (p *Peer) pinged(x *probe) {
 	err := p.ping(pingTimeout)
 	x.alive = err == nil || errors.Is(err, ErrNoPing)
@@ -68,7 +67,7 @@ func (p *Peer) ping(limit time.Duration) error {
 
 func (p *Peer) is(g routing.Grade) bool { return p.grade.Load() == uint32(g) }
 
-// silent has a server avoided until it answers again.
+// markSilent makes routing avoid the server until it responds again.
 func (p *Peer) silent(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,14 +80,14 @@ func (p *Peer) silent(err error) {
 	p.fleet.spawn(p.watch)
 }
 
-// become changes the grade; p.mu is held.
+// setRank requires p.mu.
 func (p *Peer) become(g routing.Grade) {
 	p.grade.Store(uint32(g))
 	p.since = time.Now()
 	p.fleet.grade(p.instance, g)
 }
 
-// good ends a lower grade: the server has its share again.
+// recoverFrom marks the server as Good if its rank is still from.
 func (p *Peer) good(from routing.Grade) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +98,7 @@ func (p *Peer) good(from routing.Grade) {
 	}
 }
 
-// watch pings a silent server until it answers, or a query found out that it does.
+// watch pings an unresponsive server until a ping or a query succeeds.
 func (p *Peer) watch() {
 	for pause := minProbe; p.is(routing.Silent); pause = min(2*pause, maxProbe) {
 		if !p.fleet.sleep(pause) {

@@ -14,8 +14,8 @@ import (
 
 const mechanism = "SCRAM-SHA-256"
 
-// authenticate has the gate decide who the client is. It asks for the proof of a password by
-// SCRAM-SHA-256 (RFC 5802, 7677), or over TLS for a token or a password in clear.
+// authenticate runs the login exchange: SCRAM-SHA-256 (RFC 5802, RFC 7677), or a token or cleartext
+// password over TLS.
 func (c *conn) authenticate(user string) error {
 	if !c.started() {
 		return sqlerr.New(sqlerr.CannotConnectNow, "the database system is starting up")
@@ -41,7 +41,7 @@ func (c *conn) authenticate(user string) error {
 	return nil
 }
 
-// refusal gives the error of a login its SQLSTATE.
+// loginError maps an authentication failure to its SQLSTATE.
 func (c *conn) refusal(user string, err error) error {
 	if !auth.Refused(err) {
 		return err
@@ -60,11 +60,10 @@ func (c *conn) refusal(user string, err error) error {
 	return sqlerr.New(sqlerr.InvalidAuthorization, "%v", err)
 }
 
-// startTime is how long a login waits for a server that starts.
+// startupWait is how long a login waits for a starting broker.
 const startTime = auth.LobbyTime / 2
 
-// started waits a moment until the users are known; false means that they are
-// not.
+// started waits up to startupWait for the users to be loaded, and reports whether they are.
 func (c *conn) started() bool {
 	starting := c.srv.cfg.Starting
 	if starting == nil {
@@ -88,7 +87,7 @@ func (c *conn) started() bool {
 // dialogue implements auth.Dialogue.
 type dialogue struct {
 	c *conn
-	// proof is the last message of a SCRAM exchange, which tells the client that it was right.
+	// proof is the SCRAM server-final message.
 	proof string
 }
 
@@ -171,8 +170,8 @@ func (c *conn) saslResponse() (string, error) {
 	return string(m.Data), nil
 }
 
-// authMessage sends what is queued and waits for the answer, whose form the
-// authentication's step decides.
+// authMessage flushes the output and reads the client's response. step determines how the response
+// is decoded.
 func (c *conn) authMessage(step uint32) (pgproto3.FrontendMessage, error) {
 	if err := c.out.flush(); err != nil {
 		return nil, err

@@ -57,8 +57,8 @@ func TestLoginRefusesWhatIsNotSCRAM(t *testing.T) {
 	f("negative data size", []byte("p\x00\x00\x00\x16SCRAM-SHA-256\x00\x80\x00\x00\x00"), "28P01")
 }
 
-// TestClientWithoutPasswordLeaves is what psql does before it asks for one; it
-// is no failed login.
+// psql disconnects like this before it prompts for a password. That must not count as a failed
+// login.
 func TestClientWithoutPasswordLeaves(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	s := newServer(t, func(c *Config) { c.Registerer = reg })
@@ -72,8 +72,8 @@ func TestClientWithoutPasswordLeaves(t *testing.T) {
 	}
 }
 
-// TestUnknownUserLooksLikeAnyOther compares what a client sees of a user that
-// exists and of one that does not: salts that stay, the same steps and refusal.
+// TestUnknownUserLooksLikeAnyOther checks that logins do not reveal which users exist: salts are
+// stable, and the steps and errors are the same.
 func TestUnknownUserLooksLikeAnyOther(t *testing.T) {
 	exchange := func(user string) (challenge, refusal string) {
 		t.Helper()

@@ -26,8 +26,8 @@ const (
 	pgEpochMicros = pgEpochDays * 86400 * 1000000
 )
 
-// infinities of dates and timestamps are the extreme integers on both sides of
-// the wire and are not shifted.
+// shiftMicros moves a timestamp to another epoch. The extreme integers mean ±infinity in both
+// epochs and are not shifted.
 func shiftMicros(x, by int64) int64 {
 	if x == math.MaxInt64 || x == math.MinInt64 {
 		return x
@@ -42,8 +42,8 @@ func shiftDays(x, by int32) int32 {
 	return x + by
 }
 
-// wireOID is the type that clients are told: "unknown" is shown as text, as
-// PostgreSQL does for untyped literals in a result.
+// wireOID returns the type OID to report to clients. As in PostgreSQL, "unknown" is reported as
+// text.
 func wireOID(t schema.Type) uint32 {
 	if t.ID == schema.TypeUnknown {
 		return schema.Text.AsListIf(t.List).OID()
@@ -192,7 +192,7 @@ func decodeBinary(b []byte, t schema.Type) (column.Value, error) {
 	return column.BytesValue(t, append([]byte(nil), b...)), nil
 }
 
-// decodeText reads what stands in a binary value as text.
+// decodeText parses the text embedded in a binary value.
 func decodeText(b []byte, t schema.Type) (column.Value, error) {
 	if err := checkText(b); err != nil {
 		return column.Value{}, err
@@ -203,7 +203,7 @@ func decodeText(b []byte, t schema.Type) (column.Value, error) {
 // invalidByteSequence is the SQLSTATE character_not_in_repertoire.
 const invalidByteSequence = "22021"
 
-// checkText refuses what no text can hold.
+// checkText rejects invalid UTF-8 and NUL bytes.
 func checkText(b []byte) error {
 	if !utf8.Valid(b) {
 		return sqlerr.New(invalidByteSequence, "invalid byte sequence for encoding \"UTF8\"")
@@ -280,7 +280,7 @@ func decodeBinaryList(b []byte, t schema.Type) (column.Value, error) {
 	return out, nil
 }
 
-// decodeDimensions reads how long an array is in each of its dimensions, and returns the bytes behind that.
+// decodeDimensions returns the length of each array dimension and the remaining bytes.
 func decodeDimensions(b []byte, t schema.Type) (lengths []int, rest []byte, err error) {
 	be := binary.BigEndian
 	dims := be.Uint32(b)
@@ -302,8 +302,8 @@ func decodeDimensions(b []byte, t schema.Type) (lengths []int, rest []byte, err 
 	return lengths, b, nil
 }
 
-// decodeElements appends n elements to list and returns the bytes behind them;
-// t is the parameter's type, for errors.
+// decodeElements appends n elements to list and returns the remaining bytes. t is the parameter's
+// type, for errors.
 func decodeElements(b []byte, n int, t schema.Type, list *column.Vector) ([]byte, error) {
 	for range n {
 		if len(b) < 4 {

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The binary formats of types that few tables have.
+// This file implements the binary formats of less common types.
 
 // Families of addresses on the wire.
 const (
@@ -50,7 +50,7 @@ func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
 
 // appendBinaryRecord writes a row: the number of its fields, and each with its type.
 func appendBinaryRecord(dst, b []byte) []byte {
-	fields, _ := column.Record(b) // a malformed one has none
+	fields, _ := column.Record(b) // a malformed record has no fields
 	be := binary.BigEndian
 	dst = be.AppendUint32(dst, uint32(len(fields)))
 	for _, f := range fields {
@@ -90,7 +90,7 @@ func appendBinaryBits(dst, b []byte) []byte {
 	return dst
 }
 
-// decodeBinaryRare reads a parameter of such a type; ok is false for any other.
+// decodeBinaryRare decodes a parameter of a less common type. ok is false for other types.
 func decodeBinaryRare(b []byte, t schema.Type) (v column.Value, ok bool, err error) {
 	be := binary.BigEndian
 	bad := func(is bool) (column.Value, bool, error) {

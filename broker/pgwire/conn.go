@@ -22,26 +22,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// conn is one client connection, served by one goroutine. Only drain and hangUp
-// touch it from outside, by raw, inUse, draining and ctx.
+// conn is a client connection, served by one goroutine. Other goroutines may call only drain,
+// hangUp, end and notify.
 type conn struct {
 	srv     *Server
-	ctx     context.Context // ends with the server, or when somebody ends the session
+	ctx     context.Context // canceled on shutdown or session termination
 	cancel  context.CancelCauseFunc
 	raw     net.Conn // as accepted
 	net     net.Conn // raw, or TLS over it
 	tls     *tls.Conn
 	in      *boundedReader
 	out     *writer
-	client  *patientWriter // below out; nil before the stream is attached
+	client  *patientWriter // underlies out; nil before attach
 	backend *pgproto3.Backend
 	session *session.Session
-	// lobby is the connection's seat until it is logged in; seated tells that it
-	// counts among the sessions.
-	lobby  *auth.Seat
-	seated bool
-	reader bool // the user is no administrator
-	// principal is who has logged in.
+	// lobby is the connection's slot among the unauthenticated connections. hasSlot is true once it
+	// holds a session slot.
+	lobby     *auth.Seat
+	seated    bool
+	reader    bool // the user is not an administrator
 	principal *auth.Principal
 
 	// portals by name; the unnamed one is "". Prepared statements live in the
@@ -50,7 +49,7 @@ type conn struct {
 	// skipping is set after an error in the extended protocol: everything up
 	// to the next Sync is discarded.
 	skipping bool
-	// idleLimited tells that a deadline is set for the next message.
+	// idleLimited is true while an idle timeout is set on the socket.
 	idleLimited bool
 
 	// busy is set from the first message after a ReadyForQuery to the next
@@ -59,12 +58,12 @@ type conn struct {
 	// inUse is set while the connection is busy or in a transaction block. A drain waits for it.
 	inUse    atomic.Bool
 	draining atomic.Bool
-	// writing is held by who writes to the client: this connection's goroutine while it is
-	// busy, else who brings notifications.
+	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
+	// it.
 	writing sync.Mutex
 }
 
-// begin takes the stream to the client for the answer to a message.
+// begin marks the connection as busy and locks the output until the next ReadyForQuery.
 func (c *conn) begin() {
 	if !c.busy.Load() {
 		c.writing.Lock()
@@ -72,8 +71,7 @@ func (c *conn) begin() {
 	}
 }
 
-// notify sends the client what it listens to, if it waits for nothing else: ready does it
-// otherwise.
+// notify sends pending notifications if the connection is idle. Otherwise ready sends them.
 func (c *conn) notify() {
 	for c.writing.TryLock() {
 		sent := c.notifications()
@@ -87,7 +85,7 @@ func (c *conn) notify() {
 	}
 }
 
-// notifications queues those that have come, and tells whether there were any.
+// notifications queues pending notifications and reports whether there were any.
 func (c *conn) notifications() bool {
 	list, lost := c.session.Notifications()
 	for _, n := range list {
@@ -114,7 +112,7 @@ var longPast = time.Unix(1, 0)
 func (c *conn) drain() {
 	c.draining.Store(true)
 	if !c.inUse.Load() {
-		c.raw.SetReadDeadline(longPast) // serve says goodbye
+		c.raw.SetReadDeadline(longPast) // serve sends the error
 	}
 }
 
@@ -139,7 +137,8 @@ func (c *conn) serve() {
 	c.farewell(err)
 }
 
-// hangUp ends what the connection does or waits for; serve says goodbye. Others call it.
+// hangUp interrupts the connection from another goroutine. serve then sends the error and closes
+// it.
 func (c *conn) hangUp() { c.end(errShutdown) }
 
 // end is hangUp with a reason for the client.
@@ -162,10 +161,10 @@ func (c *conn) close() {
 	c.net.Close()
 }
 
-// errShutdown is what clients are told when the broker stops, or somebody ends their session.
+// errShutdown is sent when the broker stops or the session is terminated.
 var errShutdown = session.ErrTerminated
 
-// farewell sends the reason why the connection ends, where there is one to send.
+// reportDisconnect sends the client the reason for closing the connection, if there is one.
 func (c *conn) farewell(err error) {
 	var ne net.Error
 	var se *sqlerr.Error
@@ -188,7 +187,7 @@ func (c *conn) farewell(err error) {
 	if sqlerr.Code(err) == sqlerr.ProtocolViolation {
 		c.srv.metrics.protocolErrors.Inc()
 		if !c.seated {
-			level = slog.LevelDebug // anybody could fill the log with these
+			level = slog.LevelDebug // unauthenticated clients must not flood the log
 		}
 	}
 	c.srv.cfg.Logger.Log(c.ctx, level, "connection rejected or terminated", "remote", c.raw.RemoteAddr().String(), "err", err)
@@ -206,7 +205,7 @@ func (c *conn) fatal(err error) {
 // open does everything up to the first ReadyForQuery.
 func (c *conn) open() error {
 	c.raw.SetDeadline(time.Now().Add(auth.LobbyTime))
-	if c.stopping() { // their deadline was overwritten
+	if c.stopping() { // SetDeadline may have overwritten the deadline of drain or hangUp
 		return errShutdown
 	}
 	st, err := c.negotiate()
@@ -246,12 +245,10 @@ func (c *conn) open() error {
 	return c.raw.SetDeadline(time.Time{})
 }
 
-// maintenanceDatabase is the database that tools connect to before they know of another;
-// here it is a second name of the only one.
+// maintenanceDatabase is the default database of many tools. It is an alias of the only database.
 const maintenanceDatabase = "postgres"
 
-// sitDown takes a connection that has logged in out of the lobby and counts it
-// among the sessions, if there is room.
+// acquireSlot exchanges the connection's unauthenticated slot for a session slot.
 func (c *conn) sitDown() error {
 	c.lobby.Leave()
 	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
@@ -293,8 +290,7 @@ func (c *conn) loop() error {
 	}
 }
 
-// next waits for a message. A transaction that lies idle for too long ends the
-// connection.
+// next waits for a message, enforcing the idle-session and idle-in-transaction timeouts.
 func (c *conn) next() (pgproto3.FrontendMessage, error) {
 	if err := c.limitIdle(); err != nil {
 		return nil, err
@@ -314,14 +310,14 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// SQLSTATEs of clients that were silent for too long.
+// SQLSTATEs of idle timeouts.
 const (
 	idleInTransaction = "25P03"
 	idleSession       = "57P05"
 )
 
-// limitIdle sets or removes the deadline of the next message. Whether the
-// connection drains is looked at last, since drain sets a deadline as well.
+// limitIdle sets or clears the read deadline. It checks for a drain afterward, because it may
+// overwrite the deadline that drain has set.
 func (c *conn) limitIdle() error {
 	var limit time.Duration
 	if !c.busy.Load() {
@@ -340,13 +336,12 @@ func (c *conn) limitIdle() error {
 	return nil
 }
 
-// stopping tells that the connection is to end now: the server closes, or
-// drains and nothing is under way here.
+// stopping reports whether the connection is canceled, or is idle during a drain.
 func (c *conn) stopping() bool {
 	return c.ctx.Err() != nil || c.draining.Load() && !c.inUse.Load()
 }
 
-// receive reads a message. The decoder below panics on some malformed ones.
+// receive reads a message. It recovers because pgproto3 panics on some malformed messages.
 func (c *conn) receive() (msg pgproto3.FrontendMessage, err error) {
 	defer func() {
 		if recover() != nil {
@@ -362,8 +357,8 @@ func messageName(msg pgproto3.FrontendMessage) string {
 	return name[strings.LastIndexByte(name, '.')+1:]
 }
 
-// dispatch serves one message. Errors that belong to a statement are sent to
-// the client here; what it returns ends the connection.
+// dispatch serves one message and sends statement errors to the client. A returned error closes the
+// connection.
 func (c *conn) dispatch(msg pgproto3.FrontendMessage) error {
 	switch m := msg.(type) {
 	case *pgproto3.Query:
@@ -389,12 +384,13 @@ func (c *conn) dispatch(msg pgproto3.FrontendMessage) error {
 		}
 		return c.out.err
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
-		return nil // leftovers of a COPY that was refused are ignored, as PostgreSQL does
+		return nil // like PostgreSQL, ignore the remainder of a failed COPY
 	}
 	return protocolError("unexpected message %s", messageName(msg))
 }
 
-// ready ends a cycle and its implicit transaction: portals go with the transaction that they belong to.
+// ready commits the implicit transaction and sends ReadyForQuery. It closes all portals unless a
+// transaction block is active.
 func (c *conn) ready() error {
 	if c.session.TxStatus() != 'T' {
 		c.closeAllPortals()
@@ -422,7 +418,7 @@ func (c *conn) ready() error {
 // statementError reports a failed statement and marks the transaction.
 func (c *conn) statementError(err error, text string) {
 	if c.ctx.Err() != nil {
-		return // the farewell tells
+		return // reportDisconnect sends the error
 	}
 	c.session.Fail()
 	if sqlerr.Code(err) == sqlerr.InternalError {

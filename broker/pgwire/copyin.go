@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// copyIn takes the rows of a COPY … FROM STDIN. What the client still sends after an error is
-// passed over by dispatch.
+// copyIn receives the rows of COPY FROM STDIN. After an error, dispatch discards the remaining
+// data.
 func (c *conn) copyIn(p *portal, in *session.CopyIn) error {
 	defer in.Close()
 	in.Binary = decodeCopied
@@ -45,14 +45,14 @@ func (c *conn) copyIn(p *portal, in *session.CopyIn) error {
 			return c.complete(p, 0)
 		case *pgproto3.CopyFail:
 			return sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %s", m.Message)
-		case *pgproto3.Flush, *pgproto3.Sync: // clients send them before they know that data is wanted
+		case *pgproto3.Flush, *pgproto3.Sync: // clients send these before they see CopyInResponse
 		default:
 			return protocolError("unexpected message %s during COPY from stdin", messageName(msg))
 		}
 	}
 }
 
-// decodeCopied reads a value of the binary format. Texts must be UTF-8.
+// decodeCopied decodes a binary COPY field. Strings must be valid UTF-8.
 func decodeCopied(raw []byte, t schema.Type) (column.Value, error) {
 	v, err := decodeBinary(raw, t)
 	if err == nil && v.Type.ID != schema.TypeBytea && v.Type.ID != schema.TypeUUID && v.B != nil && !utf8.Valid(v.B) {

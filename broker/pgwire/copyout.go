@@ -67,10 +67,11 @@ func (c *conn) copyOutResponse(cols int, binary bool) {
 type copyEncoder struct {
 	encoder
 	lines *session.CopyWriter // nil for the binary format
-	// head is what the first message begins with, as PostgreSQL's does: clients cut it off.
+	// head is the pending file header. Clients expect it at the start of the first message, as
+	// PostgreSQL sends it.
 	head  string
 	buf   []byte
-	start int // of the message under way
+	start int // offset of the current message in buf
 }
 
 func (e *copyEncoder) begin() {
@@ -91,7 +92,7 @@ func (e *copyEncoder) rows(b *column.Batch) error {
 			e.end()
 			e.head = ""
 		case e.lines == nil:
-			// A row is that of a DataRow message: number of fields, and each with its length.
+			// A binary COPY row has the same layout as a DataRow body.
 			e.start = len(e.buf)
 			e.buf = e.row(e.buf, b, i)
 			e.buf[e.start] = 'd'

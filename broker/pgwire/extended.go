@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// extended serves one message of the extended query protocol. It returns the
-// text of the statement concerned beside an error, for its position.
+// extended serves one message of the extended query protocol. With an error it returns the SQL text
+// that the error's position refers to.
 func (c *conn) extended(msg pgproto3.FrontendMessage) (text string, err error) {
 	switch m := msg.(type) {
 	case *pgproto3.Parse:
@@ -167,7 +167,7 @@ func (c *conn) portal(name string) (*portal, error) {
 	if po := c.portals[name]; po != nil {
 		return po, nil
 	}
-	if p := c.session.Declared(name); p != nil { // by SQL: libpq's PQdescribePortal asks for such
+	if p := c.session.Declared(name); p != nil { // libpq's PQdescribePortal also describes DECLAREd cursors
 		return &portal{name: name, prepared: p}, nil
 	}
 	return nil, sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name)

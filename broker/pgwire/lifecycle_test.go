@@ -67,7 +67,7 @@ func TestTLS(t *testing.T) {
 
 func TestRequireTLS(t *testing.T) {
 	s := newServer(t, func(c *Config) { c.TLS, c.RequireTLS = selfSigned(t), true })
-	client, server := net.Pipe() // whose address is not of this host
+	client, server := net.Pipe() // not a loopback address
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -182,7 +182,7 @@ func TestIdleTransactionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
 		play(t, fe, "Q SET idle_in_transaction_session_timeout = 50")
-		time.Sleep(100 * time.Millisecond) // idle outside a transaction is no matter
+		time.Sleep(100 * time.Millisecond) // the timeout does not apply outside a transaction
 		if got := play(t, fe, "Q BEGIN"); !strings.Contains(got, "BEGIN") {
 			t.Fatal(got)
 		}
@@ -320,8 +320,8 @@ func TestCancelWhileWaitingForServers(t *testing.T) {
 	})
 }
 
-// TestTerminate ends sessions by SQL: one that runs a statement, one that waits in a
-// transaction, and the one that asks.
+// TestTerminate runs pg_terminate_backend on an active session, one that is idle in a transaction,
+// and the caller's own.
 func TestTerminate(t *testing.T) {
 	s := newServer(t, nil)
 	addr := serve(t, s)

@@ -16,8 +16,7 @@ func mustExec(t *testing.T, c *pgx.Conn, text string) {
 	}
 }
 
-// TestNotifications has a client wait for what others send: while it is idle, while it runs
-// statements, and at the end of transactions.
+// TestNotifications checks delivery to idle and busy listeners, and that NOTIFY is transactional.
 func TestNotifications(t *testing.T) {
 	addr := serve(t, newServer(t, nil))
 	reader, writer := mustDial(t, addr), mustDial(t, addr)

@@ -16,37 +16,39 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// A cancellation that reached the wrong broker is passed on over the port that clients use,
-// in a packet like theirs: the code, the process id, the secret, until when it is valid (µs),
-// whether the user may end what others run, the user's name, and a checksum by the cluster
-// secret. With a name there is no secret: 1 in its place asks for the end of the session, where
-// releases before end its statement. The answer is a byte: 1 if a session was found.
+// A cancel request that reaches the wrong broker is forwarded to the owner's client port as a
+// startup packet. The packet contains the code, the process ID, the cancel secret, an expiry time
+// (Unix µs), whether the user may cancel other users' sessions, the user name, and an HMAC keyed
+// with the cluster secret.
 //
-// The process id 0, which no session has, asks what the sessions do. The answer is 1 and their
-// list as JSON, encrypted by the cluster secret, since it has what clients may have sent by TLS.
+// A request with a user name has no cancel secret. A 1 in that field terminates the session; older
+// releases only cancel its statement. The response is one byte, 1 if the session was found.
+//
+// Process ID 0 requests the session list. The response is 1 followed by JSON, which is encrypted
+// with the cluster secret because it contains SQL that clients may have sent over TLS.
 
 const (
 	passedHead = 4 + 4 + 4 + 8 + 1
-	// passedTime bounds how long passing on takes, and how long a packet is valid.
+	// forwardTimeout bounds a forwarded request and the validity of its packet.
 	passedTime = 3 * time.Second
 )
 
-// Peers asks other brokers about their sessions.
+// Peers is a client that cancels and lists the sessions of other brokers.
 type Peers struct {
 	// Secret is the cluster secret.
 	Secret string
-	// TLS is asked of them; nil means plain text.
+	// TLS is the client configuration; nil means plaintext.
 	TLS *tls.Config
 }
 
-// Cancel asks the broker at addr to carry out a request about one of its sessions.
+// Cancel forwards r to the broker at addr and reports whether that broker found the session.
 func (p Peers) Cancel(ctx context.Context, addr string, r session.CancelRequest) bool {
 	_, found := p.passOn(ctx, addr, r)
 	return found
 }
 
-// Activities asks the broker at addr what its sessions do; one that does not answer, or is
-// of a release that cannot tell, has none.
+// Activities returns the sessions of the broker at addr, or nil if it is unreachable or too old to
+// list them.
 func (p Peers) Activities(ctx context.Context, addr string) (list []session.Activity) {
 	answer, ok := p.passOn(ctx, addr, session.CancelRequest{User: "broker"})
 	if !ok {
@@ -72,10 +74,11 @@ func listCipher(clusterSecret string) cipher.AEAD {
 	return c
 }
 
-// maxPassed bounds an answer: a thousand sessions have at most 500 bytes of text each.
+// maxForwardedResponse bounds a response. It allows for 1,000 sessions with up to 500 bytes of SQL
+// each.
 const maxPassed = 4 << 20
 
-// passOn sends a request to the broker at addr; ok tells that its answer begins with 1.
+// forward sends r to the broker at addr. ok is true if the response begins with 1.
 func (p Peers) passOn(ctx context.Context, addr string, r session.CancelRequest) (answer []byte, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, passedTime)
 	defer cancel()
@@ -136,7 +139,8 @@ func passedSum(clusterSecret string, b []byte) []byte {
 	return h.Sum(nil)
 }
 
-// handlePassed carries out what another broker passed on. It is not passed on again.
+// handleForwarded verifies and executes another broker's request. It never forwards the request
+// again.
 func (c *conn) handlePassed(packet []byte) {
 	signed := len(packet) - sha256.Size
 	if c.srv.cfg.Secret == "" || signed < passedHead || !hmac.Equal(packet[signed:], passedSum(c.srv.cfg.Secret, packet[:signed])) {
@@ -156,7 +160,7 @@ func (c *conn) handlePassed(packet []byte) {
 	}
 	r.Session = r.User != "" && r.Secret == 1
 	found := c.srv.cfg.Engine.CancelHere(r)
-	c.net.Write([]byte{bit(found)}) // who asked may be gone
+	c.net.Write([]byte{bit(found)}) // the peer may have disconnected
 }
 
 func (c *conn) sendActivities() {
@@ -165,7 +169,7 @@ func (c *conn) sendActivities() {
 		c.srv.cfg.Logger.Error("could not send session list", "err", err)
 		return
 	}
-	c.net.Write(listCipher(c.srv.cfg.Secret).Seal([]byte{1}, nil, text, nil)) // who asked may be gone
+	c.net.Write(listCipher(c.srv.cfg.Secret).Seal([]byte{1}, nil, text, nil)) // the peer may have disconnected
 }
 
 // clockSkew is how much the clocks of brokers may differ.

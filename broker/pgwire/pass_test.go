@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestCancelAtAnotherBroker sends cancellations to a broker that has not the session, as a
-// balancer does.
+// TestCancelAtAnotherBroker sends cancel requests to a broker that does not own the session, as a
+// load balancer may.
 func TestCancelAtAnotherBroker(t *testing.T) {
 	const secret = "what brokers know"
 	var home string
@@ -87,7 +87,7 @@ func sendCancel(t *testing.T, addr string, conn *pgx.Conn) {
 	if _, err := nc.Write(append(packet, conn.PgConn().SecretKey()...)); err != nil {
 		t.Fatal(err)
 	}
-	io.Copy(io.Discard, nc) // until the broker has done it
+	io.Copy(io.Discard, nc) // wait for the broker to process it
 }
 
 func askCancel(t *testing.T, conn *pgx.Conn, pid uint32) (found bool) {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestClientThatDoesNotRead meets a deadline, which begins anew with each write.
+// TestClientThatDoesNotRead checks that the write timeout restarts with each write.
 func TestClientThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := net.Pipe()

@@ -69,9 +69,9 @@ func (c *conn) simpleStatement(stmt *session.Statement, last bool) error {
 	return c.rows(po, 0)
 }
 
-// portal is a statement with its parameters, begun or not.
+// portal is a statement with bound parameters and its execution state.
 type portal struct {
-	// name is that of the session's cursor which has the rows; "" if result has them.
+	// name is the session cursor that owns the rows, or "" if result owns them.
 	name     string
 	prepared *session.Prepared
 	params   []column.Value
@@ -108,8 +108,7 @@ func (c *conn) closeAllPortals() {
 	}
 }
 
-// start begins the execution of a portal; paused tells that the client wants
-// the rows a few at a time.
+// start executes a portal. paused is true if the client has set a row limit.
 func (c *conn) start(p *portal, paused bool) error {
 	r, err := c.session.Execute(c.ctx, p.prepared, p.params, session.ExecuteOptions{Paused: paused})
 	if err != nil {
@@ -200,8 +199,7 @@ type encoder struct {
 // rowsBytes is the number of bytes of rows that are queued together.
 const rowsBytes = 32 << 10
 
-// rowBuffers holds memory in which rows are made: connections have none of
-// their own, since most are idle.
+// rowBuffers pools encoding buffers, so that idle connections hold none.
 var rowBuffers = sync.Pool{New: func() any {
 	b := make([]byte, 0, rowsBytes+rowsBytes/4)
 	return &b
@@ -283,7 +281,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 			return column.Value{}, err
 		}
 		whole := t
-		whole.More = 0 // the text tells its dimensions, for which the session plans
+		whole.More = 0 // the literal determines the dimensions, and the session plans for them
 		v, err := fn.ParseText(ctx, raw, fn.LiteralType(raw, whole))
 		if err == nil && v.B != nil {
 			v.B = append([]byte(nil), v.B...) // the message buffer is reused
@@ -302,7 +300,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 	return column.Value{}, sqlerr.New(sqlerr.InvalidParameter, "unsupported format code: %d", format)
 }
 
-// emptyAs gives an empty array the type that it is wanted in: it has no dimensions of its own.
+// emptyAs converts an empty array, which has no dimensions, to type t.
 func emptyAs(v column.Value, t schema.Type) column.Value {
 	if v.List != nil && v.List.N == 0 && v.Type != t {
 		return column.Value{Type: t, List: column.New(t.Elem(), 0)}

@@ -74,8 +74,8 @@ func (b *boundedReader) syncFollows() bool {
 	}
 }
 
-// large reads a body that is not kept. Memory is taken as the bytes arrive, not
-// as they are announced.
+// large reads a body that is too large for the reusable buffer. It allocates as bytes arrive
+// instead of trusting the announced length.
 func (b *boundedReader) large(n int) ([]byte, error) {
 	var buf []byte
 	for len(buf) < n {

@@ -61,8 +61,8 @@ func playFile(t *testing.T, addr, file string) {
 	}
 }
 
-// play sends the messages of a block and returns the answers up to the
-// ReadyForQuery of each Query, Sync and FunctionCall.
+// play sends the messages of a block and returns the responses, up to the ReadyForQuery of each
+// Query, Sync and FunctionCall.
 func play(t *testing.T, fe *pgproto3.Frontend, input string) string {
 	t.Helper()
 	cycles := 0
@@ -245,8 +245,7 @@ func showError(m *pgproto3.ErrorResponse) string {
 	return out
 }
 
-// TestSuspendedPortalsStandStill checks that the statement timeout bounds each
-// turn of a portal, not the pauses of the client.
+// The statement timeout applies to each Execute, not to the time for which a portal is suspended.
 func TestSuspendedPortalsStandStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()

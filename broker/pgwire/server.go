@@ -1,8 +1,7 @@
-// Package pgwire speaks the PostgreSQL frontend/backend protocol, version 3.0
-// (PostgreSQL 15 documentation, chapter 55): startup, TLS, SCRAM-SHA-256,
-// simple and extended queries, portals, cancellation. It turns messages into
-// calls of a session and batches into rows; it knows nothing of plans beyond
-// the descriptions of columns.
+// Package pgwire implements the server side of the PostgreSQL frontend/backend protocol, version
+// 3.0 (PostgreSQL 15 documentation, chapter 55): startup, TLS, SCRAM-SHA-256, simple and extended
+// queries, portals, COPY and cancellation. It translates messages into calls on a session, and
+// encodes result batches as rows.
 package pgwire
 
 import (
@@ -24,18 +23,18 @@ import (
 // Config configures a Server.
 type Config struct {
 	Engine *session.Engine
-	// Gate tells who may come in.
+	// Gate authenticates clients.
 	Gate *auth.Gate
-	// Secret is the cluster secret, by which brokers know each other.
+	// Secret is the cluster secret, which authenticates requests from other brokers.
 	Secret string
-	// Starting tells that the users are not known yet; nil means that they are.
+	// Starting reports whether the users are still loading. It may be nil.
 	Starting func() bool
 	// TLS is offered to clients that ask for it; nil means no TLS.
 	TLS *tls.Config
-	// RequireTLS refuses plain-text connections from other hosts, OnlyTLS from this one too.
+	// RequireTLS rejects plaintext connections from other hosts. OnlyTLS also rejects local ones.
 	RequireTLS, OnlyTLS bool
-	// Database is the name of the one database; others but postgres, which stands for it
-	// too, are refused with 3D000.
+	// Database is the name of the only database. "postgres" is an alias; other names fail with
+	// SQLSTATE 3D000.
 	Database string
 	// MaxConnections bounds connections that are logged in; 0 means 1,000. The last
 	// reservedConnections of them are for administrators.
@@ -43,8 +42,8 @@ type Config struct {
 	// ConnectionLimit returns how many connections a user may have, or -1 for no limit. It does not
 	// apply to administrators, and may be nil.
 	ConnectionLimit func(user string) int
-	// WriteTime is how long a client may read nothing while an answer waits for it,
-	// before its connection is closed; 0 means a minute.
+	// WriteTimeout is how long a write to a client may block before the connection is closed; 0
+	// means one minute.
 	WriteTime time.Duration
 	// MaxMessageBytes bounds one message body; 0 means 64 MiB.
 	MaxMessageBytes int
@@ -55,7 +54,7 @@ type Config struct {
 const (
 	defaultMaxConnections  = 1000
 	defaultMaxMessageBytes = 64 << 20
-	// farewellTime bounds the wait for a client to take the last message.
+	// finalWriteTimeout bounds the write of a connection's last message.
 	farewellTime = time.Second
 )
 
@@ -69,9 +68,9 @@ type Server struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	wg      sync.WaitGroup
-	// lobby has the connections that are not logged in yet.
+	// lobby limits unauthenticated connections.
 	lobby *auth.Lobby
-	// slots counts those that are.
+	// slots limits authenticated connections.
 	slots connectionSlots
 
 	mu        sync.Mutex // guards the fields below
@@ -115,7 +114,7 @@ func (s *Server) Serve(l net.Listener) error {
 			return ErrServerClosed
 		case errors.Is(err, net.ErrClosed):
 			return err
-		default: // such as too many open files, which passes
+		default: // transient, for example too many open files
 			pause = min(max(2*pause, minAcceptPause), maxAcceptPause)
 			s.cfg.Logger.Warn("could not accept connection", "err", err, "pause", pause)
 			time.Sleep(pause)
@@ -123,7 +122,7 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// Pauses after a failed Accept.
+// Backoff after a failed Accept.
 const (
 	minAcceptPause = 5 * time.Millisecond
 	maxAcceptPause = time.Second
@@ -194,7 +193,7 @@ func (s *Server) ended() <-chan struct{} {
 	return done
 }
 
-// Close cancels what runs, tells the clients so, and waits for the connections'
+// Close cancels running statements, notifies the clients, and waits for the connections'
 // goroutines.
 func (s *Server) Close() error {
 	s.closeListeners()

@@ -21,15 +21,15 @@ const (
 	codeCancel       = 80877102
 	codeSSL          = 80877103
 	codeGSSEnc       = 80877104
-	codePassedOn     = 80941057 // between brokers, see pass.go
+	codePassedOn     = 80941057 // between brokers; see cancel_forwarding.go
 	maxStartupPacket = 10000
 )
 
-// startup is what a client says before authentication.
+// startup is a parsed StartupMessage.
 type startup struct {
 	params map[string]string
-	// minor is the requested minor protocol version; unknown are the
-	// requested protocol options, which are all refused by negotiation.
+	// minor is the requested minor protocol version. unknown lists the requested protocol options,
+	// none of which is supported.
 	minor   uint16
 	unknown []string
 }
@@ -37,15 +37,14 @@ type startup struct {
 var (
 	// errCancelHandled ends a connection that only carried a CancelRequest.
 	errCancelHandled = errors.New("cancel request handled")
-	// errHandshake ends a connection whose TLS handshake failed; nothing can be
-	// said to such a client.
+	// errHandshake means that the TLS handshake failed, so no error can be sent to the client.
 	errHandshake = errors.New("TLS handshake failed")
 )
 
 // negotiate reads startup packets until the client's StartupMessage, switching
 // to TLS on the way where asked and possible.
 func (c *conn) negotiate() (*startup, error) {
-	for range 4 { // SSL, GSS, and the startup itself; more is not a client
+	for range 4 { // a real client sends at most SSL, GSS and startup packets
 		packet, err := readStartupPacket(c.in.r)
 		if err != nil {
 			return nil, err
@@ -115,9 +114,8 @@ func parseStartup(packet []byte) (*startup, error) {
 	return s, nil
 }
 
-// startTLS answers an SSLRequest. Bytes that came with the request before the
-// handshake would have been sent in plain text by somebody in the middle, so
-// they end the connection (CVE-2021-23214).
+// startTLS handles an SSLRequest. Data buffered before the handshake could have been injected by a
+// man in the middle, so it is fatal (CVE-2021-23214).
 func (c *conn) startTLS() error {
 	if c.srv.cfg.TLS == nil || c.tls != nil {
 		_, err := c.net.Write([]byte{'N'})
@@ -155,8 +153,7 @@ func (c *conn) handleCancel(packet []byte) {
 	c.srv.cfg.Engine.CancelAnywhere(c.ctx, session.CancelRequest{PID: pid, Secret: secret})
 }
 
-// negotiateVersion tells a client that asked for more than protocol 3.0 what
-// it gets (NegotiateProtocolVersion).
+// negotiateVersion sends NegotiateProtocolVersion if the client requested more than protocol 3.0.
 func (c *conn) negotiateVersion(s *startup) {
 	if s.minor == 0 && len(s.unknown) == 0 {
 		return

@@ -23,8 +23,7 @@ func oneValue(t *testing.T, pc *pgconn.PgConn, sql string, param []byte, paramFo
 	return r.Rows[0][0]
 }
 
-// TestEveryTypeTravels sends values as text, gets them back as binary, sends
-// that, and gets text.
+// TestTypesRoundTrip converts values from text to binary and back.
 func TestEveryTypeTravels(t *testing.T) {
 	pc := mustDial(t, serve(t, newServer(t, nil))).PgConn()
 	f := func(typ string, values ...string) {
@@ -176,11 +175,11 @@ func TestBadParameters(t *testing.T) {
 	f("numeric", formatText, "1e", "22P02")
 }
 
-// TestArraysOfSeveralDimensions: clients declare one type for arrays of all dimensions, and send what they have.
+// Clients declare the same parameter type for arrays with any number of dimensions.
 func TestArraysOfSeveralDimensions(t *testing.T) {
 	conn := mustDial(t, serve(t, newServer(t, nil)))
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement, pgx.QueryExecModeDescribeExec} {
-		for range 2 { // the second time from a kept plan
+		for range 2 { // the second run uses the cached plan
 			f := func(want any, n int) {
 				t.Helper()
 				got, count := reflect.New(reflect.TypeOf(want)), 0

@@ -308,7 +308,7 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// session opens a trusted raw connection and returns it after ReadyForQuery.
+// rawConn opens a trusted raw connection and returns it after ReadyForQuery.
 func rawConn(t testing.TB, s *Server) net.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", serve(t, s))
@@ -323,8 +323,7 @@ func rawConn(t testing.TB, s *Server) net.Conn {
 	return nc
 }
 
-// readUntil reads messages up to one of a kind and returns its body, or that of
-// an error; nil when the connection ended.
+// readUntil returns the body of the next message of a kind, or nil if the connection ends first.
 func readUntil(t testing.TB, nc net.Conn, kind byte) []byte {
 	t.Helper()
 	for {

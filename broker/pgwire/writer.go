@@ -22,7 +22,7 @@ type writer struct {
 	err error
 }
 
-// patientWriter writes to a client that must read something now and then.
+// deadlineWriter applies a timeout to each write.
 type patientWriter struct {
 	conn  net.Conn
 	limit time.Duration

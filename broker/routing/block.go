@@ -10,28 +10,28 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// blockSegments is how many segments are looked at together first: of a table in
-// the order of time most blocks are passed over whole.
+// blockSegments is the maximum number of segments per block. In a time-ordered table, most blocks
+// are pruned as a whole.
 const blockSegments = 32
 
-// block is a run of listed segments with what is known of all of them together.
+// block is a run of segments with merged statistics, the first level of pruning.
 type block struct {
 	segs []listed
 	rows int64
-	// ranges are summed up when the first filter asks.
+	// ranges merges the statistics on first use.
 	ranges plan.RangeFunc
 }
 
-// blockColumn is what holds for a column in a block.
+// blockColumn is a column's merged range in a block.
 type blockColumn struct {
 	id    uint32
 	known plan.Range
 }
 
-// newBlocks cuts sealed segments into blocks of one partition each. Those that the
-// old listing has too are taken over.
+// newBlocks groups sealed segments into blocks that do not span partitions. It reuses the unchanged
+// blocks of old.
 func newBlocks(segs []listed, old *listing) (out []*block) {
-	known := map[*segment.Stats]*block{} // by the first segment's
+	known := map[*segment.Stats]*block{} // keyed by the first segment's statistics
 	if old != nil {
 		for _, b := range old.blocks {
 			known[b.segs[0].stats] = b
@@ -48,7 +48,8 @@ func newBlocks(segs []listed, old *listing) (out []*block) {
 	return out
 }
 
-// newBlock returns a block of segments; was may be one of the same.
+// newBlock returns a block for segs. It reuses the statistics of was, which may be nil, if that has
+// the same segments.
 func newBlock(segs []listed, was *block) *block {
 	if was != nil && slices.EqualFunc(segs, was.segs, func(a, b listed) bool { return a.stats == b.stats }) {
 		return &block{segs, was.rows, was.ranges}
@@ -71,7 +72,7 @@ func newBlock(segs []listed, was *block) *block {
 	}}
 }
 
-// sumUp returns what holds for the columns of all the segments.
+// mergeRanges merges the segments' ranges for each column, sorted by column ID.
 func sumUp(segs []listed) []blockColumn {
 	var ids []uint32
 	for i := range segs {
@@ -96,7 +97,8 @@ func sumUp(segs []listed) []blockColumn {
 	return out
 }
 
-// holds returns what the partitions of a column tell of its values in all segments.
+// partitionFilter returns a test of whether a value maps to a partition that occurs in segs, or nil
+// if unknown.
 func holds(segs []listed, id uint32) func(column.Value) bool {
 	list := make([]*segment.Partitions, len(segs))
 	for i := range segs {
@@ -110,7 +112,7 @@ func holds(segs []listed, id uint32) func(column.Value) bool {
 	return nil
 }
 
-// union returns what holds for the rows of both ranges.
+// union returns a range that covers a and b.
 func union(a, b plan.Range) plan.Range {
 	nulls := a.HasNulls || b.HasNulls
 	switch {

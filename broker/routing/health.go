@@ -2,39 +2,39 @@ package routing
 
 import "github.com/alluviumdb/alluvium/api/pb"
 
-// Grade says how gladly an instance is asked. Of a segment's replicas only those
-// of the best grade share the queries.
+// HealthRank orders instances by routing preference. Only the highest-ranked replicas of a segment
+// receive queries.
 type Grade uint8
 
-// The grades, worst first.
+// The ranks, worst first.
 const (
-	// Absent instances are not in the cluster and never asked.
+	// Absent instances are not registered and are never queried.
 	Absent Grade = iota
-	// Silent ones did not answer lately.
+	// Silent instances are unresponsive.
 	Silent
-	// Starting ones have not loaded yet all that they served before.
+	// Starting instances are still loading their segments.
 	Starting
-	// Slow ones take far longer than others for what is alike.
+	// Slow instances have much higher latency than others on similar requests.
 	Slow
-	// Leaving ones are being emptied: others have taken over what they serve, or will.
+	// Leaving instances are being drained or removed.
 	Leaving
-	// Good is any other.
+	// Good instances have no known problem.
 	Good
 )
 
-// String names the grade as system.routes shows it.
+// String returns the name shown in system.routes.
 func (g Grade) String() string {
 	return [...]string{"ABSENT", "SILENT", "STARTING", "SLOW", "LEAVING", "GOOD"}[g]
 }
 
-// Health holds the grades of instances that are less than Good, as a broker has
-// seen them. It is immutable: another one means that routes may differ.
+// Health holds the ranks of the instances that a broker has found to be worse than Good. It is
+// immutable, so cached routes are validated by pointer comparison.
 type Health struct{ grades map[string]Grade }
 
-// NewHealth returns a Health with the grades given, which it keeps.
+// NewHealth returns a Health that takes ownership of the map.
 func NewHealth(grades map[string]Grade) *Health { return &Health{grades} }
 
-// Grade returns the grade of an instance.
+// Rank returns the observed rank of an instance. A nil Health ranks every instance as Good.
 func (h *Health) Grade(instance string) Grade {
 	if h != nil {
 		if g, ok := h.grades[instance]; ok {
@@ -44,8 +44,7 @@ func (h *Health) Grade(instance string) Grade {
 	return Good
 }
 
-// Of returns the grade of a registered instance, nil for one that is not: what was
-// seen of it, and what it says itself.
+// Of returns the lower of an instance's observed and self-reported ranks, or Absent if inst is nil.
 func (h *Health) Of(inst *pb.Instance) Grade {
 	if inst == nil {
 		return Absent

@@ -13,29 +13,28 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// listing is what routes need of the visible segments of a table: those with
-// statistics by partition and time, then those without, the consuming ones last. It
-// belongs to one version of the table, which a state never changes.
+// listing holds the visible segments of one immutable version of a table. Segments with statistics
+// come first, sorted by partition and time, then those without, and consuming segments last.
 type listing struct {
 	table *clusterview.Table
 	segs  []listed
-	// blocks lie over the segments with statistics.
+	// blocks covers the segments that have statistics.
 	blocks []*block
-	empty  int   // committed segments without a row, which are in no route
-	rows   int64 // of all segments
-	// columns are the statistics that were asked for.
+	empty  int   // committed segments without rows, which are never routed
+	rows   int64 // total over segs
+	// columns caches planner statistics.
 	columns columnStatistics
 }
 
-// listed is a segment with its statistics, nil when it is to be asked always:
-// it is consuming, or they cannot be read.
+// listedSegment is a segment with its statistics. stats is nil, and the segment is never pruned, if
+// it is not yet committed or its statistics are unreadable.
 type listed struct {
 	seg    *pb.Segment
 	stats  *segment.Stats
-	ranges plan.RangeFunc // of stats
+	ranges plan.RangeFunc // derived from stats
 }
 
-// class puts segments in the order of a listing.
+// class is the primary sort key of a listing.
 func (s *listed) class() int {
 	switch {
 	case s.stats != nil:
@@ -58,7 +57,7 @@ func compareListed(a, b *listed) int {
 	return strings.Compare(a.seg.Name, b.seg.Name)
 }
 
-// listings keeps the latest listing of each table.
+// listings caches the latest listing of each table.
 type listings struct {
 	mu sync.RWMutex
 	m  map[uint32]*listing
@@ -88,8 +87,7 @@ func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *list
 	return x
 }
 
-// newListing lists a table; what is known of unchanged parts of the old listing is
-// taken over.
+// newListing builds a table's listing, reusing the unchanged blocks of old.
 func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing {
 	x := &listing{table: t, segs: make([]listed, 0, t.NumSegments())}
 	for _, seg := range t.Segments {
@@ -116,8 +114,8 @@ func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing 
 	return x
 }
 
-// matches calls f with the index of every segment that may hold a row for the leaf
-// and returns how many may not, with their rows.
+// matches calls f with the index of each segment that may match the leaf's filter. It returns the
+// number of pruned segments and their rows.
 func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int64) {
 	from := 0
 	for _, b := range x.blocks {
@@ -142,7 +140,7 @@ func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int6
 	return pruned, rows
 }
 
-// maxCachedStats bounds the cache; beyond it it starts anew.
+// maxCachedStats is the size at which the cache is cleared.
 const maxCachedStats = 1_000_000
 
 // statsCache keeps decoded statistics by segment name and checksum.

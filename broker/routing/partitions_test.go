@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// An equality on the partitioned column asks the segments of one partition.
+// An equality predicate on the partition column prunes all other partitions.
 func TestPartitionsPrune(t *testing.T) {
 	const partitions, each = 8, 40
 	how := schema.Partitioning{Function: schema.PartitionModulo, Count: partitions}

@@ -1,7 +1,7 @@
-// Package routing decides which server reads which segments for a leaf of a
-// plan: a pure function of the cluster's state and of what was seen of the servers.
-// It prunes segments by their statistics and picks a replica for each; it sends
-// nothing.
+// Package routing assigns the segments of a plan leaf to servers. It prunes segments by their
+// statistics and selects a replica for each remaining one, based on the cluster state and the
+// servers' health and load. It also derives planner statistics from segment metadata. It performs
+// no I/O.
 package routing
 
 import (
@@ -20,51 +20,49 @@ import (
 type Assignment struct {
 	Instance string
 	Segments []string
-	// Consuming are those of Segments that take rows.
+	// Consuming is the subset of Segments that is still ingesting.
 	Consuming []string
-	// Rows are those of the sealed ones.
+	// Rows is the row count of the sealed segments.
 	Rows int64
-	// Spare tells that each of the segments has another replica.
+	// Replicated is true if every segment has another serving replica.
 	Spare bool
 
-	// Private tells that the part has no segments: it is what the transaction has written.
+	// Uncommitted is true if the part reads the transaction's uncommitted blocks.
 	Private bool
 
-	open int // how many consume
+	open int // number of consuming segments
 }
 
-// Route is where a leaf runs. Routes are shared between queries: nobody changes
-// what they hold.
+// Route assigns a leaf's segments to servers. Routes are shared between queries and must not be
+// modified.
 type Route struct {
 	// Index is the state index that the route was made with.
 	Index uint64
 	Parts []Assignment // by instance id
-	// Pruned counts segments that cannot hold a matching row, Total all of the
-	// table, PrunedDocs the rows of the pruned ones.
+	// Pruned counts the segments that cannot match, and PrunedDocs their rows. Total counts all
+	// segments of the table.
 	Pruned, Total int
 	PrunedDocs    int64
 	// Unserved names segments that no known server holds.
 	Unserved []string
 }
 
-// Router makes routes. It keeps decoded statistics and the ways to read each table,
-// so that the route of a small query costs no look at every segment. It is safe for
-// concurrent use.
+// Router computes routes. It caches decoded statistics and routing tables, so that a small query
+// need not visit every segment. It is safe for concurrent use.
 type Router struct {
-	// Health returns what was seen of the instances; nil means that all are good.
+	// Health returns the observed ranks. If nil, all instances are Good.
 	Health func() *Health
-	// Load rates how much an instance has to do; the least loaded replicas are
-	// asked. nil means that all have the same.
+	// Load returns an instance's relative load; lower is preferred. If nil, all loads are equal.
 	Load func(instance string) float64
 
-	stats    *statsCache // nil before it is first asked for
+	stats    *statsCache // created on first use
 	once     sync.Once
 	listings listings
 	ways     wayCache
 }
 
-// Beside returns a router for other states of the cluster, such as past ones, which shares what
-// this one has decoded.
+// Fork returns a router for other cluster states, such as snapshots. Of r's caches it shares only
+// the decoded statistics.
 func (r *Router) Beside() *Router {
 	return &Router{Health: r.Health, Load: r.Load, stats: r.decoded()}
 }
@@ -107,14 +105,13 @@ func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 	return out, nil
 }
 
-// looked is how many segments decide about the way of a query: one that reads more
-// uses most servers anyhow.
+// loadSampleSegments is how many segments are sampled to compare routing tables. A query that reads
+// more uses most servers anyway.
 const looked = 16
 
-// leastLoaded returns the way whose busiest server has least to do, the first of
-// equals so that caches stay warm. With two replicas these are the power of two
-// choices: servers are never overrun by all who saw the same one idle, since what is
-// under way counts at once.
+// leastLoaded returns the routing table whose busiest server has the lowest load. Ties go to the
+// first table, which keeps caches warm. With two replicas this is the power of two choices.
+// Requests count as load as soon as they start, so queries do not herd onto an idle server.
 func (r *Router) leastLoaded(ways *ways, some []int32) *way {
 	best := ways.list[0]
 	if len(ways.list) == 1 || r.Load == nil {
@@ -148,8 +145,7 @@ func (r *Router) busiest(w *way, some []int32) (load float64) {
 	return load
 }
 
-// Rows returns how many sealed rows a leaf will look at: those of the segments that
-// may hold a match.
+// Rows returns the number of sealed rows in the segments that survive pruning.
 func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if st.Tables[leaf.Table.ID] == nil {
 		return 0
@@ -162,15 +158,15 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Place places segments of a table that were routed before and that their
-// server could not read: where they are by now, on one of the avoided instances
-// only where there is no other replica. unserved names those that no known
-// server holds; gone tells that at least one no longer exists, so that the leaf
-// must be routed anew. Those that consumed when they were routed count as doing so:
-// where one has ended, what followed it is in no other part. If that is on another
-// server, the leaf must be routed anew as well.
+// Place reassigns the segments of a failed part. It uses an instance in avoid only if there is no
+// other replica. unserved lists the segments without a known server.
+//
+// A segment that was consuming when first routed stays in Consuming even if it has since ended,
+// because no other part covers its successors. gone is true if a segment no longer exists, or if no
+// suitable server has both an ended segment and its successors. The caller must then route the
+// whole leaf again.
 func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, avoid []string) (parts []Assignment, unserved []string, gone bool) {
-	h, whole := r.health(), map[uint32]string{} // whole are the servers of partitions that are read on one
+	h, whole := r.health(), map[uint32]string{} // whole maps each colocated partition to its server
 	for _, name := range lost.Segments {
 		seg := st.Segment(tableID, name)
 		if seg == nil {
@@ -225,7 +221,7 @@ func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Seg
 	return ""
 }
 
-// goesOnAt tells whether an instance has all that followed a segment in its partition.
+// servesSuccessors reports whether inst serves all visible segments after seg in its partition.
 func goesOnAt(t *clusterview.Table, seg *pb.Segment, inst string) bool {
 	for next := range t.From(seg.Partition, seg.Sequence+1) {
 		if api.Visible(next) && !slices.Contains(api.Serving(next), inst) {
@@ -235,8 +231,8 @@ func goesOnAt(t *clusterview.Table, seg *pb.Segment, inst string) bool {
 	return true
 }
 
-// pick chooses the best replica of those that are known: one that is not to be
-// avoided before one that is, then by grade, then the one that the segment prefers.
+// pick returns the best registered replica, or "". It prefers replicas outside avoid, then a higher
+// rank, then a higher rendezvous score.
 func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) string {
 	best, bestScore := "", uint64(0)
 	key := affinity(seg)
@@ -256,7 +252,7 @@ func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) str
 	return best
 }
 
-// hash is FNV-1a, going on from h.
+// hash continues the FNV-1a hash h over s.
 func hash(h uint32, s string) uint32 {
 	for i := range len(s) {
 		h = (h ^ uint32(s[i])) * 16777619

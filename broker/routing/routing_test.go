@@ -224,8 +224,8 @@ func TestPlace(t *testing.T) {
 	f("gone", "m", "x")
 }
 
-// What followed a segment that ended since it was routed is in no other part, so
-// its server must still be told that it consumed.
+// If a segment has ended since it was routed, no other part covers its successors, so it must stay
+// in Consuming.
 func TestPlaceRemembersConsuming(t *testing.T) {
 	was := &pb.Segment{Name: "c", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
 	r := &Router{}
@@ -274,12 +274,12 @@ func TestPlaceAvoids(t *testing.T) {
 	f("a:one b:two", "", "a")
 	f("a:one,two", "", "b")
 	f("a:one b:two", "a")
-	// What just failed comes after what is only suspected.
+	// A server that has just failed ranks below one that is only suspected.
 	f("a:one b:two", "b", "a")
 	f("a:one,two", "b", "a", "b")
 }
 
-// A segment that holds a matching row is never pruned, whatever is asked.
+// No comparison prunes a segment that has a matching row.
 func TestPruningIsSound(t *testing.T) {
 	matches := map[string]func(a, b int64) bool{
 		"=": func(a, b int64) bool { return a == b }, "<>": func(a, b int64) bool { return a != b },
@@ -317,8 +317,7 @@ func TestPruningIsSound(t *testing.T) {
 	}
 }
 
-// A table of a later state has its segments listed anew; a dropped one is
-// forgotten.
+// Listings are rebuilt when a table changes, and evicted when it is dropped.
 func TestListingsFollowTheState(t *testing.T) {
 	r := &Router{}
 	f := func(st *clusterview.State, want string) {

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Span says within which bounds a column of whole numbers lies in a segment that a server
-// reads.
+// Span is the inclusive range of an integer column in one segment, with the server that reads the
+// segment.
 type Span struct {
 	Instance string
 	Min, Max int64
@@ -18,7 +18,7 @@ type Span struct {
 	Nulls    bool // the column has NULLs as well
 }
 
-// Spans returns what is known of a column in the segments of a leaf's parts.
+// Spans returns a column's span for each segment of parts that has one.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
 	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
 		b := s.ranges(col)
@@ -29,8 +29,8 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 	return out
 }
 
-// Partitioned reports whether no value of a column is in two parts of a leaf, as the partitions
-// tell that its segments have values of.
+// Partitioned reports whether the segments' partition metadata proves that no value of col occurs
+// in two parts.
 func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
 	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
@@ -52,7 +52,7 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 	return segments == 0
 }
 
-// eachSealed calls f for the segments of a leaf's parts of which statistics are known.
+// eachSealed calls f for each segment of parts that has statistics.
 func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listed)) {
 	at := map[string]string{}
 	for i := range parts {

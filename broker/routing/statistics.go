@@ -11,12 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxSampled is how many segments of a table are looked at for the statistics of a
-// column: more would tell little that is new.
+// maxSampled is about how many segments are sampled for column statistics.
 const maxSampled = 500
 
-// Statistics tells the planner of a table, nil if it does not exist, or has nothing sealed and few rows that SQL
-// wrote. What is learnt of a column is kept as long as the table stays as it is.
+// Statistics returns planner statistics for a table. It returns nil if the table does not exist, or
+// has no sealed rows and few written ones. Column statistics are cached until the table changes.
 func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics {
 	if st.Tables[table] == nil {
 		return nil
@@ -30,10 +29,11 @@ func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics
 	return nil
 }
 
-// manyWritten is the number of rows in memory from which on a plan should know of them.
+// manyWritten is the number of unsealed rows above which the planner gets a row count.
 const manyWritten = 100_000
 
-// written are the statistics of a table whose rows are all in memory: how many SQL wrote.
+// written is the statistics of a table without sealed rows: the number of rows that SQL has
+// written.
 type written uint64
 
 // Rows implements plan.Statistics.
@@ -42,14 +42,13 @@ func (w written) Rows() float64 { return float64(w) }
 // Column implements plan.Statistics.
 func (w written) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
 
-// columnStatistics are those of a listing by column id.
+// columnStatistics caches a listing's statistics by column ID.
 type columnStatistics struct {
 	mu sync.Mutex
 	m  map[uint32]plan.ColumnStatistics
 }
 
-// Rows implements plan.Statistics. A segment that is consumed is taken for as large as
-// the others.
+// Rows implements plan.Statistics. It assumes that consuming segments have the average size.
 func (x *listing) Rows() float64 {
 	sealed, open := 0, 0
 	for i := range x.segs {
@@ -59,7 +58,7 @@ func (x *listing) Rows() float64 {
 			open++
 		}
 		if i > maxSampled {
-			break // those that consume are last, and few among so many
+			break // consuming segments sort last and are negligible among this many
 		}
 	}
 	return float64(x.rows) * (1 + float64(open)/float64(max(sealed, 1)))
@@ -80,7 +79,7 @@ func (x *listing) Column(id uint32) plan.ColumnStatistics {
 	return c
 }
 
-// column adds up what the segments know of a column.
+// column merges a column's statistics over a sample of segments.
 func (x *listing) column(id uint32) plan.ColumnStatistics {
 	var out plan.ColumnStatistics
 	var s valueSample
@@ -126,14 +125,14 @@ func widen(out *plan.ColumnStatistics, c *segment.ColumnStats) {
 	}
 }
 
-// valueSample estimates how many distinct values segments have together: as many as
-// all of them have, where their ranges lie side by side, and about as many as are drawn
-// from one set, where they overlap.
+// valueSample estimates the distinct values across segments. If their ranges are disjoint, the
+// counts add up. If the ranges coincide, the segments are treated as samples of one population.
+// Partial overlap interpolates between the two.
 type valueSample struct {
-	sum, known  float64 // distinct values of all, and how many segments tell theirs
-	rows, most  float64 // of the segment with the most rows
+	sum, known  float64 // sum of distinct counts; number of segments
+	rows, most  float64 // rows and distinct values of the largest segment
 	ranges      [][2]float64
-	width       float64 // of all ranges, one beside the other
+	width       float64 // sum of the ranges' widths
 	unrangeable bool
 }
 
@@ -160,8 +159,8 @@ func (s *valueSample) add(c *segment.ColumnStats, rows float64) {
 	s.width += hi - lo
 }
 
-// withoutDictionary estimates the distinct values of a column whose segment did not count
-// them: it has no dictionary because most rows have a value of their own, as keys do.
+// withoutDictionary estimates the distinct values of a column without a recorded cardinality. Such
+// a column has no dictionary, usually because it is nearly unique.
 func withoutDictionary(c *segment.ColumnStats, rows float64) float64 {
 	if k := c.Type.Kind(); c.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {
 		return min(rows, float64(c.Max.I)-float64(c.Min.I)+1)
@@ -179,12 +178,12 @@ func (s *valueSample) distinct() float64 {
 	}
 	covered := s.covered()
 	drawn = min(drawn, covered)
-	// 0 where the ranges lie side by side, 1 where all are the same.
+	// 0 for disjoint ranges, 1 for identical ones.
 	overlap := min(max((s.width/covered-1)/(s.known-1), 0), 1)
 	return math.Pow(min(s.sum, covered), 1-overlap) * math.Pow(drawn, overlap)
 }
 
-// covered returns how many whole numbers lie in some range.
+// covered returns the number of integers in the union of the ranges.
 func (s *valueSample) covered() float64 {
 	slices.SortFunc(s.ranges, func(a, b [2]float64) int { return int(math.Copysign(1, a[0]-b[0])) })
 	n, end := 0.0, math.Inf(-1)
@@ -197,7 +196,8 @@ func (s *valueSample) covered() float64 {
 	return n
 }
 
-// drawnFrom returns of how many values rows are drawn that show so many distinct ones.
+// populationSize estimates the size N of a uniform population from a sample, by solving distinct =
+// N(1 - e^(-rows/N)).
 func drawnFrom(distinct, rows float64) float64 {
 	if distinct >= rows*0.99 {
 		return math.Inf(1)

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The distinct values of a table follow from those of its segments: side by side they
-// add up, drawn from one set they are those of the set.
+// Distinct counts add up for disjoint ranges, and approach the population size for overlapping
+// ones.
 func TestDistinctOfSegments(t *testing.T) {
 	type part struct{ rows, distinct, lo, hi int64 }
 	f := func(name string, want float64, parts ...part) {

@@ -13,12 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// maxWays bounds how many ways through a table's replicas are kept.
+// maxRoutingTables bounds the alternatives that are precomputed per table.
 const maxWays = 4
 
-// ways are the ways to read a table: each gives every segment a server, and where
-// there are several replicas, the ways differ in them. They hold as long as table,
-// instances and health stay the same, so that a query only picks one.
+// routingTables holds alternative replica selections for a table, so that a query only has to pick
+// one. They are valid until the table, the instances or their health change.
 type ways struct {
 	listing   *listing
 	instances map[string]*pb.Instance
@@ -26,17 +25,15 @@ type ways struct {
 	list      []*way
 }
 
-// way gives each segment of a listing a server.
+// routingTable assigns a server to each segment of a listing.
 type way struct {
-	servers []string // by rising id
-	at      []int32  // by segment: an index of servers, -1 where none is known
-	// whole is the route of a leaf that reads all segments. Whoever gets it changes
-	// nothing in it.
+	servers []string // sorted
+	at      []int32  // per segment, an index into servers, or -1 if unserved
+	// unpruned is the shared, read-only route over all segments.
 	whole *Route
 }
 
-// Asked returns the instances that are asked for the segments of tables, as long as they
-// answer.
+// Servers returns the instances that the given tables are currently routed to.
 func (r *Router) Asked(st *clusterview.State, tables []uint32) (out []string) {
 	for _, id := range tables {
 		if st.Tables[id] == nil {
@@ -52,7 +49,7 @@ func (r *Router) Asked(st *clusterview.State, tables []uint32) (out []string) {
 	return out
 }
 
-// asked returns the servers of all ways.
+// servers returns the servers that any of the routing tables uses.
 func (w *ways) asked() (out []string) {
 	for _, x := range w.list {
 		for i := range x.whole.Parts {
@@ -64,13 +61,12 @@ func (w *ways) asked() (out []string) {
 	return out
 }
 
-// fits tells whether the ways still hold.
 func (w *ways) fits(x *listing, st *clusterview.State, h *Health) bool {
 	return w != nil && w.listing == x && w.health == h &&
 		reflect.ValueOf(w.instances).Pointer() == reflect.ValueOf(st.Instances).Pointer()
 }
 
-// wayCache keeps the ways of each table.
+// routingCache holds routing tables by table ID.
 type wayCache struct {
 	mu sync.RWMutex
 	m  map[uint32]*ways
@@ -98,7 +94,7 @@ func (c *wayCache) of(st *clusterview.State, id uint32, x *listing, h *Health) *
 	return w
 }
 
-// selector returns how the config of a table wants replicas to be chosen.
+// selector returns the table's configured replica selection strategy.
 func selector(t *clusterview.Table) schema.InstanceSelector {
 	if t.Def == nil || t.Def.Config == nil {
 		return schema.SelectBalanced
@@ -133,14 +129,13 @@ func newWays(st *clusterview.State, x *listing, h *Health) *ways {
 	return out
 }
 
-// chooser assigns segments to their replicas.
+// replicaSelector builds routing tables.
 type chooser struct {
 	listing *listing
 	servers []string
-	// may are the replicas of each segment that are of the best grade among them, in
-	// the order in which the segment's name prefers them.
+	// eligible lists each segment's highest-ranked replicas in rendezvous order.
 	may  [][]int32
-	most int // replicas of a segment, up to maxWays
+	most int // most eligible replicas of any segment, up to maxRoutingTables
 	busy int // servers that are a candidate for some segment
 	uses []int
 }
@@ -199,9 +194,8 @@ func (c *chooser) candidates(st *clusterview.State, seg *pb.Segment, h *Health, 
 	return out
 }
 
-// affinity is what decides which replica a segment prefers. Those of a partition
-// that are not yet sealed go together and stay where they are: replicas of them may
-// be a moment apart.
+// affinity returns a segment's rendezvous key. The unsealed segments of a partition share a key, so
+// that queries stick to one replica: replicas may be at different offsets.
 func affinity(seg *pb.Segment) uint32 {
 	switch seg.Status {
 	case pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED:
@@ -210,8 +204,8 @@ func affinity(seg *pb.Segment) uint32 {
 	return hash(2166136261, seg.Name)
 }
 
-// prefers rates a server for a key (rendezvous hashing): when a server comes or goes,
-// only its own segments move, and the others find their caches warm.
+// rendezvousScore rates a server for a key. With rendezvous hashing, adding or removing a server
+// moves only that server's segments, so other caches stay warm.
 func prefers(key uint32, server string) uint32 {
 	h := hash(key, server)
 	h ^= h >> 16
@@ -220,8 +214,8 @@ func prefers(key uint32, server string) uint32 {
 	return h
 }
 
-// balanced gives each segment the replica that it prefers, the n-th after it for the
-// n-th way, unless that one has its share already.
+// balanced builds routing table n. Each segment goes to its nth preferred replica, unless that
+// server already has its share of the rows.
 func (c *chooser) balanced(n int) []int32 {
 	at := make([]int32, len(c.may))
 	sealed, open := make([]int64, len(c.servers)), make([]int64, len(c.servers))
@@ -231,7 +225,7 @@ func (c *chooser) balanced(n int) []int32 {
 		switch {
 		case len(may) == 0:
 			at[i] = -1
-		case s.stats == nil: // whatever the way: the replicas may differ
+		case s.stats == nil: // same replica in every routing table, because replicas may differ
 			at[i] = take(may, 0, open, 1, share(opened, c.busy))
 		default:
 			at[i] = take(may, n, sealed, int64(s.seg.Rows), share(rows, c.busy))
@@ -252,13 +246,13 @@ func (c *chooser) weigh() (rows, open int64) {
 	return rows, open
 }
 
-// share is how much one of n servers may get: a little more than its part.
+// share returns the load limit for each of n servers: 1/16 above the mean.
 func share(total int64, n int) int64 {
 	return (total*17/16 + int64(n) - 1) / int64(n)
 }
 
-// take gives a weight to the first candidate from n on that stays within the limit,
-// else to the one that has least.
+// take adds weight to the first candidate, starting at n, that stays within limit, or else to the
+// least loaded one. It returns that candidate.
 func take(may []int32, n int, load []int64, weight, limit int64) int32 {
 	least := may[n%len(may)]
 	for i := range may {
@@ -275,8 +269,8 @@ func take(may []int32, n int, load []int64, weight, limit int64) int32 {
 	return least
 }
 
-// fewest gives the segments to as few servers as it can, such as those of one replica
-// group, first to those that earlier ways did not use.
+// fewest covers the segments with few servers, typically one replica group, by greedy set cover. It
+// favors servers that earlier routing tables did not use.
 func (c *chooser) fewest() []int32 {
 	at := make([]int32, len(c.may))
 	holds := make([][]int32, len(c.servers))
@@ -310,8 +304,8 @@ func (c *chooser) fewest() []int32 {
 	}
 }
 
-// joinPartitions leaves to the segments of a partition only the replicas that have all
-// of them, where there is one.
+// preferCompleteReplicas restricts each partition to the servers that have all of its segments, if
+// any exist.
 func (c *chooser) joinPartitions() {
 	have := map[uint32]map[int32]int{}
 	of := map[uint32]int{}
@@ -334,8 +328,8 @@ func (c *chooser) joinPartitions() {
 	}
 }
 
-// route returns the parts of a way for some segments of a listing by rising index, nil
-// for all.
+// route builds the route for the segments at the ascending indexes in some, or for all segments if
+// some is nil.
 func (w *way) route(x *listing, some []int32) *Route {
 	n := len(some)
 	if some == nil {

@@ -59,7 +59,7 @@ func TestReplicasShareTheRows(t *testing.T) {
 	}
 }
 
-// When a server goes, the segments of the others stay where their caches are warm.
+// When a server fails, the other servers keep their segments.
 func TestOnlyTheLostServersSegmentsMove(t *testing.T) {
 	servers := []string{"a", "b", "c"}
 	st := stateOf(servers, replicated(90, everywhere(servers...))...)
@@ -83,13 +83,12 @@ func TestOnlyTheLostServersSegmentsMove(t *testing.T) {
 			moved++
 		}
 	}
-	if moved > 12 { // those that went elsewhere to keep the balance
+	if moved > 12 { // a few move for balance
 		t.Errorf("%d of 60 segments moved although their server stayed", moved)
 	}
 }
 
-// With replica groups a query uses the servers of one of them, and the next one those
-// of another if they have less to do.
+// A query stays within one replica group, and the next query uses a less loaded group.
 func TestReplicaGroup(t *testing.T) {
 	groups := [][]string{{"a1", "a2", "a3"}, {"b1", "b2", "b3"}}
 	st := stateOf(slices.Concat(groups...), replicated(30, func(i int) []string { return []string{groups[i%2][i%3], groups[(i+1)%2][i%3]} })...)
@@ -141,8 +140,7 @@ func TestStrictReplicaGroup(t *testing.T) {
 	}
 }
 
-// The least loaded replica is asked; those that consume stay with one, whose answers
-// do not jump between replicas.
+// Sealed segments go to the least loaded replica. Consuming segments stick to one replica.
 func TestLoadDecides(t *testing.T) {
 	open := &pb.Segment{Name: "open", TableId: 1, Status: pb.SegmentStatus_SEGMENT_CONSUMING, Replicas: []string{"a", "b"}}
 	st := stateOf([]string{"a", "b"}, append(replicated(1, everywhere("a", "b")), open)...)
@@ -174,7 +172,7 @@ func TestLoadDecides(t *testing.T) {
 	}
 }
 
-// Servers that have just begun are asked when no other has the segment.
+// A starting server is used only if no better replica exists.
 func TestStartingServersComeLast(t *testing.T) {
 	st := stateOf([]string{"a", "b"}, replicated(20, everywhere("a", "b"))...)
 	st.Instances["a"] = &pb.Instance{Id: "a", Starting: true}
@@ -186,7 +184,7 @@ func TestStartingServersComeLast(t *testing.T) {
 	}
 }
 
-// TestRouteAllocations guards the way of a small query.
+// TestRouteAllocations bounds the allocations of routing a small query.
 func TestRouteAllocations(t *testing.T) {
 	st := stateOf([]string{"a", "b"}, replicated(10_000, everywhere("a", "b"))...)
 	r := &Router{Load: func(string) float64 { return 1 }}

@@ -9,20 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// Where rows of one segment take the place of rows in others (schema.TableConfig.Together),
-// only a server that has all segments of a partition knows which rows are to be seen. So a
-// partition is read on one server that has all of it, or not at all.
+// If rows can supersede rows in other segments, as in upsert tables, only a server with all
+// segments of a partition can determine visibility. Such a colocated partition is read on one
+// complete replica or not at all.
 
-// together tells whether the partitions of a table are read whole.
+// isColocated reports whether each partition of t must be read on a single server.
 func together(t *clusterview.Table) bool {
 	return t != nil && t.Def != nil && t.Def.Config != nil && t.Def.Config.Together()
 }
 
-// partitionKey is the affinity of all segments of a partition that is read whole.
+// partitionKey returns the rendezvous key of a colocated partition.
 func partitionKey(seg *pb.Segment) uint32 { return (seg.TableId*16777619 ^ seg.Partition) * 16777619 }
 
-// holders returns the known servers that have all of some segments, the best grade first,
-// and within it in the order in which the partition prefers them.
+// completeReplicas returns the registered servers that serve all of segs, by descending rank and
+// then rendezvous score.
 func holders(st *clusterview.State, segs []*pb.Segment, h *Health) []string {
 	if len(segs) == 0 {
 		return nil
@@ -37,7 +37,7 @@ func holders(st *clusterview.State, segs []*pb.Segment, h *Health) []string {
 	return all
 }
 
-// joinWhole leaves to the segments of each partition the servers that have all of it.
+// requireCompleteReplicas restricts each partition to its highest-ranked complete replicas.
 func (c *chooser) joinWhole(st *clusterview.State, h *Health) {
 	of := map[uint32][]*pb.Segment{}
 	for i := range c.listing.segs {
@@ -61,8 +61,7 @@ func (c *chooser) joinWhole(st *clusterview.State, h *Health) {
 	c.busy = c.inUse()
 }
 
-// whole gives each partition the n-th server that it prefers, unless that one has its
-// share already.
+// byPartition is like balanced, but assigns whole partitions.
 func (c *chooser) whole(n int) []int32 {
 	rows, total := map[uint32]int64{}, int64(0)
 	for i := range c.listing.segs {
@@ -85,8 +84,8 @@ func (c *chooser) whole(n int) []int32 {
 	return at
 }
 
-// wholeAt returns the server that reads a partition next, "" for none: one that is to be
-// avoided only where there is no other.
+// pickCompleteReplica returns the best complete replica of a partition, or "". It uses one in avoid
+// only as a last resort.
 func wholeAt(st *clusterview.State, t *clusterview.Table, partition uint32, h *Health, avoid []string) string {
 	var segs []*pb.Segment
 	for seg := range t.From(partition, 0) {

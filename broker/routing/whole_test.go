@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// wholeState has a table whose partitions are read on one server each. place returns
-// the servers of segment i, which belongs to partition i%2.
+// colocatedState returns a state with an upsert table. place returns the servers of segment i,
+// which belongs to partition i%2.
 func wholeState(servers []string, n int, place func(i int) []string) *clusterview.State {
 	segs := replicated(n, place)
 	for i, s := range segs {
@@ -23,7 +23,7 @@ func wholeState(servers []string, n int, place func(i int) []string) *clustervie
 	return st
 }
 
-// servers returns where each partition of a route is read.
+// partitionsAt returns the servers on which each partition is read.
 func partitionsAt(st *clusterview.State, parts []Assignment) map[uint32]string {
 	out := map[uint32]string{}
 	for _, p := range parts {
@@ -69,7 +69,7 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 		return []string{"a", "b"}
 	}
 	f(nil, moving, "0:a", "1:a", "1:b")
-	f(silent("a"), moving, "0:a", "1:b") // better a slow answer than a wrong one
+	f(silent("a"), moving, "0:a", "1:b") // completeness outranks health
 	st := wholeState(servers, 20, func(i int) []string { return servers[i/2%2 : i/2%2+1] })
 	if r := route(t, &Router{}, st, leafOf(nil)); len(r.Parts) != 0 || len(r.Unserved) != 20 {
 		t.Errorf("partitions without a whole copy are read: %s", show(r))

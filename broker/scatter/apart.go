@@ -11,23 +11,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Where a table is sorted or partitioned by a column that is grouped by, each server has all rows
-// of most groups. It finishes these itself: what HAVING and LIMIT leave out never travels, and
-// nothing is merged. Groups that several servers have rows of, as at the bounds of segments, are
-// read by a leaf of their own and merged as ever.
+// Partition-wise aggregation: if a table is sorted or partitioned by a GROUP BY column, most groups
+// are confined to one server. That server finalizes them and applies HAVING and LIMIT, which saves
+// transfer and merging. Groups that span servers, for example at segment boundaries, are read by a
+// second leaf and merged as usual.
 
-// division says how the groups of a leaf lie on servers.
+// groupPartitioning describes how a leaf's groups are distributed over servers.
 type division struct {
-	col    int             // of the leaf: the column whose values lie apart
-	shared []plan.Interval // the values that several servers have nevertheless
+	col    int             // index of the leaf column that separates the servers
+	shared []plan.Interval // values that occur on several servers
 }
 
 const (
-	// From so many rows, and values of the column, on it pays to run a second leaf.
+	// Minimum row count and key range at which a second leaf pays off.
 	apartRows   = 200_000
 	apartValues = 10_000
-	// maxShared is how many ranges of values several servers may have: all conditions of a
-	// leaf are looked at for each segment.
+	// maxShared limits the shared ranges, because each adds a predicate that is evaluated for every
+	// segment.
 	maxShared = 64
 )
 
@@ -47,7 +47,7 @@ func (r *runner) Finished(leaf *plan.Leaf) bool {
 	return err == nil && (len(route.Parts) == 1 || r.s.division(&src, halves[0], route.Parts) != nil)
 }
 
-// division returns how groups lie apart on the parts of a route, nil if they do not.
+// groupPartitioning returns nil if partition-wise aggregation does not apply to the route.
 func (l *leafRun) division(route *routing.Route) *division {
 	if l.want == nil || l.leaf.Temporal != nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
 		return nil
@@ -93,14 +93,14 @@ func segmentsOf(parts []routing.Assignment) (n int) {
 	return n
 }
 
-// sharedValues returns the values that spans of several servers have. It returns false if these
-// are more than a few, or if there are so few values that nothing is gained.
+// sharedValues returns the ranges in which spans of different servers overlap. ok is false if there
+// are NULLs, too much overlap, or too few values to benefit.
 func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok bool) {
 	if slices.ContainsFunc(spans, func(s routing.Span) bool { return s.Nulls }) {
 		return nil, false
 	}
 	slices.SortFunc(spans, func(a, b routing.Span) int { return cmp.Compare(a.Min, b.Min) })
-	reach := map[string]int64{} // how far the spans of each server went
+	reach := map[string]int64{} // largest Max so far, per server
 	var both []routing.Span
 	width, common := 0.0, 0.0
 	for _, s := range spans {
@@ -121,8 +121,8 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 	return shared, (width >= apartValues && common <= width/20 || eager) && len(shared) <= maxShared
 }
 
-// runApart has the servers finish their groups, and reads those that several of them have beside
-// it.
+// runPartitionWise has servers finalize their own groups, and concurrently reads the shared groups
+// as partial aggregates.
 func (l *leafRun) runApart(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, a *division) error {
 	if len(a.shared) == 0 {
 		return l.parts(ctx, st, parts, l.want)
@@ -146,8 +146,8 @@ func (l *leafRun) runApart(ctx *fn.Context, st *clusterview.State, parts []routi
 	return err
 }
 
-// divide leaves the groups that several servers have to another leaf, which is returned with its
-// parts.
+// splitShared excludes the shared groups from l.leaf, and returns a run and parts that read only
+// those groups.
 func (l *leafRun) divide(a *division) (*leafRun, []routing.Assignment, error) {
 	own, common, err := l.leaf.Apart(a.col, a.shared)
 	if err != nil || len(a.shared) == 0 {
@@ -164,12 +164,13 @@ func (l *leafRun) divide(a *division) (*leafRun, []routing.Assignment, error) {
 	}
 	parts := slices.Clone(route.Parts)
 	for i := range parts {
-		parts[i].Rows = 0 // it is as quick as a leaf over few
+		parts[i].Rows = 0 // classify its latency with small requests
 	}
 	return rest, parts, nil
 }
 
-// repeated returns what a leaf cost whose segments another one has counted.
+// withoutSegmentCounts returns the statistics of a leaf whose segments another leaf has already
+// counted.
 func (t *tally) repeated() *stats.Leaf {
 	s := t.stats
 	s.TotalDocs, s.SegmentsQueried, s.SegmentsProcessed, s.SegmentsMatched, s.SegmentsPruned = 0, 0, 0, 0, 0

@@ -39,7 +39,7 @@ func TestSharedValues(t *testing.T) {
 	f("with NULLs", []routing.Span{span("a", 1, 10_000, 9), {Instance: "b", Min: 20_000, Max: 30_000, Nulls: true}}, false)
 }
 
-// seal says that a segment of the rig's table has a column with values between two.
+// seal adds a committed segment whose column k ranges from lo to hi.
 func (g *rig) seal(name, replica string, lo, hi int64, partitions ...uint32) {
 	c := segment.ColumnMeta{ID: 1, Name: "k", Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, lo), Max: column.IntValue(schema.Int64, hi)}
 	known := map[uint32]*segment.Partitions{}
@@ -52,8 +52,8 @@ func (g *rig) seal(name, replica string, lo, hi int64, partitions ...uint32) {
 	synctest.Wait()
 }
 
-// TestServersFinishTheirGroups looks at what servers are asked for: finished groups where no other
-// one has rows of them.
+// TestServersFinishTheirGroups checks that servers finalize only the groups that no other server
+// has rows of.
 func TestServersFinishTheirGroups(t *testing.T) {
 	key := &plan.ColRef{Typ: schema.Int64, Name: "k"}
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
@@ -120,8 +120,8 @@ func TestServersFinishTheirGroups(t *testing.T) {
 	}, "a merges", "b merges")
 }
 
-// TestServerShortOfMemoryGivesParts has one of two servers fail to hold all of its groups: it is asked for
-// parts of them, and what the other has given stays.
+// A server that runs out of memory is retried with partial aggregation. The other server's result
+// is kept.
 func TestServerShortOfMemoryGivesParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 )
 
-// A statement that is to see more than the broker knows is refused, however its leaves run. The next one of the
-// transaction asks again.
+// A failed catch-up fails the statement under every execution strategy. The transaction's next
+// statement retries the catch-up.
 func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)

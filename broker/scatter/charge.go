@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// execute runs a fragment on a server, and charges the quotas of the statement with what it has cost there, however
-// it ends and whether or not its rows are used.
+// execute runs a fragment on a server and charges its cost to the statement's quotas, even if it
+// fails or its rows are discarded.
 func (r *runner) execute(ctx context.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	tab := r.opt.Tab
 	if tab == nil || f.Leaf == nil {
@@ -39,18 +39,20 @@ func (r *runner) execute(ctx context.Context, srv Server, f *plan.Fragment, emit
 }
 
 const (
-	// settleTime is how long a server has to end a fragment that is not wanted any more, and to tell its cost.
+	// cancelTimeout is how long a server may take to stop a canceled fragment and report its cost.
 	settleTime = 10 * time.Second
-	// recallPause lies between attempts to end a fragment that the server does not know yet.
+	// cancelBackoff is the initial delay between attempts to cancel a fragment that the server has
+	// not yet registered.
 	recallPause = 10 * time.Millisecond
 )
 
-// charged numbers the fragments that can be ended one by one.
+// fragmentSeq gives charged fragments unique IDs, so that they can be canceled individually.
 var charged atomic.Uint64
 
-// executeCharged is Execute for a fragment whose cost must be known. A stream that is closed brings nothing more, so
-// one whose rows are not wanted stays open: the server is asked to end the fragment, and its last message is waited
-// for in the background. charge is called once, after the return in that case.
+// executeCharged is like Execute, but calls charge once with the fragment's cost. The cost arrives
+// in the last message, which closing the stream would lose. If the caller gives up, the stream
+// therefore stays open in the background while a Cancel RPC stops the fragment, and charge may run
+// after the return.
 func (r *remote) executeCharged(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error, charge func(*stats.Leaf)) (stats.Leaf, error) {
 	req, err := r.request(queryID+"/"+strconv.FormatUint(charged.Add(1), 10), f)
 	if err != nil {
@@ -93,7 +95,8 @@ func (r *remote) executeCharged(ctx context.Context, queryID string, f *plan.Fra
 	return stats.Leaf{}, err
 }
 
-// recall has the server end a fragment, and hangs up unless its stream ends, and with it ctx, within settleTime.
+// cancelFragment sends Cancel until the server finds the fragment. It calls hangUp when the stream
+// ends, which cancels ctx, or after cancelTimeout.
 func (r *remote) recall(ctx context.Context, hangUp func(), id string) {
 	defer hangUp()
 	ctx, cancel := context.WithTimeout(ctx, settleTime)

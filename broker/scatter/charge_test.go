@@ -44,7 +44,7 @@ func TestOutrunPartsAreCharged(t *testing.T) {
 	})
 }
 
-// A server tells the cost of a fragment that was left, also if it hears of its end before it has begun it.
+// An abandoned fragment is charged, even if Cancel reaches the server before the fragment starts.
 func TestLeftFragmentsTellTheirCost(t *testing.T) {
 	w, ended := &wire{}, make(chan string, 1)
 	var asked atomic.Int32

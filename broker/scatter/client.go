@@ -31,18 +31,18 @@ type Dialer struct {
 
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn
-	// known identifies the map of instances for which conns was last looked
-	// through: a state has another map when they changed.
+	// known is the address of the instance map that conns was last checked against. The state
+	// replaces the map when instances change.
 	known uintptr
 }
 
-// reconnect has a server that comes back noticed soon, however long it was away.
+// reconnect caps the backoff, so that a server is noticed quickly even after a long outage.
 var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 	MinConnectTimeout: 2 * time.Second,
 })
 
-// NewDialer returns a dialer that proves the cluster secret to servers.
+// NewDialer returns a dialer that authenticates with the cluster secret.
 func NewDialer(secret string, more ...grpc.DialOption) *Dialer {
 	return &Dialer{options: append(api.DialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
 }
@@ -59,8 +59,8 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 	c := d.conns[inst.GrpcAddr]
 	if c == nil {
 		var err error
-		// Passed through, a name is looked up for each attempt. gRPC's own resolver keeps it for
-		// 30 s or more, and the pod of a server has another address after each restart.
+		// passthrough resolves the name on each connection attempt. gRPC's DNS resolver caches it
+		// for 30 s or more, but a pod gets a new address on every restart.
 		if c, err = grpc.NewClient("passthrough:///"+inst.GrpcAddr, d.options...); err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func (d *Dialer) closeGone(st *clusterview.State) {
 	}
 	for addr, c := range d.conns {
 		if !there[addr] {
-			c.Close() // what still runs there ends with an error, as the server did
+			c.Close() // fails any remaining calls
 			delete(d.conns, addr)
 		}
 	}
@@ -110,7 +110,7 @@ type remote struct {
 type missingError struct {
 	text     string
 	segments []string
-	behind   bool // text names a partition that is there and not yet where it was
+	behind   bool // text describes a partition that is still catching up
 }
 
 func (e *missingError) Error() string { return e.text }
@@ -134,7 +134,7 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	return r.receive(ctx, req, emit)
 }
 
-// request returns a fragment as this server reads it.
+// request encodes a fragment in a version that the server supports.
 func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
 	own := *f
 	own.Version = plan.CommonFragment(r.inst.FragmentVersion)
@@ -157,7 +157,7 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 	}, nil
 }
 
-// receive sends a request and reads its answer.
+// receive sends a request and streams the response to emit.
 func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*column.Batch) error) (st stats.Leaf, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -175,7 +175,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		}
 		switch {
 		case chunk.Error != nil:
-			json.Unmarshal(chunk.Stats, &st) // servers of older releases tell no cost with an error
+			json.Unmarshal(chunk.Stats, &st) // older servers send no statistics with an error
 			return st, reported(chunk.Error)
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)
@@ -191,8 +191,8 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 	}
 }
 
-// refusal tells a server that answers, but not to such a request, from one that
-// cannot be reached: asking it again is of no use then.
+// classifyError separates a rejected request from a transport failure. Retrying a rejected request
+// on the same server is pointless.
 func (r *remote) refusal(err error) error {
 	s, ok := status.FromError(err)
 	if !ok {
@@ -207,8 +207,8 @@ func (r *remote) refusal(err error) error {
 	return api.Plain(err)
 }
 
-// refusedError tells that a server does not understand a fragment. One of
-// another release may.
+// unsupportedFragmentError means that a server cannot run a fragment. A replica on another release
+// may be able to.
 type refusedError struct{ err *sqlerr.Error }
 
 func (e *refusedError) Error() string { return e.err.Error() }
@@ -248,7 +248,7 @@ func (r *remote) DropBlocks(ctx context.Context, ids []string) error {
 	return err
 }
 
-// Ping asks for a sign of life. Cancelling no query is what every release answers.
+// Ping checks liveness with an empty Cancel request, which every release supports.
 func (r *remote) Ping(ctx context.Context) error {
 	_, err := r.c.Cancel(ctx, &pb.CancelRequest{})
 	return err

@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// wire is a query service whose answers are scripted.
+// fakeQueryService is a gRPC service with scripted responses.
 type wire struct {
 	pb.UnimplementedServerServer
 	answer func(*pb.QueryRequest, grpc.ServerStreamingServer[pb.QueryChunk]) error
@@ -155,7 +155,7 @@ func TestRemoteErrors(t *testing.T) {
 		}
 		return err
 	}
-	// An answer without its end is never taken for a whole one.
+	// A truncated response must not count as complete.
 	early := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return out.Send(&pb.QueryChunk{Batch: oneRow("a")})
 	})

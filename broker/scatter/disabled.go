@@ -8,13 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// inService refuses a table that an administrator disabled, or whose key cannot be used.
+// checkEnabled rejects a table that is disabled, or locked because its encryption key is
+// unavailable.
 func (r *runner) inService(t *schema.Table) error {
 	tab := r.pinned().Tables[t.ID]
 	if tab == nil || tab.Disabled() == nil {
 		return nil
 	}
-	name, _, _ := strings.Cut(t.Name, "~") // the table with the rows of a view is called after it
+	name, _, _ := strings.Cut(t.Name, "~") // report a backing table under its view's name
 	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", api.Paused(name, tab.Disabled())).
 		WithHint("An administrator can enable the table by sending PUT /tables/%s/state?state=enable to a controller.", t.Name)
 	if tab.Disabled().Code == api.TableLocked {

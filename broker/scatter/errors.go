@@ -9,16 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// errStale tells that the state has moved on under a leaf: a segment that was
-// routed no longer exists.
+// errStale means that a leaf's route is out of date, for example because a segment no longer
+// exists.
 var errStale = errors.New("the table's segments changed during the query")
 
 // missingSegments is implemented by errors that name segments which a server
 // lacks.
 type missingSegments interface{ MissingSegments() []string }
 
-// behindPartition is implemented by errors that name a partition which a server
-// reads again up to where queries have seen it, "" if there is none.
+// behindPartition is implemented by errors that can describe a partition which is catching up to
+// rows that queries have already seen. Behind returns "" otherwise.
 type behindPartition interface{ Behind() string }
 
 // unserved names segments that no server is known for.
@@ -29,7 +29,7 @@ func (u unserved) MissingSegments() []string { return u }
 
 const partialHint = "Use SET allow_partial = on to get a partial result from the available segments."
 
-// unavailable is what a client sees of segments that could not be read.
+// unavailable returns the client error for unreadable segments.
 func unavailable(names []string, cause error) error {
 	e := sqlerr.New(sqlerr.IOError, "%d segments are not available: %s", len(names), listed(names)).
 		WithHint(partialHint)
@@ -39,7 +39,7 @@ func unavailable(names []string, cause error) error {
 	return e
 }
 
-// listed joins up to five names.
+// abbreviate joins up to five names.
 func listed(names []string) string {
 	shown := names[:min(len(names), 5)]
 	text := strings.Join(shown, ", ")
@@ -49,8 +49,7 @@ func listed(names []string) string {
 	return text
 }
 
-// named says which server an error came from, where it does not already mean
-// something to the client.
+// wrapServerError turns a transport error into a connection failure that names the server.
 func named(ctx context.Context, instance string, err error) error {
 	var se *sqlerr.Error
 	var miss missingSegments
@@ -60,8 +59,8 @@ func named(ctx context.Context, instance string, err error) error {
 	return sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", instance, err)
 }
 
-// isOutage tells errors of missing servers and segments from errors of the
-// query itself.
+// isOutage reports whether err is caused by an unavailable server or segment rather than by the
+// query.
 func isOutage(err error) bool {
 	var miss missingSegments
 	if errors.As(err, &miss) {
@@ -74,14 +73,14 @@ func isOutage(err error) bool {
 	return false
 }
 
-// isLocal tells errors that another replica may not have, though the server answers
-// and will have them again: it did not understand its fragment, or failed within.
+// isReplicaSpecific reports whether err would recur on the same server but perhaps not on another
+// replica: an unsupported fragment or an internal error.
 func isLocal(err error) bool {
 	var refused *refusedError
 	return errors.As(err, &refused) || !isOutage(err) && sqlerr.Code(err) == sqlerr.InternalError
 }
 
-// outage turns the last error of a part that stayed away into the client's.
+// outage converts the last error of an unavailable part into a client error.
 func outage(err error) error {
 	var behind behindPartition
 	if errors.As(err, &behind) && behind.Behind() != "" {
@@ -94,8 +93,7 @@ func outage(err error) error {
 	return err
 }
 
-// slow is the error of a leaf that ran out of time, naming the servers whose
-// answers were outstanding.
+// timeoutError returns a statement timeout that names the servers still outstanding.
 func slow(instances []string) error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout").
 		WithDetail("Still waiting for a complete response from %s.", listed(instances))

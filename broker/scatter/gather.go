@@ -47,9 +47,9 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	})
 }
 
-// together has servers do work for which they send each other rows. They fail together: all is
-// begun anew, without those that do not answer, as long as none of the result was given on and
-// patience lasts. prepare finds out what there is to do.
+// runExchange runs fragments that send rows to each other. They cannot be retried individually, so
+// a retryable failure restarts all of them with fresh routes, until rows have been emitted or
+// retryTimeout has passed. prepare adds the stages and scans of each attempt.
 func (r *runner) together(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*gatherRun) error) error {
 	for _, leaf := range leaves {
 		halves, err := r.halves(leaf)
@@ -86,7 +86,7 @@ func (r *runner) together(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*ga
 	}
 }
 
-// moved waits a moment, or for a change of the state, and returns the latest one.
+// awaitRetry waits for a state change or retryBackoff, and returns the latest state.
 func (r *runner) moved(ctx *fn.Context, st *clusterview.State, leaves []*plan.Leaf) (*clusterview.State, error) {
 	wctx, cancel := context.WithTimeout(ctx, retryPause)
 	defer cancel()
@@ -109,26 +109,26 @@ func (r *runner) moved(ctx *fn.Context, st *clusterview.State, leaves []*plan.Le
 	return st, nil
 }
 
-// again reports whether another attempt may succeed.
+// canRetry reports whether another attempt may succeed.
 func (x *gatherRun) again(err error) bool {
 	var none unserved
 	return !x.given() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isLocal(err) && !errors.Is(err, plan.ErrSideTooLarge))
 }
 
-// interrupted names the servers that were at work when time was up.
+// interrupted converts a deadline error into a timeout that names the outstanding servers.
 func (x *gatherRun) interrupted(ctx context.Context, err error) error {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
 		return err
 	}
-	if len(x.atWork) == 0 { // all is read, and some compute
+	if len(x.atWork) == 0 { // the scans are done, but stages are running
 		return slow(x.servers)
 	}
 	slices.Sort(x.atWork)
 	return slow(slices.Compact(x.atWork))
 }
 
-// broken reports whether an error that a server told is about another one: of the rows that
-// they send each other. What that one tells is worth more.
+// isExchangeError reports whether a server failed on its connection to another server. The other
+// server's error is usually the root cause.
 func broken(err error) bool {
 	var told *sqlerr.Error
 	return errors.As(err, &told) && told.Code == sqlerr.ConnectionFailure

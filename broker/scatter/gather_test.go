@@ -90,8 +90,8 @@ func TestGather(t *testing.T) {
 	})
 }
 
-// A server that dies, or no longer answers, in the middle of an exchange is replaced by its
-// replicas; where it has none, it is named.
+// If a server dies or hangs during an exchange, its replicas take over. Without replicas, the error
+// names the server.
 func TestGatherWithoutAServer(t *testing.T) {
 	dead := func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 		return stats.Leaf{}, errors.New("connection refused")
@@ -134,7 +134,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 	f("frozen leaf", nil, frozen, frozenPing)
 }
 
-// What a server says of itself counts more than what others say of their connection to it.
+// A server's own error takes precedence over other servers' errors on connections to it.
 func TestGatherTellsTheReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -170,8 +170,8 @@ func TestGatherTellsTheReason(t *testing.T) {
 	})
 }
 
-// TestGatherOfNothing has a stage that gets no rows, and so is done as soon as it begins, while the
-// one that it sends to takes its time.
+// TestGatherWithEmptyStage has a stage without input finish immediately while its receiver is slow
+// to start.
 func TestGatherOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

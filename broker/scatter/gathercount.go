@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// told adds what the operators of a stage did on one server: rows and memory of all servers,
-// and the time of the slowest.
+// mergeOperatorStats adds one server's statistics to a stage. Rows and memory are summed; time is
+// the maximum.
 func (x *gatherRun) told(s *stage, ops []stats.Operator) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -20,7 +20,7 @@ func (x *gatherRun) told(s *stage, ops []stats.Operator) {
 	}
 }
 
-// count tells what the attempt that gave the answer cost.
+// count reports the statistics of the successful attempt.
 func (x *gatherRun) count() {
 	rows := map[*plan.Leaf]int64{}
 	for _, s := range x.scans {

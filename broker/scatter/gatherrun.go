@@ -21,19 +21,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// gatherRun is one attempt at something for which servers send each other rows: a Gather, or a leaf
-// that is joined with others. Each stage of a Gather, which is what lies between exchanges, runs on
-// all servers that read a table for it. Who gets rows begins before those who send them, so that a
-// receiver that a sender does not find is over.
+// gatherRun is one attempt at a plan in which servers exchange rows: a Gather, or a leaf whose
+// build sides come from other servers. Each stage runs on every server that scans for the attempt.
+//
+// Receivers start before their senders, so a sender that cannot find its receiver knows that the
+// receiver has finished.
 type gatherRun struct {
 	r    *runner
 	st   *clusterview.State
 	id   string
 	emit func(b *column.Batch, finished bool) error
-	// done is told what the operators did, all servers together; nil: nobody asks.
+	// done, if not nil, receives each operator's statistics over all servers.
 	done func(n plan.Node, s rel.Stats)
 
-	stages  []*stage // the first one gives the result; none: the first leaf does
+	stages  []*stage // stages[0] produces the result; without stages, the first leaf does
 	scans   []*scan
 	servers []string
 
@@ -41,33 +42,33 @@ type gatherRun struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below, and what stages and scans were told
-	err    error      // the reason for the end
-	late   error      // one that another server may know more about
-	over   bool       // the result is there
-	atWork []string   // instances that read leaves
+	mu     sync.Mutex // guards the fields below and the statistics of stages and scans
+	err    error      // first failure
+	late   error      // reported only if no root cause arrives
+	over   bool       // the result is complete
+	atWork []string   // instances with a running scan
 
 	out   sync.Mutex // guards the fields below, serialises emit
 	held  []piece
 	bytes int64
-	open  bool // rows are given on
+	open  bool // output has started, so no retry is possible
 }
 
-// stage is what servers compute of rows that they are sent.
+// stage is the part of a plan between exchanges.
 type stage struct {
 	root    plan.Node
 	to      *stage             // nil: the broker
-	by      *plan.Redistribute // says how the rows are sent to to
-	senders []int              // by port; 0 for another stage until servers are known
+	by      *plan.Redistribute // how rows are distributed to the parent stage
+	senders []int              // sender count per port; fragment fills in ports that a stage feeds
 	at      []plan.Receiver
 	split   *plan.Split      // see plan.Send
-	told    []stats.Operator // all servers together
+	told    []stats.Operator // merged over all servers
 }
 
-// run does what was prepared.
+// run executes the prepared stages and scans.
 func (x *gatherRun) run(ctx *fn.Context) error {
 	if len(x.servers) == 0 {
-		return nil // no segment, no row
+		return nil // no segments to read
 	}
 	slices.Sort(x.servers)
 	for i, s := range x.stages {
@@ -82,7 +83,7 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 	defer x.cancel()
 	x.begin()
 	x.wg.Wait()
-	switch { // nothing else runs any more
+	switch { // all goroutines have exited
 	case x.err != nil:
 		return x.err
 	case x.late != nil:
@@ -110,15 +111,15 @@ func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to 
 	return nil
 }
 
-// launch is a fragment that is to begin; began tells that it takes rows.
+// launch is a fragment to start. run calls began once the fragment can receive rows.
 type launch struct {
 	depth  int
-	result bool // it gives a part of the result
+	result bool // the fragment sends rows to the broker
 	run    func(began func())
 }
 
-// begin starts the fragments: who gets rows before those who send them, for one that has nothing to
-// wait for is done at once.
+// begin starts the fragments level by level, receivers first. A sender without input finishes
+// immediately, so its receiver must already exist.
 func (x *gatherRun) begin() {
 	list := x.launches()
 	slices.SortStableFunc(list, func(a, b launch) int { return cmp.Compare(a.depth, b.depth) })
@@ -166,7 +167,7 @@ func (x *gatherRun) launches() (list []launch) {
 	for _, s := range x.scans {
 		depth := s.depth()
 		if len(s.inputs) == 0 {
-			depth = math.MaxInt // nobody waits for it to begin
+			depth = math.MaxInt // receives nothing, so it starts last
 		}
 		for i := range s.parts {
 			list = append(list, launch{depth, s.to == nil, func(began func()) { x.read(s, i, began) }})
@@ -175,7 +176,7 @@ func (x *gatherRun) launches() (list []launch) {
 	return list
 }
 
-// depth is how often rows are sent on from a stage to the broker.
+// depth returns the number of exchanges between the stage and the root stage.
 func (s *stage) depth() int {
 	if s.to == nil {
 		return 0
@@ -183,10 +184,11 @@ func (s *stage) depth() int {
 	return s.to.depth() + 1
 }
 
-// restTime is how long servers have to tell what they did once nobody wants more of them.
+// statsGracePeriod is how long the remaining fragments may take to report statistics after the
+// result is complete.
 const restTime = 100 * time.Millisecond
 
-// finish ends what still runs when the result is there.
+// finish waits for the remaining fragments, and cancels them after statsGracePeriod.
 func (x *gatherRun) finish(work *sync.WaitGroup) {
 	x.mu.Lock()
 	x.over = x.err == nil && x.late == nil
@@ -197,7 +199,7 @@ func (x *gatherRun) finish(work *sync.WaitGroup) {
 	x.cancel()
 }
 
-// compute runs a stage on a server, which is ready with its first, empty batch.
+// compute runs a stage on a server. The server signals readiness with an empty first batch.
 func (x *gatherRun) compute(s *stage, instance string, f *plan.Fragment, ready func()) {
 	st, err := x.execute(instance, f, func(b *column.Batch) error {
 		if len(b.Cols) == 0 {
@@ -211,7 +213,7 @@ func (x *gatherRun) compute(s *stage, instance string, f *plan.Fragment, ready f
 	}
 }
 
-// fragment returns what all servers of a stage have in common.
+// fragment returns the template that all servers of a stage share.
 func (x *gatherRun) fragment(s *stage) *plan.Fragment {
 	f := x.r.surroundings(x.ctx, x.st)
 	senders := slices.Clone(s.senders)
@@ -255,11 +257,11 @@ func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 	return st, err
 }
 
-// betterTime is how long an error about another server waits for what that one says.
+// rootCauseWait is how long an exchange error waits for the other server's own error.
 const betterTime = time.Second
 
-// fail ends the attempt. Of several errors the first counts, but one about the connection
-// between two servers only if there is no other.
+// fail ends the attempt. The first error wins, except that an exchange error counts only if no
+// other follows within rootCauseWait.
 func (x *gatherRun) fail(err error, about bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -275,14 +277,14 @@ func (x *gatherRun) fail(err error, about bool) {
 	}
 }
 
-// A server that answers no pings for so long is given up: soon if others have its segments,
-// and late if it is the only one and may merely be overrun.
+// How long a server may miss pings before the attempt fails. A sole replica gets longer, because it
+// may only be overloaded.
 const (
 	silentTime = time.Second
 	aloneTime  = 10 * time.Second
 )
 
-// watch ends the attempt when one of its servers does not answer any more.
+// watch fails the attempt if one of its servers stops responding to pings.
 func (x *gatherRun) watch() {
 	silent := map[string]time.Time{}
 	for {
@@ -316,8 +318,8 @@ func (x *gatherRun) patienceWith(instance string) time.Duration {
 	return silentTime
 }
 
-// put takes a batch of the result. So that an attempt can be repeated, it is held back
-// until all is there or too much.
+// put buffers a result batch so that the attempt can be retried. Above bufferLimit it switches to
+// streaming.
 func (x *gatherRun) put(b *column.Batch, finished bool) error {
 	x.out.Lock()
 	defer x.out.Unlock()
@@ -334,7 +336,7 @@ func (x *gatherRun) put(b *column.Batch, finished bool) error {
 	return x.release()
 }
 
-// mayHold is how much of the result may be held back.
+// bufferLimit returns how many bytes of the result may be buffered.
 func (x *gatherRun) mayHold() int64 {
 	if len(x.stages) == 0 {
 		return x.scans[0].run.mayHold()
@@ -342,7 +344,7 @@ func (x *gatherRun) mayHold() int64 {
 	return heldRows
 }
 
-// release gives on what was held back; out is held, or nothing runs.
+// release emits the buffered batches. The caller holds x.out, unless all goroutines have exited.
 func (x *gatherRun) release() error {
 	held := x.held
 	x.open, x.held = true, nil

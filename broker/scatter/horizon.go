@@ -14,8 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// remembered returns the leaf of a temporal table with what it asks for cut to what the table still knows, and
-// refuses what it has forgotten: no answer lacks a part. st is the state by which its segments are found.
+// applyHorizon clamps the open time ranges of a temporal leaf to the retained history. It rejects
+// explicit requests for expired history, which would return incomplete results. st is the state
+// used for routing.
 func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*plan.Leaf, error) {
 	if leaf.Temporal == nil || leaf.Temporal.System.Forgotten {
 		return leaf, nil
@@ -27,7 +28,8 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 	}
 	t := *leaf.Temporal
 	if c := t.Asked.System; c != nil && c.PerRow {
-		// The rows of the other side are held against the horizon of when the statement began (plan, mustRemember).
+		// The plan checks each probe row against the horizon at the start of the statement, so the
+		// horizon must not have advanced.
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
 			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
 				WithHint("Run the statement again.")
@@ -56,14 +58,15 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 	return &out, nil
 }
 
-// knownAt returns the valid time that a table knows at the commits that are asked for, and has a range that
-// begins with the table begin at its horizon.
+// retainedValidTime returns the valid time that is retained at the requested commits. It moves the
+// start of an unbounded range to the horizon.
 func knownAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, asked *plan.TimeSpan) (plan.TimeSpan, error) {
 	known := plan.Always
 	if !asked.AsOf {
 		if _, kept := api.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Asked.System.Current && uint64(asked.From) < h.Commit {
-			// What DIFF compares with a state that a tag keeps. What happened between it and the horizon is forgotten. Where
-			// the changes stand for the states, the table has forgotten them just now.
+			// DIFF from a tagged commit: the changes between the tag and the horizon have expired,
+			// so start at the horizon. If the changes substitute for states (Current), they expired
+			// during the query, which fails below.
 			asked.From = min(int64(h.Commit), asked.To-1)
 			return known, nil
 		}
@@ -96,15 +99,15 @@ func knownAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Hori
 	return known, nil
 }
 
-// forgotten is the error of who asks for a commit before the horizon.
+// expiredError returns the error for a read of a commit before the horizon.
 func forgotten(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) error {
 	at := time.UnixMicro(st.CommitMicros(h.Commit)).UTC().Format(time.RFC3339)
 	return sqlerr.New(sqlerr.PastForgotten, "the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)", leaf.Table.Name, commit, h.Commit, at).
 		WithHint("RETAIN SYSTEM_TIME sets how long history is retained. Use tags or holds to retain individual versions.")
 }
 
-// heldAt returns the valid time that a hold keeps of the keys that a leaf reads, as of a commit before the
-// horizon. The leaf must say the condition of the hold: of other keys nothing is known.
+// heldAt returns the valid time that a legal hold retains at a commit before the horizon. The
+// leaf's filter must include the hold's condition, because other keys are not retained.
 func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) (plan.TimeSpan, bool) {
 	for _, p := range h.Pins {
 		_, hold := api.Names(st.Objects[p.Hold])
@@ -132,7 +135,7 @@ func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horiz
 	return plan.TimeSpan{}, false
 }
 
-// validText is a moment of valid time for people.
+// validText formats a valid time for messages.
 func validText(ctx *fn.Context, t schema.Type, at int64) string {
 	switch at {
 	case math.MinInt64:

@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// halves returns what a leaf runs as. The time boundary is that of the query's state,
-// and so the same for all its leaves.
+// splitHybrid splits a leaf on a hybrid table into OFFLINE and REALTIME leaves, and returns other
+// leaves unchanged. The time boundary comes from the pinned state, so all leaves of a query agree
+// on it.
 func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
@@ -24,7 +25,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	st := r.pinned()
 	offline := st.Tables[leaf.Offline.ID]
 	if st.Tables[leaf.Table.ID] == nil && offline != nil {
-		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil // the other half was deleted since
+		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil // the REALTIME table was dropped after planning
 	}
 	b := offline.Boundary()
 	if b == nil {
@@ -33,7 +34,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	return leaf.Halves(b.Time)
 }
 
-// halvesOf returns what a leaf runs as with the time boundary of a snapshot.
+// splitHybridAt splits a hybrid leaf at a snapshot's time boundary.
 func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
 	if err != nil {
 		return nil, err
@@ -63,8 +64,8 @@ func (r *runner) Explain(leaf *plan.Leaf) []string {
 	return plan.DescribeHalves(halves)
 }
 
-// runHalves runs the halves of a leaf together. Whoever merges the partial results of
-// servers merges theirs as well.
+// runHybrid runs the OFFLINE and REALTIME leaves concurrently. The caller merges their partial
+// results like those of different servers.
 func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	halves, err := r.halves(leaf)
 	if err != nil {
@@ -77,7 +78,7 @@ func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 		}
 		return err
 	}
-	var mu sync.Mutex // receivers take one batch at a time
+	var mu sync.Mutex // serializes emit
 	return abreast(ctx, len(halves), func(ctx *fn.Context, i int) error {
 		return r.runTable(ctx, leaf, halves[i], nil, func(b *column.Batch, finished bool) error {
 			mu.Lock()
@@ -87,8 +88,8 @@ func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	})
 }
 
-// noteOther adds the OFFLINE half of a table to what was read, where only the other had to be:
-// other conditions on the same snapshot may ask for it.
+// recordOffline adds the OFFLINE table to the snapshot if only the REALTIME table was read. Another
+// query on the snapshot may need it.
 func (r *runner) noteOther(leaf, half *plan.Leaf) {
 	b := r.pinned().Tables[leaf.Offline.ID].Boundary()
 	if half.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
@@ -96,12 +97,12 @@ func (r *runner) noteOther(leaf, half *plan.Leaf) {
 	}
 }
 
-// stillWhole tells whether a half has in a later state all rows that the query's time
-// boundary assigns to it. Once the boundary has moved, segments may go whose rows the
-// other half has from then on.
+// coversPinnedBoundary reports whether one table of a hybrid pair still has, in state now, all rows
+// that the query's time boundary assigns to it. After the boundary moves, segments that the other
+// table covers may be deleted.
 func (r *runner) stillWhole(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.Whole {
-		return true // what went is read as of then
+		return true // snapshot reads include retired segments
 	}
 	was := r.pinned()
 	boundary := func(st *clusterview.State) (at int64, ok bool) {

@@ -103,12 +103,11 @@ func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 		}
 		f(g.sc.NewRunner(session.LeafOptions{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
 		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
-		f(g.sc.NewRunner(session.LeafOptions{}), "o1", "OFFLINE") // its plan is from before
+		f(g.sc.NewRunner(session.LeafOptions{}), "o1", "OFFLINE") // planned before the drop
 	})
 }
 
-// TestBoundaryMovesUnderAQuery: a half that must be routed anew after the boundary moved
-// is only read when nothing of it went meanwhile.
+// After the time boundary moves, a leaf is rerouted only if its table has lost no segments.
 func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// sideRows is how many rows are looked at for a build side from which on it pays that servers send
-// it to each other: the broker is then in the way.
+// minExchangeBuildRows is the scan size from which servers send a build side directly to each
+// other, because the broker would be a bottleneck.
 const sideRows = 50_000
 
-// MakesTables implements rel.Leaves. A server of the same process uses the broker's.
+// MakesTables implements rel.Leaves. An in-process server shares the broker's hash tables.
 func (r *runner) MakesTables() bool {
 	_, local := r.s.servers.(Local)
 	return !local
@@ -37,8 +37,8 @@ func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
 // NoteSides implements rel.Leaves.
 func (r *runner) NoteSides(done func(n plan.Node, s rel.Stats)) { r.done = done }
 
-// runJoined runs a leaf with build sides that servers send each other. Where one could not hold all
-// groups to finish them, all begin anew without that, as leafRun.part does for one server.
+// runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
+// while finalizing groups, the whole leaf is retried with partial aggregation.
 func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	given := false
 	err := r.joined(ctx, leaf, want, func(b *column.Batch, finished bool) error {
@@ -65,7 +65,7 @@ func sidesSent(l *plan.Leaf) bool {
 	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
 }
 
-// withSides appends a leaf and those whose rows it is joined with.
+// withBuildSides appends l and, recursively, the leaves that produce its build sides.
 func withSides(list []*plan.Leaf, l *plan.Leaf) []*plan.Leaf {
 	list = append(list, l)
 	for i := range l.Joins {

@@ -34,8 +34,8 @@ func (g *rig) join(ctx context.Context, o session.LeafOptions) (string, error) {
 	return strings.Join(got, " "), err
 }
 
-// A server that dies, or no longer answers, while it gives or gets a build side is replaced by its
-// replicas; where it has none, it is named.
+// If a server dies or hangs while it sends or receives a build side, its replicas take over.
+// Without replicas, the error names the server.
 func TestSidesWithoutAServer(t *testing.T) {
 	dead := func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 		return stats.Leaf{}, errors.New("connection refused")

@@ -21,35 +21,34 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// leafRun is one attempt at a leaf: every segment of one route is read exactly
-// once. A server that fails does not spoil the parts of the others: unless it gave
-// more than could be held back, its segments are asked for again where they are by
-// then, until patience ends.
+// leafRun is one attempt at a leaf. It reads each segment of one route exactly once. A failed part
+// is retried on the current replicas without affecting other parts, until it has emitted rows or
+// the retry deadline passes.
 type leafRun struct {
 	r     *runner
 	leaf  *plan.Leaf
-	want  *plan.Wanted // nil: no finished groups are asked for
+	want  *plan.Wanted // nil if servers should return partial aggregates
 	emit  func(b *column.Batch, finished bool) error
-	until time.Time    // the end of patience
-	held  atomic.Int64 // bytes that the outlets of all parts hold back
-	// positions tells that no row is asked for: only how far the partitions go in which rows
-	// arrive.
+	until time.Time    // retry deadline
+	held  atomic.Int64 // bytes in the response buffers of all parts
+	// positions is true if the run fetches only the end positions of consuming partitions.
 	positions bool
 	src       source // set once the leaf is routed
-	// unknown tells that a server did not say how far it went: there is no snapshot.
+	// positionsUnknown is set if a server did not report its read positions, so no snapshot can be
+	// recorded.
 	unknown atomic.Bool
 	sides   sides
-	// within, when not nil, tells that only these groups are read.
+	// sharedOnly, if not nil, means that the run reads only the groups that span servers.
 	within *division
 
 	mu    sync.Mutex // serialises emit, guards the fields below
 	sent  bool
 	tally tally
-	open  []string          // instances whose part is under way
-	ends  map[uint32]uint64 // how far partitions were read in which rows arrive
+	open  []string          // instances with a request in flight
+	ends  map[uint32]uint64 // read position of each consuming partition
 }
 
-// tally is what a leaf cost.
+// tally holds the execution statistics of a leaf.
 type tally struct {
 	stats              stats.Leaf
 	pruned             int
@@ -94,7 +93,7 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 	return l.parts(ctx, st, route.Parts, want)
 }
 
-// route finds out what the leaf reads, and where.
+// route resolves the table version that the leaf reads, and assigns its segments to servers.
 func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
 	if l.positions {
 		l.src = source{st: st, router: l.r.s.router, index: st.Index}
@@ -136,7 +135,7 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	return l.withOwn(route), nil
 }
 
-// takingRows returns the part of a route in which rows arrive.
+// consumingOnly restricts a route to its consuming segments.
 func takingRows(route *routing.Route) *routing.Route {
 	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
 	for _, p := range route.Parts {
@@ -147,12 +146,13 @@ func takingRows(route *routing.Route) *routing.Route {
 	return out
 }
 
-// parts runs the parts of a route. want is not nil when each of them has all rows of its groups.
+// parts runs the parts of a route concurrently. want must be nil unless each part has all rows of
+// its groups.
 func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, tried ...string) error {
 	return abreast(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
 }
 
-// abreast calls f for n parts of something side by side. The first error cancels the others.
+// parallel calls f concurrently for 0 to n-1. The first error cancels the other calls.
 func abreast(ctx *fn.Context, n int, f func(ctx *fn.Context, i int) error) error {
 	if n == 1 {
 		return f(ctx, 0)
@@ -166,8 +166,8 @@ func abreast(ctx *fn.Context, n int, f func(ctx *fn.Context, i int) error) error
 	return g.Wait()
 }
 
-// empty gives the answer of a leaf without segments: an aggregate without
-// groups still has its one row.
+// empty emits the result of a leaf without segments. An aggregate without GROUP BY still has one
+// row.
 func (l *leafRun) empty() error {
 	if !l.leaf.Aggregate || len(l.leaf.GroupBy) > 0 {
 		return nil
@@ -179,13 +179,12 @@ func (l *leafRun) empty() error {
 	return l.deliver(b, false)
 }
 
-// part runs one server's share, again if need be; tried names the instances
-// that were asked for these segments in vain. want is not nil when the share has all rows of
-// its groups.
+// part runs one assignment with retries. tried lists the instances that have already failed for its
+// segments. want must be nil unless the part has all rows of its groups.
 func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.Wanted, tried ...string) error {
 	for {
 		a := l.ask(ctx, st, &p, want, tried)
-		if a.tight { // a server that does not finish its groups need not have them all at once
+		if a.tight { // partial aggregation need not hold all groups in memory
 			want = nil
 			continue
 		}
@@ -210,19 +209,17 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 	}
 }
 
-// timerSlack is how far the clocks of a broker's and a server's deadline, which
-// is counted from the arrival of the fragment, may be apart.
+// timerSlack is the tolerated difference between the broker's deadline and the server's, which
+// starts when the fragment arrives.
 const timerSlack = 100 * time.Millisecond
 
-// timedOut tells that a server gave up at the deadline, a moment before it is
-// reached here.
+// timedOut reports whether a server hit the statement deadline just before the broker did.
 func timedOut(ctx context.Context, err error) bool {
 	d, ok := ctx.Deadline()
 	return ok && time.Until(d) < timerSlack && sqlerr.Code(err) == sqlerr.QueryCanceled
 }
 
-// interrupted explains an error that came with the end of ctx. Instances whose
-// part is under way at the deadline are the slow ones.
+// interrupted converts a deadline error into a timeout that names the outstanding servers.
 func (l *leafRun) interrupted(ctx context.Context, err error) error {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
 		return err
@@ -233,13 +230,12 @@ func (l *leafRun) interrupted(ctx context.Context, err error) error {
 	return slow(slices.Compact(slices.Clone(l.open)))
 }
 
-// retryPause is how long a part that failed is held before it is tried again
-// although the state has not changed: a server that restarts.
+// retryBackoff is the delay before a retry if the state has not changed, for example while a server
+// restarts.
 const retryPause = 200 * time.Millisecond
 
-// elsewhere says where the segments of a failed part can be read. Replicas that
-// were not tried are asked at once. What has none is given up when a part of the
-// answer will do, else it waits a moment, or for a change of the state.
+// failover reassigns a failed part. Untried replicas are used immediately. Segments without one are
+// dropped if partial results are allowed; otherwise failover waits before a retry.
 func (l *leafRun) elsewhere(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
 	if p.Private && len(p.Segments) == 0 {
@@ -259,7 +255,7 @@ func (l *leafRun) elsewhere(ctx *fn.Context, p routing.Assignment, tried []strin
 		return fresh, st, nil
 	}
 	if isLocal(cause) {
-		return nil, st, cause // all have it, and waiting changes nothing
+		return nil, st, cause // all replicas failed, and waiting will not help
 	}
 	if l.r.opt.AllowPartial {
 		l.lose(stuck)
@@ -269,8 +265,8 @@ func (l *leafRun) elsewhere(ctx *fn.Context, p routing.Assignment, tried []strin
 	return l.wait(ctx, st, p, cause)
 }
 
-// wait waits until patience ends or the segments of a failed part are on known
-// servers, which may be the same as before.
+// wait backs off until all segments of a failed part have a known server, possibly the same one, or
+// the retry deadline passes.
 func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for time.Now().Before(l.until) {
 		wctx, cancel := context.WithTimeout(ctx, retryPause)
@@ -304,7 +300,7 @@ func untried(parts []routing.Assignment, tried []string) (fresh []routing.Assign
 	return fresh, stuck
 }
 
-// mayHold is how much of the leaf may be held back.
+// bufferLimit returns how many bytes the leaf's response buffers may hold in total.
 func (l *leafRun) mayHold() int64 {
 	if l.leaf.Aggregate {
 		return heldGroups
@@ -327,7 +323,7 @@ func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.As
 	return f
 }
 
-// surroundings returns a fragment with what all of a statement have in common.
+// baseFragment returns a fragment with the fields that are common to the whole statement.
 func (r *runner) surroundings(ctx *fn.Context, st *clusterview.State) *plan.Fragment {
 	f := &plan.Fragment{
 		NowMicros: ctx.NowMicros, Zone: ctx.Zone, Dialect: ctx.Dialect, User: r.opt.User,
@@ -340,7 +336,7 @@ func (r *runner) surroundings(ctx *fn.Context, st *clusterview.State) *plan.Frag
 	return f
 }
 
-// begin and end say which instances are asked.
+// begin records a request in flight, until end is called.
 func (l *leafRun) begin(instance string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -355,7 +351,7 @@ func (l *leafRun) end(instance string) {
 	}
 }
 
-// answered counts a part whose rows were given on.
+// recordReply records the read positions and statistics of a part whose rows were emitted.
 func (l *leafRun) answered(a *reply) {
 	l.r.s.seen.note(l.r.s.view.State(), l.leaf.Table.ID, a.asked, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
 	if len(a.stats.Shown) < len(a.asked) { // a server of an older release
@@ -363,7 +359,7 @@ func (l *leafRun) answered(a *reply) {
 	}
 	for i, shown := range a.stats.Shown {
 		if i < len(a.asked) && shown.Partition == api.WritePartition {
-			shown.Rows = a.asked[i].Seq // later ones were left out
+			shown.Rows = a.asked[i].Seq // the server excluded later rows
 		}
 		l.reached(shown.Partition, shown.Rows)
 	}

@@ -2,11 +2,12 @@ package scatter
 
 import "github.com/alluviumdb/alluvium/query/plan"
 
-// nearRows is the number of rows of a table up to which reading it takes no longer than having
-// somebody else do it.
+// maxInlineRows is the table size up to which a scan costs no more than handing it to another
+// goroutine.
 const nearRows = 1 << 16
 
-// Near implements rel.Leaves: a leaf over a small table that servers of this process read.
+// Near implements rel.Leaves. It reports whether the leaf reads a small table on in-process
+// servers.
 func (r *runner) Near(leaf *plan.Leaf) bool {
 	st := r.pinned()
 	s := r.s.router.Statistics(st, leaf.Table.ID)

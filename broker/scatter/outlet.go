@@ -11,49 +11,45 @@ import (
 )
 
 const (
-	// heldRows and heldGroups bound the bytes of a leaf that are held back until a part
-	// is whole. Groups are merged here anyhow, so nobody waits for the first of them;
-	// rows may go to a client that wants to see some soon.
+	// Limits on the buffered response bytes per leaf. Groups must be merged before any output
+	// anyway, whereas buffering rows delays the client.
 	heldRows   = 2 << 20
 	heldGroups = 32 << 20
 )
 
-// errOutrun ends an attempt in whose place another one gave the answer.
+// errLostRace ends the attempt that has lost a hedge race.
 var errOutrun = errors.New("another replica responded first")
 
-// outlet takes what one attempt at a part brings. It is held back until all of it is
-// there, so that the part can be asked for again, or of two servers at once, and no
-// row is given twice. What is too much to hold is given on as it comes; then there is
-// no way back.
+// responseBuffer holds the batches of one attempt at a part until the attempt completes, so that
+// retries and hedges never emit a row twice. If the leaf exceeds its buffer limit, the attempt
+// starts streaming and can no longer be retried.
 type outlet struct {
 	l    *leafRun
-	race *race // nil when no other attempt runs at the same time
-	// why a second server is asked, "" for the first attempt.
+	race *race // nil if the part cannot be hedged
+	// why is the reason for a hedge, or "" for the first attempt.
 	why string
 
 	mu    sync.Mutex // an attempt may be spread over several servers; guards the fields below
 	held  []piece
 	bytes int64
-	open  bool // rows are given on
+	open  bool // output has started
 	done  []reply
 }
 
-// piece is a batch that is held back.
 type piece struct {
 	batch    *column.Batch
 	finished bool
 }
 
-// reply is what a server told at the end of its part.
+// reply is the metadata of a server's completed response.
 type reply struct {
 	instance string
 	stats    stats.Leaf
 	asked    []plan.SnapshotMark // Fragment.Seen
-	shared   int                 // how many of them are to be remembered
+	shared   int                 // length of the prefix of marks that readWatermarks tracks
 	choice   string              // for EXPLAIN ANALYZE: why this server
 }
 
-// put takes a batch.
 func (o *outlet) put(b *column.Batch, finished bool) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -72,7 +68,7 @@ func (o *outlet) put(b *column.Batch, finished bool) error {
 	return o.release()
 }
 
-// release gives on what was held, if no other attempt did so before.
+// release emits the buffered batches, unless another attempt has won. The caller holds mu.
 func (o *outlet) release() error {
 	if o.race != nil && !o.race.win(o) {
 		return errOutrun
@@ -88,27 +84,26 @@ func (o *outlet) release() error {
 	return nil
 }
 
-// drop forgets what is held.
+// drop discards the buffered batches. The caller holds mu.
 func (o *outlet) drop() {
 	o.l.held.Add(-o.bytes)
 	o.held, o.bytes = nil, 0
 }
 
-// given tells whether rows were given on, so that the attempt cannot be repeated.
+// emitted reports whether output has started, which rules out a retry.
 func (o *outlet) given() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.open
 }
 
-// answered notes what a server told at its end.
 func (o *outlet) answered(a reply) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.done = append(o.done, a)
 }
 
-// finish gives on the rest of a whole part and counts what it cost.
+// finish emits the rest of a successful attempt and records its statistics.
 func (o *outlet) finish() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,14 +118,14 @@ func (o *outlet) finish() error {
 	return nil
 }
 
-// fail forgets what came of an attempt that failed.
+// fail discards the batches of a failed attempt.
 func (o *outlet) fail() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.drop()
 }
 
-// outrun tells whether another attempt gave the answer.
+// lostRace reports whether the other attempt has won.
 func (o *outlet) outrun() bool {
 	if o.race == nil {
 		return false
@@ -140,11 +135,11 @@ func (o *outlet) outrun() bool {
 	return o.race.winner != nil && o.race.winner != o
 }
 
-// race lets one of two attempts at a part win: the first that is whole, or that has
-// more than can be held.
+// hedgeRace arbitrates between a first attempt and its hedge. The first to complete or to start
+// streaming wins.
 type race struct {
-	done chan struct{} // closed when the second attempt ended, or was not made
-	// These are of the second attempt, set before done is closed.
+	done chan struct{} // closed when the hedge has ended or was skipped
+	// Outcome of the hedge, set before done is closed.
 	err   error
 	again bool
 	asked []string
@@ -152,13 +147,14 @@ type race struct {
 	mu     sync.Mutex // guards the fields below
 	winner *outlet
 	first  context.CancelFunc
-	second context.CancelFunc // nil until somebody watches the first attempt
-	both   bool               // a second server is asked
+	second context.CancelFunc // nil until the hedge timer fires
+	both   bool               // the hedge was sent
 	over   bool               // the first attempt ended
-	closed bool               // so did the part: nobody can win any more
+	closed bool               // the part ended without a winner
 }
 
-// win tells whether an attempt is the winner; the other one is cancelled.
+// win tries to make o the winner, which cancels the other attempt. It reports whether o is the
+// winner.
 func (r *race) win(o *outlet) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,7 +169,7 @@ func (r *race) win(o *outlet) bool {
 	return r.winner == o
 }
 
-// watch takes the switch of the second attempt; false means that it is too late for one.
+// watch registers the hedge's cancel function. It returns false if it is too late to hedge.
 func (r *race) watch(stop context.CancelFunc) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,8 +177,7 @@ func (r *race) watch(stop context.CancelFunc) bool {
 	return !r.over && r.winner == nil
 }
 
-// enter tells that a second server is about to be asked; false means that it is too
-// late.
+// enter records that the hedge is about to be sent. It returns false if it is too late.
 func (r *race) enter() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,8 +185,8 @@ func (r *race) enter() bool {
 	return r.both
 }
 
-// leave ends the first attempt. It returns true if the second one decides: it has won,
-// or the first one failed and it still runs.
+// leave ends the first attempt. It returns true if the hedge determines the outcome, because it has
+// won or because the first attempt failed.
 func (r *race) leave(first *outlet, failed bool) (second bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// What the open transaction has written is one more part of a leaf. Any server can read it:
-// one that lacks a block asks those that have it.
+// A transaction reads its uncommitted writes as an extra part of the leaf. Any server can run that
+// part, because servers fetch missing blocks from each other.
 
-// own returns what the transaction has written to the leaf's table. A snapshot that was named has
-// nothing of it.
+// ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
+// past commits exclude them.
 func (l *leafRun) own() (none session.TableChanges) {
 	if l.src.named || l.leaf.Temporal != nil && l.leaf.Temporal.Past {
 		return none
@@ -25,8 +25,8 @@ func (l *leafRun) own() (none session.TableChanges) {
 	return l.r.opt.Writes.Of(l.leaf.Table.ID)
 }
 
-// withOwn adds to a route what the transaction has written, and takes away what it truncated.
-// Routes are shared: the caller's stays as it is.
+// withOwnWrites applies the transaction's inserts and truncation to a route. It does not modify
+// route, which is shared.
 func (l *leafRun) withOwn(route *routing.Route) *routing.Route {
 	own := l.own()
 	if !own.Truncated && len(own.Blocks) == 0 {
@@ -37,7 +37,7 @@ func (l *leafRun) withOwn(route *routing.Route) *routing.Route {
 		out.Parts, out.Unserved = nil, nil
 	}
 	if len(own.Blocks) > 0 {
-		first := "" // refused as unknown
+		first := "" // fails later as an unknown instance
 		if servers := l.ownServers(own.Blocks); len(servers) > 0 {
 			first = servers[0]
 		}
@@ -88,7 +88,7 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 	return check(ctx, id, session.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
 }
 
-// ownBlocks names blocks that the transaction has written, as fragments do.
+// ownBlocks converts uncommitted blocks to their form in a fragment.
 func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 	for _, b := range blocks {
 		out = append(out, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
@@ -96,7 +96,7 @@ func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 	return out
 }
 
-// ownElsewhere names another server that has blocks of the transaction.
+// failoverOwnWrites picks an untried server for the uncommitted blocks.
 func (l *leafRun) ownElsewhere(st *clusterview.State, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for _, s := range l.ownServers(l.own().Blocks) {
 		if !slices.Contains(tried, s) {
@@ -106,8 +106,8 @@ func (l *leafRun) ownElsewhere(st *clusterview.State, tried []string, cause erro
 	return nil, st, outage(cause)
 }
 
-// ownServers names the servers to be asked for blocks of the transaction: those that have some, and
-// then those that will have them. Few rows are in no file yet, and come with the question.
+// ownServers returns the candidates for reading uncommitted blocks: servers that have staged one,
+// then the write segment's replicas. Small blocks are not staged and are sent with the fragment.
 func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	for _, b := range blocks {
 		out = append(out, b.Servers...)

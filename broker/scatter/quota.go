@@ -8,23 +8,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// quotas bound how many queries a second read each table. The quota of a table is that
-// of all brokers together: each lets its equal part through.
+// quotas enforces per-table limits on queries per second. Each broker admits an equal share of the
+// limit.
 type quotas struct {
-	// brokers returns how many there are; nil means one.
+	// brokers returns the number of live brokers; nil means one.
 	brokers func() int
 
 	mu sync.Mutex
 	m  map[uint32]*bucket
 }
 
-// bucket fills by the rate of a quota, up to what comes in a second.
+// bucket is a token bucket with a burst of one second.
 type bucket struct {
 	left float64
 	at   time.Time
 }
 
-// take lets one query at a table that has a quota through, or refuses it.
+// take admits one query on t, or returns a quota error.
 func (q *quotas) take(t *schema.Table) error {
 	n := 1
 	if q.brokers != nil {

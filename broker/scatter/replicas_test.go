@@ -23,8 +23,7 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 	return stats.Leaf{}, errors.New("connection refused")
 }
 
-// A segment's other replica is asked at once, and the dead one is spared for a
-// while by the queries that follow.
+// Failover is immediate, and later queries avoid the dead replica until it recovers.
 func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -50,7 +49,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		if d := time.Since(start); d > 0 {
 			t.Errorf("took %v", d)
 		}
-		time.Sleep(time.Minute) // no query tries it out
+		time.Sleep(time.Minute) // only pings probe it, not queries
 		ask(1)
 		g.servers["a"].execute = nil
 		g.servers["a"].setPing(nil)
@@ -60,7 +59,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 	})
 }
 
-// A part of the answer is given only where there is no other replica.
+// A partial result omits only segments without a live replica.
 func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -75,7 +74,7 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 	})
 }
 
-// With all replicas away each is asked again and again until patience ends.
+// If all replicas are down, they are retried until retryTimeout.
 func TestAllReplicasAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -98,7 +97,7 @@ func TestAllReplicasAway(t *testing.T) {
 	})
 }
 
-// A receiver that wants no more rows is no fault of the server.
+// An error from the consumer of the rows does not affect the server's health.
 func TestReceiverErrorsArePassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
@@ -135,8 +134,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 	})
 }
 
-// A server that is behind what the query was planned with is passed over, and asked again
-// when nobody else has the rows.
+// A server whose state is older than the plan's is skipped, or retried if it is the only replica.
 func TestFencedServersAreAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

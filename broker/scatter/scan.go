@@ -18,14 +18,15 @@ type scan struct {
 	parts []routing.Assignment
 	want  *plan.Wanted // as for leafRun.parts
 	to    *target      // nil: the broker
-	// inputs are the build sides that other servers send, by port; id names this scan's.
+	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
+	// IDs.
 	inputs []plan.Input
 	id     string
 	rows   int64
 }
 
-// target is where the rows of a leaf go: to a port of a stage, or as a build side to other leaves,
-// which are parts of one.
+// target is the destination of a leaf's rows: a port of a stage, or a build-side port of another
+// leaf's scans.
 type target struct {
 	stage *stage
 	by    *plan.Redistribute
@@ -33,10 +34,10 @@ type target struct {
 	scans []*scan
 	port  int
 	once  sync.Once
-	sides *plan.Send // to scans
+	sides *plan.Send // cached result of send for scans
 }
 
-// leaf routes a leaf, and those whose rows it is joined with.
+// leaf routes a leaf and the leaves of its build sides.
 func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *target) error {
 	halves, err := x.r.halves(of)
 	if err != nil {
@@ -66,7 +67,7 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *
 		}
 	}
 	if len(reading) == 0 {
-		return nil // nobody wants its build sides
+		return nil // no scan needs the build sides
 	}
 	port := 0
 	for i := range of.Joins {
@@ -89,8 +90,8 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *
 	return nil
 }
 
-// scan routes a leaf over one table, which becomes two if servers finish most groups and share
-// some.
+// scan routes a leaf on one table. Partition-wise aggregation adds a second scan for the shared
+// groups.
 func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted) ([]*scan, error) {
 	run := &leafRun{r: x.r, leaf: leaf, want: want}
 	route, err := run.route(ctx, x.st)
@@ -118,7 +119,7 @@ func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted) ([
 	return []*scan{s, {run: rest, parts: parts}}, nil
 }
 
-// depth is how often rows are sent on from a leaf to the broker.
+// depth returns the number of exchanges between the scan and the root.
 func (s *scan) depth() int {
 	switch {
 	case s.to == nil:
@@ -129,7 +130,7 @@ func (s *scan) depth() int {
 	return s.to.scans[0].depth() + 1
 }
 
-// expect notes that so many more fragments send rows.
+// expect increases the target's sender count.
 func (t *target) expect(senders int) {
 	switch {
 	case t == nil:
@@ -163,10 +164,11 @@ func (t *target) send() *plan.Send {
 	return t.sides
 }
 
-// inputsOf names the build sides of a part in the whole cluster.
+// inputsOf returns the cluster-wide receiver ID for a part's build sides.
 func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
 
-// near says which rows of a build side the segments of a part may have partners for, nil for all.
+// buildFilter returns the key ranges of the build rows that can match a part's segments, or nil for
+// all rows.
 func (l *leafRun) near(p *routing.Assignment, j *plan.LeafJoin) *plan.Near {
 	for k, in := range l.spansOfKeys(p, j) {
 		if in != nil && wholeNumbers(j.From.Out[j.BuildKeys[k]].Type) {
@@ -176,7 +178,8 @@ func (l *leafRun) near(p *routing.Assignment, j *plan.LeafJoin) *plan.Near {
 	return nil
 }
 
-// read runs a part of a leaf. One that gets rows is ready with its first, empty batch.
+// read runs one part of a scan. A part that receives build sides signals readiness with an empty
+// first batch.
 func (x *gatherRun) read(s *scan, part int, ready func()) {
 	p := &s.parts[part]
 	f := s.run.fragment(x.ctx, x.st, p, s.want)

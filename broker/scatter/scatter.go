@@ -1,7 +1,12 @@
-// Package scatter sends the leaves of a query to the servers that hold their
-// segments and gathers the partial results: all of them, or an error that
-// names what is missing. It knows routes, fragments and servers; what the
-// batches mean is the business of the operators above.
+// Package scatter implements scatter-gather execution. It routes each leaf of a query, sends one
+// fragment per part (a server's share of the segments), and passes the batches to the broker's
+// operators. It also coordinates exchanges between servers.
+//
+// Each segment contributes exactly once, despite retries and hedged requests. If a segment is
+// unavailable, the query fails with an error that names the segment or its server, unless partial
+// results are allowed.
+//
+// Lock order: responseBuffer.mu, then hedgeRace.mu, leafRun.mu or readWatermarks.mu.
 package scatter
 
 import (
@@ -35,10 +40,9 @@ import (
 // Server runs fragments and stores written blocks. It is implemented by the server role itself
 // (one process) and by a gRPC client.
 type Server interface {
-	// Execute runs a fragment and hands every batch, which is the receiver's
-	// to keep, to emit, never concurrently. A server that lacks segments
-	// returns an error with a MissingSegments method before anything was
-	// emitted. With an error the figures are those of the work until then.
+	// Execute runs a fragment and calls emit serially for each batch, passing ownership. A server
+	// that lacks segments returns an error with a MissingSegments method before it emits anything.
+	// On error, the statistics cover the work done so far.
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
@@ -81,21 +85,21 @@ func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Sc
 // DisableHedging calls peers.Fleet.DisableHedging.
 func (s *Scatter) DisableHedging() { s.fleet.DisableHedging() }
 
-// ShareQuotas has quotas of tables shared by all brokers, of which the function returns
-// the number. It must be called before the first query.
+// ShareQuotas divides table quotas by the number that brokers returns. It must be called before the
+// first query.
 func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }
 
-// CountBy has the queries of each table counted. It must be called before the first one.
+// SetMeter enables per-table query counts. It must be called before the first query.
 func (s *Scatter) CountBy(m *metering.Meter) { s.meter = m }
 
-// Eager has servers share work however little there is, for tests. It must be called before the
-// first query.
+// Eager disables the size thresholds of partition-wise aggregation, for tests. It must be called
+// before the first query.
 func (s *Scatter) Eager() { s.eager = true }
 
-// Close ends what runs beside queries.
+// Close stops the background health probes.
 func (s *Scatter) Close() { s.fleet.Close() }
 
-// Peers tells what was seen of the servers.
+// Peers returns the health and latency of each server.
 func (s *Scatter) Peers() []peers.State {
 	st := s.view.State()
 	s.fleet.Keep(func(id string) bool { return st.Instances[id] != nil })
@@ -147,18 +151,19 @@ func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
 type runner struct {
 	s   *Scatter
 	opt session.LeafOptions
-	// reading is what was read so far, by the whole transaction where it is to see the same.
+	// reading tracks the table versions read so far. The statements of a repeatable-read
+	// transaction share it.
 	reading *snapshot.Reading
-	// repeated are tables that several leaves read, which are to see the same rows.
+	// repeated lists the tables that several leaves read. Those leaves must see the same rows.
 	repeated []uint32
-	// done is told of leaves whose rows servers send each other; nil: nobody asks.
+	// done, if not nil, receives the statistics of build sides that servers exchange.
 	done func(n plan.Node, s rel.Stats)
 
 	mu        sync.Mutex // guards the fields below
-	counted   []uint32   // tables whose quota has this query
+	counted   []uint32   // tables whose rate limit has admitted this query
 	stats     stats.Leaf
 	pruned    int
-	servers   []string // distinct, as responded
+	servers   []string // distinct servers queried
 	responded []string
 	missing   []string
 	stopped   []string
@@ -166,13 +171,13 @@ type runner struct {
 	lines     map[*plan.Leaf][]string // nil without trace
 
 	charged     []string  // tables that were charged for this query
-	chargedRoom [2]string // for most queries
-	commit      uint64    // that temporal tables were read as of
-	timeless    bool      // a table that was read is not temporal
+	chargedRoom [2]string // inline storage for charged
+	commit      uint64    // commit at which temporal tables were read
+	timeless    bool      // the query read a non-temporal table
 }
 
-// pinned returns the state that the query's first leaf was routed with: the others
-// see the same segments, whatever a load changes meanwhile.
+// pinned returns the cluster state captured at the query's first read, so that all leaves see the
+// same segments despite concurrent loads.
 func (r *runner) pinned() *clusterview.State {
 	return r.reading.State(func() (*clusterview.State, error) {
 		var err error
@@ -205,7 +210,7 @@ func (r *runner) Stats() session.LeafStats {
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	halves, err := r.halves(leaf)
 	if err != nil {
-		return 0 // it is told when the leaf runs
+		return 0 // running the leaf reports the error
 	}
 	for _, half := range halves {
 		rows += r.s.router.Rows(r.pinned(), half)
@@ -225,14 +230,13 @@ func (r *runner) FragmentVersion(tables []uint32) uint32 {
 	return version
 }
 
-// Statistics implements plan.StatisticsOf with what the segments of a table tell.
+// Statistics implements plan.StatisticsOf from segment metadata.
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	return s.router.Statistics(s.view.State(), table)
 }
 
-// patience is how long a leaf waits for the state to move on, or a server to
-// come back, before it gives up: a segment that moves, a partition that was just
-// found and has no server yet, a server that restarts.
+// retryTimeout is how long a leaf retries transient failures, such as a moving segment, an
+// unassigned new partition or a restarting server.
 const patience = 3 * time.Second
 
 // RunLeaf implements rel.Leaves.
@@ -240,12 +244,12 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	return r.run(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 }
 
-// RunGroups implements rel.Leaves: a server that has all rows of groups finishes them.
+// RunGroups implements rel.Leaves. A server that has all rows of its groups finalizes them.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	return r.run(ctx, leaf, want, emit)
 }
 
-// run runs a leaf; one over a hybrid table runs as its halves.
+// run selects the execution strategy for a leaf.
 func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	if sidesSent(leaf) {
 		return r.runJoined(ctx, leaf, want, emit)
@@ -256,8 +260,8 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit f
 	return r.runTable(ctx, leaf, leaf, want, emit)
 }
 
-// runTable routes a leaf over one table, anew as long as nothing of its answer was
-// given and patience lasts. It is of, or a half of that.
+// runTable runs a leaf on one physical table. of is the original leaf, which differs from leaf for
+// a hybrid table.
 func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	if err := r.admit(leaf.Table); err != nil {
 		return err
@@ -271,8 +275,8 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wante
 	return err
 }
 
-// attempt makes and runs a leafRun, anew as long as nothing of its answer was given and patience
-// lasts. It returns the last one.
+// attempt runs a leafRun from make. If the route is stale or incomplete, it retries with a new run
+// until rows have been emitted or retryTimeout has passed. It returns the last run.
 func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make func() *leafRun) (*leafRun, error) {
 	until := time.Now().Add(patience)
 	for {
@@ -300,8 +304,8 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 	}
 }
 
-// admit asks for the query's place in the quota of a table, once for all leaves. A
-// table that is out of service has none, and neither has a query that is to see more than this broker knows.
+// admit charges the query to a table's quotas, once for all leaves. It also fails if the table is
+// disabled or a required catch-up has failed.
 func (r *runner) admit(t *schema.Table) error {
 	r.pinned()
 	if err := r.reading.Behind(); err != nil {
@@ -327,7 +331,7 @@ func (r *runner) admit(t *schema.Table) error {
 	return r.s.quotas.take(t)
 }
 
-// final is the error that the client sees.
+// clientError converts the error of the last attempt for the client.
 func final(err error) error {
 	if errors.Is(err, errStale) {
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", errStale).WithHint("Run the statement again.")
@@ -335,7 +339,7 @@ func final(err error) error {
 	return outage(err)
 }
 
-// count adds what an attempt at a leaf, or at a half of it, cost.
+// count adds the statistics of a leafRun to the query's.
 func (r *runner) count(of, leaf *plan.Leaf, t *tally) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// feed is a controller that only sends events.
+// fakeController only sends watch events.
 type feed struct {
 	api.Controller
 	events chan *pb.WatchEvent
@@ -138,7 +138,7 @@ func (g *rig) place(name string, replicas ...string) {
 	synctest.Wait()
 }
 
-// send is place without waiting for the view, for goroutines beside the test's.
+// send is like place, but does not wait for the view, so other goroutines can call it.
 func (g *rig) send(name string, replicas ...string) {
 	g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{
 		Deleted: len(replicas) == 0,
@@ -190,8 +190,7 @@ type lacks []string
 func (l lacks) Error() string             { return "lacking" }
 func (l lacks) MissingSegments() []string { return l }
 
-// A server that lacks its segments is asked again, where they are by then; the
-// answers of the others are kept.
+// A part is retried at its segments' new location. Other parts are not repeated.
 func TestMovedSegmentIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
@@ -257,8 +256,8 @@ func TestOutageIsNamed(t *testing.T) {
 	f("query error", sqlerr.New(sqlerr.DivisionByZero, "division by zero"), sqlerr.DivisionByZero, "division by zero")
 }
 
-// A server that breaks off in the middle of its answer is replaced, and no row comes
-// twice. Only when more was passed on than can be held is there no way back.
+// A response that breaks off is retried without duplicate rows, unless it has exceeded the buffer
+// and started streaming.
 func TestBrokenOffAnswers(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {
@@ -308,7 +307,7 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 	})
 }
 
-// A leaf whose segments are deleted while it runs is routed anew.
+// A leaf is rerouted if its segments are deleted while it runs.
 func TestDeletedSegmentIsRoutedAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
@@ -411,8 +410,8 @@ func TestUnknownTable(t *testing.T) {
 	})
 }
 
-// A server of an older release that does not understand a fragment is spared:
-// a replica that was upgraded answers, and without one the error says why.
+// If an older server rejects a fragment, an upgraded replica runs it. Without one, the error names
+// the release.
 func TestOlderServerIsSpared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")

@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// seen is how far the answers of this broker went in partitions that several servers
-// consume, or did: one of them may have moved to the only server that is left. Replicas
-// are a moment apart: one that takes over from another is told, and waits until it has as
-// much, so that no count goes back.
+// readWatermarks provides monotonic reads on replicated consuming partitions. It records how many
+// rows of each partition this broker's queries have seen. Replicas lag each other, so each fragment
+// carries the watermark and the server waits to reach it; otherwise COUNT(*) could decrease after a
+// failover. A partition stays tracked if it shrinks to one replica, which may be the lagging one.
 type seen struct {
 	mu sync.Mutex
 	m  map[seenKey]uint64
@@ -22,8 +22,8 @@ type seen struct {
 
 type seenKey struct{ table, partition uint32 }
 
-// marks returns the partitions in which rows arrive of a part, and what a server must have of
-// them. The answer tells how far it went, which seen remembers of the first shared ones.
+// marks returns the position that the server must reach in each consuming partition of p.
+// readWatermarks tracks the responses for out[:shared].
 func (l *leafRun) marks(p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	if l.src.at == nil {
 		return l.r.s.seen.marks(l.src.st, l.leaf.Table.ID, p)
@@ -37,8 +37,8 @@ func (l *leafRun) marks(p *routing.Assignment) (out []plan.SnapshotMark, shared 
 	return out, 0
 }
 
-// marks returns what a server must have of the consuming segments of its part: nothing where
-// no other server ever consumed them.
+// marks returns the required positions for p's consuming segments, tracked partitions first. The
+// position is 0 for a stream partition that was never replicated.
 func (s *seen) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
 	for _, name := range p.Consuming {
@@ -66,8 +66,8 @@ func (s *seen) marks(st *clusterview.State, table uint32, p *routing.Assignment)
 	return append(out, rest...), len(out)
 }
 
-// note remembers how far an answer went. One that has less than was asked for comes from
-// the end of a stream that lost rows: that is how far it goes now.
+// note advances the watermarks from a response. A position below the requested one means that the
+// stream has lost rows, so the watermark is lowered.
 func (s *seen) note(st *clusterview.State, table uint32, asked []plan.SnapshotMark, shown []stats.Shown) {
 	if len(shown) == 0 {
 		return
@@ -88,7 +88,7 @@ func (s *seen) note(st *clusterview.State, table uint32, asked []plan.SnapshotMa
 	}
 }
 
-// keep drops what is known of tables that are gone; mu is held.
+// evictDropped removes the entries of dropped tables. The caller holds mu.
 func (s *seen) keep(st *clusterview.State) {
 	for key := range s.m {
 		if st.Tables[key.table] == nil {

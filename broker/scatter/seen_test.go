@@ -12,9 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// A replica that takes over is told how far answers went, and what was lost with the
-// stream is asked for no more. Of partitions that always had one server nothing is remembered;
-// of one that has moved to its only server it is.
+// Watermarks carry over to another replica, and drop if the stream loses rows. Tracking starts when
+// a partition is replicated and continues when it returns to one replica.
 func TestSeenRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

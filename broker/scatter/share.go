@@ -20,19 +20,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// attempts is how asking for a part ended.
+// attemptResult is the outcome of a possibly hedged request for a part.
 type attempts struct {
 	err error
-	// again tells that nothing of the part arrived and that asking again may help.
+	// retryable is true if no rows were emitted and a retry may succeed.
 	again bool
-	asked []string // the servers that did not answer
-	// tight tells that nothing arrived since the server could not hold all groups to finish them.
+	asked []string // servers that failed
+	// outOfMemory is true if the server could not finalize its groups in memory and no rows were
+	// emitted.
 	tight bool
 }
 
-// ask asks a server for its part. When that takes longer than usual, or the server
-// does not even answer pings, other replicas are asked for it too, and the first whole
-// answer counts.
+// sendHedged sends a part to its server. If the server is unusually slow or misses a ping, the part
+// is also sent to other replicas, and the first complete response wins.
 func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, tried []string) attempts {
 	o := &outlet{l: l}
 	if !p.Spare {
@@ -46,7 +46,7 @@ func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	parent := ctx.Context
 	timer := time.AfterFunc(min(patience, peers.PingAfter), func() {
 		defer close(r.done)
-		beside := *fctx // the caller's may be another one by now
+		beside := *fctx // the caller may have changed *ctx by now
 		beside.Context = parent
 		err := safego.Call(func() error {
 			l.second(&beside, p, want, tried, r, patience)
@@ -64,7 +64,7 @@ func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	return attempts{err: r.err, again: r.again, asked: append(a.asked, r.asked...)}
 }
 
-// within returns a copy of a context that can be ended by itself.
+// withCancel returns a cancelable copy of ctx.
 func within(ctx *fn.Context) (*fn.Context, context.CancelFunc) {
 	own := *ctx
 	inner, cancel := context.WithCancel(ctx.Context)
@@ -76,7 +76,7 @@ func (l *leafRun) kind(p *routing.Assignment) peers.Kind {
 	return peers.KindOf(l.leaf.Table.ID, p.Rows, l.leaf.Aggregate)
 }
 
-// one makes one attempt on one server.
+// runPrimary makes the first attempt at a part.
 func (l *leafRun) one(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *outlet) attempts {
 	err, again := l.try(ctx, st, p, want, o)
 	if err == nil {
@@ -91,8 +91,7 @@ func (l *leafRun) one(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	return attempts{err, again, []string{p.Instance}, tight}
 }
 
-// second asks other replicas for a part that a server still has, as soon as there is
-// reason to.
+// runHedge sends a running part to other replicas once it is overdue.
 func (l *leafRun) second(ctx *fn.Context, p *routing.Assignment, want *plan.Wanted, tried []string, r *race, patience time.Duration) {
 	fctx, cancel := within(ctx)
 	defer cancel()
@@ -125,14 +124,14 @@ func (l *leafRun) second(ctx *fn.Context, p *routing.Assignment, want *plan.Want
 	}
 }
 
-// overdue waits until there is reason to ask another server: this one is silent, or it
-// takes longer than nearly all parts of the kind and the budget allows for one more.
+// overdue waits until a hedge is justified: the server misses a ping, or the hedge delay has passed
+// and the budget allows a hedge. It returns false if ctx is done first.
 func (l *leafRun) overdue(ctx context.Context, instance string, patience time.Duration) (peers.Reason, bool) {
 	f := l.r.s.fleet
 	peer := f.Peer(instance)
 	for waited := min(patience, peers.PingAfter); ctx.Err() == nil; {
 		if waited >= patience && patience <= peers.MaxHedge && f.Hedge() {
-			peer.Doubt() // it may be more than slow
+			peer.Doubt() // it may be down rather than slow
 			return peers.WhileSlow, true
 		}
 		if !peer.Alive(ctx) {
@@ -156,7 +155,7 @@ func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Grade(p.Instance) == routing.Silent })
 }
 
-// all makes one attempt on several servers together.
+// tryAll makes one attempt that spans several servers.
 func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, o *outlet) (err error, again bool) {
 	if len(parts) == 1 {
 		return l.try(ctx, st, &parts[0], want, o)
@@ -181,13 +180,13 @@ func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.As
 	return err, again
 }
 
-// try asks a server once.
+// try sends one request and records the outcome in the server's health.
 func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *outlet) (err error, again bool) {
 	l.begin(p.Instance)
 	defer l.end(p.Instance)
 	peer := l.r.s.fleet.Peer(p.Instance)
 	start := peer.Begin()
-	var refused error // by the receiver of the rows
+	var refused error // returned by the consumer of the rows
 	srv, err := l.r.s.servers.Server(st, p.Instance)
 	f := l.fragment(ctx, st, p, want)
 	var shared int
@@ -228,8 +227,8 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	return err, again && !o.given()
 }
 
-// choice says for EXPLAIN ANALYZE why a server was asked: what else has its segments
-// and what is thought of that.
+// choice describes for EXPLAIN ANALYZE why a server was chosen: the reason for a hedge, or the
+// health of the other replicas.
 func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why string) string {
 	if why != "" {
 		return "queried because " + why

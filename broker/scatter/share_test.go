@@ -28,7 +28,7 @@ func frozen(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) 
 
 func frozenPing(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
-// taking answers after a while.
+// taking returns a handler that responds after d.
 func taking(d time.Duration) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 	return func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 		select {
@@ -60,8 +60,8 @@ func (g *rig) must(want string) session.LeafStats {
 	return st
 }
 
-// A frozen server delays the queries that it has by less than a second; those that
-// follow avoid it until it answers pings again.
+// A frozen server delays running queries by less than a second. Later queries avoid it until it
+// responds to pings.
 func TestFrozenServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
@@ -99,8 +99,7 @@ func TestFrozenServer(t *testing.T) {
 	})
 }
 
-// A part that takes far longer than usual is asked of another replica, which bounds
-// the tail, and the load that this adds is bounded too.
+// Hedging bounds tail latency, and the budget bounds the extra load.
 func TestSlowPartsAreHedged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
@@ -125,7 +124,7 @@ func TestSlowPartsAreHedged(t *testing.T) {
 		if slowest > 50*time.Millisecond {
 			t.Errorf("the slowest query took %v", slowest)
 		}
-		// When all are slow there is no gain, and few parts are asked twice.
+		// If all servers are slow, few requests are hedged.
 		before := g.servers["a"].calls.Load() + g.servers["b"].calls.Load()
 		g.servers["a"].execute, g.servers["b"].execute = taking(100*time.Millisecond), taking(100*time.Millisecond)
 		for range 100 {
@@ -166,7 +165,7 @@ func TestSlowServerIsAvoided(t *testing.T) {
 	})
 }
 
-// Whatever one server does, the answer is whole, at once, and has no row twice.
+// However one server fails, the result is prompt, complete and free of duplicates.
 func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 	failing := func(err error) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 		return func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
@@ -215,8 +214,7 @@ func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 	}
 }
 
-// Random servers that answer, fail, hang and break off at random times give whole
-// answers or errors, never a row twice or too few.
+// Under random failures and hangs, a query returns either the exact result or an error.
 func TestCompleteOrError(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,14 +15,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// sides has the rows that a leaf is joined with as all servers get them, by join, once they are
-// encoded.
+// encodedBuildSides caches each join's full build side for broadcast to servers.
 type sides struct {
 	mu  sync.Mutex
 	raw [][]byte
 }
 
-// whole returns all rows of a build side.
+// whole returns the encoding of all rows of build side i.
 func (s *sides) whole(l *plan.Leaf, i int) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,8 +35,8 @@ func (s *sides) whole(l *plan.Leaf, i int) ([]byte, error) {
 	return s.raw[i], err
 }
 
-// encoder returns what encodes the rows that a part of the leaf is joined with, as they travel to
-// its server; nil for a leaf without joins.
+// encoder returns a function that encodes the build sides for a part within a byte limit, or nil if
+// the leaf has no joins.
 func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, error) {
 	if len(l.leaf.Joins) == 0 {
 		return nil
@@ -65,7 +64,7 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 	}
 }
 
-// side returns the rows of a build side that rows of a part may be joined with.
+// encodeBuildSide encodes the rows of build side i that may match the part.
 func (l *leafRun) side(p *routing.Assignment, i int) ([]byte, error) {
 	t := l.leaf.Joins[i].Table
 	rows := t.Rows()
@@ -75,9 +74,9 @@ func (l *leafRun) side(p *routing.Assignment, i int) ([]byte, error) {
 	return l.sides.whole(l.leaf, i)
 }
 
-// spansOfKeys returns, by column of a join's key, within which bounds the part's segments have
-// it, apart and ascending; nil where that is not known. Rows of a temporal table have other times than
-// its segments: one state ends where the next one begins.
+// spansOfKeys returns, for each join key column, the sorted disjoint ranges of its values in the
+// part's segments, or nil if unknown. Segment bounds do not apply to temporal tables, whose periods
+// are computed at query time.
 func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
 	if j.NullAware || p.Private || len(p.Consuming) > 0 || l.leaf.Temporal != nil {
 		return nil
@@ -99,7 +98,7 @@ func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.
 	return out
 }
 
-// together makes one of spans that touch each other.
+// mergeSpans merges overlapping spans. It sorts spans in place.
 func together(spans []routing.Span) (out []plan.Interval) {
 	slices.SortFunc(spans, func(a, b routing.Span) int { return cmp.Compare(a.Min, b.Min) })
 	for _, s := range spans {
@@ -112,12 +111,12 @@ func together(spans []routing.Span) (out []plan.Interval) {
 	return out
 }
 
-// nearShare is the share of a build side's rows from which on all are sent: they are encoded for
-// all servers then.
+// maxFilteredFraction is the fraction of build rows above which the cached full encoding is sent
+// instead.
 const nearShare = 0.8
 
-// near returns the rows of a table whose keys lie within spans, by column of the key. It returns
-// false if they are most.
+// filterBuildRows returns the build rows whose keys are within spans. It returns false if filtering
+// is impossible or removes too few rows.
 func near(t *join.Table, spans [][]plan.Interval) ([]uint32, bool) {
 	rows := t.Rows()
 	var keep []uint32

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestNearRows demands that a server gets the rows of a build side that its segments may have
-// partners for, unless they are most.
+// TestFilterBuildRows checks that a server gets only the build rows that may match its segments,
+// unless most rows do.
 func TestNearRows(t *testing.T) {
 	a, b := column.New(schema.Int64, 0), column.New(schema.Int32, 0)
 	for i, x := range []int64{5, 100, 7, 25, 31, 20, -1, 10, 11, 200} {
@@ -48,8 +48,7 @@ func TestNearRows(t *testing.T) {
 	}
 }
 
-// TestSpansOfKeys demands that bounds of segments decide which rows of a build side are sent only where
-// they bound the rows that are joined.
+// TestSpansOfKeys checks that segment bounds filter a build side only if they bound all probe rows.
 func TestSpansOfKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")

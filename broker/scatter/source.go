@@ -20,23 +20,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// source is the form of its table that a leaf reads: as it is, or as of a snapshot. Attempts at
-// parts that come later read the same, whatever has changed meanwhile.
+// tableSource is the table version that a leaf reads: the current one or a snapshot. Retries of its
+// parts read the same version.
 type source struct {
-	st     *clusterview.State // for a snapshot with that table alone
+	st     *clusterview.State // for a snapshot, contains only this table
 	router *routing.Router
-	index  uint64 // of the log: rows that later entries took away are there
-	dead   uint64 // the last entry up to index that took rows away
-	// at is what is read of the table, nil for all that is there; cut are its partitions that
-	// may have more.
+	index  uint64 // log index; later deletes are not visible
+	dead   uint64 // index of the last delete up to index
+	// at is the snapshot, or nil for the latest rows. cut holds the end positions of partitions
+	// that may have later rows.
 	at  *snapshot.Table
 	cut []plan.SnapshotMark
-	// named tells that a statement or the session named the snapshot: what its transaction has
-	// written is not in it.
+	// explicit is true if the statement or session specified the snapshot, which then excludes
+	// uncommitted writes.
 	named bool
 }
 
-// source finds out what a leaf reads.
+// source resolves the table version that a leaf reads.
 func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*source, error) {
 	at, named, err := r.fixed(ctx, leaf, st)
 	if err != nil {
@@ -46,7 +46,7 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 		return &source{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
 	}
 	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
-		st = now // which knows where the segments are, and what was purged since
+		st = now // has current segment locations and purges
 	}
 	if st, err = r.reach(ctx, st, at.Index); err != nil {
 		return nil, err
@@ -58,7 +58,8 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 	return src, err
 }
 
-// reach waits until this broker knows the state of a snapshot that another one has given.
+// awaitIndex waits until the state reaches the index of a snapshot, which may come from another
+// broker.
 func (r *runner) reach(ctx context.Context, st *clusterview.State, index uint64) (*clusterview.State, error) {
 	if st.Index >= index {
 		return st, nil
@@ -75,7 +76,7 @@ func (r *runner) reach(ctx context.Context, st *clusterview.State, index uint64)
 	return nil, sqlerr.New(sqlerr.ObjectNotInState, "this broker is too far behind to read the snapshot: it needs cluster log entry %d, but has only reached entry %d", index, st.Index)
 }
 
-// fixed returns what a leaf is to read of its table, nil for all that is there.
+// tableSnapshot returns the snapshot that a leaf must read, or nil for the latest rows.
 func (r *runner) fixed(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (at *snapshot.Table, named bool, err error) {
 	snap, err := r.named(leaf)
 	if err != nil {
@@ -103,7 +104,7 @@ func (r *runner) fixed(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) 
 	return at, false, err
 }
 
-// named returns the snapshot that a statement or the session named for a leaf, nil for none.
+// explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
 func (r *runner) named(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 	name := cmp.Or(leaf.AsOf, r.opt.Snapshot)
 	if name == "" {
@@ -116,8 +117,8 @@ func (r *runner) named(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 	return snap, err
 }
 
-// tableOf returns what a snapshot says of a table. One that it does not name can be read if no
-// rows arrive in it but by batch loads.
+// tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it
+// has no partitions, so that a log index determines its rows.
 func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
 	if at := snap.Of(t.ID); at != nil {
 		return at, nil
@@ -129,12 +130,12 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 
-// positions finds out how far a table goes now. Tables of a transaction are as of its first
-// statement, but for streams, whose rows are told as they are first read.
+// positions takes a snapshot of a table. It uses the state of the transaction's first statement,
+// except for stream partitions, whose current positions it fetches from the servers.
 func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
 	base, st := r.pinned(), r.s.view.State()
 	if base.Tables[t.ID] == nil {
-		base = st // it was made since
+		base = st // created after the state was pinned
 	}
 	run := &leafRun{}
 	if streams(st.Tables[t.ID]) {
@@ -163,7 +164,7 @@ func (l *leafRun) reached(partition uint32, seq uint64) {
 	l.ends[partition] = max(l.ends[partition], seq)
 }
 
-// read returns what was read of a table, as of an entry of the log.
+// read returns the snapshot formed by a log index and the run's read positions.
 func (l *leafRun) read(table uint32, index uint64) *snapshot.Table {
 	out := &snapshot.Table{ID: table, Index: index}
 	for _, partition := range slices.Sorted(maps.Keys(l.ends)) {
@@ -172,7 +173,7 @@ func (l *leafRun) read(table uint32, index uint64) *snapshot.Table {
 	return out
 }
 
-// note keeps what a whole leaf, or a half of it, has read.
+// recordSnapshot adds the table version that a completed run has read to the query's snapshot.
 func (r *runner) note(of *plan.Leaf, l *leafRun) {
 	if l.src.at != nil || l.unknown.Load() {
 		return
@@ -186,7 +187,7 @@ func (r *runner) note(of *plan.Leaf, l *leafRun) {
 	r.reading.Note(t)
 }
 
-// streams tells whether rows arrive in a table by a stream.
+// streams reports whether a table has stream partitions.
 func streams(t *clusterview.Table) bool {
 	if t == nil {
 		return false
@@ -199,18 +200,17 @@ func streams(t *clusterview.Table) bool {
 	return false
 }
 
-// maxPasts is how many tables of snapshots are kept ready.
 const maxPasts = 64
 
-// pasts keeps the tables of snapshots that were read lately: their segments are found by a look
-// at all that the table has. It is safe for concurrent use.
+// snapshotCache is an LRU cache of tables as of snapshots, because reconstructing one visits all
+// its segments. It is safe for concurrent use.
 type pasts struct {
 	mu sync.Mutex
 	m  map[string]*past
 }
 
 type past struct {
-	of     *clusterview.Table // that it was made of
+	of     *clusterview.Table // table state from which the entry was built
 	table  *clusterview.Past
 	router *routing.Router
 	cut    []plan.SnapshotMark
@@ -247,7 +247,8 @@ func (c *pasts) of(router *routing.Router, st *clusterview.State, t *schema.Tabl
 	return &source{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, dead: p.table.Dead, at: at, cut: p.cut}, nil
 }
 
-// keep puts a table in the place of the one that rested longest; mu is held.
+// put inserts an entry, evicting the least recently used one if the cache is full. The caller holds
+// mu.
 func (c *pasts) keep(key string, p *past) {
 	if c.m == nil {
 		c.m = map[string]*past{}
@@ -264,7 +265,7 @@ func (c *pasts) keep(key string, p *past) {
 	c.m[key] = p
 }
 
-// tooOld tells that rows of a snapshot are gone, and which is the oldest that can be read.
+// tooOld returns the error for an expired snapshot, which names the oldest readable one.
 func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 	h := st.Tables[t.ID].History()
 	oldest := snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at))
@@ -274,8 +275,8 @@ func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
 }
 
-// oldestOf is the first snapshot of a table's history. Streams are in it up to the segment that
-// took rows then: how far that one was, nobody noted.
+// oldestOf returns the oldest retained snapshot of a table. Each stream partition ends at the start
+// of the segment that was consuming then, because the exact position was not recorded.
 func oldestOf(t *clusterview.Table, h *pb.TableHistory, at *snapshot.Table) snapshot.Table {
 	out := snapshot.Table{ID: at.ID, Index: h.FromIndex, Boundary: at.Boundary}
 	for _, id := range slices.Sorted(maps.Keys(t.Partitions)) {

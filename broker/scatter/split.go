@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// split looks for a key of a stage whose values lie apart in the segments of its largest
-// table, as those of a sorted column do. Its rows are then divided as they lie already, and
-// most go to the server that reads them. nil: there is none.
+// split chooses range partitioning for a stage, or returns nil. It looks for the largest input
+// whose segments have nearly disjoint key ranges, as with a sorted column. Partitioning along those
+// ranges keeps most rows on the server that reads them.
 func (x *gatherRun) split(s *stage) *plan.Split {
 	ports := plan.Ports(s.root)
 	var spans []routing.Span
@@ -35,7 +35,7 @@ func wholeNumbers(t schema.Type) bool {
 	return t.ID != schema.TypeNumeric && (t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64)
 }
 
-// spans returns where the values of a key lie if its values are apart.
+// spans returns the sorted segment ranges of a key, or nil unless they are nearly disjoint.
 func (x *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
 	for _, scan := range x.scans {
 		if scan.to == nil || scan.to.by != p {
@@ -61,7 +61,7 @@ func rowsOf(spans []routing.Span) (n int64) {
 	return n
 }
 
-// apart reports whether spans, in their order, hardly overlap.
+// nearlyDisjoint reports whether sorted spans overlap by at most 5%.
 func apart(spans []routing.Span) bool {
 	width, common := 0.0, 0.0
 	for i, s := range spans {
@@ -73,8 +73,8 @@ func apart(spans []routing.Span) bool {
 	return common <= width/20
 }
 
-// splitOf gives each server the values of its spans, unless one would have far more than
-// its share of the rows.
+// splitOf assigns each server the key ranges of its spans. It returns nil if a server would get
+// more than 1.5 times the mean row count.
 func splitOf(key int, spans []routing.Span, servers []string) *plan.Split {
 	if len(spans) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// A table that lacks new rows says so with every answer, until it is read again.
+// Every result reports a stopped partition until consumption resumes.
 func TestStoppedPartitionIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")

@@ -19,21 +19,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// moments turns clauses about time into numbers of commits, and days or µs. All leaves of a
-// statement use the state that its first one was routed with: so it reads one commit.
+// timeResolver resolves system-time clauses to commit numbers, and valid-time clauses to days or
+// microseconds. All leaves of a statement start from the pinned state, so they agree on the current
+// commit.
 type moments struct {
 	ctx *fn.Context
 	st  *clusterview.State
-	now uint64 // the commit that the present is at
+	now uint64 // current commit
 }
 
-// TableAt returns a temporal table with the columns that it had at a moment. What is wrong with the moment the
-// statement tells when it runs.
+// TableAt returns a temporal table's definition as of a system time. For an invalid time it returns
+// def; execution reports the error.
 func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint) (*schema.Table, error) {
 	m := moments{ctx: ctx, st: s.view.State()}
 	m.now = m.st.Head()
 	t := m.st.Tables[def.ID]
-	if t == nil { // of an open transaction
+	if t == nil { // created by an open transaction
 		return def, nil
 	}
 	commit, err := m.commit(at, 0)
@@ -44,15 +45,14 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not determine the columns of %s as of commit %d: %w", def.Name, commit, err)
 	}
-	if then == t.Def { // def may be that of an open transaction
+	if then == t.Def { // def may include uncommitted DDL
 		return def, nil
 	}
 	return then.Shown(), nil
 }
 
-// atTimes returns the leaf of a temporal table with what its clauses mean, and other leaves as they
-// are. If the leaf needs commits that the statement's pinned state lacks, newer is a state that has
-// them.
+// atTimes resolves the time clauses of a temporal leaf, and returns other leaves unchanged. If the
+// leaf needs commits that the pinned state lacks, newer is a state that has them.
 func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
 	if leaf.Temporal == nil {
 		return leaf, nil, nil
@@ -94,7 +94,7 @@ func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
 	if asked.System == nil {
 		asked.System = r.opt.SystemTime
 	}
-	if asked.System == nil && r.opt.Present > 0 { // which is past by now
+	if asked.System == nil && r.opt.Present > 0 { // that commit may no longer be the latest
 		at := &plan.Const{Value: column.IntValue(schema.Int64, int64(m.now))}
 		asked.System = &plan.TimeClause{Kind: sql.TimeAsOf, From: plan.TimePoint{Kind: sql.PointVersion, Expr: at}, Current: true}
 	}
@@ -130,7 +130,7 @@ func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
 	return &out, nil
 }
 
-// noteErased notes that rows of a table may be missing as of a commit, because ERASE took some away later.
+// noteErased records a warning if ERASE has removed rows of t after the given commit.
 func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint64) {
 	known := st.Tables[t.ID]
 	if known == nil {
@@ -148,8 +148,7 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	}
 }
 
-// backwards returns the columns of a leaf for changes from a later moment to an earlier one: what began to be known ends to
-// be, and the other way round.
+// backwards swaps _sys_from and _sys_to, for changes from a later commit to an earlier one.
 func backwards(cols []plan.LeafCol) []plan.LeafCol {
 	out := slices.Clone(cols)
 	for i := range out {
@@ -163,8 +162,8 @@ func backwards(cols []plan.LeafCol) []plan.LeafCol {
 	return out
 }
 
-// system returns the commits of a clause. A state counts to a range of time if it stood at one of its
-// moments.
+// system resolves a system-time clause to commits. A range includes every commit that was current
+// at some time within it.
 func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	switch c.Kind {
 	case sql.TimeAll, sql.TimeShadowed:
@@ -178,7 +177,7 @@ func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 		if r.From, err = m.commit(c.From, 0); err == nil {
 			r.To, err = m.commit(c.To, 0)
 		}
-		r.To++ // atTimes puts them in order
+		r.To++ // resolveTimes orders the bounds
 		return r, err
 	case sql.TimeAsOf:
 		r.AsOf = true
@@ -201,14 +200,14 @@ func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	if r.To, err = m.commit(c.To, before); err != nil {
 		return r, err
 	}
-	r.To++ // the last state belongs to the range
+	r.To++ // make the bound exclusive
 	if r.To <= r.From {
 		return r, emptyRange(c)
 	}
 	return r, nil
 }
 
-// ordered refuses a range of times that is empty, also where no commit lies between them.
+// ordered rejects an empty timestamp range, even if both bounds resolve to the same commit.
 func (m *moments) ordered(c *plan.TimeClause) error {
 	if c.From.Kind != sql.PointTime || c.To.Kind != sql.PointTime {
 		return nil
@@ -228,7 +227,8 @@ func emptyRange(c *plan.TimeClause) error {
 	return sqlerr.New(sqlerr.InvalidPeriod, "the time range is empty: %s", c)
 }
 
-// commit returns the commit that stood at a moment, or before moments earlier.
+// commit returns the commit that was current at p minus before, which counts commits or
+// microseconds depending on the kind of p.
 func (m *moments) commit(p plan.TimePoint, before int64) (int64, error) {
 	switch p.Kind {
 	case sql.PointVersion:
@@ -254,7 +254,7 @@ func (m *moments) commit(p plan.TimePoint, before int64) (int64, error) {
 	return int64(min(m.st.CommitAt(at-before), m.now)), nil
 }
 
-// valid returns the days or µs of a clause.
+// valid resolves a valid-time clause to days or microseconds, depending on t.
 func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err error) {
 	if c.Kind == sql.TimeAll {
 		return plan.Always, nil
@@ -264,7 +264,7 @@ func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err
 		if err != nil || tag.Valid == "" {
 			return plan.Always, err
 		}
-		// A tag names the same time for everybody, whatever the zone and the style of a session.
+		// A tag's time must not depend on the session's TimeZone or DateStyle.
 		v, err := fn.ParseText(&fn.Context{Context: m.ctx.Context, NowMicros: m.ctx.NowMicros}, []byte(tag.Valid), t)
 		return plan.TimeSpan{AsOf: true, From: v.I}, err
 	}
@@ -290,7 +290,7 @@ func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err
 	return r, nil
 }
 
-// value returns a moment as a value of a type.
+// value converts a constant time point to type t.
 func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
@@ -326,8 +326,8 @@ func (m *moments) tag(p plan.TimePoint) (*api.Tag, error) {
 	return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 }
 
-// together has one server read all segments of a temporal table: which of its rows count is told by
-// all of them together. What the transaction has written is part of them.
+// onSingleServer routes all segments and uncommitted blocks of a temporal table to one server,
+// because row visibility depends on all of them.
 func (l *leafRun) together(route *routing.Route) (*routing.Route, error) {
 	own, out := l.own(), *route
 	switch n := len(out.Parts); {
@@ -350,7 +350,7 @@ func (l *leafRun) together(route *routing.Route) (*routing.Route, error) {
 	return &out, nil
 }
 
-// gathered makes one part of several, at a server that has all of their segments.
+// mergeParts combines parts into one, if one of their servers has all segments.
 func (l *leafRun) gathered(parts []routing.Assignment) (all routing.Assignment, ok bool) {
 	var segs []*pb.Segment
 	for _, p := range parts {
@@ -368,8 +368,7 @@ func (l *leafRun) gathered(parts []routing.Assignment) (all routing.Assignment, 
 	return all, false
 }
 
-// place names where the segments of a part can be read by now. Those of a temporal table are read
-// together, with what the transaction has written, or not at all.
+// place wraps Router.Place. A temporal part cannot be split over servers, so a split sets gone.
 func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
 	parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
 	if l.leaf.Temporal == nil {

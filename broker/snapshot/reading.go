@@ -8,23 +8,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// Reading is what statements read that are to see the same: those of a transaction, or the
-// parts of a single one. Tables come to it as they are read. It is safe for concurrent use.
+// Tracker builds the snapshot of a statement or transaction. It pins each table at its first read,
+// so that later reads see the same rows. It is safe for concurrent use.
 type Reading struct {
-	// Whole tells that a table is fixed before it is read, so that also those who read it only
-	// in part, or at the same time, see the same as the next.
+	// PinBeforeRead pins each table before it is read rather than afterward, so that partial and
+	// concurrent reads are also repeatable.
 	Whole bool
 
 	mu     sync.Mutex // guards the fields below
 	state  *clusterview.State
-	behind error // why state may lack what statements are to see
+	behind error // why state may be stale
 	tables map[uint32]*Table
 	fixing map[uint32]*sync.Mutex
-	names  map[uint32]string // by which tables were first read
+	names  map[uint32]string // table names at first read
 }
 
-// State returns the state of the cluster at the first call. An error of now tells why it may lack what the
-// statement is to see: see Behind.
+// State returns the pinned cluster state, calling now on first use. An error from now means that
+// the state may be stale, and is returned by CatchUpError.
 func (r *Reading) State(now func() (*clusterview.State, error)) *clusterview.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,14 +45,14 @@ func (r *Reading) Version(table uint32) (index, written uint64, ok bool) {
 	return r.state.Index, r.state.Tables[table].Written(), true
 }
 
-// Behind returns the error that came with the state.
+// CatchUpError returns the error that occurred when the state was pinned.
 func (r *Reading) Behind() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.behind
 }
 
-// Again has the next statement ask for a state once more if there was an error.
+// ResetIfStale unpins the state if pinning reported an error, so that the next statement retries.
 func (r *Reading) Again() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,14 +61,14 @@ func (r *Reading) Again() {
 	}
 }
 
-// Table returns what is read of a table, nil if that is open.
+// Table returns the pinned version of a table, or nil.
 func (r *Reading) Table(id uint32) *Table {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tables[id]
 }
 
-// Note keeps what was read of a table, unless that is known.
+// Note pins a table at t, unless it is already pinned.
 func (r *Reading) Note(t *Table) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,7 +106,8 @@ func (r *Reading) Name(id uint32) string {
 	return r.names[id]
 }
 
-// Fix returns what is read of a table. The first who asks finds it out, and the others wait.
+// Pin returns the pinned version of a table, calling find if there is none. Concurrent calls for
+// the same table wait for the first.
 func (r *Reading) Fix(id uint32, find func() (*Table, error)) (*Table, error) {
 	r.mu.Lock()
 	if r.fixing == nil {
@@ -130,7 +131,7 @@ func (r *Reading) Fix(id uint32, find func() (*Table, error)) (*Table, error) {
 	return t, err
 }
 
-// Snapshot returns what was read so far, nil for nothing.
+// Snapshot returns the tables pinned so far, or nil if there are none.
 func (r *Reading) Snapshot() *Snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,7 +1,7 @@
-// Package snapshot names what an answer was computed from, so that it can be asked for again:
-// per table the entry of the cluster's log that it was read as of, and how far the partitions
-// went that rows arrive in. It knows the name's form; what a table had then is found out by
-// clusterview.Table.AsOf.
+// Package snapshot identifies the data that a query has read, so that the read can be repeated. For
+// each table, a snapshot holds a cluster log index and the end positions of the consuming
+// partitions. This package tracks and encodes snapshots; clusterview.Table.AsOf reconstructs a
+// table from one.
 package snapshot
 
 import (
@@ -15,19 +15,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Snapshot is what an answer was computed from. It is read-only.
+// Snapshot identifies the versions of the tables that a query has read. It is immutable.
 type Snapshot struct {
-	Tables []Table // by id
+	Tables []Table // sorted by ID
 
-	key uint64 // of the cluster
+	key uint64 // hash of the cluster ID
 }
 
-// New returns a snapshot of a cluster with tables by rising id.
+// New returns a snapshot of tables, which must be sorted by ID.
 func New(cluster string, tables ...Table) *Snapshot {
 	return &Snapshot{tables, clusterKey(cluster)}
 }
 
-// Index returns the latest entry of the log that a table was read as of.
+// Index returns the highest log index among the tables.
 func (s *Snapshot) Index() (index uint64) {
 	for i := range s.Tables {
 		index = max(index, s.Tables[i].Index)
@@ -35,12 +35,12 @@ func (s *Snapshot) Index() (index uint64) {
 	return index
 }
 
-// Table is one of the tables that were read, or a half of a hybrid one.
+// Table is the version of one physical table. A hybrid table has up to two.
 type Table struct {
 	ID    uint32
-	Index uint64 // of the log
-	Ends  []End  // by partition
-	// Boundary is the time boundary of a hybrid table, which both halves have.
+	Index uint64 // cluster log index
+	Ends  []End  // sorted by partition
+	// Boundary is the time boundary of a hybrid table, or nil.
 	Boundary *int64
 }
 
@@ -50,7 +50,7 @@ type End struct {
 	Seq       uint64
 }
 
-// Of returns what the snapshot says of a table, nil if it was not read.
+// Of returns the entry of a table, or nil if the table was not read.
 func (s *Snapshot) Of(table uint32) *Table {
 	if i, ok := slices.BinarySearchFunc(s.Tables, table, func(t Table, id uint32) int { return cmp.Compare(t.ID, id) }); ok {
 		return &s.Tables[i]
@@ -58,7 +58,7 @@ func (s *Snapshot) Of(table uint32) *Table {
 	return nil
 }
 
-// Key tells tables of snapshots apart.
+// Key returns a map key that identifies the table version.
 func (t *Table) Key() string { return string(t.append(nil)) }
 
 // EndsByPartition returns the ends as a map.
@@ -70,18 +70,17 @@ func (t *Table) EndsByPartition() map[uint32]uint64 {
 	return out
 }
 
-// version is the form of names.
+// version is the format version of snapshot identifiers.
 const version = 1
 
-// clusterKey stands for a cluster in names.
 func clusterKey(cluster string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(cluster))
 	return h.Sum64()
 }
 
-// String returns the name of the snapshot: for people opaque, without characters that need
-// quotes or escapes, and checked against being cut off. That of nil is "".
+// String returns the snapshot's opaque identifier: URL-safe base64 with a checksum. A nil snapshot
+// returns "".
 func (s *Snapshot) String() string {
 	if s == nil {
 		return ""
@@ -111,7 +110,7 @@ func (t *Table) append(dst []byte) []byte {
 	return binary.AppendVarint(append(dst, 1), *t.Boundary)
 }
 
-// Check refuses the snapshot of another cluster.
+// Check returns an error if the snapshot belongs to another cluster.
 func (s *Snapshot) Check(cluster string) error {
 	if s.key != clusterKey(cluster) {
 		return sqlerr.New(sqlerr.InvalidParameter, "the snapshot belongs to a different cluster")
@@ -119,7 +118,7 @@ func (s *Snapshot) Check(cluster string) error {
 	return nil
 }
 
-// Parse reads the name of a snapshot.
+// Parse decodes an identifier from String. Invalid input fails with sqlerr.InvalidParameter.
 func Parse(name string) (*Snapshot, error) {
 	bad := sqlerr.New(sqlerr.InvalidParameter, "invalid snapshot identifier: %q", name).
 		WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
@@ -142,7 +141,7 @@ func Parse(name string) (*Snapshot, error) {
 	return s, nil
 }
 
-// decoder reads what String wrote, and trusts no byte.
+// decoder reads an untrusted identifier.
 type decoder struct {
 	src []byte
 	bad bool

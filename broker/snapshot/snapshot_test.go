@@ -30,7 +30,7 @@ func TestNamesAreRead(t *testing.T) {
 	}
 }
 
-// TestBrokenNames changes each byte and cuts the name everywhere.
+// TestCorruptIdentifiers corrupts and truncates an identifier at every position.
 func TestBrokenNames(t *testing.T) {
 	raw, _ := base64.RawURLEncoding.DecodeString(sample().String())
 	f := func(b []byte) {

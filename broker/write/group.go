@@ -14,32 +14,31 @@ import (
 )
 
 const (
-	// flights is how many groups are on their way at the same time as long as they are fast,
-	// mostFlights how many at all.
+	// targetInFlight is the number of concurrent group commits while commits are fast. maxInFlight
+	// is the hard limit.
 	flights, mostFlights = 2, 4
-	// company is how long a group waits for others while some are on their way.
+	// groupDelay is how long a group waits for more statements while other groups are in flight.
 	company = 2 * time.Millisecond
-	// gathered is the number of rows from which on a statement goes alone.
+	// maxGroupedRows is the row count from which a statement commits on its own.
 	gathered = 1000
 )
 
-// groups gather what clients insert while others are on their way. A second group sets out
-// beside the first only with half of the statements that are under way: so two groups of about
-// the same size take turns, one at the servers' disks and one in the log, and a commit serves as
-// many statements as it can. Where disks or processors are slow, further groups set out beside them
-// after a while.
+// groupCommitter batches concurrent inserts into group commits. A second group starts only once it
+// has half of the outstanding statements. Two groups of similar size therefore alternate, one
+// staging while the other commits, which maximizes the statements per commit. If commits are slow,
+// more groups start after groupDelay.
 type groups struct {
-	run func(*group) // brings a group to its end
+	run func(*group) // stages and commits a group
 	ctx context.Context
 	wg  *sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below
 	flying   int
-	underWay int    // statements, in groups that fly or gather
-	next     *group // that gathers, nil for none
+	underWay int    // statements in next and in the groups in flight
+	next     *group // group that accepts statements, or nil
 }
 
-// group is what several clients insert together.
+// group is a set of inserts that commit together.
 type group struct {
 	parts      []*part
 	statements int
@@ -47,7 +46,7 @@ type group struct {
 	done       chan struct{} // closed when all parts have their outcome
 }
 
-// part is what a group inserts into one table, by one definition of it.
+// part holds a group's rows for one version of one table.
 type part struct {
 	table *schema.Table
 	rows  column.Batch
@@ -69,7 +68,7 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 	return p.err
 }
 
-// join adds rows to the group that gathers, and lets it go if it may.
+// join adds rows to the open group, and starts the group if it is ready.
 func (s *groups) join(t *schema.Table, rows *column.Batch) (*group, *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,11 +88,11 @@ func (s *groups) join(t *schema.Table, rows *column.Batch) (*group, *part) {
 	return g, p
 }
 
-// hurry lets a group go whose time is up, so that none waits for one that is stuck.
+// startOverdue starts the open group after groupDelay, so that it does not wait for a stuck one.
 func (s *groups) hurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ctx.Err() != nil { // nobody waits any more
+	if s.ctx.Err() != nil { // the writer is closed
 		return
 	}
 	if next := s.ready(); next != nil {
@@ -101,7 +100,7 @@ func (s *groups) hurry() {
 	}
 }
 
-// ready takes the group that gathers if it is to set out now; mu is held.
+// ready detaches and returns the open group if it should start now. The caller holds mu.
 func (s *groups) ready() *group {
 	g := s.next
 	if g == nil || s.flying == mostFlights {
@@ -116,7 +115,7 @@ func (s *groups) ready() *group {
 	return g
 }
 
-// fly brings a group to its end, and then those that are ready by that time.
+// runGroups runs g, and then any groups that have become ready.
 func (s *groups) fly(g *group) {
 	for g != nil {
 		s.run(g)
@@ -167,12 +166,12 @@ func (w *Writer) run(g *group) {
 	if len(staged) == 1 || sqlerr.Code(staged[0].err) == sqlerr.TransactionUnknown {
 		return
 	}
-	for _, p := range staged { // one table that refuses must not spoil the others
+	for _, p := range staged { // one table's error must not fail the others
 		w.settle([]*part{p})
 	}
 }
 
-// settle commits the blocks of parts together and notes the outcome in each.
+// commitParts commits the parts' blocks atomically and stores the outcome in each part.
 func (w *Writer) settle(parts []*part) error {
 	c := &pb.CommitWrites{}
 	for _, p := range parts {

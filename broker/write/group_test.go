@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestGroupsPassOneThatIsStuck lets clients insert row after row while the first group hangs: they
-// go on, and in groups of some size.
+// While the first group hangs, later inserts still commit and are still batched.
 func TestGroupsPassOneThatIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -59,8 +58,7 @@ func TestGroupsPassOneThatIsStuck(t *testing.T) {
 	})
 }
 
-// TestGroupsWhereCommitsAreSlow lets many clients insert where a commit takes long: they hardly wait
-// for the commits of others.
+// If commits are slow, clients spend little time waiting for other clients' commits.
 func TestGroupsWhereCommitsAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond

@@ -8,15 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// heldRows knows whether the state has room for rows that come with their commits. Servers file
-// them within a second or two; where they do not, rows are staged with them before they are committed.
+// inlineBudget limits the rows that commits store inline in the cluster state. Servers normally
+// persist such rows within seconds. If they fall behind, new rows are staged on servers instead.
 type heldRows struct {
 	mu     sync.Mutex // guards the fields below
 	looked time.Time
-	full   bool // the tables hold too much together
+	full   bool // the cluster-wide limit is reached
 }
 
-// lookAtHeld is how often all tables are looked at.
+// inlineCheckInterval is how often the total over all tables is recomputed.
 const lookAtHeld = time.Second
 
 func (h *heldRows) room(st *clusterview.State, table uint32) bool {

@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// oldCommitBytes is how much is kept of the records of old commits, which the cluster's state does not have.
+// oldCommitBytes is the cache capacity for commit records that are no longer in the cluster state.
 const oldCommitBytes = 32 << 20
 
-// oldCommits keeps records that were read lately, packed. Those of a run never change.
+// commitCache is a FIFO cache of packed commit records. The records of a run are immutable.
 type oldCommits struct {
 	mu    sync.Mutex
 	m     map[uint64][]byte // by the first commit of the run
-	order []uint64          // in which they came
+	order []uint64          // insertion order
 	bytes int
 }
 
@@ -44,7 +44,7 @@ func (o *oldCommits) put(first uint64, data []byte) {
 	}
 }
 
-// commits returns those that a run stands for.
+// commits returns the commits of a run, fetching them from the controllers on a cache miss.
 func (o *oldCommits) commits(ctx context.Context, ctl api.Controller, r *pb.CommitRun) ([]*pb.Commit, error) {
 	data := o.get(r.First)
 	if data == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// withOp adds the hidden column to rows of a temporal table that have none: they are put.
+// withOp appends the hidden operation column, set to OpPut, to temporal rows that lack it.
 func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
 	if t.Config.Temporal == nil || len(rows.Cols) > len(t.Shown().Schema.Fields) {
 		return rows
@@ -104,7 +104,8 @@ func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
 // Objects implements session.Forgetter.
 func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return maps.Values(w.view.State().Objects) }
 
-// Undisturbed implements session.Forgetter. A job that somebody paused is not waited for: the next one is refused and names it.
+// Undisturbed implements session.Forgetter. It does not wait for a paused purge job; starting
+// another job then fails with an error that names the paused one.
 func (w *Writer) Undisturbed(ctx context.Context, table uint32) error {
 	_, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
 		for _, j := range st.Jobs {

@@ -1,11 +1,10 @@
-// Package write brings the rows of SQL statements to the servers that take them, and has
-// controllers commit them. It knows tables, blocks and commands; it knows neither statements
-// nor sessions.
+// Package write is the broker's write path: it stages the rows of SQL statements on servers and
+// commits them through the controllers.
 //
-// Rows travel as blocks. A block is staged on as many servers as the table has replicas, two at
-// most, each of which has synced it; then an entry of the log commits it. A small one travels in that
-// entry: the log's own sync makes it durable, and servers file it later. What several clients
-// insert at the same time is one commit: while groups are on their way, the next one gathers.
+// Rows are encoded as blocks. A block is synced to disk on up to two servers, depending on the
+// table's replication, and then committed by a log entry. A small block is instead sent inline in
+// that entry, which makes it durable; servers persist it later. Concurrent small inserts share a
+// group commit.
 package write
 
 import (
@@ -36,23 +35,23 @@ import (
 )
 
 const (
-	// stageTime bounds one attempt to stage a block on a server, placeTime the wait for a
-	// table's first servers.
+	// stageTimeout bounds one attempt to stage a block. placeTimeout bounds the wait for a table's
+	// first server assignment.
 	stageTime = 30 * time.Second
 	placeTime = 10 * time.Second
-	// commitTime is how long a commit is repeated that had no answer.
+	// commitTimeout bounds the retries of a commit that gets no response.
 	commitTime = 30 * time.Second
-	// settleTime is how long the state of this broker may take to show a commit.
+	// visibilityTimeout bounds the wait for a commit to appear in this broker's state.
 	settleTime = 10 * time.Second
 )
 
-// Writer implements session.Writer.
+// Writer implements session.Writer. It is safe for concurrent use.
 type Writer struct {
 	view    *clusterview.View
 	ctl     api.Controller
 	servers scatter.Servers
 	log     *slog.Logger
-	id      string // of this process, in the ids of blocks and in commits
+	id      string // identifies this process in block IDs and commits
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
@@ -60,9 +59,9 @@ type Writer struct {
 	groups groups
 
 	mu     sync.Mutex // guards the fields below
-	blocks uint64     // that were made
-	number uint64     // of the latest commit
-	open   []uint64   // commits without an answer, rising
+	blocks uint64     // last block number
+	number uint64     // last commit number
+	open   []uint64   // commits in flight, ascending
 
 	held heldRows
 	old  oldCommits
@@ -78,7 +77,7 @@ func New(view *clusterview.View, ctl api.Controller, servers scatter.Servers, lo
 	return w
 }
 
-// Close ends what runs beside statements.
+// Close cancels background work and waits for it.
 func (w *Writer) Close() {
 	w.cancel()
 	w.wg.Wait()
@@ -86,14 +85,14 @@ func (w *Writer) Close() {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// buffers holds the memory of blocks that were sent.
+// buffers pools block encoding buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Stage implements session.Writer.
 func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	rows = withOp(t, rows)
 	buf := buffers.Get().(*[]byte)
-	defer buffers.Put(buf) // servers do not keep what they are sent
+	defer buffers.Put(buf) // StageBlock does not retain the data
 	data, err := rowblock.Append((*buf)[:0], rows)
 	*buf = data
 	if err != nil {
@@ -129,8 +128,8 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	return b, w.send(ctx, t, b, data, seg.Replicas)
 }
 
-// place returns the segment that takes the rows of a table. A table that was never written to
-// gets its servers first.
+// place returns the table's write segment. On the first write, it creates the write partition and
+// waits for its servers.
 func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error) {
 	if seg := w.view.State().Tables[t.ID].WriteSegment(); len(seg.GetReplicas()) > 0 {
 		return seg, nil
@@ -167,7 +166,7 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	return nil
 }
 
-// Discard implements session.Writer. What a server does not hear of it drops by itself, later.
+// Discard implements session.Writer. It is best effort: servers eventually expire staged blocks.
 func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	ids := map[string][]string{}
 	for _, b := range blocks {
@@ -214,7 +213,7 @@ func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-// commit numbers a commit, so that the log takes it once however often it is sent.
+// commit proposes c with a sequence number, which lets the log deduplicate retries.
 func (w *Writer) commit(c *pb.CommitWrites) error {
 	w.mu.Lock()
 	w.number++
@@ -231,8 +230,8 @@ func (w *Writer) commit(c *pb.CommitWrites) error {
 	return w.propose(&pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
 }
 
-// propose has a command carried out and waits until this broker's state shows it. The
-// statement's own end does not end it: it is the moment from which on there is no way back.
+// propose applies a command and waits until this broker's state includes it. It ignores statement
+// cancellation, because a proposed command cannot be withdrawn.
 func (w *Writer) propose(cmd *pb.Command) error {
 	ctx, cancel := context.WithTimeout(w.ctx, commitTime)
 	defer cancel()
@@ -265,7 +264,7 @@ func writesDisabledTable(st *clusterview.State, cmd *pb.Command) bool {
 	return slices.ContainsFunc(cmd.GetBatch().GetCommands(), func(part *pb.Command) bool { return writesDisabledTable(st, part) })
 }
 
-// refusal gives an error of the controllers the SQLSTATE that clients go by.
+// controllerError maps an error from the controllers to a SQLSTATE.
 func refusal(err error) error {
 	var e *api.Error
 	if !errors.As(err, &e) {

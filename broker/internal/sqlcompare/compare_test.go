@@ -23,7 +23,7 @@ var (
 	record = flag.Bool("record", false, "write the answers of -postgres into testdata")
 )
 
-// TestRecorded asks the statements of testdata, whose answers PostgreSQL 15 gave.
+// TestRecorded compares the statements in testdata with results recorded from PostgreSQL 15.
 func TestRecorded(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt*")
 	if err != nil || len(files) == 0 {
@@ -53,7 +53,7 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-// readFile reads records, of a compressed file where its name says so.
+// readFile reads records, decompressing a .gz file.
 func readFile(t *testing.T, name string) []Record {
 	t.Helper()
 	f, err := os.Open(name)
@@ -74,11 +74,10 @@ func readFile(t *testing.T, name string) []Record {
 	return list
 }
 
-// statements make the random ones of a kind, which is the beginning of its record's name.
+// statements maps the base names of record files to their generators.
 var statements = map[string]func(seed uint64) string{"random": Statement, "windows": WindowStatement, "joins": JoinStatement}
 
-// recorded is the number of random statements with a recorded answer, and the length
-// that a recorded answer may have.
+// The number of random statements to record, and the maximum length of a recorded result.
 const (
 	recorded       = 1500
 	recordedLength = 900
@@ -94,7 +93,7 @@ func compareRecord(t *testing.T, ours engine, r *Record) {
 	}
 }
 
-// rerecord asks PostgreSQL anew and writes the file.
+// rerecord regenerates a record file from PostgreSQL.
 func rerecord(t *testing.T, name string, list []Record) {
 	t.Helper()
 	theirs := openPostgres(t, *dsn)
@@ -136,7 +135,7 @@ func rerecord(t *testing.T, name string, list []Record) {
 	}
 }
 
-// settled sorts the rows of a statement that does not.
+// normalize prepares a result for comparison, and sorts it unless the statement has ORDER BY.
 func settled(sql string, a *Answer) *Answer {
 	for _, word := range []string{"DISTINCT", "GROUP BY", "UNION", "INTERSECT", "EXCEPT"} {
 		a.Merged = a.Merged || strings.Contains(sql, word)
@@ -193,8 +192,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// TestRandom compares random statements with a live PostgreSQL. It prints what differs
-// as short as it can be, with the seed to ask again: -seed N -count-of 1.
+// TestRandom compares random statements with a live PostgreSQL and minimizes each difference.
+// Reproduce one with -seed N -count-of 1.
 func TestRandom(t *testing.T) {
 	if *dsn == "" {
 		t.Skip("needs -postgres: scripts/compare-postgres.sh gives it, in make nightly")
@@ -221,7 +220,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// comparer asks both sides.
+// comparer runs statements on both engines.
 type comparer struct {
 	ours, theirs engine
 	refused      int
@@ -236,8 +235,8 @@ func (c *comparer) ask(sql string) (got, want *Answer) {
 	return got, want
 }
 
-// differs is true for a statement that PostgreSQL answers and that is answered
-// otherwise here, with the SQLSTATE if that is an error.
+// differs reports whether a statement succeeds on PostgreSQL and has another outcome on Alluvium,
+// whose SQLSTATE it returns.
 func (c *comparer) differs(sql string) (code string, ok bool) {
 	got, want := c.ask(sql)
 	if want.Error != "" {

@@ -17,12 +17,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// engine answers statements.
 type engine interface {
 	ask(sql string) *Answer
 }
 
-// here is this engine, over the tables in memory.
+// localEngine runs Alluvium on in-memory tables.
 type here struct {
 	s *session.Session
 	c *testengine.Cluster

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kind groups the types of expressions that can stand for each other.
+// kind is a class of interchangeable expression types.
 type kind string
 
 const (
@@ -30,7 +30,7 @@ type col struct {
 	kind kind
 }
 
-// source is something of FROM with its columns.
+// source is a FROM item with its columns.
 type source struct {
 	sql  string // with its alias
 	cols []col
@@ -46,13 +46,13 @@ var tableCols = map[string][]col{
 // generator makes one random statement.
 type generator struct {
 	r     *rand.Rand
-	cols  []col // in sight
-	names int   // aliases given
-	depth int   // of queries in each other
+	cols  []col // in scope
+	names int   // number of aliases used
+	depth int   // query nesting depth
 }
 
-// Statement returns the random statement of a seed. Its answer does not depend on the
-// order in which rows are read.
+// Statement returns the random statement of a seed. Its result does not depend on the order in
+// which rows are read.
 func Statement(seed uint64) string {
 	g := &generator{r: rand.New(rand.NewPCG(seed, 15))}
 	sql := g.statement()
@@ -84,7 +84,7 @@ func (g *generator) statement() string {
 	return g.rows()
 }
 
-// inner makes part of a statement with columns of its own.
+// inner runs f in a nested scope.
 func (g *generator) inner(f func()) {
 	saved := g.cols
 	g.depth++
@@ -93,7 +93,7 @@ func (g *generator) inner(f func()) {
 	g.cols = saved
 }
 
-// from returns a FROM clause and brings its columns into sight, beside those around.
+// from returns a FROM clause and adds its columns to the scope.
 func (g *generator) from() string {
 	first := g.source()
 	g.cols = append(append([]col{}, first.cols...), g.cols[:len(g.cols):len(g.cols)]...)
@@ -291,7 +291,7 @@ func (g *generator) setOperation() string {
 	return part() + " " + oneOf(g.r, "UNION", "UNION ALL", "INTERSECT", "EXCEPT", "EXCEPT ALL", "INTERSECT ALL") + " " + part()
 }
 
-// common is a statement with a common table expression that is read once or twice.
+// common returns a statement with a common table expression.
 func (g *generator) common() string {
 	q := g.derived()
 	name := q.sql[strings.LastIndex(q.sql, " ")+1:]

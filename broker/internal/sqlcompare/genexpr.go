@@ -29,8 +29,8 @@ func (g *generator) fill(template string, depth int) string {
 	}
 }
 
-// templates are the ways to make an expression of each kind. Whole numbers stay small
-// and divisors are never zero: which row fails first is no one's promise.
+// templates lists the expression patterns of each kind. Integers stay small and divisors are never
+// zero, because it is unspecified which row fails first.
 var templates = map[kind][]string{
 	kInt: {
 		"({int} % 100 + {int} % 100)", "({int} % 100 - {int} % 50)", "({int} % 100 * 3)", "({int} / 7)", "({int} % 5)", "abs({int} % 1000)",
@@ -82,7 +82,7 @@ func (g *generator) leaf(k kind) string {
 	return oneOf(g.r, literals[k]...)
 }
 
-// expr is an expression of a kind; depth bounds what is in it.
+// expr returns an expression of a kind with at most depth levels.
 func (g *generator) expr(k kind, depth int) string {
 	if k == kBool {
 		return g.cond(depth)

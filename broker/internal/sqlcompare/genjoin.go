@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// JoinStatement returns a random SELECT over several tables: joins of all kinds by keys of
-// all types, in FROM and in WHERE, with subqueries that look at the rows around them.
+// JoinStatement returns a random SELECT with inner and outer joins on keys of various types, and
+// with correlated subqueries.
 func JoinStatement(seed uint64) string {
 	g := &generator{r: rand.New(rand.NewPCG(seed, 23))}
 	from, conds := g.joinedTables()
@@ -27,8 +27,7 @@ func JoinStatement(seed uint64) string {
 	return g.joinedGroups(from + where)
 }
 
-// aliased returns a table with a new name, whose columns are brought into sight, and
-// these columns.
+// aliased returns a table with a new alias and its columns, which it adds to the scope.
 func (g *generator) aliased(table string) (sql string, own []col) {
 	name := g.alias("j")
 	for _, c := range tableCols[table] {
@@ -63,7 +62,7 @@ func (g *generator) joinedTables() (from string, conds []string) {
 			from += " " + join + " " + next + " ON " + on
 			continue
 		}
-		// Not a comma, which binds less than the JOINs around it.
+		// A comma would bind more loosely than the surrounding JOINs.
 		from += " CROSS JOIN " + next
 		if g.one(6) {
 			on = "(" + on + " AND " + g.cond(1) + " OR " + on + " AND " + g.cond(1) + ")"
@@ -73,7 +72,7 @@ func (g *generator) joinedTables() (from string, conds []string) {
 	return from, conds
 }
 
-// joinedDerived joins groups of a table by their key.
+// joinedDerived joins an aggregating subquery on its group key.
 func (g *generator) joinedDerived(before []col) string {
 	table, name := g.joinTable(), g.alias("q")
 	own := []col{{name + ".k", kInt}, {name + ".n", kBig}}
@@ -109,7 +108,7 @@ func (g *generator) keyPair(left, right []col) string {
 	return pickKind(g.r, left, kInt) + " = " + pickKind(g.r, right, kInt)
 }
 
-// column is one in sight that can be a key of groups.
+// column returns a column in scope that can be a group key.
 func (g *generator) column() string {
 	for {
 		if c := pickKind(g.r, g.cols, oneOf(g.r, kInt, kInt, kText, kText, kBool, kDate, kNum, kBig)); c != "" {
@@ -133,7 +132,7 @@ func (g *generator) joinCondition() string {
 	return c
 }
 
-// related is a condition with a subquery that names columns around it.
+// correlated returns a predicate with a correlated subquery.
 func (g *generator) related() string {
 	outer := g.cols
 	defer func() { g.cols = outer }()

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// WindowStatement returns a random SELECT with window functions: every function and
-// frame. Where rows tie in the order, only what does not depend on their order is asked.
+// WindowStatement returns a random SELECT with window functions and frames. Its result does not
+// depend on the order of tied rows.
 func WindowStatement(seed uint64) string {
 	g := &generator{r: rand.New(rand.NewPCG(seed, 19))}
 	return g.windows()
@@ -17,7 +17,7 @@ func WindowStatement(seed uint64) string {
 type windowOrder struct {
 	sql    string // with ORDER BY, or empty
 	unique bool   // no two rows tie
-	key    kind   // of a single key; "" for others
+	key    kind   // kind of the only sort key; otherwise ""
 }
 
 // windows is a SELECT of window functions over one table.

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Record is a statement with the answer that PostgreSQL gave.
+// Record is a statement with PostgreSQL's result.
 type Record struct {
 	SQL    string
 	Answer Answer
 }
 
-// fieldEscapes keep rows on a line and values apart.
+// Escaping keeps each row on one line and reserves | as the separator.
 var (
 	escape   = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "|", `\p`)
 	unescape = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\p`, "|")
@@ -38,9 +38,8 @@ func WriteRecord(w io.Writer, r *Record) error {
 	return err
 }
 
-// ReadRecords reads what WriteRecord wrote. Lines that begin with # are comments,
-// which belong to the record after them and are returned as records without an
-// answer whose SQL is the comment.
+// ReadRecords parses the output of WriteRecord. Blank lines and # comments become records for which
+// IsComment is true.
 func ReadRecords(r io.Reader) ([]Record, error) {
 	var out []Record
 	lines := bufio.NewScanner(r)

@@ -2,9 +2,8 @@ package sqlcompare
 
 import "strings"
 
-// Reduce shortens a statement as long as differs holds for it. It leaves out runs of
-// words, long ones first, and tries all of what remains again after each success; a
-// text that is no statement any more is refused by both sides and differs in nothing.
+// Reduce minimizes a statement for which differs is true, by deleting runs of tokens, longest
+// first. Invalid candidates fail on both engines, so they do not differ.
 func Reduce(sql string, differs func(string) bool) string {
 	words := splitWords(sql)
 	for size := len(words) / 2; size > 0; {

@@ -1,8 +1,7 @@
-// Package sqlcompare asks random questions of this engine and of PostgreSQL and
-// compares the answers. A seed makes the tables and statements, so that a
-// difference can be seen again; `go test` compares with answers that PostgreSQL
-// gave before, and with -postgres it asks a live one. The optimizer oracle (Dataset, Syntax) also
-// compares this engine with itself under different sets of optimizer rules.
+// Package sqlcompare implements differential testing against PostgreSQL with seeded random
+// statements. By default, tests compare with recorded results; with -postgres they query a live
+// server. The optimizer oracle (Dataset, Syntax) also compares Alluvium with itself under different
+// sets of optimizer rules.
 package sqlcompare
 
 import (
@@ -13,23 +12,22 @@ import (
 	"strings"
 )
 
-// Null is how answers write NULL.
+// Null represents NULL in results.
 const Null = "∅"
 
-// Answer is what a statement gave: rows in PostgreSQL's text form, or the SQLSTATE
-// of its error.
+// Result is a statement's rows in PostgreSQL's text format, or the SQLSTATE of its error.
 type Answer struct {
 	Rows [][]string
-	// Floats tells which columns are floats, whose last digits may differ.
+	// Floats marks the floating-point columns, which are compared with a tolerance.
 	Floats []bool
-	// Merged tells that equal rows became one: of numbers that are equal and written
-	// otherwise, such as 1.5 and 1.50, any may stand for them.
+	// Merged is true if the statement deduplicates rows, so either of two equal numbers such as 1.5
+	// and 1.50 may appear.
 	Merged bool
 	Error  string
-	Text   string // of the error
+	Text   string // error message
 }
 
-// String prints an answer as it is recorded.
+// String returns one line per row, or the SQLSTATE.
 func (a *Answer) String() string {
 	if a.Error != "" {
 		return "ERROR " + a.Error
@@ -41,13 +39,13 @@ func (a *Answer) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Sort brings the rows into an order of their own, for statements that ask for none.
+// Sort puts the rows in a canonical order, for statements without ORDER BY.
 func (a *Answer) Sort() {
 	slices.SortFunc(a.Rows, slices.Compare[[]string])
 }
 
-// Same reports whether two answers are equal. Two errors are, whatever they say,
-// unless one is of the engine itself: PostgreSQL may find another fault first.
+// Same reports whether two results match. Different errors also match, because PostgreSQL may
+// detect another problem first, unless a is an internal or unsupported-feature error.
 func Same(a, b *Answer) bool {
 	if a.Error != "" || b.Error != "" {
 		return a.Error == b.Error || a.Error != "" && b.Error != "" && a.Error[:2] != "XX" && a.Error != "0A000"
@@ -68,17 +66,17 @@ func (a *Answer) sameRow(x, y []string) bool {
 	return true
 }
 
-// tolerance is the part of a float by which sums may differ.
+// tolerance is the allowed relative error of floats.
 const tolerance = 1e-12
 
-// closeTo reports whether two floats differ by what the order of a sum can do.
+// closeTo reports whether two floats are equal up to summation order.
 func closeTo(x, y string) bool {
 	a, err1 := strconv.ParseFloat(x, 64)
 	b, err2 := strconv.ParseFloat(y, 64)
 	return err1 == nil && err2 == nil && math.Abs(a-b) <= tolerance*max(math.Abs(a), math.Abs(b), 1e-3)
 }
 
-// Difference prints two answers side by side, the first lines of each.
+// Difference formats a statement with the beginning of both results.
 func Difference(sql string, got, want *Answer) string {
 	clip := func(a *Answer) string {
 		s := a.String()

@@ -21,8 +21,8 @@ type Table struct {
 	Rows [][]string
 }
 
-// Tables are the tables that statements ask about. They are small, with many equal
-// values, NULLs and odd texts, and always the same.
+// Tables returns the fixed test tables. They are small and have many duplicates, NULLs and unusual
+// strings.
 func Tables() []Table {
 	r := rand.New(rand.NewPCG(7, 7))
 	t1 := Table{Name: "t1", Cols: []Column{
@@ -106,7 +106,7 @@ func randomText(r *rand.Rand, c Column) string {
 	return oneOf(r, oddTexts...)
 }
 
-// DDL makes the table in PostgreSQL, with its rows.
+// DDL returns SQL that recreates and fills the table in PostgreSQL.
 func (t *Table) DDL() string {
 	return "DROP TABLE IF EXISTS " + t.Name + "; " + strings.Join(t.statements(), "; ") + ";"
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestJoinsOtherwise asks the recorded joins again in ways that must not change an
-// answer: all of them at the broker, with so little memory that operators go on in files,
-// and divided among servers that exchange rows.
+// TestJoinStrategies reruns the recorded joins on the broker, with spilling, and with exchanges
+// between servers.
 func TestJoinsOtherwise(t *testing.T) {
 	list := readFile(t, "testdata/joins.txt.gz")
 	f := func(setting string, servers int, spills bool) {

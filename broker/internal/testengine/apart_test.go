@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestSortedTablesOnServers asks for groups and joins of tables whose segments are sorted by the key, so
-// that servers have all rows of most values and share those at the bounds: the answers are those of one
-// server.
+// TestSortedTablesOnServers groups and joins tables that are sorted by the key, so that only keys
+// at segment boundaries span servers. The results must match those of one server.
 func TestSortedTablesOnServers(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "day", Type: schema.Date}, {ID: 4, Name: "n", Type: schema.Int32}}

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestDerivedKeysOfMissingGroups groups by what follows from two columns, of
-// which a pair that no row has, or that the filter drops, would be an error.
+// TestDerivedKeysOfMissingGroups groups by expressions that would fail for value combinations which
+// are absent or filtered out.
 func TestDerivedKeysOfMissingGroups(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "a", Type: schema.Int32}, {ID: 2, Name: "b", Type: schema.Int32}, {ID: 3, Name: "big", Type: schema.Int64}}

@@ -51,7 +51,7 @@ func putVersions(t *testing.T, c *Cluster, name string, cfg schema.TableConfig, 
 	}
 }
 
-// mixedFields are columns of all that groups, sums and conditions treat apart.
+// mixedFields has a column for each type that grouping, aggregation or filtering treats specially.
 func mixedFields() []schema.Field {
 	return []schema.Field{
 		{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "k", Type: schema.Text}, {ID: 3, Name: "s", Type: schema.Text},
@@ -72,7 +72,7 @@ func oldFields() []schema.Field {
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// mixedRow returns values for fields, which tells how many words there are.
+// mixedRow returns a random row. words is the cardinality of column k.
 func mixedRow(r *rand.Rand, fields []schema.Field, id, words int) []string {
 	var row []string
 	for _, f := range fields {
@@ -234,7 +234,7 @@ func mixedQuery(r *rand.Rand) string {
 	return sql
 }
 
-// rowsQuery asks for the first rows in an order.
+// rowsQuery returns a random top-N query.
 func rowsQuery(r *rand.Rand) string {
 	keys := someOf(r, mixedKeys, 1+r.IntN(3))
 	keys = slices.DeleteFunc(keys, func(k string) bool { return strings.HasPrefix(k, "10 /") })
@@ -256,8 +256,8 @@ func someOrder(r *rand.Rand, n int) []string {
 	return out
 }
 
-// TestDifferentialBySQL compares what leaves make of groups with what the
-// operators above a plain scan make of the same rows.
+// TestDifferentialBySQL compares aggregation pushed into leaves with the same aggregation over a
+// plain scan.
 func TestDifferentialBySQL(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 8) {
 		r := rand.New(rand.NewPCG(seed, 81))

@@ -28,9 +28,8 @@ import (
 
 var _ session.Exchanger = (*runner)(nil)
 
-// Spread divides the segments of all tables among servers, which exchange rows: the real
-// scatter, plans in their binary form, and stages of their own, in one process. What
-// servers do not hold in memory goes to spill.
+// Spread distributes segments over in-process servers, which exercises package scatter, fragment
+// encoding and exchanges. The servers spill to spill.
 func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,7 +39,8 @@ func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 // Exchanged returns how many plans with exchanges were run.
 func (c *Cluster) Exchanged() int64 { return c.exchanged.Load() }
 
-// Exchanging implements session.Exchanger. Hybrid tables are for the tests of scatter.
+// Exchanging implements session.Exchanger. It disables exchanges if there is a hybrid table;
+// package scatter tests those.
 func (r *runner) Exchanging(tables []uint32) int {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
@@ -52,8 +52,8 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return r.c.servers
 }
 
-// Finished implements session.Exchanger. Leaves of this engine always finish their groups, so that
-// exchanges would never be tested.
+// Finished implements session.Exchanger. It returns false although local leaves finalize their
+// groups, because otherwise exchanges would never be tested.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
 
 // ExplainGather implements session.Exchanger.
@@ -67,13 +67,13 @@ func (r *runner) SendsSides(*plan.Leaf, *plan.Leaf) bool { return r.spread() }
 // MakesTables implements rel.Leaves.
 func (r *runner) MakesTables() bool { return false }
 
-// NoteSides implements rel.Leaves. Nobody asks.
+// NoteSides implements rel.Leaves. It does nothing.
 func (r *runner) NoteSides(func(plan.Node, rel.Stats)) {}
 
 // Near implements rel.Leaves.
 func (r *runner) Near(*plan.Leaf) bool { return false }
 
-// spread tells whether several servers read the leaves.
+// spread reports whether leaves run on several servers.
 func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) > 1 }
 
 // RunGather implements rel.Leaves.
@@ -84,7 +84,7 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	})
 }
 
-// getsSides tells that servers send each other what a leaf is joined with.
+// exchangesBuildSides reports whether a leaf receives a build side from other servers.
 func getsSides(l *plan.Leaf) bool {
 	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
 }
@@ -102,7 +102,7 @@ func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	})
 }
 
-// onServers calls f with what runs leaves on servers that have the segments of some.
+// onServers calls f with a scatter runner over temporary servers that hold the leaves' segments.
 func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.LeafRunner) error) error {
 	fleet, changes := r.fleet(leaves)
 	defer fleet.release()
@@ -122,7 +122,7 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.
 	return f(sc.NewRunner(r.opt))
 }
 
-// feed is a controller that tells one state.
+// staticController serves one fixed cluster state.
 type feed struct {
 	api.Controller
 	changes []*pb.Change
@@ -136,7 +136,7 @@ func (f feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEve
 	return ctx.Err()
 }
 
-// fleet has servers by the names of their instances.
+// fleet maps instance IDs to servers.
 type fleet map[string]*node
 
 // node is a server with some of the segments.
@@ -163,7 +163,7 @@ func (f fleet) release() {
 	}
 }
 
-// fleet deals the segments of the tables of leaves out to servers.
+// fleet assigns the segments of the leaves' tables to servers round-robin.
 func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 	f, names := fleet{}, []string{}
 	var changes []*pb.Change
@@ -244,7 +244,7 @@ func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
 	return nil, errors.New("no system tables")
 }
 
-// way sends rows to another server as the network does.
+// openSender returns a sender to a stage. Batches for another server are encoded as on the network.
 func (n *node) way(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	if to.Instance == n.name {
 		return n.stages.Way(ctx, to.Stage, port, n.name)

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestExchangesGiveTheSame asks statements of one server, and of several that exchange rows
-// wherever they can.
+// TestExchangesMatchSingleServer runs each statement on one server and with forced exchanges.
 func TestExchangesGiveTheSame(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "d", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}}, {ID: 4, Name: "n", Type: schema.Int32}}
@@ -81,7 +80,7 @@ func TestExchangesGiveTheSame(t *testing.T) {
 				got, err := run(s, sql)
 				slices.Sort(got)
 				if limit != "0" && sqlerr.Code(err) == sqlerr.OutOfMemory {
-					refused++ // leaves have no files
+					refused++ // leaves cannot spill
 					continue
 				}
 				if err != nil {

@@ -15,7 +15,7 @@ import (
 
 var geoFields = []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "place", Type: schema.Bytea}}
 
-// geoWays makes the tables of values; nil ones are NULL.
+// geoVariants creates the test tables. nil values are NULL.
 func geoWays(t *testing.T, raw bool, resolution int, values [][]byte) *ways {
 	t.Helper()
 	var rows [][]string
@@ -66,8 +66,8 @@ func TestGeoIndexBySQL(t *testing.T) {
 	}
 }
 
-// TestGeoIndexMetamorphic asks random conditions of random places: the index, no
-// index and a consuming segment agree with what the geo package says of each.
+// TestGeoIndexMetamorphic checks random predicates on indexed, unindexed and consuming segments
+// against package geo.
 func TestGeoIndexMetamorphic(t *testing.T) {
 	for seed := range testutil.Scale[uint64](2, 6) {
 		r := rand.New(rand.NewPCG(seed, 9))

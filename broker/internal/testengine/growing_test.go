@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 )
 
-// TestQueriesWhileRowsArrive asks several sessions while the dictionaries of a
-// consuming segment grow: every answer is that of the rows at some moment.
+// TestQueriesWhileRowsArrive queries a consuming segment while its dictionaries grow. Each result
+// must reflect a prefix of the rows.
 func TestQueriesWhileRowsArrive(t *testing.T) {
 	c := New(t)
 	c.exec = exec.New(exec.Config{Workers: 2, ResultCacheTime: -1})
@@ -26,7 +26,7 @@ func TestQueriesWhileRowsArrive(t *testing.T) {
 		return out
 	}
 	c.PutParts(t, "grows", schema.TableConfig{}, fields, rows(0, sealed/2), rows(sealed/2, sealed/2), rows(sealed, batch))
-	// What is asked, and of count(*) rows, ids 0 to count-1, must be true.
+	// Each query returns true for any prefix of the rows, whose ids are 0 to count-1.
 	checks := []string{
 		"SELECT count(*) = count(DISTINCT id) AND count(*) = max(id) + 1 AND count(DISTINCT n) = 100 AND sum(n + 1) = sum(n + 2) - count(*) FROM grows",
 		"SELECT sum(c) = max(m) + 1 FROM (SELECT k, count(*) AS c, max(id) AS m FROM grows GROUP BY k) x",

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 )
 
-// timeOfRow returns a value of a row as segments bound it; ok is false for NULL.
+// timeOfRow parses a time value into the unit of segment time bounds. ok is false for NULL.
 func timeOfRow(t *testing.T, text string, typ schema.Type) (at int64, ok bool) {
 	t.Helper()
 	if text == Null {
@@ -39,8 +39,8 @@ func timeOfRow(t *testing.T, text string, typ schema.Type) (at int64, ok bool) {
 	return at, true
 }
 
-// divide spreads rows over the halves of a hybrid table: each where it belongs, and
-// some into the other half too, where nobody may see them.
+// divide splits rows at a time boundary. It also copies some rows to the wrong side, where queries
+// must ignore them.
 func divide(t *testing.T, r *rand.Rand, rows [][]string, col int, typ schema.Type, at int64) (offline, realtime [][][]string) {
 	t.Helper()
 	offline, realtime = make([][][]string, 1+r.IntN(3)), make([][][]string, 1+r.IntN(3))
@@ -61,9 +61,8 @@ func divide(t *testing.T, r *rand.Rand, rows [][]string, col int, typ schema.Typ
 	return offline, realtime
 }
 
-// TestHybridAnswersAsOneTable asks the same of the same rows in one table and divided
-// over the halves of a hybrid one: at values that rows have, between and beyond them,
-// for time columns of several types with NULLs.
+// TestHybridMatchesSingleTable compares a hybrid table with a plain one, for several nullable time
+// column types and for boundaries on, between and beyond the values.
 func TestHybridAnswersAsOneTable(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 10) {
 		r := rand.New(rand.NewPCG(seed, 12))
@@ -140,8 +139,8 @@ func answerOf(t *testing.T, s *session.Session, sql, table string, i int) string
 	return strings.Join(rows, "\n")
 }
 
-// TestHybridReadsWhatItNeeds looks at plans: a half that the filter excludes is not
-// read, and the boundary is a condition only where it excludes something.
+// TestHybridPruning checks that a plan skips a table that the filter excludes, and adds the
+// boundary predicate only where needed.
 func TestHybridReadsWhatItNeeds(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "at", Type: schema.Int32}, {ID: 2, Name: "x", Type: schema.Int64}}

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// ways holds the same rows as a consuming segment, sealed without indexes, and
-// sealed with them.
+// variants holds the same rows in three tables: consuming, sealed without indexes, and sealed with
+// indexes.
 type ways struct {
 	sessions map[string]*session.Session // by dialect
 }
@@ -79,8 +79,8 @@ func run(s *session.Session, sql string) ([]string, error) {
 	}
 }
 
-// ids checks which ids pass a condition, in every way and both dialects. The
-// indexed table must have used method, unless that is empty.
+// ids checks which ids match a predicate in every variant and dialect. The indexed table must use
+// method, unless it is empty.
 func (w *ways) ids(t *testing.T, where, want, method string) {
 	t.Helper()
 	for dialect, s := range w.sessions {
@@ -105,7 +105,8 @@ func (w *ways) ids(t *testing.T, where, want, method string) {
 	}
 }
 
-// What stands behind CASE WHEN uses dictionaries and indexes, and fails for no row that is not let there.
+// A predicate guarded by CASE WHEN uses dictionaries and indexes, but raises no error for rows that
+// the guard excludes.
 func TestConditionsBehindCase(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "desk", Type: schema.Text}, {ID: 3, Name: "n", Type: schema.Int32},
 		{ID: 4, Name: "word", Type: schema.Text}, {ID: 5, Name: "same", Type: schema.Text}}
@@ -149,7 +150,7 @@ func TestJSONIndexBySQL(t *testing.T) {
 		`{"name":null,"tags":[]}`,
 	}
 	var rows [][]string
-	for i := range 40 { // enough that the index is worth asking
+	for i := range 40 { // enough rows for the index to be chosen
 		for k, d := range docs {
 			if i > 0 && k != 3 {
 				d = fmt.Sprintf(`{"name":"other %d","tags":["t%d"]}`, i, k)
@@ -193,8 +194,8 @@ func TestJSONIndexBySQL(t *testing.T) {
 	}
 }
 
-// TestJSONIndexMetamorphic asks random conditions of random documents: indexes
-// of any options, none, and a consuming segment must agree.
+// TestJSONIndexMetamorphic checks that random predicates on random documents agree across index
+// options, no index and a consuming segment.
 func TestJSONIndexMetamorphic(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "doc", Type: schema.JSON}}
 	options := []schema.JSONIndexConfig{

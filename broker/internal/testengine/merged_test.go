@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// mergeSealed makes one segment of all sealed ones of a table, as tasks do.
+// mergeSealed merges a table's sealed segments into one, as a merge task does.
 func (c *Cluster) mergeSealed(t *testing.T, name string) {
 	t.Helper()
 	c.mu.Lock()
@@ -42,8 +42,8 @@ func (c *Cluster) mergeSealed(t *testing.T, name string) {
 	c.sealed[def.ID] = []segment.Segment{merged}
 }
 
-// TestMergedAnswersAlike asks random questions of segments of several schemas, merges
-// them, and asks again.
+// TestMergePreservesResults runs random queries before and after merging segments with different
+// schemas.
 func TestMergedAnswersAlike(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 8) {
 		r := rand.New(rand.NewPCG(seed, 82))

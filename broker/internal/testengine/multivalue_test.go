@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// only returns the ways of one dialect.
+// only restricts w to one dialect.
 func (w *ways) only(dialect string) *ways {
 	return &ways{sessions: map[string]*session.Session{dialect: w.sessions[dialect]}}
 }
@@ -30,7 +30,7 @@ func TestMultiValueConditionsBySQL(t *testing.T) {
 		{"5", "{blue,blue,green}", "{5,5,6}", "{NaN}"},
 	}
 	rows := first
-	for i := range 600 { // enough that an index is worth asking
+	for i := range 600 { // enough rows for an index to be chosen
 		rows = append(rows, []string{fmt.Sprint(100 + i), fmt.Sprintf("{t%d,u%d}", i%50, i%7), fmt.Sprintf("{%d,%d}", 1000+i%50, 2000+i%7), fmt.Sprintf("{%d}", 100+i%9)})
 	}
 	w := newWays(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
@@ -38,7 +38,7 @@ func TestMultiValueConditionsBySQL(t *testing.T) {
 	for _, c := range []struct{ where, want, method string }{
 		{"'red' = ANY(tags)", "0 1", "by inverted"},
 		{"'nothing' = ANY(tags)", "", ""},
-		{"NOT ('red' = ANY(tags)) AND id < 100", "2 5", ""}, // with a NULL element nobody knows
+		{"NOT ('red' = ANY(tags)) AND id < 100", "2 5", ""}, // a NULL element makes the result unknown
 		{"'red' <> ALL(tags) AND id < 100", "2 5", ""},
 		{"6 = ANY(nums)", "5", "by inverted"},
 		{"6 < ANY(nums) AND id < 100", "1", ""},

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// TestResultCacheBySQL asks again and again, with the setting on and off, over a
-// sealed segment and one that consumes.
+// TestResultCacheBySQL repeats queries over a sealed and a consuming segment, with the result cache
+// on and off.
 func TestResultCacheBySQL(t *testing.T) {
 	c := New(t)
 	fields, cfg, parts := salesTable(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// runner runs the leaves of one query in place.
+// runner runs the leaves of one query in process.
 type runner struct {
 	c   *Cluster
 	opt session.LeafOptions
@@ -73,7 +73,7 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	return r.run(ctx, halves[0], want, func(b *column.Batch) error { return emit(b, true) })
 }
 
-// halves returns what a leaf over a hybrid table runs as, else the leaf.
+// splitHybrid splits a hybrid leaf at the time boundary, and returns other leaves unchanged.
 func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
@@ -122,7 +122,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit f
 	return err
 }
 
-// traceLeaf tells for EXPLAIN ANALYZE how a leaf's filter was applied.
+// traceLeaf records each segment's filter methods for EXPLAIN ANALYZE.
 func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	for i := range st.Segments {
 		s := &st.Segments[i]

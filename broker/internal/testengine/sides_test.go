@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// What servers cannot be sent is joined by the broker, without the client's help.
+// If a build side is too large to broadcast, the join falls back to the broker automatically.
 func TestTooLargeSidesAreJoinedByTheBroker(t *testing.T) {
 	c := New(t)
 	s, err := c.Engine(session.Config{}).Open(session.Options{User: "u", Database: Database})

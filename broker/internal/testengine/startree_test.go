@@ -35,8 +35,8 @@ func salesTable(t *testing.T) ([]schema.Field, schema.TableConfig, [][][]string)
 	return fields, *cfg, parts
 }
 
-// TestStarTreesBySQL asks a table with a star-tree, with the setting on and
-// off, and one without a tree.
+// TestStarTreesBySQL compares a table with a star-tree, enabled and disabled, with a table without
+// one.
 func TestStarTreesBySQL(t *testing.T) {
 	c := New(t)
 	fields, cfg, parts := salesTable(t)
@@ -81,8 +81,8 @@ func TestStarTreesBySQL(t *testing.T) {
 	f(false, `SELECT min(qty) FROM %s WHERE country = 'AT'`)
 }
 
-// TestStarTreesOverTimes groups and filters by truncated times, which are a
-// dimension, with stored truncations beside it and without.
+// TestStarTreesOverTimes groups and filters by truncations of a time dimension, with and without a
+// timestamp index.
 func TestStarTreesOverTimes(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "country", Type: schema.Text}, {ID: 2, Name: "ts", Type: schema.Timestamp}, {ID: 3, Name: "qty", Type: schema.Int64}}
 	var rows [][]string

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// statistics tells the planner of a table as a broker does, roughly: a column has
-// the values of the segment that has the most.
+// statistics approximates the broker's planner statistics. A column's distinct count is the maximum
+// over the segments.
 type statistics []*segment.Metadata
 
 // statistics implements plan.StatisticsOf.

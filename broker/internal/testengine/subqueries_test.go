@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// subqueryTables makes the tables o and i with few different values, NULLs, rows that
-// are there twice and keys that only one of them has.
+// subqueryTables creates tables o and i with duplicates, NULLs and unmatched keys, and the empty
+// table e.
 func subqueryTables(t *testing.T, r *rand.Rand, c *Cluster) {
 	t.Helper()
 	fields := []schema.Field{
@@ -42,21 +42,21 @@ func subqueryTables(t *testing.T, r *rand.Rand, c *Cluster) {
 
 var (
 	subInner = []string{"i", "i", "i", "e", "o"}
-	// subKeys connect a subquery with the row around it.
+	// subKeys lists correlation predicates.
 	subKeys = []string{
 		"i.k = o.k", "i.k = o.k", "i.k = o.k AND i.g = o.g", "o.g = i.g", "i.k + 1 = o.k", "i.u = o.u", "i.k = o.k AND i.x <> o.x", "i.k = o.k AND i.x < o.x",
 		"i.k = o.k AND o.d <= i.d", "i.k = o.k AND i.f", "i.x < o.x", "i.k = o.k AND i.x + o.x > 3", "i.k = o.k AND i.k = o.x", "i.k = o.k AND i.x IN (1, 2)",
 		"i.k = o.k AND i.x = (SELECT max(z.x) FROM i z WHERE z.k = i.k)", "i.k = o.k AND EXISTS (SELECT 1 FROM i z WHERE z.k = i.k AND z.g = o.g)",
 		"i.k = o.k AND 6 / i.x > 1", "i.k IS NOT DISTINCT FROM o.k", "i.x > 1", "true", "i.f AND i.x IS NOT NULL",
 	}
-	// subValues are subqueries as a number; %s is FROM and WHERE.
+	// subValues lists scalar subqueries; %s is FROM and WHERE.
 	subValues = []string{
 		"(SELECT max(i.x) %s)", "(SELECT count(*) %s)", "(SELECT 0.5 * sum(i.d) + count(i.x) %s)", "(SELECT coalesce(sum(i.x), -1) + o.x %s)", "(SELECT avg(i.x) %s)",
 		"(SELECT sum(12 / i.x) %s)", "(SELECT min(i.x) %s LIMIT 1 OFFSET 0)", "(SELECT i.u %s ORDER BY i.u LIMIT 1)", "(SELECT max(i.u) %s HAVING count(*) > 1)",
 		"(SELECT count(DISTINCT i.g) %s)", "(SELECT min(i.u) FILTER (WHERE i.f) %s)", "cardinality(ARRAY(SELECT i.x %s))", "(SELECT i.u %s)", "(SELECT sum(i.x + o.x) %s)",
 		"(SELECT count(*) FROM (SELECT i.g %s GROUP BY i.g) y)",
 	}
-	// subConds are subqueries as a condition.
+	// subConds lists subquery predicates.
 	subConds = []string{
 		"EXISTS (SELECT 1 %s)", "NOT EXISTS (SELECT * %s)", "o.x IN (SELECT i.x %s)", "o.x NOT IN (SELECT i.x %s)", "o.x > ALL (SELECT i.x %s)", "o.x <= ANY (SELECT i.x %s)",
 		"o.x <> ANY (SELECT i.x %s)", "o.x = ALL (SELECT i.x %s)", "o.g IN (SELECT i.g %s GROUP BY i.g HAVING count(*) > 1)", "EXISTS (SELECT i.g %s GROUP BY i.g HAVING sum(i.x) > 2)",
@@ -64,8 +64,8 @@ var (
 	}
 )
 
-// subquery is a random subquery of a list. Those that connect by what may have several
-// rows are an error now and then, which must be one both ways.
+// subquery instantiates a random template. Some subqueries return too many rows, which must fail
+// with and without decorrelation.
 func subquery(r *rand.Rand, of []string) string {
 	from := "FROM " + pick(r, subInner...) + " i"
 	if r.IntN(5) == 0 {
@@ -96,8 +96,7 @@ func subqueryStatement(r *rand.Rand) string {
 	return "SELECT o.id, " + value() + ", " + cond() + from + where
 }
 
-// TestSubqueriesAsJoins compares the answers of correlated subqueries that became joins
-// with those of subqueries that run for each row.
+// TestSubqueriesAsJoins compares decorrelated subqueries with per-row evaluation.
 func TestSubqueriesAsJoins(t *testing.T) {
 	answers, errs, spared := 0, 0, 0
 	for seed := range testutil.Scale[uint64](1, 12) {
@@ -125,7 +124,7 @@ func TestSubqueriesAsJoins(t *testing.T) {
 			answers++
 			switch failed := strings.HasPrefix(want, "error"); {
 			case failed && !strings.HasPrefix(got, "error"):
-				spared++ // other conditions came first
+				spared++ // another predicate removed the failing row
 			case failed:
 				errs++
 			case got != want:
@@ -139,8 +138,8 @@ func TestSubqueriesAsJoins(t *testing.T) {
 	}
 }
 
-// TestErrorsOfSubqueries has errors reported where a row asks for what fails, and nowhere
-// else.
+// TestErrorsOfSubqueries checks that a subquery raises an error only if an outer row needs the
+// failing value.
 func TestErrorsOfSubqueries(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "x", Type: schema.Int64}}

@@ -1,6 +1,5 @@
-// Package testengine gives the tests of the broker's front ends an engine over
-// a few tables in memory: the real catalog, planner and operators, with the
-// leaves run in place. It knows no server and no network.
+// Package testengine provides a session engine over in-memory tables for tests. It uses the real
+// catalog, planner and operators, but runs leaves in process, without a controller or a network.
 package testengine
 
 import (
@@ -31,7 +30,7 @@ import (
 // Database is the name of the database.
 const Database = "alluvium"
 
-// Stuck is the name of a table whose leaves wait for the end of the statement.
+// Stuck is a table whose scans block until the statement is canceled.
 const Stuck = "stuck"
 
 // Cluster is a set of tables. It is safe for concurrent use.
@@ -46,16 +45,16 @@ type Cluster struct {
 	missing []string
 	divided map[string]int64 // time boundaries of hybrid tables
 	stopped atomic.Pointer[string]
-	// smallMessages has leaves that join fail, as if their build sides were too large.
+	// smallMessages makes leaf joins fail with plan.ErrSideTooLarge.
 	smallMessages atomic.Bool
-	servers       int // that exchange rows; 0: none does
+	servers       int // set by Spread; 0 disables exchanges
 	spill         *resource.Spill
 	exchanged     atomic.Int64
 }
 
 var _ catalog.Source = (*Cluster)(nil)
 
-// Missing implements catalog.Source: nobody else has tables.
+// Missing implements catalog.Source. There are no other tenants.
 func (c *Cluster) Missing(context.Context, string) error { return nil }
 
 // New returns a cluster with the tables events (Events), numbers (n from 0 to
@@ -76,7 +75,7 @@ func New(tb testing.TB) *Cluster {
 // Null stands for NULL in the rows given to Put.
 const Null = "\x00"
 
-// Put makes a table, or makes it anew, with rows in PostgreSQL's text form.
+// Put creates or replaces a table, with rows in PostgreSQL's text format.
 func (c *Cluster) Put(tb testing.TB, name string, fields []schema.Field, rows ...[]string) {
 	tb.Helper()
 	c.PutParts(tb, name, schema.TableConfig{}, fields, rows)
@@ -92,8 +91,7 @@ func (c *Cluster) PutParts(tb testing.TB, name string, cfg schema.TableConfig, f
 	c.put(tb, name, schema.Realtime, cfg, fields, parts...)
 }
 
-// PutHybrid makes a hybrid table of two halves with the same columns, as PutParts does
-// each, and a time boundary.
+// PutHybrid is like PutParts for a hybrid table whose time boundary is at.
 func (c *Cluster) PutHybrid(tb testing.TB, name string, cfg schema.TableConfig, fields []schema.Field, at int64, offline, realtime [][][]string) {
 	tb.Helper()
 	c.mu.Lock()
@@ -174,15 +172,15 @@ func fill(seg *mutable.Segment, fields []schema.Field, rows [][]string) error {
 	return seg.Commit(mutable.Commit{})
 }
 
-// Miss makes every later leaf lack segments: an error, or a partial result
-// where that is allowed.
+// Miss reports segments as unavailable to all later leaves, which causes an error or a partial
+// result.
 func (c *Cluster) Miss(segments ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.missing = segments
 }
 
-// Stop makes every later leaf say that its table lacks new rows.
+// Stop makes all later leaves report stopped ingestion.
 func (c *Cluster) Stop(why string) { c.stopped.Store(&why) }
 
 // Engine returns an engine over the cluster. It sets Catalog and NewRunner, and fills in Statistics

@@ -56,7 +56,7 @@ func putTable(t *testing.T, c *Cluster, table data.Table, parts int) {
 	c.tables = append(c.tables, def)
 }
 
-// ask returns an answer in text.
+// query returns a statement's rows as text.
 func ask(s *session.Session, sql string) (out answer.Rows, err error) {
 	stmts, err := s.Parse(sql)
 	if err != nil {
@@ -89,8 +89,8 @@ func ask(s *session.Session, sql string) (out answer.Rows, err error) {
 	}
 }
 
-// TestTPCH compares the answers to the 22 queries with those that DuckDB gave over the
-// same rows, with joins inside of leaves and without, and by servers that exchange rows.
+// TestTPCH compares the 22 queries with DuckDB's results, using leaf joins, broker joins and
+// exchanges.
 func TestTPCH(t *testing.T) {
 	want, err := tpch.Answers()
 	if err != nil {

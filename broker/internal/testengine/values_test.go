@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestValueIndexesByCost looks through an index of many words and paths only
-// where that is less than evaluating the rows that other conditions leave.
+// TestValueIndexesByCost checks that a text or JSON index is scanned only if that is cheaper than
+// evaluating the remaining rows.
 func TestValueIndexesByCost(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "note", Type: schema.Text}, {ID: 3, Name: "doc", Type: schema.JSON}}
 	var rows [][]string

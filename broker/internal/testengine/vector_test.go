@@ -26,7 +26,8 @@ func commas[T any](list []T) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(list), "[]"), " ", ",")
 }
 
-// gives checks that the answer of a statement, or its error, has some text.
+// expect checks that a statement's result or error contains want. The prefix "no " negates the
+// check.
 func (w *ways) gives(t *testing.T, dialect, sql, want string) {
 	t.Helper()
 	rows, err := run(w.sessions[dialect], sql)
@@ -58,7 +59,7 @@ func TestVectorSimilarity(t *testing.T) {
 			w.gives(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in a WHERE clause")
 		}
 	}
-	// The distance is that of the config, also where no index answers.
+	// The configured distance function applies even if the index is disabled.
 	w = vectorWays(t, schema.DistanceCosine, "{1,1}", "{9,0}", "{0,0}")
 	for _, use := range []string{"on", "off"} {
 		w.gives(t, "postgres", "SET vector_index = "+use, "[]")
@@ -96,7 +97,8 @@ func TestOrderByDistance(t *testing.T) {
 	}
 }
 
-// TestOrderByDistanceOfOddRows wants of rows that the index has no place for what they give without it.
+// TestOrderByDistanceOfOddRows checks that rows which cannot be indexed behave as they do without
+// an index.
 func TestOrderByDistanceOfOddRows(t *testing.T) {
 	w := vectorWays(t, schema.DistanceInnerProduct, slices.Concat([]string{Null, "{NaN,0}", "{1}", "{2,0}"}, slices.Repeat([]string{"{1,0}"}, 20))...)
 	for _, table := range wayNames {

@@ -90,33 +90,33 @@ type Config struct {
 
 // Broker is one broker instance.
 type Broker struct {
-	cfg      Config
-	view     *clusterview.View
-	engine   *session.Engine
-	scatter  *scatter.Scatter
-	writer   *write.Writer
-	locks    *locks.Manager
-	pg       *pgwire.Server
-	peers    pgwire.Peers
-	gate     *auth.Gate
-	recorder *audit.Recorder
-	budgets  *resource.Budgets
-	usage    resource.Usage
-	http     http.Handler
-	queries  *httpapi.Handler
-	ctx      context.Context
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
-	started  time.Time
-	news     chan struct{} // triggers an immediate heartbeat
+	cfg          Config
+	view         *clusterview.View
+	engine       *session.Engine
+	scatter      *scatter.Scatter
+	writer       *write.Writer
+	locks        *locks.Manager
+	pg           *pgwire.Server
+	peers        pgwire.Peers
+	gate         *auth.Gate
+	recorder     *audit.Recorder
+	budgets      *resource.Budgets
+	usage        resource.Usage
+	http         http.Handler
+	queries      *httpapi.Handler
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup
+	started      time.Time
+	heartbeatNow chan struct{} // triggers an immediate heartbeat
 
-	brokers atomic.Uint32 // live brokers according to the leader; 0 if unknown
-	latest  *latest
-	quiet   atomic.Int64 // Unix ns until which best-effort catch-ups are skipped
+	brokers          atomic.Uint32 // live brokers according to the leader; 0 if unknown
+	latest           *latestIndexFetcher
+	skipCatchUpUntil atomic.Int64 // Unix ns until which best-effort catch-ups are skipped
 
-	mu       sync.Mutex // guards the fields below
-	contact  error      // result of the last heartbeat
-	draining bool
+	mu           sync.Mutex // guards the fields below
+	heartbeatErr error      // result of the last heartbeat
+	draining     bool
 }
 
 // New returns a broker. Call Start to connect it to the cluster.
@@ -125,8 +125,8 @@ func New(cfg Config) *Broker {
 		cfg.HeartbeatInterval = time.Second
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), news: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
-		contact: errors.New("not yet connected"), latest: newLatest()}
+	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), heartbeatNow: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
+		heartbeatErr: errors.New("not yet connected"), latest: newLatestIndexFetcher()}
 	b.view.WantAnswered(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	if cfg.DisableHedging {
@@ -135,7 +135,7 @@ func New(cfg Config) *Broker {
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.CountBy(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)
-	src := &source{b: b, servers: cfg.Servers, seen: observer{status: cfg.Controller.Status,
+	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
@@ -143,16 +143,16 @@ func New(cfg Config) *Broker {
 	b.budgets = &resource.Budgets{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
-		Writer: &boundedWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
+		Writer: &quotaWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
-		Definer: &definer{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
+		Definer: &ddlApplier{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,
+		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.forwardCancel, CatchUp: b.catchUp,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
-	b.gate = auth.NewGate(b.view, cfg.Secret, b.open)
+	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
 	b.gate.Observe(func(a auth.Attempt) error { return b.recorder.Attempt(a, true) })
 	b.pg = pgwire.New(pgwire.Config{
 		Engine: b.engine, Gate: b.gate, Secret: cfg.Secret, TLS: cfg.TLS, RequireTLS: cfg.RequireTLS, OnlyTLS: cfg.OnlyTLS,
@@ -205,7 +205,7 @@ func loginEnded(why error) error {
 }
 
 // trustsLocalClients reports whether local connections need no password.
-func (b *Broker) open() bool { return b.cfg.Demo && b.view.NoUsers() }
+func (b *Broker) trustsLocalClients() bool { return b.cfg.Demo && b.view.NoUsers() }
 
 // syncedOnly responds with 503 until the cluster state, which includes the users, has arrived.
 func (b *Broker) syncedOnly(next http.Handler) http.Handler {
@@ -227,7 +227,7 @@ func (b *Broker) Gate() *auth.Gate { return b.gate }
 // block.
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
-	safego.Daemon(&b.wg, b.heartbeats)
+	safego.Daemon(&b.wg, b.runHeartbeatLoop)
 	safego.Daemon(&b.wg, b.dropOwnPending)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
@@ -249,7 +249,7 @@ func (b *Broker) Leave() {
 	defer b.mu.Unlock()
 	b.draining = true
 	select {
-	case b.news <- struct{}{}:
+	case b.heartbeatNow <- struct{}{}:
 	default:
 	}
 }
@@ -280,8 +280,8 @@ func (b *Broker) Health() (map[string]string, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := map[string]string{"controller": "ok", "cluster state": "ok"}
-	if b.contact != nil {
-		h["controller"] = b.contact.Error()
+	if b.heartbeatErr != nil {
+		h["controller"] = b.heartbeatErr.Error()
 	}
 	if err := b.recorder.Fault(); err != nil {
 		h["audit trail"] = err.Error()
@@ -302,12 +302,12 @@ func (b *Broker) Health() (map[string]string, bool) {
 
 // runHeartbeatLoop registers the broker and sends heartbeats until Close. Failures are retried with
 // backoff.
-func (b *Broker) heartbeats() {
+func (b *Broker) runHeartbeatLoop() {
 	registered := false
 	for pause := time.Duration(0); ; {
-		err := b.beat(&registered)
+		err := b.sendHeartbeat(&registered)
 		b.mu.Lock()
-		b.contact = err
+		b.heartbeatErr = err
 		b.mu.Unlock()
 		if err == nil {
 			pause = b.cfg.HeartbeatInterval
@@ -316,14 +316,14 @@ func (b *Broker) heartbeats() {
 		}
 		select {
 		case <-time.After(pause):
-		case <-b.news:
+		case <-b.heartbeatNow:
 		case <-b.ctx.Done():
 			return
 		}
 	}
 }
 
-func (b *Broker) beat(registered *bool) error {
+func (b *Broker) sendHeartbeat(registered *bool) error {
 	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
 	defer cancel()
 	if !*registered {

@@ -20,11 +20,11 @@ func brokerNumber(id string) uint32 {
 }
 
 // forwardCancel forwards a cancel request to the brokers that may own the session.
-func (b *Broker) cancelElsewhere(ctx context.Context, r session.CancelRequest) bool {
+func (b *Broker) forwardCancel(ctx context.Context, r session.CancelRequest) bool {
 	if r.PID < 0 {
 		return false // otherwise any client could trigger a broadcast
 	}
-	for _, in := range b.othersOf(r.PID) {
+	for _, in := range b.otherBrokers(r.PID) {
 		if in.PgAddr != "" && b.peers.Cancel(ctx, in.PgAddr, r) {
 			return true
 		}
@@ -33,17 +33,17 @@ func (b *Broker) cancelElsewhere(ctx context.Context, r session.CancelRequest) b
 }
 
 // activityTimeout bounds the wait for the session lists of other brokers.
-const activityTime = time.Second
+const activityTimeout = time.Second
 
 // activities lists the sessions of all brokers that respond. Behind a load balancer, the session
 // that a user wants to terminate may be on any broker.
 func (b *Broker) activities(ctx context.Context) []session.Activity {
-	ctx, cancel := context.WithTimeout(ctx, activityTime)
+	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
 	out := b.engine.Activities()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, in := range b.othersOf(-1) {
+	for _, in := range b.otherBrokers(-1) {
 		if in.PgAddr == "" {
 			continue
 		}
@@ -60,7 +60,7 @@ func (b *Broker) activities(ctx context.Context) []session.Activity {
 
 // otherBrokers returns the other brokers that may own session pid, or all other brokers if pid is
 // negative.
-func (b *Broker) othersOf(pid int32) (out []*pb.Instance) {
+func (b *Broker) otherBrokers(pid int32) (out []*pb.Instance) {
 	for id, in := range b.view.State().Instances {
 		if in.Role == pb.Role_ROLE_BROKER && id != b.cfg.Instance.Id && (pid < 0 || brokerNumber(id) == session.BrokerOf(pid)) {
 			out = append(out, in)
@@ -71,7 +71,7 @@ func (b *Broker) othersOf(pid int32) (out []*pb.Instance) {
 
 // httpOf returns the HTTP addresses of the other brokers that may have a session.
 func (b *Broker) httpOf(pid int32) (out []string) {
-	for _, in := range b.othersOf(pid) {
+	for _, in := range b.otherBrokers(pid) {
 		if in.HttpAddr != "" {
 			out = append(out, in.HttpAddr)
 		}

@@ -13,30 +13,30 @@ import (
 
 const (
 	// catchUpTimeout bounds a best-effort catch-up, after which the statement uses the local state.
-	catchUpTime = 250 * time.Millisecond
+	catchUpTimeout = 250 * time.Millisecond
 	// strictCatchUpTimeout bounds a catch-up that the statement requires.
-	mustCatchUpTime = 5 * time.Second
+	strictCatchUpTimeout = 5 * time.Second
 	// writeCatchUpTimeout bounds the catch-up before a write. Like a commit, it outlasts a leader
 	// election.
-	writeCatchUpTime = 15 * time.Second
+	writeCatchUpTimeout = 15 * time.Second
 	// catchUpBackoff is how long best-effort catch-ups are skipped after one has failed.
-	quietTime = 2 * time.Second
+	catchUpBackoff = 2 * time.Second
 )
 
 // catchUp implements session.Config.CatchUp.
 func (b *Broker) catchUp(mode session.CatchUpMode) error {
-	limit, must := mustCatchUpTime, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
+	limit, must := strictCatchUpTimeout, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
 	if mode == session.CatchUpBeforeWrite {
-		if b.alone() && b.view.Stale() == 0 {
+		if b.isOnlyBroker() && b.view.Stale() == 0 {
 			return nil
 		}
-		limit = writeCatchUpTime
+		limit = writeCatchUpTimeout
 	}
 	if !must {
-		if time.Now().UnixNano() < b.quiet.Load() || mode == session.CatchUpWrites && b.alone() {
+		if time.Now().UnixNano() < b.skipCatchUpUntil.Load() || mode == session.CatchUpWrites && b.isOnlyBroker() {
 			return nil
 		}
-		limit = catchUpTime
+		limit = catchUpTimeout
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
@@ -56,13 +56,13 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 		return sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
 			WithHint("Use SET read_consistency = latest to read the most recent state known to this broker.")
 	}
-	b.quiet.Store(time.Now().Add(quietTime).UnixNano())
+	b.skipCatchUpUntil.Store(time.Now().Add(catchUpBackoff).UnixNano())
 	return nil
 }
 
 // closeTime waits until this broker knows every commit that will ever have a timestamp up to micros.
 func (b *Broker) closeTime(ctx context.Context, micros int64) error {
-	wait, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	wait, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
 	if err == nil {
@@ -77,7 +77,7 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 
 // awaitIndex waits until this broker's state includes a log index.
 func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	ctx, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()
 	_, err := b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
 	return err
@@ -85,7 +85,7 @@ func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
 
 // isOnlyBroker reports whether the cluster has no other broker, so that all SQL commits originate
 // here.
-func (b *Broker) alone() bool {
+func (b *Broker) isOnlyBroker() bool {
 	for id, in := range b.view.State().Instances {
 		if in.Role == pb.Role_ROLE_BROKER && id != b.cfg.Instance.Id {
 			return false

@@ -14,11 +14,11 @@ import (
 )
 
 // laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
-type laggingWatch struct{ script }
+type laggingWatch struct{ scriptedController }
 
 func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true})
-	time.Sleep(catchUpTime / 2)
+	time.Sleep(catchUpTimeout / 2)
 	f(&pb.WatchEvent{Index: 7, ClusterId: "c"})
 	<-ctx.Done()
 	return ctx.Err()
@@ -43,7 +43,7 @@ func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 }
 
 // unreachable is a controller that does not respond.
-type unreachable struct{ script }
+type unreachable struct{ scriptedController }
 
 func (unreachable) Watch(context.Context, *pb.WatchRequest, func(*pb.WatchEvent) error) error {
 	return api.ErrUnavailable

@@ -19,23 +19,25 @@ const missingWait = time.Second
 
 // latestIndexFetcher fetches the controllers' latest log index. Concurrent callers share a request,
 // but only one that started after they arrived, so the index is never older than the call.
-type latest struct {
-	turn  chan struct{} // cancelable mutex that guards the fields below
+type latestIndexFetcher struct {
+	lock  chan struct{} // cancelable mutex that guards the fields below
 	began time.Time     // start of the last request
 	index uint64        // 0 if the request failed
 }
 
-func newLatest() *latest { return &latest{turn: make(chan struct{}, 1)} }
+func newLatestIndexFetcher() *latestIndexFetcher {
+	return &latestIndexFetcher{lock: make(chan struct{}, 1)}
+}
 
 // get returns the latest index, or 0 if no controller responds before ctx is done.
-func (l *latest) get(ctx context.Context, c api.Controller) uint64 {
+func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	came := time.Now()
 	select {
-	case l.turn <- struct{}{}:
+	case l.lock <- struct{}{}:
 	case <-ctx.Done(): // the request in flight may have a later deadline
 		return 0
 	}
-	defer func() { <-l.turn }()
+	defer func() { <-l.lock }()
 	if l.began.After(came) {
 		return l.index
 	}
@@ -64,14 +66,14 @@ func (s *source) Missing(ctx context.Context, name string) error {
 	raw, typ := schema.SplitTableName(name)
 	for _, t := range st.Elsewhere {
 		if strings.EqualFold(t.Name, raw) && (typ == "" || string(typ) == t.Type) {
-			return answeredElsewhere(st, t)
+			return wrongTenantError(st, t)
 		}
 	}
 	return nil
 }
 
 // wrongTenantError returns the error for a query on a table of another broker tenant.
-func answeredElsewhere(st *clusterview.State, t *pb.Table) error {
+func wrongTenantError(st *clusterview.State, t *pb.Table) error {
 	tenant := api.BrokerTenant(t)
 	var who []string
 	for _, in := range st.Instances {

@@ -16,13 +16,13 @@ import (
 )
 
 // scriptedController delivers a new table shortly after its creation.
-type script struct{ api.Controller }
+type scriptedController struct{ api.Controller }
 
 func tableNamed(id uint32, name string) *pb.Table {
 	return &pb.Table{Id: id, Name: name, Type: "REALTIME", ConfigJson: []byte(`{"tenants":{"broker":"x"}}`)}
 }
 
-func (script) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
+func (scriptedController) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true, Changes: []*pb.Change{
 		{Hidden: true, Entity: &pb.Change_Table{Table: api.TableElsewhere(tableNamed(1, "theirs"))}},
 		{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "Broker_2", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}, PgAddr: "b2:5433", HttpAddr: "b2:8099"}}},
@@ -35,49 +35,49 @@ func (script) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEve
 	return ctx.Err()
 }
 
-func (script) LatestIndex(context.Context) (uint64, error) { return 7, nil }
+func (scriptedController) LatestIndex(context.Context) (uint64, error) { return 7, nil }
 
 // cancelingController cancels the caller's context before it responds.
-type leaver struct {
+type cancelingController struct {
 	api.Controller
 	leave context.CancelFunc
 }
 
-func (l leaver) LatestIndex(ctx context.Context) (uint64, error) {
+func (l cancelingController) LatestIndex(ctx context.Context) (uint64, error) {
 	l.leave()
 	return 0, ctx.Err()
 }
 
 // A canceled request must not be shared with the callers that wait for it.
-func TestLatestOfOneWhoLeft(t *testing.T) {
-	l := newLatest()
+func TestCanceledIndexRequestIsNotShared(t *testing.T) {
+	l := newLatestIndexFetcher()
 	came := time.Now()
 	ctx, cancel := context.WithCancel(t.Context())
-	l.get(ctx, leaver{leave: cancel})
+	l.get(ctx, cancelingController{leave: cancel})
 	if l.began.After(came) {
 		t.Error("the question counts as answered")
 	}
 }
 
 // silentController never responds.
-type silent struct{ api.Controller }
+type silentController struct{ api.Controller }
 
-func (silent) LatestIndex(ctx context.Context) (uint64, error) {
+func (silentController) LatestIndex(ctx context.Context) (uint64, error) {
 	<-ctx.Done()
 	return 0, ctx.Err()
 }
 
 // A caller's own deadline applies while another caller's request is in flight.
-func TestLatestWithLittleTime(t *testing.T) {
+func TestLatestIndexHonorsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLatest()
+		l := newLatestIndexFetcher()
 		patient, cancel := context.WithCancel(t.Context())
-		go l.get(patient, silent{})
+		go l.get(patient, silentController{})
 		synctest.Wait()
-		ctx, stop := context.WithTimeout(t.Context(), catchUpTime)
+		ctx, stop := context.WithTimeout(t.Context(), catchUpTimeout)
 		defer stop()
 		start := time.Now()
-		if index := l.get(ctx, silent{}); index != 0 || time.Since(start) > catchUpTime {
+		if index := l.get(ctx, silentController{}); index != 0 || time.Since(start) > catchUpTimeout {
 			t.Errorf("index %d after %v", index, time.Since(start))
 		}
 		cancel()
@@ -89,10 +89,10 @@ func TestLatestWithLittleTime(t *testing.T) {
 // brokers.
 func TestMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: script{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: scriptedController{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		defer b.scatter.Close()
 		ctx, cancel := context.WithCancel(t.Context())
-		go b.view.Run(ctx, script{})
+		go b.view.Run(ctx, scriptedController{})
 		synctest.Wait()
 		src := &source{b: b}
 		if err := src.Missing(ctx, "late"); err != nil || b.view.State().TableByName("late") == nil {

@@ -38,7 +38,7 @@ type role struct {
 }
 
 // roleSet holds the roles and privileges of one snapshot.
-type people struct {
+type roleSet struct {
 	model *access.Model
 	roles []role // user-defined roles sorted by name, then predefined roles
 	oids  map[string]uint32
@@ -48,8 +48,8 @@ type people struct {
 	admin string
 }
 
-func (c *Catalog) newPeople(users []*pb.User, objects []*pb.SQLObject) *people {
-	p := &people{oids: map[string]uint32{}, names: map[uint32]string{oidDatabaseOwner: databaseOwner}}
+func (c *Catalog) newRoleSet(users []*pb.User, objects []*pb.SQLObject) *roleSet {
+	p := &roleSet{oids: map[string]uint32{}, names: map[uint32]string{oidDatabaseOwner: databaseOwner}}
 	p.model = access.New(slices.Values(users), slices.Values(objects), c.model.Load())
 	c.model.Store(p.model)
 	users = p.model.Roles()
@@ -71,36 +71,36 @@ func (c *Catalog) newPeople(users []*pb.User, objects []*pb.SQLObject) *people {
 	return p
 }
 
-func (c *Catalog) roles() []role { return c.snapshot().people().roles }
+func (c *Catalog) roles() []role { return c.snapshot().roleSet().roles }
 
 // roleOID returns the OID of a role, or 0 for PUBLIC or an unknown name.
-func (s *snapshot) roleOID(name string) uint32 { return s.people().oids[name] }
+func (s *snapshot) roleOID(name string) uint32 { return s.roleSet().oids[name] }
 
 // RoleName returns the name of a role.
 func (c *Catalog) RoleName(oid uint32) (string, bool) {
-	name, ok := c.snapshot().people().names[oid]
+	name, ok := c.snapshot().roleSet().names[oid]
 	return name, ok
 }
 
 // LookupRole finds the object id of a role.
 func (c *Catalog) LookupRole(name string) (oid uint32, ok bool) {
-	oid, ok = c.snapshot().people().oids[name]
+	oid, ok = c.snapshot().roleSet().oids[name]
 	return oid, ok
 }
 
 // Access returns the roles, privileges and policies of the current snapshot.
-func (c *Catalog) Access() *access.Model { return c.snapshot().people().model }
+func (c *Catalog) Access() *access.Model { return c.snapshot().roleSet().model }
 
 // protected returns e as a privilege target. ok is false if e is nil or temporary.
 func (e *entry) protected() (o access.Object, ok bool) {
-	if e == nil || e.temp != nil || e.space == tempSpace {
+	if e == nil || e.temp != nil || e.namespace == tempSpace {
 		return o, false
 	}
-	o = access.Object{Kind: access.Table, ID: ObjectID(e.oid), Name: e.name, Schema: e.space}
+	o = access.Object{Kind: access.Table, ID: ObjectID(e.oid), Name: e.name, Schema: e.namespace}
 	if e.seq != nil {
 		o.Kind = access.Sequence
 	}
-	if e.stored() {
+	if e.isTable() {
 		o.Tenant = cmp.Or(e.table.Config.ServerTenant, schema.DefaultTenant)
 	}
 	return o, true
@@ -114,10 +114,10 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 		return e.protected()
 	}
 	if o := s.objects[ObjectID(oid)]; o != nil && o.Kind == KindFunction {
-		return access.Object{Kind: access.Function, ID: o.Id, Name: o.name, Schema: o.space}, true
+		return access.Object{Kind: access.Function, ID: o.Id, Name: o.name, Schema: o.namespace}, true
 	}
-	if name, ok := s.spaceName(oid); ok && name != tempSpace && c.virtual[name] == nil {
-		return s.people().model.Schema(name), true
+	if name, ok := s.namespaceName(oid); ok && name != tempSpace && c.virtual[name] == nil {
+		return s.roleSet().model.Schema(name), true
 	}
 	return access.Object{}, false
 }
@@ -165,7 +165,7 @@ func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation
 
 // pinotQuery returns the query of a table that is a materialized view of Pinot, "" for any other relation.
 func (e *entry) pinotQuery() string {
-	if e == nil || !e.stored() {
+	if e == nil || !e.isTable() {
 		return ""
 	}
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
@@ -218,7 +218,7 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 	if err != nil {
 		return nil, err
 	}
-	rule.What, rule.Reads, rule.Catalog = PolicyTitle(p), p.Reads, &definedCatalog{c, o.Refs}
+	rule.What, rule.Reads, rule.Catalog = PolicyTitle(p), p.Reads, &boundCatalog{c, o.Refs}
 	o.rules.Store(text, rule)
 	return rule, nil
 }
@@ -259,7 +259,7 @@ func (c *Catalog) ProtectedIn(space string, kind access.Kind) (out []access.Obje
 
 // builtinPrivileges lists PUBLIC's privileges on built-in objects, by the object kind of
 // has_*_privilege.
-var ofTheSystem = map[string]access.Privileges{
+var builtinPrivileges = map[string]access.Privileges{
 	"table": access.Select, "any_column": access.Select, "column": access.Select, "function": access.Execute,
 	"schema": access.Usage, "type": access.Usage, "language": access.Usage,
 }
@@ -273,7 +273,7 @@ func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeQuestion) (allowe
 	}
 	if !protected {
 		own := c.snapshot().byOID[q.Object] != nil // a temporary table
-		return rights.Superuser() || own || !q.Option && ofTheSystem[q.Kind].Has(want), true
+		return rights.Superuser() || own || !q.Option && builtinPrivileges[q.Kind].Has(want), true
 	}
 	columns := []uint32{0}
 	if e := c.snapshot().byOID[q.Object]; e != nil && strings.HasSuffix(q.Kind, "column") {

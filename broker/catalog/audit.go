@@ -32,7 +32,7 @@ func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func
 		if err := ctx.Session.ReadsAudit(); err != nil {
 			return nil, err
 		}
-		t := &trail{ctx: ctx, src: c.src, def: d.only(need), bounds: auditBounds(d, filter)}
+		t := &auditReader{ctx: ctx, src: c.src, def: d.only(need), bounds: auditBounds(d, filter)}
 		return t.next, nil
 	}
 }
@@ -77,7 +77,7 @@ func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int6
 }
 
 // auditReader reads the audit log backward.
-type trail struct {
+type auditReader struct {
 	ctx    context.Context
 	src    Source
 	def    *relDef
@@ -86,7 +86,7 @@ type trail struct {
 	lines  [][]byte         // decoded but not yet returned, newest last
 }
 
-func (t *trail) next() (*column.Batch, error) {
+func (t *auditReader) next() (*column.Batch, error) {
 	r := newRowset(t.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
 		"statement", "parameters", "tables", "rows", "snapshot", "commit", "answer_hash", "code", "detail", "duration_ms", "count", "hash", "line")
 	for r.batch.N < auditBatch {
@@ -112,7 +112,7 @@ func (t *trail) next() (*column.Batch, error) {
 }
 
 // open decodes the next block. It returns false at the end.
-func (t *trail) open() (more bool, err error) {
+func (t *auditReader) open() (more bool, err error) {
 	if len(t.blocks) == 0 && t.bounds.To >= t.bounds.From {
 		if t.blocks, err = t.src.Audit(t.ctx, t.bounds); err != nil {
 			return false, err

@@ -56,7 +56,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	key := d.schema + "." + d.name
 	if live := liveRelations[key]; live != nil {
 		rights := rightsOf(ctx)
-		if d.schema != "system" || forEverybody[d.name] || rights == nil || rights.Can(access.Administer) {
+		if d.schema != "system" || publicSystemTables[d.name] || rights == nil || rights.Can(access.Administer) {
 			return live(c, ctx, d)
 		}
 		if err := mayScan(rights, d); err != nil {
@@ -66,7 +66,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.shownRows(rights, d, rows), nil
+		return c.visibleRows(rights, d, rows), nil
 	}
 	build := tableRelations[key]
 	if build == nil {
@@ -85,7 +85,7 @@ func (c *Catalog) snapshot() *snapshot {
 	objects, temps := c.src.Objects()
 	s := newSnapshot(tables, version, objects, temps)
 	users := c.src.Users()
-	s.people = sync.OnceValue(func() *people { return c.newPeople(users, objects) })
+	s.roleSet = sync.OnceValue(func() *roleSet { return c.newRoleSet(users, objects) })
 	c.current.Store(s)
 	return s
 }
@@ -99,7 +99,7 @@ func (c *Catalog) Version() uint64 {
 // Relation implements plan.Catalog. An unqualified name is looked up in pg_catalog, pg_temp and
 // public. Use In for another search path.
 func (c *Catalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	return c.along(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
+	return c.resolveOnPath(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
 }
 
 // In returns the catalog for a search path.
@@ -112,10 +112,10 @@ type pathCatalog struct {
 
 // Relation implements plan.Catalog.
 func (p *pathCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	return p.along(ctx, p.path, schemaName, name, quoted)
+	return p.resolveOnPath(ctx, p.path, schemaName, name, quoted)
 }
 
-func (c *Catalog) along(ctx context.Context, path []string, schemaName, name string, quoted bool) (*plan.Relation, error) {
+func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	in := strings.ToLower(schemaName)
 	spaces := []string{in}
 	if in == "" {
@@ -125,9 +125,9 @@ func (c *Catalog) along(ctx context.Context, path []string, schemaName, name str
 	if v := c.virtual[in][foldName(name, quoted)]; v != nil {
 		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].rowType}, nil
 	}
-	r, err := c.stored(spaces, name, quoted)
+	r, err := c.findUserRelation(spaces, name, quoted)
 	if r != nil || err != nil {
-		return c.located(r, schemaName), err
+		return c.withSchema(r, schemaName), err
 	}
 	if schemaName != "" && c.virtual[in] != nil {
 		return nil, nil
@@ -136,23 +136,23 @@ func (c *Catalog) along(ctx context.Context, path []string, schemaName, name str
 	if err := c.src.Missing(ctx, schema.JoinSchema(schemaName, name)); err != nil {
 		return nil, err
 	}
-	r, err = c.stored(spaces, name, quoted)
-	return c.located(r, schemaName), err
+	r, err = c.findUserRelation(spaces, name, quoted)
+	return c.withSchema(r, schemaName), err
 }
 
 // withSchema records in r the schema in which an unqualified name was found.
-func (c *Catalog) located(r *plan.Relation, schemaName string) *plan.Relation {
+func (c *Catalog) withSchema(r *plan.Relation, schemaName string) *plan.Relation {
 	if r == nil || schemaName != "" {
 		return r
 	}
-	if e := c.snapshot().byOID[r.OID]; e != nil && e.space != schema.PublicSchema {
-		r.Schema = e.space
+	if e := c.snapshot().byOID[r.OID]; e != nil && e.namespace != schema.PublicSchema {
+		r.Schema = e.namespace
 	}
 	return r
 }
 
 // findUserRelation returns the relation from the first of the schemas that contains name.
-func (c *Catalog) stored(spaces []string, name string, quoted bool) (*plan.Relation, error) {
+func (c *Catalog) findUserRelation(spaces []string, name string, quoted bool) (*plan.Relation, error) {
 	s := c.snapshot()
 	for _, space := range spaces {
 		e, r := s.find(schema.JoinSchema(space, name), quoted)
@@ -191,7 +191,7 @@ func foldName(name string, quoted bool) string {
 func (c *Catalog) RelationNames() []string {
 	var out []string
 	for _, e := range c.snapshot().entries {
-		out = append(out, e.shown())
+		out = append(out, e.displayName())
 	}
 	for name := range c.virtual["system"] {
 		out = append(out, "system."+name)

@@ -74,7 +74,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 }
 
 // objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
-func (c *Catalog) named(kind string) ([]*pb.SQLObject, map[uint32]string) {
+func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string) {
 	objects, _ := c.src.Objects()
 	tables, _ := c.src.Tables()
 	names := map[uint32]string{}
@@ -88,7 +88,7 @@ func (c *Catalog) named(kind string) ([]*pb.SQLObject, map[uint32]string) {
 
 func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
-	objects, names := c.named(KindTag)
+	objects, names := c.objectsOfKind(KindTag)
 	for _, o := range objects {
 		t, err := ParseTag(o)
 		if err != nil {
@@ -118,7 +118,7 @@ func erasedBy(commits []uint64) any {
 
 func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
-	objects, names := c.named(KindHold)
+	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
 		_, h := api.Names(o)
 		if h == nil {

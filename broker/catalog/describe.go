@@ -22,7 +22,7 @@ var tableKinds = map[string]string{"r": "table", "v": "view", "m": "materialized
 func (c *Catalog) TableSummaries() (out []TableSummary) {
 	for _, e := range c.snapshot().entries {
 		if kind, ok := tableKinds[e.kind()]; ok {
-			out = append(out, TableSummary{OID: e.oid, Schema: e.space, Name: e.name, Kind: kind})
+			out = append(out, TableSummary{OID: e.oid, Schema: e.namespace, Name: e.name, Kind: kind})
 		}
 	}
 	return out
@@ -80,7 +80,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	for i := range e.table.Schema.Fields {
 		elements = append(elements, columnSQL(e, &e.table.Schema.Fields[i]))
 	}
-	for _, k := range s.keyed(e) {
+	for _, k := range s.allKeyConstraints(e) {
 		text := k.text(nil)
 		if k.kind == "p" {
 			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
@@ -95,7 +95,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	if e.temp != nil {
 		b.WriteString("CREATE TEMPORARY TABLE " + fn.QuoteIdent(e.name))
 	} else {
-		b.WriteString("CREATE TABLE " + visibleName(e.space, e.name, nil))
+		b.WriteString("CREATE TABLE " + visibleName(e.namespace, e.name, nil))
 	}
 	b.WriteString(parenthesizedLines(elements))
 	if options, _ := e.options().([]string); len(options) > 0 {
@@ -108,7 +108,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	}
 	b.WriteString(";")
 	for _, x := range e.indexes {
-		if x.made != nil || x.special != nil {
+		if x.def != nil || x.exprIndex != nil {
 			b.WriteString("\n" + x.definition(e) + ";")
 		}
 	}

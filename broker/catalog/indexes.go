@@ -13,15 +13,15 @@ import (
 // index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.
 // Unnamed indexes in the table config are not shown.
 type index struct {
-	oid     uint32
-	name    string
-	method  string
-	columns []int16             // attribute numbers; 0 for an expression
-	include []int16             // attribute numbers of the INCLUDE columns
-	special *schema.UniqueIndex // set for an expression or partial index
-	primary bool
-	unique  bool       // UNIQUE constraint or CREATE UNIQUE INDEX
-	made    *ddl.Index // from CREATE INDEX; nil for a constraint's index
+	oid       uint32
+	name      string
+	method    string
+	columns   []int16             // attribute numbers; 0 for an expression
+	include   []int16             // attribute numbers of the INCLUDE columns
+	exprIndex *schema.UniqueIndex // set for an expression or partial index
+	primary   bool
+	unique    bool       // UNIQUE constraint or CREATE UNIQUE INDEX
+	def       *ddl.Index // from CREATE INDEX; nil for a constraint's index
 }
 
 // accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
@@ -45,7 +45,7 @@ func methodOID(name string) uint32 {
 // addIndexes attaches indexes to their tables. s.byOID must be populated.
 func (s *snapshot) addIndexes() {
 	for _, e := range s.entries {
-		if e.keyed() {
+		if e.hasPrimaryKey() {
 			e.indexes = []*index{{oid: e.indexOID(), name: indexName(e), method: "hash", columns: e.keyColumns(), primary: true}}
 		}
 		for _, x := range e.uniqueIndexes() {
@@ -62,11 +62,11 @@ func (s *snapshot) addIndexes() {
 		if e == nil || json.Unmarshal(o.SQLObject.Definition, def) != nil {
 			continue
 		}
-		x := &index{oid: tableOID(o.Id), name: o.name, method: strings.ToLower(def.Method), made: def, unique: def.Unique}
+		x := &index{oid: tableOID(o.Id), name: o.name, method: strings.ToLower(def.Method), def: def, unique: def.Unique}
 		for _, i := range def.Fields(e.table.Schema) {
 			x.columns = append(x.columns, int16(i+1))
 		}
-		x.takeSpecial(e.table.Schema)
+		x.resolveExpressions(e.table.Schema)
 		for _, id := range def.Include {
 			if at := e.table.Schema.IndexID(id); at >= 0 {
 				x.include = append(x.include, int16(at+1))
@@ -83,19 +83,19 @@ func (s *snapshot) addIndexes() {
 }
 
 // resolveExpressions sets the key parts and predicate of an expression or partial index.
-func (x *index) takeSpecial(s *schema.Schema) {
+func (x *index) resolveExpressions(s *schema.Schema) {
 	if x.unique {
 		if at := slices.IndexFunc(s.UniqueIndexes, func(u schema.UniqueIndex) bool { return u.Name == x.name }); at >= 0 {
-			x.special = &s.UniqueIndexes[at]
+			x.exprIndex = &s.UniqueIndexes[at]
 		}
 	} else {
-		x.special = x.made.Special(s, x.name)
+		x.exprIndex = x.def.Special(s, x.name)
 	}
-	if x.special == nil {
+	if x.exprIndex == nil {
 		return
 	}
 	x.columns = nil
-	for _, part := range x.special.Parts {
+	for _, part := range x.exprIndex.Parts {
 		column := slices.IndexFunc(s.Fields, func(f schema.Field) bool { return part == ddl.Quote(f.Name) })
 		x.columns = append(x.columns, int16(column+1))
 	}
@@ -103,10 +103,10 @@ func (x *index) takeSpecial(s *schema.Schema) {
 
 // predicate returns the predicate of a partial index, or nil.
 func (x *index) predicate() any {
-	if x.special == nil || x.special.Where == "" {
+	if x.exprIndex == nil || x.exprIndex.Where == "" {
 		return nil
 	}
-	return "(" + x.special.Where + ")"
+	return "(" + x.exprIndex.Where + ")"
 }
 
 // expressions returns pg_index.indexprs, which is nil if all key parts are columns.
@@ -114,7 +114,7 @@ func (x *index) expressions() any {
 	var list []string
 	for i, n := range x.columns {
 		if n == 0 {
-			list = append(list, x.special.Parts[i])
+			list = append(list, x.exprIndex.Parts[i])
 		}
 	}
 	if list == nil {
@@ -146,7 +146,7 @@ func (x *index) parts(e *entry) []string {
 	for i, n := range x.columns {
 		if n > 0 {
 			out[i] = fn.QuoteIdent(e.table.Schema.Fields[n-1].Name)
-		} else if out[i] = x.special.Parts[i]; !strings.HasSuffix(out[i], ")") || strings.HasPrefix(out[i], "(") {
+		} else if out[i] = x.exprIndex.Parts[i]; !strings.HasSuffix(out[i], ")") || strings.HasPrefix(out[i], "(") {
 			out[i] = "(" + out[i] + ")"
 		}
 	}
@@ -155,10 +155,10 @@ func (x *index) parts(e *entry) []string {
 
 // option returns the suffix of key part i, such as " DESC".
 func (x *index) option(i int) string {
-	if x.made == nil || i >= len(x.made.Options) {
+	if x.def == nil || i >= len(x.def.Options) {
 		return ""
 	}
-	return x.made.Options[i]
+	return x.def.Options[i]
 }
 
 // order is a part's entry in pg_index.indoption: 1 for DESC, 2 for NULLS FIRST.
@@ -180,7 +180,7 @@ func (x *index) definition(e *entry) string {
 	if x.primary || x.unique {
 		unique = "UNIQUE "
 	}
-	text := "CREATE " + unique + "INDEX " + fn.QuoteIdent(x.name) + " ON " + visibleName(e.space, e.name, nil) +
+	text := "CREATE " + unique + "INDEX " + fn.QuoteIdent(x.name) + " ON " + visibleName(e.namespace, e.name, nil) +
 		" USING " + x.method + " ("
 	for i, part := range x.parts(e) {
 		if i > 0 {
@@ -195,8 +195,8 @@ func (x *index) definition(e *entry) string {
 	if x.include != nil {
 		text += ")"
 	}
-	if x.made != nil && len(x.made.With) > 0 {
-		text += " WITH (" + strings.Join(x.made.With, ", ") + ")"
+	if x.def != nil && len(x.def.With) > 0 {
+		text += " WITH (" + strings.Join(x.def.With, ", ") + ")"
 	}
 	if where := x.predicate(); where != nil {
 		text += " WHERE " + where.(string)
@@ -223,13 +223,13 @@ func (e *entry) options() any {
 	if e.view != nil {
 		return listOrNull(e.view.viewOptions())
 	}
-	if !e.stored() {
+	if !e.isTable() {
 		return nil
 	}
 	var made []*ddl.Index
 	for _, x := range e.indexes {
-		if x.made != nil {
-			made = append(made, x.made)
+		if x.def != nil {
+			made = append(made, x.def)
 		}
 	}
 	return listOrNull(ddl.Shown(e.table, made))
@@ -238,13 +238,13 @@ func (e *entry) options() any {
 // indexNamed looks up an index by schema and name.
 func (s *snapshot) indexNamed(space, name string) *index {
 	for _, o := range s.objects {
-		if o.Kind == KindIndex && o.name == name && o.space == space {
+		if o.Kind == KindIndex && o.name == name && o.namespace == space {
 			_, x := s.indexOf(tableOID(o.Id))
 			return x
 		}
 	}
 	if table, ok := strings.CutSuffix(name, "_pkey"); ok {
-		if e := s.exact[schema.JoinSchema(space, table)]; e != nil && e.keyed() {
+		if e := s.exact[schema.JoinSchema(space, table)]; e != nil && e.hasPrimaryKey() {
 			return e.indexes[0]
 		}
 	}

@@ -28,7 +28,7 @@ func (c *Catalog) Defined(id uint32) (*Defined, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Defined{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &definedCatalog{c, o.Refs}}, nil
+	return &Defined{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
 }
 
 // Rollups returns the populated materialized views that are pre-aggregated in a table's segments.

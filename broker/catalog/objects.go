@@ -117,7 +117,7 @@ type RefColumn struct {
 type object struct {
 	*pb.SQLObject
 	Definition
-	space, name string
+	namespace, name string
 
 	once     sync.Once // initializes stmt and parseErr
 	stmt     *sql.Statement
@@ -128,9 +128,9 @@ type object struct {
 
 func readObject(o *pb.SQLObject) *object {
 	out := &object{SQLObject: o}
-	out.space, out.name = schema.SplitSchema(o.Name)
-	if out.space == "" {
-		out.space = schema.PublicSchema
+	out.namespace, out.name = schema.SplitSchema(o.Name)
+	if out.namespace == "" {
+		out.namespace = schema.PublicSchema
 	}
 	if o.Kind == KindFunction { // the stored name includes the parameter types
 		out.name, _, _ = strings.Cut(out.name, "(")
@@ -184,7 +184,7 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 		s.objects[o.Id] = o
 		switch o.Kind {
 		case KindSchema:
-			s.addSpace(space{o.SQLObject.Name, tableOID(o.Id), o.Id})
+			s.addNamespace(namespace{o.SQLObject.Name, tableOID(o.Id), o.Id})
 		case KindFunction:
 			s.functions[strings.ToLower(o.name)] = append(s.functions[strings.ToLower(o.name)], o)
 		case KindSettings:
@@ -195,13 +195,13 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 			if o.Sequence == nil {
 				continue
 			}
-			s.addEntry(o.SQLObject.Name, &entry{space: o.space, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, sequenceColumns), seq: o})
+			s.addEntry(o.SQLObject.Name, &entry{namespace: o.namespace, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, sequenceColumns), seq: o})
 		case KindView, KindMaterialized:
 			cols := make([]plan.OutCol, len(o.Columns))
 			for i, c := range o.Columns {
 				cols[i] = columnOf(c)
 			}
-			e := &entry{space: o.space, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, cols), view: o}
+			e := &entry{namespace: o.namespace, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, cols), view: o}
 			if o.Store != 0 {
 				e.store = s.takeStore(o.Store)
 			}
@@ -209,7 +209,7 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 		}
 	}
 	for _, v := range temps {
-		s.addEntry(v.Schema+"."+v.Name, &entry{space: v.Schema, name: v.Name, oid: v.OID, table: columnsTable(0, v.Name, v.Cols), temp: v})
+		s.addEntry(v.Schema+"."+v.Name, &entry{namespace: v.Schema, name: v.Name, oid: v.OID, table: columnsTable(0, v.Name, v.Cols), temp: v})
 	}
 	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool { return e.table == nil })
 }
@@ -230,32 +230,32 @@ func (s *snapshot) takeStore(id uint32) *schema.Table {
 type commentKey struct{ id, column uint32 }
 
 // namespace is a SQL schema.
-type space struct {
+type namespace struct {
 	name string
 	oid  uint32
 	id   uint32 // object ID; 0 for a built-in or implied schema
 }
 
-func (s *snapshot) addSpace(x space) {
-	if i := slices.IndexFunc(s.spaces, func(o space) bool { return o.name == x.name }); i >= 0 {
+func (s *snapshot) addNamespace(x namespace) {
+	if i := slices.IndexFunc(s.namespaces, func(o namespace) bool { return o.name == x.name }); i >= 0 {
 		if x.id != 0 {
-			s.spaces[i] = x
+			s.namespaces[i] = x
 		}
 		return
 	}
-	s.spaces = append(s.spaces, x)
+	s.namespaces = append(s.namespaces, x)
 }
 
 // impliedNamespace returns the schema for a table that was created outside SQL, without CREATE
 // SCHEMA.
-func impliedSpace(name string) space {
+func impliedNamespace(name string) namespace {
 	h := fnv.New32a()
 	h.Write([]byte(name))
-	return space{name: name, oid: 1<<30 | h.Sum32()>>2}
+	return namespace{name: name, oid: 1<<30 | h.Sum32()>>2}
 }
 
-func (s *snapshot) spaceOID(name string) (uint32, bool) {
-	for _, x := range s.spaces {
+func (s *snapshot) namespaceOID(name string) (uint32, bool) {
+	for _, x := range s.namespaces {
 		if x.name == name {
 			return x.oid, true
 		}
@@ -263,8 +263,8 @@ func (s *snapshot) spaceOID(name string) (uint32, bool) {
 	return 0, false
 }
 
-func (s *snapshot) spaceName(oid uint32) (string, bool) {
-	for _, x := range s.spaces {
+func (s *snapshot) namespaceName(oid uint32) (string, bool) {
+	for _, x := range s.namespaces {
 		if x.oid == oid {
 			return x.name, true
 		}
@@ -290,7 +290,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &plan.View{Schema: e.space, Name: e.name, OID: e.oid, Stmt: stmt, Catalog: &definedCatalog{c, e.view.Refs}, Barrier: e.view.Barrier, Invoker: e.view.Invoker}
+	v := &plan.View{Schema: e.namespace, Name: e.name, OID: e.oid, Stmt: stmt, Catalog: &boundCatalog{c, e.view.Refs}, Barrier: e.view.Barrier, Invoker: e.view.Invoker}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)
 	}
@@ -301,7 +301,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 func (c *Catalog) Functions(schemaName, name string) []*plan.Function {
 	var out []*plan.Function
 	for _, o := range c.snapshot().functions[strings.ToLower(name)] {
-		if schemaName != "" && !strings.EqualFold(schemaName, o.space) {
+		if schemaName != "" && !strings.EqualFold(schemaName, o.namespace) {
 			continue
 		}
 		if f := c.function(o); f != nil {
@@ -316,8 +316,8 @@ func (c *Catalog) function(o *object) *plan.Function {
 	if err != nil {
 		return nil
 	}
-	f := FunctionOf(o.name, &o.Definition, stmt, &definedCatalog{c, o.Refs})
-	f.Schema, f.OID = o.space, tableOID(o.Id)
+	f := FunctionOf(o.name, &o.Definition, stmt, &boundCatalog{c, o.Refs})
+	f.Schema, f.OID = o.namespace, tableOID(o.Id)
 	return f
 }
 
@@ -358,13 +358,13 @@ func ObjectID(oid uint32) uint32 {
 }
 
 // boundCatalog resolves the names in a stored definition through its Refs.
-type definedCatalog struct {
+type boundCatalog struct {
 	c    *Catalog
 	refs []Ref
 }
 
 // Relation implements plan.Catalog.
-func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
+func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	for _, r := range d.refs {
 		if r.Schema != schemaName || r.Name != name {
 			continue
@@ -377,7 +377,7 @@ func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, 
 			return nil, nil
 		}
 		rel, err := d.c.relationOf(e)
-		if half := r.half(); half != "" && e.stored() {
+		if half := r.half(); half != "" && e.isTable() {
 			if rel = e.half(half); rel == nil {
 				return nil, nil
 			}
@@ -422,10 +422,10 @@ func (r *Ref) columnsOf(now *schema.Schema) []plan.KnownColumn {
 }
 
 // RelationNames implements plan.Catalog.
-func (d *definedCatalog) RelationNames() []string { return nil }
+func (d *boundCatalog) RelationNames() []string { return nil }
 
 // Functions implements plan.Catalog.
-func (d *definedCatalog) Functions(schemaName, name string) []*plan.Function {
+func (d *boundCatalog) Functions(schemaName, name string) []*plan.Function {
 	var out []*plan.Function
 	s := d.c.snapshot()
 	for _, r := range d.refs {

@@ -35,7 +35,7 @@ func userRows(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 
 func memberRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "roleid", "member", "admin_option")
-	for _, u := range s.people().roles {
+	for _, u := range s.roleSet().roles {
 		for _, m := range access.Memberships(u.User) {
 			r.add(s.roleOID(m.Role), u.oid, m.Admin)
 		}
@@ -71,18 +71,18 @@ func applicableRoleRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, 
 // aclOf returns the ACL of a relation. It is empty for a temporary one.
 func (s *snapshot) aclOf(e *entry) (acl access.ACL) {
 	if o, ok := e.protected(); ok {
-		acl, _ = s.people().model.ACL(o)
+		acl, _ = s.roleSet().model.ACL(o)
 	}
 	return acl
 }
 
 // aclItems returns the grants on an object or column as aclitem[], or NULL for the default
 // privileges.
-func (s *snapshot) items(acl *access.ACL, kind access.Kind, column uint32) any {
+func (s *snapshot) aclItems(acl *access.ACL, kind access.Kind, column uint32) any {
 	if !slices.ContainsFunc(acl.Grants, func(g access.Grant) bool { return g.Column == column }) && (column != 0 || acl.Waived == 0) {
 		return nil
 	}
-	return append([]string{}, acl.Items(kind, column, s.people().admin, fn.QuoteIdent)...)
+	return append([]string{}, acl.Items(kind, column, s.roleSet().admin, fn.QuoteIdent)...)
 }
 
 func (s *snapshot) ownerOID(acl *access.ACL) uint32 { return cmp.Or(s.roleOID(acl.Owner), oidOwner) }
@@ -94,7 +94,7 @@ func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f 
 	if e != nil {
 		acl = s.aclOf(e)
 	}
-	owner, all := cmp.Or(acl.Owner, s.people().admin), access.Table.All()&^acl.Waived
+	owner, all := cmp.Or(acl.Owner, s.roleSet().admin), access.Table.All()&^acl.Waived
 	for _, g := range append(acl.Grants, access.Grant{Role: owner, Privileges: all, Options: all}) {
 		if g.Column != 0 && g.Column != column {
 			continue
@@ -135,7 +135,7 @@ func columnPrivilegeRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			continue
 		}
 		for i := range e.table.Schema.Fields {
-			add(e, e.table.Schema.Fields[i].ID, e.space, e.name, e.table.Schema.Fields[i].Name)
+			add(e, e.table.Schema.Fields[i].ID, e.namespace, e.name, e.table.Schema.Fields[i].Name)
 		}
 	}
 	return r.done(map[string]any{"table_catalog": c.src.Database()})
@@ -144,9 +144,9 @@ func columnPrivilegeRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 func defaultACLRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
 	letters := map[access.Kind]string{access.Table: "r", access.Sequence: "S", access.Function: "f", access.Schema: "n"}
-	for o, acl := range s.people().model.ACLs() {
+	for o, acl := range s.roleSet().model.ACLs() {
 		if acl.For != "" {
-			space, _ := s.spaceOID(access.DefaultsSchema(o))
+			space, _ := s.namespaceOID(access.DefaultsSchema(o))
 			r.add(1<<29+r.batch.N, s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, fn.QuoteIdent))
 		}
 	}
@@ -156,7 +156,7 @@ func defaultACLRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 // eachPolicy calls f for each column mask if masks is true, and otherwise for each row-level
 // security policy.
 func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
-	for _, p := range s.people().model.Policies(0) {
+	for _, p := range s.roleSet().model.Policies(0) {
 		if e := s.byOID[tableOID(p.Table)]; e != nil && (p.Mask != nil) == masks {
 			f(e, p)
 		}
@@ -188,7 +188,7 @@ func policiesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if p.Commands == access.AllCommands {
 			command = "ALL"
 		}
-		r.add(e.space, e.name, p.Name, kind, p.Roles, command, parenthesized(p.Using), parenthesized(p.Check))
+		r.add(e.namespace, e.name, p.Name, kind, p.Roles, command, parenthesized(p.Using), parenthesized(p.Check))
 	})
 	return r.done(nil)
 }
@@ -200,13 +200,13 @@ func maskRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if i := e.table.Schema.IndexID(p.Mask.Column); i >= 0 {
 			name = e.table.Schema.Fields[i].Name
 		}
-		r.add(p.Name, e.shown(), name, p.Roles, append([]string{}, p.Except...), p.Mask.String())
+		r.add(p.Name, e.displayName(), name, p.Roles, append([]string{}, p.Except...), p.Mask.String())
 	})
 	return r.done(nil)
 }
 
 // publicSystemTables lists the system tables that need no privilege.
-var forEverybody = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
+var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
 // withValues lists the system tables that expose row values.
 var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
@@ -214,7 +214,7 @@ var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches
 // visibleRows filters a system table by privilege. A table's statistics require MONITOR or
 // unrestricted read access, and its values require the latter. Rows that belong to no table require
 // MONITOR on the database.
-func (c *Catalog) shownRows(rights *access.Rights, d *relDef, rows *column.Batch) *column.Batch {
+func (c *Catalog) visibleRows(rights *access.Rights, d *relDef, rows *column.Batch) *column.Batch {
 	col, ofTables := d.index["table_name"]
 	if d.name == "commits" && !rights.Can(access.Monitor) {
 		return rows.Where(func(i int) bool { return c.readsAny(rights, rows.Cols[d.index["tables"]].Value(i).List) })
@@ -228,7 +228,7 @@ func (c *Catalog) shownRows(rights *access.Rights, d *relDef, rows *column.Batch
 		if _, known := shown[name]; !known {
 			o, ok := c.snapshot().exact[rawName(name)].protected()
 			if shown[name] = ok && rights.ReadsWholly(o); !withValues[d.name] {
-				shown[name] = ok && rights.SeesFigures(o) || !ok && rights.Can(access.Monitor) && !c.holdsHidden(rights, rawName(name))
+				shown[name] = ok && rights.SeesFigures(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
 			}
 		}
 		return shown[name]
@@ -238,19 +238,19 @@ func (c *Catalog) shownRows(rights *access.Rights, d *relDef, rows *column.Batch
 // SeesFigures reports whether a session may see the size of a relation.
 func (c *Catalog) SeesFigures(rights *access.Rights, oid uint32) bool {
 	o, ok := c.Protected(oid)
-	return !ok || rights == nil || rights.SeesFigures(o) && !c.madeOfHidden(rights, oid)
+	return !ok || rights == nil || rights.SeesFigures(o) && !c.hasHiddenSource(rights, oid)
 }
 
 // hasHiddenSource reports whether a relation is a materialized view whose size would leak
 // information about hidden rows.
-func (c *Catalog) madeOfHidden(rights *access.Rights, oid uint32) bool {
+func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
 	from, _, _ := c.MadeOf(oid) // the error concerns only the query
 	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.SeesFigures(o) })
 }
 
 // storesHiddenRows is hasHiddenSource for the view's backing table.
-func (c *Catalog) holdsHidden(rights *access.Rights, raw string) bool {
-	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.madeOfHidden(rights, e.oid) })
+func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
+	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.hasHiddenSource(rights, e.oid) })
 }
 
 // readsAny reports whether the session may read at least one of the named tables.

@@ -35,8 +35,8 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Bat
 	for i := range rows.N {
 		oid := uint32(rows.Cols[d.index["oid"]].Value(i).I)
 		size := tableStats{partial: true}
-		if e := s.byOID[oid]; e != nil && e.oid == oid && e.holder() != "" && c.SeesFigures(rights, oid) {
-			size = sizes()[e.holder()]
+		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.SeesFigures(rights, oid) {
+			size = sizes()[e.storageTable()]
 		}
 		if size.partial {
 			size = tableStats{rows: -1}

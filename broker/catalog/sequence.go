@@ -114,7 +114,7 @@ var sequenceColumns = []plan.OutCol{{Name: "last_value", Type: schema.Int64}, {N
 
 // sequenceRelation is what SELECT … FROM sequence reads.
 func sequenceRelation(e *entry) *plan.Relation {
-	v := &plan.Virtual{Schema: e.space, Name: e.name, OID: e.oid, Cols: sequenceColumns}
+	v := &plan.Virtual{Schema: e.namespace, Name: e.name, OID: e.oid, Cols: sequenceColumns}
 	v.Scan = func(ctx *fn.Context, _ []int) (*column.Batch, error) {
 		last, called, err := fn.SequenceState(ctx, e.oid)
 		if err != nil {
@@ -154,7 +154,7 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, err
 		if called {
 			shown = last
 		}
-		r.add(e.space, e.name, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
+		r.add(e.namespace, e.name, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
 	}
 	return r.done(map[string]any{"sequenceowner": owner}), nil
 }
@@ -171,7 +171,7 @@ func infoSequencesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if q.Cycle {
 			cycle = "YES"
 		}
-		r.add(e.space, e.name, t.String(), facetsOf(t).precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
+		r.add(e.namespace, e.name, t.String(), facetsOf(t).precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
 	}
 	return r.done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
 }

@@ -14,17 +14,17 @@ import (
 
 // entry is a user relation. The OFFLINE and REALTIME tables of a hybrid table share one entry.
 type entry struct {
-	space    string        // schema name
-	name     string        // unqualified
-	view     *object       // set for a view; table has its columns
-	temp     *plan.Virtual // a temporary table of the session; table has its columns
-	seq      *object       // set for a sequence
-	store    *schema.Table // backing table of a materialized view, or nil
-	table    *schema.Table // defines the columns
-	realtime *schema.Table // nil when there is none
-	offline  *schema.Table
-	oid      uint32
-	indexes  []*index // sorted by OID
+	namespace string        // schema name
+	name      string        // unqualified
+	view      *object       // set for a view; table has its columns
+	temp      *plan.Virtual // a temporary table of the session; table has its columns
+	seq       *object       // set for a sequence
+	store     *schema.Table // backing table of a materialized view, or nil
+	table     *schema.Table // defines the columns
+	realtime  *schema.Table // nil when there is none
+	offline   *schema.Table
+	oid       uint32
+	indexes   []*index // sorted by OID
 }
 
 // oidsPerTable is the number of OIDs reserved per table. In order, they identify the table, its
@@ -40,7 +40,9 @@ func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as in sc
 func (e *entry) ruleOID() uint32       { return e.oid + 5 }
 
 // hasPrimaryKey reports whether the table has an enforced primary key.
-func (e *entry) keyed() bool { return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.KeyHolds() }
+func (e *entry) hasPrimaryKey() bool {
+	return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.KeyHolds()
+}
 
 // keyColumns returns the column numbers of the primary key.
 func (e *entry) keyColumns() []int16 {
@@ -62,15 +64,15 @@ type snapshot struct {
 	indexed map[uint32]*entry     // by the ids of other indexes
 	refers  map[string][]Referrer // foreign keys by referenced table
 
-	spaces    []space
-	objects   map[uint32]*object
-	functions map[string][]*object // by lower-case name
-	comments  map[commentKey]string
-	settings  map[string]*object // by role@database
+	namespaces []namespace
+	objects    map[uint32]*object
+	functions  map[string][]*object // by lower-case name
+	comments   map[commentKey]string
+	settings   map[string]*object // by role@database
 
-	people func() *people
-	defs   []*relDef                  // built-in relations
-	names  func() map[string][]*entry // tables by their names and those of their indexes
+	roleSet func() *roleSet
+	defs    []*relDef                  // built-in relations
+	names   func() map[string][]*entry // tables by their names and those of their indexes
 
 	mu   sync.Mutex // guards the fields below
 	rows map[*relDef]*column.Batch
@@ -79,7 +81,7 @@ type snapshot struct {
 
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {
 	s := &snapshot{
-		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, spaces: slices.Clone(schemas),
+		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, namespaces: slices.Clone(schemas),
 		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
 		byOID: map[uint32]*entry{}, byHalf: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relDef]*column.Batch{}, defs: relDefs(),
 		keys: map[schema.Type]*column.Vector{},
@@ -89,12 +91,14 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		s.add(t)
 	}
 	s.addObjects(objects, temps)
-	slices.SortFunc(s.entries, func(a, b *entry) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.space, b.space)) })
+	slices.SortFunc(s.entries, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.namespace, b.namespace))
+	})
 	for _, e := range s.entries {
-		low := strings.ToLower(schema.JoinSchema(e.space, e.name))
+		low := strings.ToLower(schema.JoinSchema(e.namespace, e.name))
 		s.folded[low] = append(s.folded[low], e)
 		s.byOID[e.oid] = e
-		if e.keyed() {
+		if e.hasPrimaryKey() {
 			s.byOID[e.indexOID()], s.byOID[e.constraintOID()] = e, e
 		}
 	}
@@ -107,8 +111,8 @@ func (s *snapshot) add(t *schema.Table) {
 	e := s.exact[t.Name]
 	if e == nil {
 		e = &entry{oid: tableOID(t.ID)}
-		if e.space, e.name = schema.SplitSchema(t.Name); e.space == "" {
-			e.space = schema.PublicSchema
+		if e.namespace, e.name = schema.SplitSchema(t.Name); e.namespace == "" {
+			e.namespace = schema.PublicSchema
 		}
 		s.addEntry(t.Name, e)
 	}
@@ -131,19 +135,19 @@ func (s *snapshot) add(t *schema.Table) {
 func (s *snapshot) addEntry(raw string, e *entry) {
 	s.exact[raw] = e
 	s.entries = append(s.entries, e)
-	s.addSpace(impliedSpace(e.space))
+	s.addNamespace(impliedNamespace(e.namespace))
 }
 
 // displayName returns the name, qualified unless the schema is public.
-func (e *entry) shown() string {
-	if e.space == schema.PublicSchema {
+func (e *entry) displayName() string {
+	if e.namespace == schema.PublicSchema {
 		return e.name
 	}
-	return e.space + "." + e.name
+	return e.namespace + "." + e.name
 }
 
 // isTable reports whether the entry is a permanent table.
-func (e *entry) stored() bool { return e.view == nil && e.temp == nil && e.seq == nil }
+func (e *entry) isTable() bool { return e.view == nil && e.temp == nil && e.seq == nil }
 
 // sequence returns the definition of a sequence, nil for anything else.
 func (e *entry) sequence() *Sequence {
@@ -156,10 +160,10 @@ func (e *entry) sequence() *Sequence {
 func (e *entry) materialized() bool { return e.view != nil && e.view.Kind == KindMaterialized }
 
 // storageTable returns the raw name of the table that stores the rows, or "".
-func (e *entry) holder() string {
+func (e *entry) storageTable() string {
 	switch {
-	case e.stored():
-		return schema.JoinSchema(e.space, e.name)
+	case e.isTable():
+		return schema.JoinSchema(e.namespace, e.name)
 	case e.store != nil:
 		return e.store.Name
 	}
@@ -206,7 +210,7 @@ func (e *entry) half(typ schema.TableType) *plan.Relation {
 // x_OFFLINE name one half of x.
 func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 	if e := s.findEntry(name, quoted); e != nil {
-		if !e.stored() {
+		if !e.isTable() {
 			return e, nil
 		}
 		return e, e.relation()

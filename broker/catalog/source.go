@@ -123,7 +123,7 @@ type SegmentReport struct {
 func (r *InstanceReport) known() bool { return r.State != "" && r.State != "UNKNOWN" }
 
 // responsive reports whether the instance is known to send heartbeats.
-func (r *InstanceReport) answers() bool { return r.known() && r.State != "SILENT" }
+func (r *InstanceReport) responsive() bool { return r.known() && r.State != "SILENT" }
 
 // QueryStat holds the statistics of one statement fingerprint.
 type QueryStat struct {

@@ -31,7 +31,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 	// Clients join the owners of relations with roles, so the owners of usable relations are shown.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
 	if d.name != "pg_stat_activity" && d.name != "queries" {
-		visible[s.people().admin] = true
+		visible[s.roleSet().admin] = true
 		for _, e := range s.entries {
 			if o, ok := e.protected(); ok && rights.OnAnyColumn(o) != 0 {
 				visible[rights.Model().Owner(o.ID)] = true
@@ -41,14 +41,14 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 	// pg_dump looks up the owner of every object in pg_roles, also of those that it does not dump, and
 	// fails if one is missing. pg_get_userbyid reveals the same names.
 	if d.name == "pg_roles" {
-		for _, owner := range s.people().model.Owners() {
+		for _, owner := range s.roleSet().model.Owners() {
 			visible[owner] = true
 		}
 	}
 	return rows.Where(func(i int) bool {
 		role := string(roles.Value(i).B)
 		if roles.Type.Kind() == schema.KindInt64 {
-			role = s.people().names[uint32(roles.Value(i).I)]
+			role = s.roleSet().names[uint32(roles.Value(i).I)]
 		}
 		if _, known := visible[role]; !known {
 			visible[role] = rights.SeesRole(role)

@@ -20,11 +20,11 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_DropColumn:
 		return t.dropColumn(c)
 	case pg.AlterTableType_AT_AlterColumnType:
-		return t.retype(c)
+		return t.alterType(c)
 	case pg.AlterTableType_AT_ColumnDefault:
 		return t.column(c, func(f *schema.Field) error {
 			if f.Identity != "" {
-				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is %s column", f.Name, t.Schema.Name, numberedOr(f))
+				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is %s column", f.Name, t.Schema.Name, generatedOrIdentity(f))
 			}
 			if c.Def == nil {
 				f.Default, f.HasDefault, f.Computed = "", false, ""
@@ -39,7 +39,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 			}
 			if !f.NotNull {
 				f.NotNull = true
-				t.proveNotNull(f)
+				t.requireNotNull(f)
 			}
 			return nil
 		})
@@ -64,7 +64,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_ValidateConstraint:
 		for _, k := range t.Schema.Checks {
 			if k.Name == c.Name {
-				t.prove(k)
+				t.requireCheck(k)
 				return nil
 			}
 		}
@@ -110,9 +110,9 @@ func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`
 
 // requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
 // covers it.
-func (t *Table) prove(k schema.Check) {
+func (t *Table) requireCheck(k schema.Check) {
 	if !t.usesChangedColumn(k) {
-		t.Prove = append(t.Prove, t.proofOf(k))
+		t.Prove = append(t.Prove, t.validationOf(k))
 	}
 }
 
@@ -120,7 +120,7 @@ func (t *Table) usesChangedColumn(k schema.Check) bool {
 	return slices.ContainsFunc(t.changed, func(column string) bool { return plan.ReferencesColumn(column, k.Expression) })
 }
 
-func (t *Table) proofOf(k schema.Check) Proof {
+func (t *Table) validationOf(k schema.Check) Proof {
 	return Proof{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
 		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
 }
@@ -130,7 +130,7 @@ func (t *Table) proofOf(k schema.Check) Proof {
 func (t *Table) Rechecks() (proofs []Proof) {
 	for _, k := range t.Schema.Checks {
 		if t.usesChangedColumn(k) {
-			proofs = append(proofs, t.proofOf(k))
+			proofs = append(proofs, t.validationOf(k))
 		}
 	}
 	return proofs
@@ -144,7 +144,7 @@ func (t *Table) addConstraint(c *pg.Constraint) error {
 		return err
 	}
 	if len(t.Schema.Checks) > before && !c.SkipValidation {
-		t.prove(t.Schema.Checks[before])
+		t.requireCheck(t.Schema.Checks[before])
 	}
 	return t.checkRules()
 }
@@ -163,7 +163,7 @@ func (t *Table) identity(c *pg.AlterTableCmd, f *schema.Field) error {
 		}
 		k := c.Def.GetConstraint()
 		f.Identity = identities[k.GeneratedWhen]
-		return t.number(f, k.Options)
+		return t.addSerial(f, k.Options)
 	case f.Identity == "" && c.MissingOk:
 		t.notice(`column "` + f.Name + `" of relation "` + t.Schema.Name + `" is not an identity column, skipping`)
 		return nil
@@ -207,7 +207,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	}
 	t.changed = append(t.changed, def.Colname)
 	for _, k := range t.Schema.Checks[checks:] {
-		t.prove(k)
+		t.requireCheck(k)
 	}
 	if err := t.checkNames(); err != nil {
 		return err
@@ -261,15 +261,15 @@ func (t *Table) remove(i int) {
 	name := t.Schema.Fields[i].Name
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
 	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return plan.ReferencesColumn(name, k.Expression) })
-	t.forgetKeys(name)
-	t.forget(name)
+	t.dropKeysOn(name)
+	t.removeFromConfig(name)
 	upsert, _ := t.config["upsertConfig"].(map[string]any)
 	strategies, _ := upsert["partialUpsertStrategies"].(map[string]any)
 	delete(strategies, name)
 }
 
 // generatedOrIdentity names the kind of column for an error message.
-func numberedOr(f *schema.Field) string {
+func generatedOrIdentity(f *schema.Field) string {
 	if Generated(f) {
 		return "a generated"
 	}
@@ -278,7 +278,7 @@ func numberedOr(f *schema.Field) string {
 
 // alterType changes a column's type. It schedules a rewrite unless the types are compatible and
 // USING does not transform the values.
-func (t *Table) retype(c *pg.AlterTableCmd) error {
+func (t *Table) alterType(c *pg.AlterTableCmd) error {
 	def := c.Def.GetColumnDef()
 	return t.column(c, func(f *schema.Field) error {
 		def.Colname = c.Name
@@ -308,7 +308,7 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}
-		if t.keyed(f.Name) {
+		if t.isKeyColumn(f.Name) {
 			return sqlerr.Unsupported("a type change that rewrites a key column").
 				WithHint("Drop the constraint first, and add it again afterwards.")
 		}

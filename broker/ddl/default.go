@@ -102,7 +102,7 @@ type Numbered struct {
 }
 
 // addSerial marks f as needing a sequence. SetSequence links the two once the sequence has a name.
-func (t *Table) number(f *schema.Field, options []*pg.Node) error {
+func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 	if !f.Type.IsInteger() {
 		return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
 	}
@@ -132,7 +132,7 @@ func (t *Table) check(c *pg.Constraint) error {
 	if k.Name == "" {
 		k.Name = t.checkName(&k)
 	}
-	if t.constrained(k.Name) {
+	if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name)
 	}
 	t.Schema.Checks = append(t.Schema.Checks[:len(t.Schema.Checks):len(t.Schema.Checks)], k)
@@ -163,7 +163,7 @@ func (t *Table) checkRules() error {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}
-	if t.UniqueKey() && t.replaces() { // servers enforce the key
+	if t.UniqueKey() && t.isUpsertOrDedup() { // servers enforce the key
 		delete(t.config, "uniqueKey")
 	}
 	if t.LooseKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {

@@ -90,7 +90,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 	if err := t.ignoreOptions(x.Options, indexStorageParameters); err != nil {
 		return nil, err
 	}
-	special, err := t.specialIndex(x, name)
+	special, err := t.expressionIndex(x, name)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		case e.Expr != nil && x.Unique: // enforced by scanning
 			continue
 		case e.Expr != nil:
-			err = t.serve(out, special.Parts[i])
+			err = t.indexExpression(out, special.Parts[i])
 		default:
 			err = t.indexColumn(out, e.Name)
 		}
@@ -121,7 +121,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 			t.notice("the index covers all rows of the table, including rows that do not match its predicate")
 		}
 		return out, nil
-	case special != nil && t.constrained(name):
+	case special != nil && t.hasConstraint(name):
 		return nil, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	case special != nil:
 		t.Schema.UniqueIndexes = append(t.Schema.UniqueIndexes[:len(t.Schema.UniqueIndexes):len(t.Schema.UniqueIndexes)], *special)
@@ -238,7 +238,7 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 }
 
 // removeFromConfig removes a column from all index settings.
-func (t *Table) forget(column string) {
+func (t *Table) removeFromConfig(column string) {
 	ix := t.section("tableIndexConfig")
 	for key, part := range ix {
 		switch part := part.(type) {
@@ -256,10 +256,10 @@ func (t *Table) forget(column string) {
 			}
 		}
 	}
-	t.forgetFieldConfig(column)
+	t.removeFieldConfig(column)
 }
 
-func (t *Table) forgetFieldConfig(column string) {
+func (t *Table) removeFieldConfig(column string) {
 	if list, ok := t.config["fieldConfigList"].([]any); ok {
 		t.config["fieldConfigList"] = slices.DeleteFunc(slices.Clone(list), func(v any) bool {
 			field, _ := v.(map[string]any)

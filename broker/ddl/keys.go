@@ -55,8 +55,8 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.old && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
-			t.proveNotNull(f)
+		if t.exists && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
+			t.requireNotNull(f)
 		} else {
 			f.NotNull = true
 		}
@@ -66,7 +66,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	return nil
 }
 
-func (t *Table) proveNotNull(f *schema.Field) {
+func (t *Table) requireNotNull(f *schema.Field) {
 	t.Prove = append(t.Prove, Proof{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
 		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 }
@@ -90,7 +90,7 @@ func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 func (t *Table) addUnique(u schema.Unique) error {
 	if u.Name == "" {
 		u.Name = t.freeName(strings.Join(u.Columns, "_") + "_key")
-	} else if t.constrained(u.Name) {
+	} else if t.hasConstraint(u.Name) {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", u.Name)
 	}
 	t.Schema.Uniques = append(t.Schema.Uniques[:len(t.Schema.Uniques):len(t.Schema.Uniques)], u)
@@ -102,13 +102,13 @@ func (t *Table) freeName(about string) string {
 	_, base := schema.SplitSchema(t.Schema.Name)
 	base += "_" + about
 	name := base
-	for i := 1; t.constrained(name); i++ {
+	for i := 1; t.hasConstraint(name); i++ {
 		name = base + strconv.Itoa(i)
 	}
 	return name
 }
 
-func (t *Table) constrained(name string) bool {
+func (t *Table) hasConstraint(name string) bool {
 	return slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name }) ||
 		slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.Name == name }) ||
@@ -135,7 +135,7 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 
 // RenameConstraint renames a constraint and reports whether it existed.
 func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
-	if t.constrained(now) {
+	if t.hasConstraint(now) {
 		return false, sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", now, t.Schema.Name)
 	}
 	t.Schema.Checks, t.Schema.Uniques, t.Schema.ForeignKeys = slices.Clone(t.Schema.Checks), slices.Clone(t.Schema.Uniques), slices.Clone(t.Schema.ForeignKeys)
@@ -164,7 +164,7 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 }
 
 // dropKeysOn drops the keys that include a column.
-func (t *Table) forgetKeys(column string) {
+func (t *Table) dropKeysOn(column string) {
 	s := t.Schema
 	if slices.Contains(s.PrimaryKey, column) {
 		s.PrimaryKey = nil
@@ -175,7 +175,7 @@ func (t *Table) forgetKeys(column string) {
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
-func (t *Table) keyed(column string) bool {
+func (t *Table) isKeyColumn(column string) bool {
 	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) }) ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
@@ -218,7 +218,7 @@ func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 	}
 	if k.Name == "" {
 		k.Name = t.freeName(strings.Join(names, "_") + "_fkey")
-	} else if t.constrained(k.Name) {
+	} else if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name).At(loc)
 	}
 	t.Schema.ForeignKeys = append(t.Schema.ForeignKeys[:len(t.Schema.ForeignKeys):len(t.Schema.ForeignKeys)], k)

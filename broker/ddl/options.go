@@ -38,7 +38,7 @@ var options = map[string]func(t *Table, value string) error{
 	"server_tenant": func(t *Table, v string) error { t.section("tenants")["server"] = v; return nil },
 	"broker_tenant": func(t *Table, v string) error { t.section("tenants")["broker"] = v; return nil },
 	"sorted_by": func(t *Table, v string) error {
-		return t.names("tableIndexConfig", "sortedColumn", v)
+		return t.setColumnList("tableIndexConfig", "sortedColumn", v)
 	},
 	"inverted":      listOption("invertedIndexColumns"),
 	"range":         listOption("rangeIndexColumns"),
@@ -111,7 +111,7 @@ func split(v string) (out []string) {
 }
 
 // setColumnList resolves a comma-separated list of columns and stores it in the config.
-func (t *Table) names(section, key, value string) error {
+func (t *Table) setColumnList(section, key, value string) error {
 	list := []any{}
 	for _, name := range split(value) {
 		i, err := t.Find(name)
@@ -125,7 +125,7 @@ func (t *Table) names(section, key, value string) error {
 }
 
 func listOption(key string) func(*Table, string) error {
-	return func(t *Table, v string) error { return t.names("tableIndexConfig", key, v) }
+	return func(t *Table, v string) error { return t.setColumnList("tableIndexConfig", key, v) }
 }
 
 // merge applies a JSON merge patch, in which null deletes a key.
@@ -405,7 +405,7 @@ func keyOption(option, key string) func(*Table, string) error {
 	}
 }
 
-func (t *Table) replaces() bool {
+func (t *Table) isUpsertOrDedup() bool {
 	return t.config["upsertConfig"] != nil || t.config["dedupConfig"] != nil
 }
 

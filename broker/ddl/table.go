@@ -41,7 +41,7 @@ type Table struct {
 	References []Reference
 
 	config map[string]any
-	old    bool // false during CREATE TABLE
+	exists bool // false during CREATE TABLE
 	// changed names the columns that are new, or whose values or operators changed with their type.
 	changed []string
 	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
@@ -61,7 +61,7 @@ func Open(t *schema.Table) (*Table, error) {
 	s := *t.Schema
 	s.Fields, s.PrimaryKey, s.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
 	s.Uniques, s.UniqueIndexes, s.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.UniqueIndexes), slices.Clone(s.ForeignKeys)
-	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, old: true}
+	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, exists: true}
 	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
 		out.config = map[string]any{"uniqueKey": t.Config.UniqueKey}
 		return out, nil
@@ -126,7 +126,7 @@ func (t *Table) Find(name string) (int, error) {
 
 // AddField appends a column that has no column definition, as in CREATE TABLE AS.
 func (t *Table) AddField(name string, typ schema.Type) error {
-	typ, err := t.stored(name, typ, -1)
+	typ, err := t.storageType(name, typ, -1)
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 	t.Schema.Fields = append(t.Schema.Fields, field)
 	f := &t.Schema.Fields[len(t.Schema.Fields)-1]
 	if isSerial(c.TypeName) {
-		if err := t.number(f, nil); err != nil {
+		if err := t.addSerial(f, nil); err != nil {
 			return err
 		}
 	}
@@ -310,7 +310,7 @@ func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {
 	} else if n > 1 {
 		typ.More = uint8(n - 1)
 	}
-	return t.stored(c.Colname, typ, int(c.TypeName.Location))
+	return t.storageType(c.Colname, typ, int(c.TypeName.Location))
 }
 
 // nested returns the storage type of a multidimensional array, whose values are stored as text.
@@ -320,7 +320,7 @@ func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, er
 	if typ.ID == schema.TypeChar {
 		typ.ID = schema.TypeVarchar
 	}
-	typ, err := t.stored(column, typ, loc)
+	typ, err := t.storageType(column, typ, loc)
 	switch {
 	case err != nil:
 		return typ, err
@@ -344,7 +344,7 @@ func isSerial(t *pg.TypeName) bool {
 
 // storageType maps a declared type to the column's type, for example name to text. It rejects types
 // that cannot be stored.
-func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, error) {
+func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Type, error) {
 	if typ.More > 0 {
 		return t.nested(column, typ, loc)
 	}
@@ -399,7 +399,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		return t.setDefault(f, c.RawExpr)
 	case pg.ConstrType_CONSTR_IDENTITY:
 		f.Identity = identities[c.GeneratedWhen]
-		return t.number(f, c.Options)
+		return t.addSerial(f, c.Options)
 	case pg.ConstrType_CONSTR_CHECK:
 		return t.check(c)
 	case pg.ConstrType_CONSTR_GENERATED:

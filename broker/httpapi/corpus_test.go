@@ -160,7 +160,7 @@ func differs(t *testing.T, h *Handler, query, want string) string {
 	if single {
 		rows = "[[" + rows + "]]"
 	}
-	if !alike(readJSON(t, r.ResultTable.Rows), readJSON(t, []byte(rows))) {
+	if !approxEqual(readJSON(t, r.ResultTable.Rows), readJSON(t, []byte(rows))) {
 		return got
 	}
 	return ""
@@ -177,11 +177,11 @@ func readJSON(t *testing.T, raw []byte) (v any) {
 }
 
 // approxEqual compares integers exactly and other numbers to 9 digits.
-func alike(got, want any) bool {
+func approxEqual(got, want any) bool {
 	switch w := want.(type) {
 	case []any:
 		g, ok := got.([]any)
-		return ok && slices.EqualFunc(g, w, alike)
+		return ok && slices.EqualFunc(g, w, approxEqual)
 	case json.Number:
 		g, ok := got.(json.Number)
 		if !ok || !strings.ContainsAny(string(g), ".e") {

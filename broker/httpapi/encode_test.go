@@ -7,7 +7,7 @@ import (
 )
 
 // TestResponseMatchesEncodingJSON fails if appendTo omits a field.
-func TestResponseIsWrittenAsItsTagsSay(t *testing.T) {
+func TestResponseMatchesEncodingJSON(t *testing.T) {
 	f := func(r *response) {
 		t.Helper()
 		want, err := json.Marshal(r)

@@ -98,11 +98,11 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("GET /queries", h.list)
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
-	h.mux.HandleFunc("GET /responseStore/{id}/results", h.kept(h.keptPage))
+	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withStored(h.getStoredPage))
 	for _, end := range []string{"", "/{$}"} { // Pinot's Java client adds a trailing slash
-		h.mux.HandleFunc("GET /responseStore"+end, h.keptList)
-		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.kept(h.keptHead))
-		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.kept(h.keptDrop))
+		h.mux.HandleFunc("GET /responseStore"+end, h.listStored)
+		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.withStored(h.getStoredMetadata))
+		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.withStored(h.deleteStored))
 	}
 	return h
 }
@@ -167,15 +167,15 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var req request
-	if !readPlain(body, &req) {
+	if !parseRequestFast(body, &req) {
 		req = request{}
 		if err := json.Unmarshal(body, &req); err != nil {
-			h.refuse(w, r, "request body is not a valid JSON query: "+jsontext.Explain(err))
+			h.reject(w, r, "request body is not a valid JSON query: "+jsontext.Explain(err))
 			return
 		}
 	}
 	if strings.TrimSpace(req.SQL) == "" {
-		h.refuse(w, r, `field "sql" is missing or empty`)
+		h.reject(w, r, `field "sql" is missing or empty`)
 		return
 	}
 	h.run(w, r, req)
@@ -183,7 +183,7 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 
 // reject responds to a malformed request. Like Pinot it uses status 200, except for streaming
 // clients, which check only the status.
-func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why string) {
+func (h *Handler) reject(w http.ResponseWriter, r *http.Request, why string) {
 	if f, err := streamFormat(r); f != nil || err != nil {
 		httpError(w, http.StatusBadRequest, why)
 		return
@@ -208,8 +208,8 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	if err != nil {
 		resp = failed(err)
 	}
-	if resp.fault != "" {
-		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.fault)
+	if resp.internalCause != "" {
+		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.internalCause)
 	}
 	resp.TimeUsedMs = time.Since(start).Milliseconds()
 	resp.BrokerID = h.cfg.BrokerID
@@ -223,7 +223,7 @@ func failed(err error) *response {
 		return failure(errorQueryValidation, oe.Error())
 	}
 	resp := failure(pinotCode(err), errorText(err))
-	resp.fault = sqlerr.Cause(err)
+	resp.internalCause = sqlerr.Cause(err)
 	return resp
 }
 
@@ -237,7 +237,7 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 		return nil, err
 	}
 	defer s.Close()
-	a := appliedAt(r)
+	a := defaultOptions(r)
 	if err := a.apply(s, opts); err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 }
 
 // statements runs the request's SQL and returns the result of the last statement.
-func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *applied, req request) (*response, error) {
+func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, req request) (*response, error) {
 	stmts, err := s.Parse(req.SQL)
 	if err != nil {
 		return nil, err
@@ -292,7 +292,7 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 			return nil, err
 		}
 		if i == len(stmts)-1 && a.cursor {
-			resp, err = h.keep(ctx, r, s, a, p, params)
+			resp, err = h.storeResult(ctx, r, s, a, p, params)
 		} else {
 			resp, err = h.statement(ctx, s, p, params)
 		}
@@ -312,7 +312,7 @@ func scopeOf(stmts []session.Statement) session.Scope {
 }
 
 // begin prepares and starts a statement whose rows will be streamed.
-func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Result, error) {
+func (h *Handler) begin(ctx context.Context, s *session.Session, a *requestOptions, stmt *session.Statement, given []json.RawMessage) (*session.Result, error) {
 	p, params, err := h.prepare(ctx, s, a, stmt, given)
 	if err != nil {
 		return nil, err
@@ -324,7 +324,7 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stm
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
+func (h *Handler) prepare(ctx context.Context, s *session.Session, a *requestOptions, stmt *session.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
 	if err := a.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}
@@ -368,7 +368,7 @@ func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h
 // row filters it matches no user, because other tokens of the same creator share the user name.
 func (h *Handler) owner(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
-		return h.asker(r)
+		return h.identity(r)
 	}
 	return h.cfg.User(r)
 }
@@ -386,12 +386,12 @@ func (h *Handler) cancel(w http.ResponseWriter, r *http.Request) {
 	}
 	at := session.PIDOf(id)
 	if r.URL.Query().Get("client") == "true" {
-		at = anywhere
+		at = anyBroker
 	}
 	switch {
 	case cancel(id, by):
 		writeJSON(w, http.StatusOK, map[string]string{"status": "Cancelled query: " + id})
-	case !h.elsewhere(w, r, at):
+	case !h.forward(w, r, at):
 		httpError(w, http.StatusNotFound, "no running query with ID "+strconv.Quote(id))
 	}
 }

@@ -280,7 +280,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-func TestPartialAnswer(t *testing.T) {
+func TestPartialResult(t *testing.T) {
 	c := testengine.New(t)
 	h := newHandler(t, c, nil)
 	c.Miss("numbers__0__7")

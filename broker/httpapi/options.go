@@ -67,7 +67,7 @@ var optionIgnored = strings.Fields(strings.ToLower(`
 
 // optionRejected maps unsupported Pinot options that would change the result to a hint. Only the
 // value false is accepted.
-var optionRefused = map[string]string{
+var optionRejected = map[string]string{
 	"skipupsert":                          "rows superseded by an upsert cannot be read",
 	"skipupsertdelete":                    "rows that mark a key as deleted cannot be read",
 	"filteredaggregationsskipemptygroups": "add the aggregation filters to the WHERE clause, combined with OR",
@@ -83,7 +83,7 @@ var optionRefused = map[string]string{
 const optionClientID = "clientqueryid"
 
 // requestOptions holds the query options that are not session settings.
-type applied struct {
+type requestOptions struct {
 	clientID *string
 	// warnings name options without effect.
 	warnings []string
@@ -95,8 +95,8 @@ type applied struct {
 
 // defaultOptions returns the options implied by the URL. /query is the path of Pinot's multi-stage
 // engine.
-func appliedAt(r *http.Request) applied {
-	return applied{rules: plan.PinotRules{Defaults: true, Multistage: r.URL.Path == "/query"}, cursor: wantsCursor(r)}
+func defaultOptions(r *http.Request) requestOptions {
+	return requestOptions{rules: plan.PinotRules{Defaults: true, Multistage: r.URL.Path == "/query"}, cursor: wantsCursor(r)}
 }
 
 // parseOptions reads queryOptions: "k=v;k=v" or a JSON object.
@@ -155,7 +155,7 @@ func splitOptions(text string) (map[string]string, error) {
 }
 
 // apply turns options into settings of the session.
-func (a *applied) apply(s *session.Session, opts map[string]string) error {
+func (a *requestOptions) apply(s *session.Session, opts map[string]string) error {
 	for _, k := range slices.Sorted(maps.Keys(opts)) {
 		low := strings.ToLower(k)
 		switch name, ok := optionSettings[low]; {
@@ -190,9 +190,9 @@ func (a *applied) apply(s *session.Session, opts map[string]string) error {
 			}
 		case slices.Contains(optionIgnored, low):
 			a.warn("query option %s has no effect", k)
-		case optionRefused[low] != "":
+		case optionRejected[low] != "":
 			if !strings.EqualFold(opts[k], "false") {
-				return &optionError{fmt.Sprintf("query option %q is not supported: %s", k, optionRefused[low])}
+				return &optionError{fmt.Sprintf("query option %q is not supported: %s", k, optionRejected[low])}
 			}
 		default:
 			return &optionError{fmt.Sprintf("query option %q is not supported", k)}
@@ -210,6 +210,6 @@ func checkDatabase(name string) error {
 	return nil
 }
 
-func (a *applied) warn(format string, args ...any) {
+func (a *requestOptions) warn(format string, args ...any) {
 	a.warnings = append(a.warnings, fmt.Sprintf(format, args...))
 }

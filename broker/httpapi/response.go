@@ -19,7 +19,7 @@ import (
 // Handler.write.
 type response struct {
 	table                         *resultTable
-	fault                         string      // logged but not sent to the client
+	internalCause                 string      // logged but not sent to the client
 	NumRowsResultSet              int64       `json:"numRowsResultSet"`
 	PartialResult                 bool        `json:"partialResult"`
 	Exceptions                    []exception `json:"exceptions"`

@@ -28,14 +28,14 @@ type rowFormat struct {
 	// header is true if CSV output starts with the column names.
 	header bool
 	// maxRows limits linesType responses; 0 means no limit.
-	most int64
+	maxRows int64
 	// hideSQL keeps the statement out of errors, for readers who may not see it.
-	quiet bool
+	hideSQL bool
 }
 
 // quotes returns what errors may quote of a statement.
 func (f *rowFormat) quotes(sql string) string {
-	if f.quiet {
+	if f.hideSQL {
 		return ""
 	}
 	return sql
@@ -70,7 +70,7 @@ func streamFormat(r *http.Request) (*rowFormat, error) {
 		}
 		found, most, best = true, q, nil
 		if t != "" {
-			best = &rowFormat{mediaType: t, header: params["header"] != "absent", most: mostRows(params), quiet: params["statement"] == "hidden"}
+			best = &rowFormat{mediaType: t, header: params["header"] != "absent", maxRows: rowLimit(params), hideSQL: params["statement"] == "hidden"}
 		}
 	}
 	if !found {
@@ -207,7 +207,7 @@ func (j *jsonLines) end() error { return nil }
 // stream streams the rows of the last statement. An error before the first byte sets the HTTP
 // status. A later error aborts the response, so that it cannot be mistaken for a complete one.
 func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f *rowFormat) {
-	out := &streamed{w: w, control: http.NewResponseController(w), start: time.Now()}
+	out := &streamWriter{w: w, control: http.NewResponseController(w), start: time.Now()}
 	err := h.streamRows(r.Context(), r, req, f, out)
 	if err == nil {
 		return
@@ -218,7 +218,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f 
 	if !out.begun {
 		w.Header().Del("Content-Type")
 		doc := map[string]any{"code": statusOf(err), "error": errorText(withCaret(err, f.quotes(req.SQL))), "sqlstate": sqlerr.Code(err)}
-		if at := placeOf(err, f.quotes(req.SQL)); at > 0 {
+		if at := errorPosition(err, f.quotes(req.SQL)); at > 0 {
 			doc["position"] = at
 		}
 		writeJSON(w, statusOf(err), doc)
@@ -228,25 +228,25 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f 
 }
 
 // streamWriter writes a streaming response and tracks whether it has started.
-type streamed struct {
+type streamWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	start   time.Time
 	begun   bool
 }
 
-func (s *streamed) passed() time.Duration { return time.Since(s.start) }
+func (s *streamWriter) elapsed() time.Duration { return time.Since(s.start) }
 
 // writeTimeout bounds each write to a client.
-const writeTime = time.Minute
+const writeTimeout = time.Minute
 
-func (s *streamed) Write(b []byte) (int, error) {
+func (s *streamWriter) Write(b []byte) (int, error) {
 	s.begun = true
-	s.control.SetWriteDeadline(time.Now().Add(writeTime)) // best effort
+	s.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // best effort
 	return s.w.Write(b)
 }
 
-func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, f *rowFormat, out *streamed) error {
+func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, f *rowFormat, out *streamWriter) error {
 	opts, err := parseOptions(req.QueryOptions)
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 		return err
 	}
 	defer s.Close()
-	a := appliedAt(r)
+	a := defaultOptions(r)
 	a.rules.Defaults = false // Pinot has no streaming formats, and exports should keep NULLs
 	if err := a.apply(s, opts); err != nil {
 		return err
@@ -289,7 +289,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 				a.addNotice(n)
 			}
 		case f.mediaType == linesType:
-			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most, !plan.StatementsReadOnly(stmts), commit)
+			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.maxRows, !plan.StatementsReadOnly(stmts), commit)
 		default:
 			err = f.send(out, res, a.warnings, commit)
 		}
@@ -311,7 +311,7 @@ func drain(res *session.Result) error {
 
 // send streams a result. It reads the first batch before writing, so that early errors get a status
 // code. It completes the response only if commit succeeds.
-func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string, commit func() error) error {
+func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []string, commit func() error) error {
 	first, err := res.Next()
 	if err != nil {
 		return err

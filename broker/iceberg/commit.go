@@ -81,8 +81,8 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 		if old, err := m.has(s); old != nil || err != nil {
 			return old != nil && m.tag(s.Tags), err
 		}
-		before := m.looks()
-		if l, err := m.arrange(w.shape); err != nil {
+		before := m.defaults()
+		if l, err := m.applyShape(w.shape); err != nil {
 			return false, err
 		} else if !reflect.DeepEqual(l, w.layout) {
 			return false, sqlerr.New(sqlerr.SerializationFailure, "the columns of the Iceberg table at %s were concurrently modified", m.Location)
@@ -92,23 +92,23 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 			written = append(written, list)
 			m.tag(s.Tags)
 		}
-		return changed || before != m.looks(), err
+		return changed || before != m.defaults(), err
 	})
 }
 
 // tableDefaults identifies a table's current schema, partition spec and sort order.
-type looks struct {
+type tableDefaults struct {
 	schema, spec, sort int32
 	columns            string // propertyColumns
 }
 
-func (m *metadata) looks() looks {
-	return looks{m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns]}
+func (m *metadata) defaults() tableDefaults {
+	return tableDefaults{m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns]}
 }
 
 // snapshot writes a snapshot's manifests and adds it to m. A snapshot older than the current one
 // restores the defaults in before.
-func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before looks) (list string, changed bool, err error) {
+func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before tableDefaults) (list string, changed bool, err error) {
 	parent, current, err := m.place(s.ID)
 	if err != nil {
 		return "", false, err
@@ -188,7 +188,7 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 		c.total, c.totalRows, c.totalBytes = c.total+1, c.totalRows+f.rows, c.totalBytes+f.bytes
 		kept[f.path] = true
 		if x := old[f.path]; x != nil {
-			all = append(all, &entry{fileKept, x.snapshot, x.sequence, f})
+			all = append(all, &entry{fileExisting, x.snapshot, x.sequence, f})
 			continue
 		}
 		if w.old[stemOf(f.path)] == f.path {
@@ -246,7 +246,7 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 			}
 		}
 		data, x := manifestFile(columns, spec, m.kinds(spec), all[:n])
-		name := metadataFolder + uuid.NewString() + ".avro"
+		name := metadataDir + uuid.NewString() + ".avro"
 		if err := t.put(ctx, name, data); err != nil {
 			return "", err
 		}
@@ -259,7 +259,7 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 	if s.Parent != nil {
 		meta = append(meta, [2]string{"parent-snapshot-id", strconv.FormatInt(*s.Parent, 10)})
 	}
-	name := metadataFolder + "snap-" + strconv.FormatInt(s.ID, 10) + "-" + uuid.NewString() + ".avro"
+	name := metadataDir + "snap-" + strconv.FormatInt(s.ID, 10) + "-" + uuid.NewString() + ".avro"
 	return t.store.URI(t.prefix + name), t.put(ctx, name, avroFile(listSchema, meta, lines))
 }
 
@@ -294,7 +294,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 			}
 		})
 	}
-	if errors.Is(err, errForeign) || isGone(err) {
+	if errors.Is(err, errForeign) || isNotFound(err) {
 		return map[string]*entry{}, nil
 	}
 	return out, err

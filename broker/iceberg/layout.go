@@ -40,14 +40,14 @@ type layout struct {
 	Spec       partitionSpec
 	Sort       int32
 	Partitions []Partition
-	forms      []form // one per column
+	types      []typeMapping // one per column
 }
 
 // firstPartitionField is the lowest partition field ID.
 const firstPartitionField = 1000
 
 // applyShape evolves the table's schema, partition spec and sort order to match s.
-func (m *metadata) arrange(s *Shape) (*layout, error) {
+func (m *metadata) applyShape(s *Shape) (*layout, error) {
 	if was := m.Properties[propertySource]; len(m.Schemas) > 0 && was != s.Source {
 		if was == "" {
 			was = "another program"
@@ -57,7 +57,7 @@ func (m *metadata) arrange(s *Shape) (*layout, error) {
 	m.Properties[propertySource] = s.Source
 	l := &layout{}
 	for _, c := range s.Columns {
-		l.forms = append(l.forms, formOf(elementOf(c.Type)))
+		l.types = append(l.types, mapType(elementOf(c.Type)))
 	}
 	if err := m.setSchema(s, l); err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (m *metadata) setSchema(s *Shape, l *layout) error {
 			return sqlerr.New(sqlerr.DuplicateColumn, "column %q specified more than once", c.Name)
 		}
 		names[c.Name] = true
-		f := field{Name: c.Name, Type: fieldType{Name: l.forms[i].name}}
+		f := field{Name: c.Name, Type: fieldType{Name: l.types[i].name}}
 		if old := m.field(ids[c.Source]); old != nil && old.Type.Element > 0 == c.Type.List && old.Type.other == nil && widens(old.Type.Name, f.Type.Name) {
 			f.ID, f.Type.Element = old.ID, old.Type.Element
 		} else {

@@ -15,7 +15,7 @@ func TestColumns(t *testing.T) {
 	m := newMetadata("", "")
 	f := func(want string, cols ...Column) {
 		t.Helper()
-		l, err := m.arrange(&Shape{Columns: cols})
+		l, err := m.applyShape(&Shape{Columns: cols})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestColumns(t *testing.T) {
 	f("schema 1: 1 x long 2 b decimal(20, 2) 3 tags string[4]", Column{"x", schema.Int64, "1"}, Column{"b", schema.NumericOf(20, 2), "2"}, Column{"tags", schema.Text.AsList(), "3"})
 	f("schema 2: 5 x string 6 b decimal(20, 3) 3 tags string[4]", Column{"x", schema.Text, "1"}, Column{"b", schema.NumericOf(20, 3), "2"}, Column{"tags", schema.Text.AsList(), "3"})
 	f("schema 3: 7 a int 8 b decimal(6, 2)", Column{"a", schema.Int32, "9"}, Column{"b", schema.NumericOf(6, 2), "8"})
-	if _, err := m.arrange(&Shape{Columns: []Column{a, a}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
+	if _, err := m.applyShape(&Shape{Columns: []Column{a, a}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
 		t.Errorf("a column twice: %v", err)
 	}
 }
@@ -70,20 +70,20 @@ func TestPartitions(t *testing.T) {
 // Readers reject a table in which two fields have the same name.
 func TestPartitionNames(t *testing.T) {
 	cols := []Column{{"day", schema.Date, "1"}, {"day_month", schema.Int32, "2"}}
-	l, err := newMetadata("", "").arrange(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "identity"}}})
+	l, err := newMetadata("", "").applyShape(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "identity"}}})
 	if err != nil || l.Spec.Fields[0].Name != "day_month_" || l.Spec.Fields[1].Name != "day" {
 		t.Errorf("%+v, %v", l, err)
 	}
-	if _, err := newMetadata("", "").arrange(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "month"}}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
+	if _, err := newMetadata("", "").applyShape(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "month"}}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
 		t.Errorf("divided twice by the same: %v", err)
 	}
 }
 
 func TestBounds(t *testing.T) {
 	long := strings.Repeat("x", 15)
-	text, bytes := formOf(schema.Text), formOf(schema.Bytea)
+	text, bytes := mapType(schema.Text), mapType(schema.Bytea)
 	for _, c := range []struct {
-		f            form
+		f            typeMapping
 		value        string
 		lower, upper string
 	}{
@@ -93,9 +93,9 @@ func TestBounds(t *testing.T) {
 		{text, long + "\x7fx", long + "\x7f", long[:14] + "y"},
 		{text, strings.Repeat("é", 9), strings.Repeat("é", 8), "none"},
 		{bytes, strings.Repeat("\xff", 17), strings.Repeat("\xff", 16), "none"},
-		{formOf(schema.NumericOf(9, 2)), "\x80\x00\x00\x00", "\x00\x80", "\x00\x80"},
-		{formOf(schema.NumericOf(18, 2)), "\xff\xff\xff\xff\xff\xff\xff\xff", "\xff", "\xff"},
-		{formOf(schema.NumericOf(20, 2)), "\x00\x00\x00\x00\x00\x00\x00\x01\x00", "\x01\x00", "\x01\x00"},
+		{mapType(schema.NumericOf(9, 2)), "\x80\x00\x00\x00", "\x00\x80", "\x00\x80"},
+		{mapType(schema.NumericOf(18, 2)), "\xff\xff\xff\xff\xff\xff\xff\xff", "\xff", "\xff"},
+		{mapType(schema.NumericOf(20, 2)), "\x00\x00\x00\x00\x00\x00\x00\x01\x00", "\x01\x00", "\x01\x00"},
 	} {
 		upper := "none"
 		if b := c.f.bound([]byte(c.value), true); b != nil {

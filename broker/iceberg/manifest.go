@@ -9,9 +9,9 @@ import (
 
 // Status values of manifest entries.
 const (
-	fileKept    = 0
-	fileAdded   = 1
-	fileRemoved = 2
+	fileExisting = 0
+	fileAdded    = 1
+	fileRemoved  = 2
 )
 
 // entry is a manifest entry: a data file, the snapshot that added or removed it, and its data
@@ -212,7 +212,7 @@ func manifestFile(s *tableSchema, spec *partitionSpec, kinds []string, list []*e
 		case fileAdded:
 			m.added++
 			m.addedRows += x.file.rows
-		case fileKept:
+		case fileExisting:
 			m.kept++
 			m.keptRows += x.file.rows
 		case fileRemoved:

@@ -251,4 +251,4 @@ func (m *metadata) add(s snapshot, current bool) {
 	m.Log = append(m.Log, logEntry{s.ID, s.At})
 }
 
-func isGone(err error) bool { return errors.Is(err, objstore.ErrNotFound) }
+func isNotFound(err error) bool { return errors.Is(err, objstore.ErrNotFound) }

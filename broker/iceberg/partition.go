@@ -29,7 +29,7 @@ func (p Partition) check(c Column) error {
 	ok := c.Type.IsTime()
 	switch p.Transform {
 	case "identity":
-		_, ok = identityKinds[formOf(c.Type).name]
+		_, ok = identityKinds[mapType(c.Type).name]
 		ok = ok && !c.Type.List
 	case "hour":
 		ok = ok && c.Type.ID != schema.TypeDate
@@ -61,7 +61,7 @@ func partitionKind(transform, typ string) string {
 
 // value returns the value of a partition for a row of a flat vector.
 func (p Partition) value(v *column.Vector, i int) any {
-	if v.IsNull(i) || endless(v, i) {
+	if v.IsNull(i) || isInfinite(v, i) {
 		return nil
 	}
 	if f := transforms[p.Transform]; f != nil {

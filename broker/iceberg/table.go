@@ -34,13 +34,13 @@ import (
 )
 
 const (
-	dataFolder     = "data/"
-	metadataFolder = "metadata/"
-	hintFile       = metadataFolder + "version-hint.text"
+	dataDir     = "data/"
+	metadataDir = "metadata/"
+	hintFile    = metadataDir + "version-hint.text"
 	// maxAttempts bounds the attempts of an update that conflicts with other writers.
-	attempts = 20
+	maxAttempts = 20
 	// maxMetadataLog bounds the earlier versions listed in metadata-log.
-	keptBefore = 100
+	maxMetadataLog = 100
 )
 
 // Table is a handle with the most recently loaded or written metadata. It is not safe for
@@ -59,13 +59,13 @@ func Open(ctx context.Context, store objstore.Store, prefix string) (*Table, err
 	return t, t.load(ctx)
 }
 
-func versionFile(n int) string { return fmt.Sprintf("%sv%d.metadata.json", metadataFolder, n) }
+func versionFile(n int) string { return fmt.Sprintf("%sv%d.metadata.json", metadataDir, n) }
 
 // load reads the latest metadata, searching forward from the version hint.
 func (t *Table) load(ctx context.Context) error {
 	text, err := t.get(ctx, hintFile)
 	switch {
-	case isGone(err):
+	case isNotFound(err):
 		t.version, err = t.newest(ctx)
 	case err == nil:
 		if t.hint, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
@@ -93,8 +93,8 @@ func (t *Table) load(ctx context.Context) error {
 
 // newest finds the latest metadata version by listing, or returns 0.
 func (t *Table) newest(ctx context.Context) (n int, err error) {
-	err = t.store.List(ctx, t.prefix+metadataFolder, func(i objstore.Info) error {
-		name, ok := strings.CutSuffix(strings.TrimPrefix(i.Key, t.prefix+metadataFolder+"v"), ".metadata.json")
+	err = t.store.List(ctx, t.prefix+metadataDir, func(i objstore.Info) error {
+		name, ok := strings.CutSuffix(strings.TrimPrefix(i.Key, t.prefix+metadataDir+"v"), ".metadata.json")
 		if v, err := strconv.Atoi(name); ok && err == nil {
 			n = max(n, v)
 		}
@@ -123,18 +123,18 @@ func (t *Table) put(ctx context.Context, name string, data []byte) error {
 // update changes the metadata with optimistic concurrency. change modifies a copy and reports
 // whether to write it. It runs again after each conflict.
 func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, error)) error {
-	for range attempts {
+	for range maxAttempts {
 		m := t.meta.clone()
 		changed, err := change(m)
 		if err != nil {
 			return err
 		}
 		if !changed {
-			return t.point(ctx)
+			return t.updateHint(ctx)
 		}
 		if t.version > 0 {
 			m.Before = append(m.Before, metadataEntry{t.store.URI(t.prefix + versionFile(t.version)), m.LastUpdated})
-			m.Before = m.Before[max(0, len(m.Before)-keptBefore):]
+			m.Before = m.Before[max(0, len(m.Before)-maxMetadataLog):]
 		}
 		m.LastUpdated = max(m.LastUpdated, time.Now().UnixMilli())
 		data, err := json.Marshal(m)
@@ -145,7 +145,7 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 		if err == nil {
 			t.version++
 			t.meta = m
-			return t.point(ctx)
+			return t.updateHint(ctx)
 		}
 		if !errors.Is(err, objstore.ErrExists) {
 			return err
@@ -159,7 +159,7 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 
 // updateHint writes the version hint. The write may overwrite a concurrent writer's newer hint, so
 // it repeats until no newer version exists.
-func (t *Table) point(ctx context.Context) error {
+func (t *Table) updateHint(ctx context.Context) error {
 	latest := t.version
 	for t.hint != latest {
 		if err := t.put(ctx, hintFile, []byte(strconv.Itoa(latest))); err != nil {
@@ -177,7 +177,7 @@ func (t *Table) point(ctx context.Context) error {
 // after probes the versions after n and returns the last one that exists.
 func (t *Table) after(ctx context.Context, n int) (int, error) {
 	for {
-		if _, err := t.store.Head(ctx, t.prefix+versionFile(n+1)); isGone(err) {
+		if _, err := t.store.Head(ctx, t.prefix+versionFile(n+1)); isNotFound(err) {
 			return n, nil
 		} else if err != nil {
 			return n, err

@@ -41,7 +41,7 @@ func batchOf(rows []row) *column.Batch {
 	return b
 }
 
-func openFolder(t *testing.T) objstore.Store {
+func openTempStore(t *testing.T) objstore.Store {
 	t.Helper()
 	store, err := objstore.Open(context.Background(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
@@ -88,7 +88,7 @@ func show(t *testing.T, store objstore.Store) string {
 		rows := int64(0)
 		for _, x := range files {
 			rows += x.file.rows
-			if _, err := store.Head(ctx, "lake/t/"+x.file.path[strings.Index(x.file.path, dataFolder):]); err != nil {
+			if _, err := store.Head(ctx, "lake/t/"+x.file.path[strings.Index(x.file.path, dataDir):]); err != nil {
 				t.Error(err)
 			}
 		}
@@ -101,7 +101,7 @@ func show(t *testing.T, store objstore.Store) string {
 }
 
 func TestSnapshots(t *testing.T) {
-	store := openFolder(t)
+	store := openTempStore(t)
 	january, march := []row{{"a", 3}, {"b", 4}}, []row{{"a", 70}}
 	f := func(id int64, mark string, rows []row, want, wantCode string) {
 		t.Helper()
@@ -147,7 +147,7 @@ func TestSnapshots(t *testing.T) {
 
 // Exporting an older snapshot with other columns does not change the current schema.
 func TestEarlierColumns(t *testing.T) {
-	store := openFolder(t)
+	store := openTempStore(t)
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 5, At: time.UnixMilli(5)}, []row{{"a", 3}}); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestEarlierColumns(t *testing.T) {
 // Another program may compact the table, but its changes to rows are not overwritten.
 func TestOtherPrograms(t *testing.T) {
 	for operation, want := range map[string]string{"replace": "", "append": sqlerr.ObjectNotInState} {
-		store := openFolder(t)
+		store := openTempStore(t)
 		if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, []row{{"a", 3}}); err != nil {
 			t.Fatal(err)
 		}
@@ -198,8 +198,8 @@ func TestOtherPrograms(t *testing.T) {
 
 // Rows that reappear get a new file, because snapshot expiry deletes removed files. So do rows
 // whose file is missing.
-func TestFilesThatWent(t *testing.T) {
-	store, ctx := openFolder(t), context.Background()
+func TestRemovedFilesAreNotReused(t *testing.T) {
+	store, ctx := openTempStore(t), context.Background()
 	january, march := []row{{"a", 3}, {"b", 4}}, []row{{"a", 70}}
 	var last map[string]*entry
 	were := map[string]bool{}
@@ -220,14 +220,14 @@ func TestFilesThatWent(t *testing.T) {
 			if last[path] == nil && were[path] {
 				t.Errorf("snapshot %d adds %s again", id, path)
 			}
-			if _, err := store.Head(ctx, "lake/t/"+path[strings.Index(path, dataFolder):]); err != nil {
+			if _, err := store.Head(ctx, "lake/t/"+path[strings.Index(path, dataDir):]); err != nil {
 				t.Errorf("snapshot %d: %v", id, err)
 			}
 			were[path] = true
 		}
 		if last = files; id == 4 { // simulate a compaction that is recorded in another catalog
 			for path := range files {
-				if err := store.Delete(ctx, "lake/t/"+path[strings.Index(path, dataFolder):]); err != nil {
+				if err := store.Delete(ctx, "lake/t/"+path[strings.Index(path, dataDir):]); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -244,7 +244,7 @@ func TestCrashes(t *testing.T) {
 	const first = "1: 2 rows 2 files +2 -0"
 	const both = first + ", 2: 2 rows 2 files +1 -1, current 2"
 	for n := 0; ; n++ {
-		store := openFolder(t)
+		store := openTempStore(t)
 		if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, before); err != nil {
 			t.Fatal(err)
 		}
@@ -281,7 +281,7 @@ func TestCrashes(t *testing.T) {
 
 // TestRaces commits equal and different snapshots concurrently.
 func TestRaces(t *testing.T) {
-	store := openFolder(t)
+	store := openTempStore(t)
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, []row{{"a", 3}}); err != nil {
 		t.Fatal(err)
 	}
@@ -309,7 +309,7 @@ func TestRaces(t *testing.T) {
 
 // TestManifests reads a manifest with an independent Avro reader.
 func TestManifests(t *testing.T) {
-	store, ctx := openFolder(t), context.Background()
+	store, ctx := openTempStore(t), context.Background()
 	if err := commit(store, shapeOfTests(), &Snapshot{ID: 1, At: time.UnixMilli(1)}, []row{{"a", 3}, {"b", 70}, {"c", 71}}); err != nil {
 		t.Fatal(err)
 	}
@@ -318,7 +318,7 @@ func TestManifests(t *testing.T) {
 		{Name: "data_file.file_format", Type: schema.Text},
 	}}
 	found := 0
-	err := store.List(ctx, "lake/t/"+metadataFolder, func(i objstore.Info) error {
+	err := store.List(ctx, "lake/t/"+metadataDir, func(i objstore.Info) error {
 		if !strings.HasSuffix(i.Key, ".avro") || strings.Contains(i.Key, "/snap-") {
 			return nil
 		}

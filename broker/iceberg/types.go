@@ -19,7 +19,7 @@ const maxDigits = 38
 
 // typeMapping is the Iceberg and Parquet representation of a SQL type. Types without an equivalent
 // are strings in PostgreSQL's text format.
-type form struct {
+type typeMapping struct {
 	name     string
 	physical parquet.Type
 	length   int // bytes per fixed-length value, otherwise -1
@@ -29,9 +29,9 @@ type form struct {
 }
 
 // mapType returns the representation of a scalar type or of a list's elements.
-func formOf(t schema.Type) form {
-	of := func(name string, p parquet.Type, l pq.LogicalType) form {
-		return form{name: name, physical: p, length: -1, logical: l}
+func mapType(t schema.Type) typeMapping {
+	of := func(name string, p parquet.Type, l pq.LogicalType) typeMapping {
+		return typeMapping{name: name, physical: p, length: -1, logical: l}
 	}
 	none := pq.NoLogicalType{}
 	switch t.ID {
@@ -61,15 +61,15 @@ func formOf(t schema.Type) form {
 		return f
 	case schema.TypeNumeric:
 		if digits, scale := t.Digits(); digits > 0 && scale >= 0 && max(digits, scale) <= maxDigits {
-			return decimalForm(max(digits, scale), scale)
+			return mapDecimal(max(digits, scale), scale)
 		}
 	}
 	return of("string", parquet.Types.ByteArray, pq.StringLogicalType{})
 }
 
 // mapDecimal represents a decimal as int32, int64 or the shortest sufficient fixed-length array.
-func decimalForm(digits, scale int) form {
-	f := form{
+func mapDecimal(digits, scale int) typeMapping {
+	f := typeMapping{
 		name: fmt.Sprintf("decimal(%d, %d)", digits, scale), length: -1, digits: digits, scale: scale,
 		logical: pq.NewDecimalLogicalType(int32(digits), int32(scale)),
 	}
@@ -96,7 +96,7 @@ func widens(from, to string) bool {
 
 // isInfinite reports whether a value is an infinite date or timestamp. Iceberg has none, so it is
 // exported as NULL.
-func endless(v *column.Vector, i int) bool {
+func isInfinite(v *column.Vector, i int) bool {
 	switch v.Type.ID {
 	case schema.TypeDate:
 		return v.Int32s[i] == math.MaxInt32 || v.Int32s[i] == math.MinInt32
@@ -108,7 +108,7 @@ func endless(v *column.Vector, i int) bool {
 
 // bound converts a Parquet statistics bound to an Iceberg bound. It truncates long strings and
 // rounds an upper bound up, or returns nil if that is impossible.
-func (f form) bound(b []byte, upper bool) []byte {
+func (f typeMapping) bound(b []byte, upper bool) []byte {
 	const longest = 16
 	switch {
 	case f.digits > 0:
@@ -166,7 +166,7 @@ func above(b []byte, text bool) []byte {
 }
 
 // decimalBound converts a Parquet decimal to minimal big-endian two's complement.
-func (f form) decimalBound(b []byte) []byte {
+func (f typeMapping) decimalBound(b []byte) []byte {
 	if f.physical != parquet.Types.FixedLenByteArray {
 		b = slices.Clone(b)
 		slices.Reverse(b)
@@ -186,6 +186,6 @@ func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 }
 
 // fits reports whether a coefficient is within the precision.
-func (f form) fits(c column.Int128) bool {
+func (f typeMapping) fits(c column.Int128) bool {
 	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(f.digits)) < 0
 }

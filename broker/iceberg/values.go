@@ -26,7 +26,7 @@ type levels struct {
 func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 	if !v.Type.List {
 		for i := range v.N {
-			if v.IsNull(i) || endless(v, i) {
+			if v.IsNull(i) || isInfinite(v, i) {
 				l.def = append(l.def, noValue)
 				continue
 			}
@@ -46,7 +46,7 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 		}
 		for k := from; k < to; k++ {
 			l.rep = append(l.rep, min(int16(k-from), 1))
-			if v.Elems.IsNull(k) || endless(v.Elems, k) {
+			if v.Elems.IsNull(k) || isInfinite(v.Elems, k) {
 				l.def = append(l.def, noElement)
 				continue
 			}
@@ -57,7 +57,7 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 }
 
 // write writes a flat vector to a column chunk.
-func (f form) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
+func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
 	l, v := levelsOf(v)
 	switch to := to.(type) {
 	case *file.BooleanColumnChunkWriter:
@@ -124,7 +124,7 @@ func pick[T any](at []int, from []T) []T {
 }
 
 // check rejects computed values that exceed their type's precision.
-func (f form) check(c column.Int128) error {
+func (f typeMapping) check(c column.Int128) error {
 	limit := column.Int128From(0)
 	if f.digits < len(column.PowersOfTen) {
 		limit = column.Int128From(column.PowersOfTen[f.digits])
@@ -135,7 +135,7 @@ func (f form) check(c column.Int128) error {
 	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", f.name).WithHint("Cast the column to a numeric type with a higher precision.")
 }
 
-func (f form) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
+func (f typeMapping) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	if d.IsSpecial() || d.Scale == column.DecimalWide {
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", f.name).WithHint("Cast the column to text or double precision.")
 	}

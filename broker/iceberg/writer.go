@@ -48,7 +48,7 @@ type part struct {
 // Writer begins a snapshot with rows of a shape.
 func (t *Table) Writer(ctx context.Context, s *Shape, x *Snapshot) (*Writer, error) {
 	m := t.meta.clone()
-	l, err := m.arrange(s)
+	l, err := m.applyShape(s)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (t *Table) Writer(ctx context.Context, s *Shape, x *Snapshot) (*Writer, err
 		return nil, err
 	}
 	w := &Writer{table: t, shape: s, layout: l, open: map[string]*part{}, ended: map[string]bool{}, old: map[string]string{}}
-	w.prefix = fmt.Sprintf("%s%d-%d-", dataFolder, m.LastSequence+1, x.ID)
+	w.prefix = fmt.Sprintf("%s%d-%d-", dataDir, m.LastSequence+1, x.ID)
 	files, err := t.files(ctx, m, before)
 	for path, e := range files {
 		if e.file.spec == l.Spec.ID {
@@ -237,7 +237,7 @@ func (w *Writer) end(ctx context.Context, p *part) error {
 		stem += "-" + strconv.Itoa(len(w.files))
 	}
 	w.ended[stem] = true
-	if f.path, err = w.there(ctx, stem); err == nil && f.path == "" {
+	if f.path, err = w.reusableFile(ctx, stem); err == nil && f.path == "" {
 		name := w.prefix + stem + ".parquet"
 		f.path, err = w.table.store.URI(w.table.prefix+name), w.table.put(ctx, name, p.file.out.Bytes())
 	}
@@ -250,7 +250,7 @@ func (w *Writer) end(ctx context.Context, p *part) error {
 
 // reusableFile returns the URI of the parent snapshot's file with a stem, or "". It checks the
 // store, because another program may have deleted the file after compaction.
-func (w *Writer) there(ctx context.Context, stem string) (string, error) {
+func (w *Writer) reusableFile(ctx context.Context, stem string) (string, error) {
 	path := w.old[stem]
 	if path == "" {
 		return "", nil
@@ -259,7 +259,7 @@ func (w *Writer) there(ctx context.Context, stem string) (string, error) {
 	if err == nil {
 		_, err = w.table.store.Head(ctx, key)
 	}
-	if isGone(err) {
+	if isNotFound(err) {
 		delete(w.old, stem)
 		return "", nil
 	}

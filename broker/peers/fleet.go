@@ -39,7 +39,7 @@ const (
 	minProbe = 100 * time.Millisecond
 	maxProbe = time.Second
 	// noPingBackoff is how long a failed server is avoided if it does not support pings.
-	respite = time.Second
+	noPingBackoff = time.Second
 )
 
 // Fleet tracks all servers that a broker queries. It is safe for concurrent use.
@@ -56,7 +56,7 @@ type Fleet struct {
 
 	// mu guards the fields below and serializes updates of peers and health.
 	mu     sync.Mutex
-	grades map[string]routing.Grade
+	ranks  map[string]routing.Grade
 	closed bool
 
 	hedgingDisabled bool // constant after the first query
@@ -64,7 +64,7 @@ type Fleet struct {
 
 // New returns a Fleet that probes servers with ping. reg may be nil.
 func New(ping func(ctx context.Context, instance string) error, reg prometheus.Registerer) *Fleet {
-	f := &Fleet{ping: ping, metrics: newMetrics(reg), grades: map[string]routing.Grade{}}
+	f := &Fleet{ping: ping, metrics: newMetrics(reg), ranks: map[string]routing.Grade{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.peers.Store(&map[string]*Peer{})
 	f.health.Store(routing.NewHealth(nil))
@@ -102,8 +102,8 @@ func (f *Fleet) Peer(instance string) *Peer {
 		return p
 	}
 	p := &Peer{fleet: f, instance: instance, observe: f.metrics.times.WithLabelValues(instance)}
-	p.pace.Store(256)
-	p.grade.Store(uint32(routing.Good))
+	p.slowdown.Store(256)
+	p.rank.Store(uint32(routing.Good))
 	next := maps.Clone(old)
 	next[instance] = p
 	f.peers.Store(&next)
@@ -117,20 +117,20 @@ func (f *Fleet) Load(instance string) float64 { return f.Peer(instance).Load() }
 func (f *Fleet) Health() *routing.Health { return f.health.Load() }
 
 // publishRank publishes a new Health with the server's rank.
-func (f *Fleet) grade(instance string, g routing.Grade) {
+func (f *Fleet) publishRank(instance string, g routing.Grade) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	next := maps.Clone(f.grades)
+	next := maps.Clone(f.ranks)
 	if next[instance] = g; g == routing.Good {
 		delete(next, instance)
 	}
-	f.grades = next
+	f.ranks = next
 	f.health.Store(routing.NewHealth(next))
 }
 
 // remove drops a server that has left the cluster.
-func (f *Fleet) forget(p *Peer) {
-	f.grade(p.instance, routing.Good)
+func (f *Fleet) remove(p *Peer) {
+	f.publishRank(p.instance, routing.Good)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := maps.Clone(*f.peers.Load())
@@ -140,21 +140,21 @@ func (f *Fleet) forget(p *Peer) {
 }
 
 // Retain drops the idle servers for which exists returns false.
-func (f *Fleet) Keep(there func(instance string) bool) {
+func (f *Fleet) Keep(exists func(instance string) bool) {
 	for id, p := range *f.peers.Load() {
-		if !there(id) && p.running.Load() == 0 {
-			f.forget(p)
+		if !exists(id) && p.running.Load() == 0 {
+			f.remove(p)
 		}
 	}
 }
 
 // othersSlowdown returns the mean slowdown of the other healthy servers, and at least 1. If all
 // servers are slow, none should be avoided.
-func (f *Fleet) paceBeside(p *Peer) float64 {
+func (f *Fleet) othersSlowdown(p *Peer) float64 {
 	sum, n := 0., 0.
 	for _, other := range *f.peers.Load() {
 		if other != p && other.is(routing.Good) {
-			sum += float64(other.pace.Load()) / 256
+			sum += float64(other.slowdown.Load()) / 256
 			n++
 		}
 	}

@@ -19,15 +19,15 @@ const (
 	// duplicate.
 	MaxHedge = 2 * time.Second
 	// minSamples is the number of samples needed to trust a kind's percentiles.
-	enoughTimes = 32
+	minSamples = 32
 	// PingAfter is how long a request may run before its server is pinged.
 	PingAfter = 200 * time.Millisecond
 )
 
 // HedgeDelay returns how long to wait before hedging a request: the p99 latency of its kind.
 func (f *Fleet) Patience(kind Kind) time.Duration {
-	u := f.kinds.of(kind).usual()
-	if u.n < enoughTimes {
+	u := f.kinds.of(kind).percentiles()
+	if u.n < minSamples {
 		return unknownHedge
 	}
 	return max(u.p99, minHedge)
@@ -81,7 +81,7 @@ func (f *Fleet) Hedge() bool { return !f.hedgingDisabled && f.hedges.spend() }
 func (f *Fleet) DisableHedging() { f.hedgingDisabled = true }
 
 // RecordRetry counts a request that is sent to another server.
-func (f *Fleet) Again(why Reason) { f.metrics.again[why].Inc() }
+func (f *Fleet) Again(why Reason) { f.metrics.retries[why].Inc() }
 
 // RecordHedgeWin counts a hedged request that beat the first attempt.
 func (f *Fleet) Won() { f.metrics.won.Inc() }

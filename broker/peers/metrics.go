@@ -3,10 +3,10 @@ package peers
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	times  *prometheus.HistogramVec
-	again  [WhileSlow + 1]prometheus.Counter
-	won    prometheus.Counter
-	silent prometheus.Counter
+	times   *prometheus.HistogramVec
+	retries [WhileSlow + 1]prometheus.Counter
+	won     prometheus.Counter
+	silent  prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -22,8 +22,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	again := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "alluvium_broker_parts_again_total",
 		Help: "Query fragments resent to another server because the first one failed, was unresponsive or was slow."}, []string{"reason"})
-	for why := range m.again {
-		m.again[why] = again.WithLabelValues(Reason(why).String())
+	for why := range m.retries {
+		m.retries[why] = again.WithLabelValues(Reason(why).String())
 	}
 	if reg != nil {
 		reg.MustRegister(m.times, again, m.won, m.silent)

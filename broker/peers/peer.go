@@ -13,13 +13,13 @@ import (
 const (
 	// A server is slow if its slowdown exceeds slowFactor times that of the other servers. A
 	// request that takes less than slowFloor never marks a server as slow.
-	slowPace  = 3
-	slowFloor = 10 * time.Millisecond
+	slowFactor = 3
+	slowFloor  = 10 * time.Millisecond
 	// slowdownWindow is the span of the moving average in requests, and the minimum sample count.
-	paceParts = 8
+	slowdownWindow = 8
 	// A slow server is avoided for slowTime, doubling with each repeat up to maxSlowTime.
-	slowTime = time.Second
-	slowMost = 30 * time.Second
+	slowTime    = time.Second
+	maxSlowTime = 30 * time.Second
 )
 
 // Peer tracks one server. It is safe for concurrent use.
@@ -29,19 +29,19 @@ type Peer struct {
 	times    history
 	observe  prometheus.Observer
 	running  atomic.Int64  // requests in flight
-	pace     atomic.Uint32 // moving average of relative latency; 256 is typical
-	grade    atomic.Uint32 // a routing.HealthRank, written under mu
+	slowdown atomic.Uint32 // moving average of relative latency; 256 is typical
+	rank     atomic.Uint32 // a routing.HealthRank, written under mu
 
-	mu       sync.Mutex // guards the fields below
-	asked    uint64
-	failed   uint64
-	outrun   uint64 // requests that lost a hedge race
-	seen     int    // samples since the last recovery
-	strikes  int
-	since    time.Time // last rank change
-	lastErr  string
-	failedAt time.Time
-	probe    *probe // ping in flight, or nil
+	mu        sync.Mutex // guards the fields below
+	requests  uint64
+	failed    uint64
+	lostRaces uint64 // requests that lost a hedge race
+	samples   int    // samples since the last recovery
+	strikes   int
+	since     time.Time // last rank change
+	lastErr   string
+	failedAt  time.Time
+	probe     *probe // ping in flight, or nil
 }
 
 // Begin records the start of a request and returns the time. The caller must then call exactly one
@@ -55,7 +55,7 @@ func (p *Peer) Begin() time.Time {
 // Load returns one plus the requests in flight, scaled up if the server's latency is more than
 // twice the typical one.
 func (p *Peer) Load() float64 {
-	return float64(1+p.running.Load()) * max(1, float64(p.pace.Load())/512)
+	return float64(1+p.running.Load()) * max(1, float64(p.slowdown.Load())/512)
 }
 
 // Succeeded ends a successful request and records its latency.
@@ -65,11 +65,11 @@ func (p *Peer) Answered(kind Kind, start time.Time) {
 	p.times.add(took)
 	p.observe.Observe(took.Seconds())
 	h := p.fleet.kinds.of(kind)
-	u := h.usual()
+	u := h.percentiles()
 	h.add(took)
-	p.judge(took, u)
+	p.updateSlowdown(took, u)
 	if p.is(routing.Silent) {
-		p.good(routing.Silent)
+		p.recoverFrom(routing.Silent)
 	}
 }
 
@@ -78,9 +78,9 @@ func (p *Peer) Answered(kind Kind, start time.Time) {
 func (p *Peer) Outrun(kind Kind, start time.Time) {
 	p.running.Add(-1)
 	p.mu.Lock()
-	p.outrun++
+	p.lostRaces++
 	p.mu.Unlock()
-	p.judge(time.Since(start), p.fleet.kinds.of(kind).usual())
+	p.updateSlowdown(time.Since(start), p.fleet.kinds.of(kind).percentiles())
 }
 
 // Released ends a request without affecting the server's health, for example after a cancellation
@@ -89,7 +89,7 @@ func (p *Peer) Left() {
 	p.running.Add(-1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked++
+	p.requests++
 }
 
 // Failed ends a request that failed because of the server. silent is true if the server was
@@ -97,35 +97,35 @@ func (p *Peer) Left() {
 func (p *Peer) Failed(err error, silent bool) {
 	p.running.Add(-1)
 	p.mu.Lock()
-	p.asked++
+	p.requests++
 	p.failed++
 	p.lastErr, p.failedAt = err.Error(), time.Now()
 	p.mu.Unlock()
 	if silent {
-		p.silent(err)
+		p.markSilent(err)
 	}
 }
 
 // updateSlowdown compares a latency with the p25 of its kind, and may mark the server as slow. The
 // p25 reflects healthy servers as long as they serve a quarter of the requests.
-func (p *Peer) judge(took time.Duration, u usual) {
+func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked++
-	if u.n < paceParts || u.p25 == 0 {
+	p.requests++
+	if u.n < slowdownWindow || u.p25 == 0 {
 		return
 	}
 	ratio := min(max(float64(took)/float64(u.p25), 1./16), 64)
-	pace := float64(p.pace.Load()) / 256
-	pace += (ratio - pace) / paceParts
-	p.pace.Store(uint32(pace * 256))
-	p.seen++
+	pace := float64(p.slowdown.Load()) / 256
+	pace += (ratio - pace) / slowdownWindow
+	p.slowdown.Store(uint32(pace * 256))
+	p.samples++
 	switch {
-	case pace > slowPace && p.seen >= paceParts && took > slowFloor && p.is(routing.Good) && pace > slowPace*p.fleet.paceBeside(p):
-		p.become(routing.Slow)
-		time.AfterFunc(min(slowTime<<min(p.strikes, 10), slowMost), func() { p.good(routing.Slow) })
+	case pace > slowFactor && p.samples >= slowdownWindow && took > slowFloor && p.is(routing.Good) && pace > slowFactor*p.fleet.othersSlowdown(p):
+		p.setRank(routing.Slow)
+		time.AfterFunc(min(slowTime<<min(p.strikes, 10), maxSlowTime), func() { p.recoverFrom(routing.Slow) })
 		p.strikes++
-	case pace < slowPace/2 && p.seen > 8*paceParts:
+	case pace < slowFactor/2 && p.samples > 8*slowdownWindow:
 		p.strikes = 0
 	}
 }
@@ -146,11 +146,11 @@ type State struct {
 }
 
 func (p *Peer) state() State {
-	u := p.times.usual()
+	u := p.times.percentiles()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Instance: p.instance, Grade: routing.Grade(p.grade.Load()), Since: p.since, Running: p.running.Load(), Asked: p.asked, Failed: p.failed, Outrun: p.outrun,
-		Pace: float64(p.pace.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
+		Instance: p.instance, Grade: routing.Grade(p.rank.Load()), Since: p.since, Running: p.running.Load(), Asked: p.requests, Failed: p.failed, Outrun: p.lostRaces,
+		Pace: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
 	}
 }

@@ -27,19 +27,19 @@ func TestBuckets(t *testing.T) {
 	})
 }
 
-func TestHistoryForgets(t *testing.T) {
+func TestHistoryDecays(t *testing.T) {
 	var h history
 	for i := range 1000 {
 		h.add(time.Duration(i+1) * time.Millisecond)
 	}
-	u := h.usual()
+	u := h.percentiles()
 	if u.p25 < 250*time.Millisecond || u.p25 > 320*time.Millisecond || u.p50 < 500*time.Millisecond || u.p50 > 640*time.Millisecond || u.p99 < 990*time.Millisecond {
 		t.Errorf("%+v", u)
 	}
 	for range 5000 {
 		h.add(time.Millisecond)
 	}
-	if u := h.usual(); u.p99 > 2*time.Millisecond {
+	if u := h.percentiles(); u.p99 > 2*time.Millisecond {
 		t.Errorf("after 5000 short ones: %+v", u)
 	}
 }

@@ -42,16 +42,16 @@ func (p *Peer) Doubt() *probe {
 	if x == nil {
 		x = &probe{done: make(chan struct{}), alive: true}
 		p.probe = x
-		p.fleet.spawn(func() { p.pinged(x) })
+		p.fleet.spawn(func() { p.runProbe(x) })
 	}
 	return x
 }
 
-func (p *Peer) pinged(x *probe) {
+func (p *Peer) runProbe(x *probe) {
 	err := p.ping(pingTimeout)
 	x.alive = err == nil || errors.Is(err, ErrNoPing)
 	if !x.alive {
-		p.silent(err)
+		p.markSilent(err)
 	}
 	p.mu.Lock()
 	p.probe = nil
@@ -65,36 +65,36 @@ func (p *Peer) ping(limit time.Duration) error {
 	return p.fleet.ping(ctx, p.instance)
 }
 
-func (p *Peer) is(g routing.Grade) bool { return p.grade.Load() == uint32(g) }
+func (p *Peer) is(g routing.Grade) bool { return p.rank.Load() == uint32(g) }
 
 // markSilent makes routing avoid the server until it responds again.
-func (p *Peer) silent(err error) {
+func (p *Peer) markSilent(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastErr, p.failedAt = err.Error(), time.Now()
 	if p.is(routing.Silent) {
 		return
 	}
-	p.become(routing.Silent)
+	p.setRank(routing.Silent)
 	p.fleet.metrics.silent.Inc()
 	p.fleet.spawn(p.watch)
 }
 
 // setRank requires p.mu.
-func (p *Peer) become(g routing.Grade) {
-	p.grade.Store(uint32(g))
+func (p *Peer) setRank(g routing.Grade) {
+	p.rank.Store(uint32(g))
 	p.since = time.Now()
-	p.fleet.grade(p.instance, g)
+	p.fleet.publishRank(p.instance, g)
 }
 
 // recoverFrom marks the server as Good if its rank is still from.
-func (p *Peer) good(from routing.Grade) {
+func (p *Peer) recoverFrom(from routing.Grade) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.is(from) {
-		p.pace.Store(256)
-		p.seen = 0
-		p.become(routing.Good)
+		p.slowdown.Store(256)
+		p.samples = 0
+		p.setRank(routing.Good)
 	}
 }
 
@@ -107,15 +107,15 @@ func (p *Peer) watch() {
 		err := p.ping(maxProbe)
 		switch {
 		case errors.Is(err, ErrGone):
-			p.fleet.forget(p)
+			p.fleet.remove(p)
 			return
 		case errors.Is(err, ErrNoPing):
-			if !p.fleet.sleep(respite - pause) {
+			if !p.fleet.sleep(noPingBackoff - pause) {
 				return
 			}
-			p.good(routing.Silent)
+			p.recoverFrom(routing.Silent)
 		case err == nil:
-			p.good(routing.Silent)
+			p.recoverFrom(routing.Silent)
 		}
 	}
 }

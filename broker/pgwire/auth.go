@@ -28,7 +28,7 @@ func (c *conn) authenticate(user string) error {
 	d := &dialogue{c: c}
 	login, err := c.srv.cfg.Gate.Converse(c.ctx, client, isLoopback(c.raw.RemoteAddr()), user, d)
 	if err != nil {
-		return c.refusal(user, err)
+		return c.loginError(user, err)
 	}
 	if d.proof != "" {
 		c.out.send(&pgproto3.AuthenticationSASLFinal{Data: []byte(d.proof)})
@@ -42,7 +42,7 @@ func (c *conn) authenticate(user string) error {
 }
 
 // loginError maps an authentication failure to its SQLSTATE.
-func (c *conn) refusal(user string, err error) error {
+func (c *conn) loginError(user string, err error) error {
 	if !auth.Refused(err) {
 		return err
 	}
@@ -61,7 +61,7 @@ func (c *conn) refusal(user string, err error) error {
 }
 
 // startupWait is how long a login waits for a starting broker.
-const startTime = auth.LobbyTime / 2
+const startupWait = auth.LobbyTime / 2
 
 // started waits up to startupWait for the users to be loaded, and reports whether they are.
 func (c *conn) started() bool {
@@ -71,7 +71,7 @@ func (c *conn) started() bool {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(startTime); starting(); {
+	for end := time.Now().Add(startupWait); starting(); {
 		select {
 		case now := <-tick.C:
 			if now.After(end) {

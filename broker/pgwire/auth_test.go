@@ -32,7 +32,7 @@ func saslInitial(mechanism, data string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{'p'}, uint32(len(body)+4)), body...)
 }
 
-func TestLoginRefusesWhatIsNotSCRAM(t *testing.T) {
+func TestLoginRejectsInvalidSCRAM(t *testing.T) {
 	f := func(name string, raw []byte, code string) {
 		t.Helper()
 		nc := open(t, newServer(t, nil))

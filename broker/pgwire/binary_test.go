@@ -73,7 +73,7 @@ func TestBinaryFormat(t *testing.T) {
 	f(list(schema.Text), "000000000000000000000019")
 }
 
-func TestBinaryRefusesBadLengths(t *testing.T) {
+func TestBinaryRejectsBadLengths(t *testing.T) {
 	f := func(typ schema.Type, raw string) {
 		t.Helper()
 		b, _ := hex.DecodeString(raw)

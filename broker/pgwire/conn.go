@@ -33,13 +33,13 @@ type conn struct {
 	tls     *tls.Conn
 	in      *boundedReader
 	out     *writer
-	client  *patientWriter // underlies out; nil before attach
+	client  *deadlineWriter // underlies out; nil before attach
 	backend *pgproto3.Backend
 	session *session.Session
 	// lobby is the connection's slot among the unauthenticated connections. hasSlot is true once it
 	// holds a session slot.
 	lobby     *auth.Seat
-	seated    bool
+	hasSlot   bool
 	reader    bool // the user is not an administrator
 	principal *auth.Principal
 
@@ -134,7 +134,7 @@ func (c *conn) serve() {
 		err = c.loop()
 	}
 	c.begin()
-	c.farewell(err)
+	c.reportDisconnect(err)
 }
 
 // hangUp interrupts the connection from another goroutine. serve then sends the error and closes
@@ -145,7 +145,7 @@ func (c *conn) hangUp() { c.end(errShutdown) }
 func (c *conn) end(why error) {
 	c.cancel(why)
 	c.raw.SetReadDeadline(longPast)
-	c.raw.SetWriteDeadline(time.Now().Add(farewellTime))
+	c.raw.SetWriteDeadline(time.Now().Add(finalWriteTimeout))
 }
 
 func (c *conn) close() {
@@ -154,7 +154,7 @@ func (c *conn) close() {
 	if c.session != nil {
 		c.session.Close()
 	}
-	if c.seated {
+	if c.hasSlot {
 		c.srv.slots.release(c.principal.User)
 	}
 	c.lobby.Leave()
@@ -165,7 +165,7 @@ func (c *conn) close() {
 var errShutdown = session.ErrTerminated
 
 // reportDisconnect sends the client the reason for closing the connection, if there is one.
-func (c *conn) farewell(err error) {
+func (c *conn) reportDisconnect(err error) {
 	var ne net.Error
 	var se *sqlerr.Error
 	switch {
@@ -186,7 +186,7 @@ func (c *conn) farewell(err error) {
 	level := slog.LevelInfo
 	if sqlerr.Code(err) == sqlerr.ProtocolViolation {
 		c.srv.metrics.protocolErrors.Inc()
-		if !c.seated {
+		if !c.hasSlot {
 			level = slog.LevelDebug // unauthenticated clients must not flood the log
 		}
 	}
@@ -196,7 +196,7 @@ func (c *conn) farewell(err error) {
 
 func (c *conn) fatal(err error) {
 	if c.client != nil {
-		c.client.limit = farewellTime
+		c.client.limit = finalWriteTimeout
 	}
 	c.out.errorResponse("FATAL", err, "")
 	c.out.flush()
@@ -221,7 +221,7 @@ func (c *conn) open() error {
 	if err := c.authenticate(user); err != nil {
 		return err
 	}
-	if err := c.sitDown(); err != nil {
+	if err := c.acquireSlot(); err != nil {
 		return err
 	}
 	db := st.params["database"]
@@ -249,10 +249,10 @@ func (c *conn) open() error {
 const maintenanceDatabase = "postgres"
 
 // acquireSlot exchanges the connection's unauthenticated slot for a session slot.
-func (c *conn) sitDown() error {
+func (c *conn) acquireSlot() error {
 	c.lobby.Leave()
 	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
-	c.seated = err == nil
+	c.hasSlot = err == nil
 	return err
 }
 

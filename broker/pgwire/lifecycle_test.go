@@ -265,7 +265,7 @@ func TestDrainWaitsForOpenTransactions(t *testing.T) {
 	})
 }
 
-func TestCloseTellsIdleClients(t *testing.T) {
+func TestCloseNotifiesIdleClients(t *testing.T) {
 	s := newServer(t, nil)
 	fe := mustDial(t, serve(t, s)).PgConn().Frontend()
 	s.Close()

@@ -246,7 +246,7 @@ func showError(m *pgproto3.ErrorResponse) string {
 }
 
 // The statement timeout applies to each Execute, not to the time for which a portal is suspended.
-func TestSuspendedPortalsStandStill(t *testing.T) {
+func TestTimeoutExcludesPortalSuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
 		play(t, fe, "Q BEGIN\nQ SET statement_timeout = 150")

@@ -55,7 +55,7 @@ const (
 	defaultMaxConnections  = 1000
 	defaultMaxMessageBytes = 64 << 20
 	// finalWriteTimeout bounds the write of a connection's last message.
-	farewellTime = time.Second
+	finalWriteTimeout = time.Second
 )
 
 // ErrServerClosed is returned by Serve after Close.
@@ -115,7 +115,7 @@ func (s *Server) Serve(l net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // transient, for example too many open files
-			pause = min(max(2*pause, minAcceptPause), maxAcceptPause)
+			pause = min(max(2*pause, minAcceptBackoff), maxAcceptBackoff)
 			s.cfg.Logger.Warn("could not accept connection", "err", err, "pause", pause)
 			time.Sleep(pause)
 		}
@@ -124,8 +124,8 @@ func (s *Server) Serve(l net.Listener) error {
 
 // Backoff after a failed Accept.
 const (
-	minAcceptPause = 5 * time.Millisecond
-	maxAcceptPause = time.Second
+	minAcceptBackoff = 5 * time.Millisecond
+	maxAcceptBackoff = time.Second
 )
 
 func (s *Server) isClosed() bool {
@@ -155,12 +155,12 @@ func (s *Server) start(nc net.Conn) {
 	s.conns[c] = struct{}{}
 	s.metrics.connections.Inc()
 	safego.BestEffort(&s.wg, func() {
-		defer s.forget(c)
+		defer s.unregister(c)
 		c.serve()
 	})
 }
 
-func (s *Server) forget(c *conn) {
+func (s *Server) unregister(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)

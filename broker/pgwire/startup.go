@@ -21,7 +21,7 @@ const (
 	codeCancel       = 80877102
 	codeSSL          = 80877103
 	codeGSSEnc       = 80877104
-	codePassedOn     = 80941057 // between brokers; see cancel_forwarding.go
+	codeForwarded    = 80941057 // between brokers; see cancel_forwarding.go
 	maxStartupPacket = 10000
 )
 
@@ -62,8 +62,8 @@ func (c *conn) negotiate() (*startup, error) {
 		case code == codeCancel:
 			c.handleCancel(packet)
 			return nil, errCancelHandled
-		case code == codePassedOn:
-			c.handlePassed(packet)
+		case code == codeForwarded:
+			c.handleForwarded(packet)
 			return nil, errCancelHandled
 		case code>>16 == protocolMajor:
 			return parseStartup(packet)
@@ -140,7 +140,7 @@ func (c *conn) startTLS() error {
 func (c *conn) attach(nc net.Conn) {
 	c.net = nc
 	c.in = newBoundedReader(nc)
-	c.client = &patientWriter{conn: nc, limit: c.srv.cfg.WriteTime}
+	c.client = &deadlineWriter{conn: nc, limit: c.srv.cfg.WriteTime}
 	c.out = newWriter(c.client)
 }
 

@@ -24,7 +24,7 @@ func oneValue(t *testing.T, pc *pgconn.PgConn, sql string, param []byte, paramFo
 }
 
 // TestTypesRoundTrip converts values from text to binary and back.
-func TestEveryTypeTravels(t *testing.T) {
+func TestTypesRoundTrip(t *testing.T) {
 	pc := mustDial(t, serve(t, newServer(t, nil))).PgConn()
 	f := func(typ string, values ...string) {
 		t.Helper()

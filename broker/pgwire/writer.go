@@ -23,12 +23,12 @@ type writer struct {
 }
 
 // deadlineWriter applies a timeout to each write.
-type patientWriter struct {
+type deadlineWriter struct {
 	conn  net.Conn
 	limit time.Duration
 }
 
-func (w *patientWriter) Write(b []byte) (int, error) {
+func (w *deadlineWriter) Write(b []byte) (int, error) {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(w.limit)); err != nil {
 		return 0, err
 	}

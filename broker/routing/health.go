@@ -29,7 +29,7 @@ func (g Grade) String() string {
 
 // Health holds the ranks of the instances that a broker has found to be worse than Good. It is
 // immutable, so cached routes are validated by pointer comparison.
-type Health struct{ grades map[string]Grade }
+type Health struct{ ranks map[string]Grade }
 
 // NewHealth returns a Health that takes ownership of the map.
 func NewHealth(grades map[string]Grade) *Health { return &Health{grades} }
@@ -37,7 +37,7 @@ func NewHealth(grades map[string]Grade) *Health { return &Health{grades} }
 // Rank returns the observed rank of an instance. A nil Health ranks every instance as Good.
 func (h *Health) Grade(instance string) Grade {
 	if h != nil {
-		if g, ok := h.grades[instance]; ok {
+		if g, ok := h.ranks[instance]; ok {
 			return g
 		}
 	}

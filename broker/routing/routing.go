@@ -58,7 +58,7 @@ type Router struct {
 	stats    *statsCache // created on first use
 	once     sync.Once
 	listings listings
-	ways     wayCache
+	tables   routingCache
 }
 
 // Fork returns a router for other cluster states, such as snapshots. Of r's caches it shares only
@@ -90,35 +90,35 @@ func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", leaf.Table.Name)
 	}
 	x := r.listings.of(st, id, r.decoded())
-	ways := r.ways.of(st, id, x, r.health())
+	tables := r.tables.of(st, id, x, r.health())
 	if leaf.Filter == nil {
-		return r.leastLoaded(ways, nil).whole, nil
+		return r.leastLoaded(tables, nil).unpruned, nil
 	}
 	some := make([]int32, 0, min(len(x.segs), 64))
 	pruned, rows := x.matches(leaf, func(i int) { some = append(some, int32(i)) })
-	w := r.leastLoaded(ways, some)
+	w := r.leastLoaded(tables, some)
 	if pruned == 0 {
-		return w.whole, nil
+		return w.unpruned, nil
 	}
 	out := w.route(x, some)
-	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, w.whole.Total, pruned+x.empty, rows
+	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, w.unpruned.Total, pruned+x.empty, rows
 	return out, nil
 }
 
 // loadSampleSegments is how many segments are sampled to compare routing tables. A query that reads
 // more uses most servers anyway.
-const looked = 16
+const loadSampleSegments = 16
 
 // leastLoaded returns the routing table whose busiest server has the lowest load. Ties go to the
 // first table, which keeps caches warm. With two replicas this is the power of two choices.
 // Requests count as load as soon as they start, so queries do not herd onto an idle server.
-func (r *Router) leastLoaded(ways *ways, some []int32) *way {
-	best := ways.list[0]
-	if len(ways.list) == 1 || r.Load == nil {
+func (r *Router) leastLoaded(tables *routingTables, some []int32) *routingTable {
+	best := tables.list[0]
+	if len(tables.list) == 1 || r.Load == nil {
 		return best
 	}
 	least := r.busiest(best, some)
-	for _, w := range ways.list[1:] {
+	for _, w := range tables.list[1:] {
 		if load := r.busiest(w, some); load < least {
 			best, least = w, load
 		}
@@ -126,13 +126,13 @@ func (r *Router) leastLoaded(ways *ways, some []int32) *way {
 	return best
 }
 
-func (r *Router) busiest(w *way, some []int32) (load float64) {
+func (r *Router) busiest(w *routingTable, some []int32) (load float64) {
 	n := len(w.at)
 	if some != nil {
 		n = len(some)
 	}
 	last := int32(-1)
-	for i := range min(n, looked) {
+	for i := range min(n, loadSampleSegments) {
 		s := w.at[i]
 		if some != nil {
 			s = w.at[some[i]]
@@ -173,12 +173,12 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 			return nil, nil, true
 		}
 		var inst string
-		if !together(st.Tables[tableID]) {
+		if !isColocated(st.Tables[tableID]) {
 			inst = pick(st, seg, h, avoid)
 		} else if at, known := whole[seg.Partition]; known {
 			inst = at
 		} else {
-			inst = wholeAt(st, st.Tables[tableID], seg.Partition, h, avoid)
+			inst = pickCompleteReplica(st, st.Tables[tableID], seg.Partition, h, avoid)
 			whole[seg.Partition] = inst
 		}
 		if inst == "" {
@@ -186,7 +186,7 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 			continue
 		}
 		consumed := slices.Contains(lost.Consuming, name)
-		if consumed && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !goesOnAt(st.Tables[tableID], seg, inst) {
+		if consumed && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !servesSuccessors(st.Tables[tableID], seg, inst) {
 			if inst = pickWithSuccessors(st, st.Tables[tableID], seg, h, avoid); inst == "" {
 				return nil, nil, true
 			}
@@ -210,11 +210,11 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 // partition, or "". A new replica may serve only some of them, and a leaf that has already returned
 // rows cannot be routed again.
 func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Segment, h *Health, avoid []string) string {
-	if together(t) { // one server must read the whole partition
+	if isColocated(t) { // one server must read the whole partition
 		return ""
 	}
 	for _, inst := range api.Serving(seg) {
-		if h.Of(st.Instances[inst]) > Silent && !slices.Contains(avoid, inst) && goesOnAt(t, seg, inst) {
+		if h.Of(st.Instances[inst]) > Silent && !slices.Contains(avoid, inst) && servesSuccessors(t, seg, inst) {
 			return inst
 		}
 	}
@@ -222,7 +222,7 @@ func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Seg
 }
 
 // servesSuccessors reports whether inst serves all visible segments after seg in its partition.
-func goesOnAt(t *clusterview.Table, seg *pb.Segment, inst string) bool {
+func servesSuccessors(t *clusterview.Table, seg *pb.Segment, inst string) bool {
 	for next := range t.From(seg.Partition, seg.Sequence+1) {
 		if api.Visible(next) && !slices.Contains(api.Serving(next), inst) {
 			return false
@@ -241,7 +241,7 @@ func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) str
 		if g == Absent {
 			continue
 		}
-		score := uint64(g)<<32 | uint64(prefers(key, inst))
+		score := uint64(g)<<32 | uint64(rendezvousScore(key, inst))
 		if !slices.Contains(avoid, inst) {
 			score |= 1 << 40
 		}

@@ -20,7 +20,7 @@ type Span struct {
 
 // Spans returns a column's span for each segment of parts that has one.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
-	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
+	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
 		b := s.ranges(col)
 		if k := b.Type.Kind(); b.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {
 			out = append(out, Span{instance, b.Min.I, b.Max.I, int64(s.seg.Rows), b.HasNulls})
@@ -33,7 +33,7 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 // in two parts.
 func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
-	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
+	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
 		if c := s.stats.Column(col.ID); c != nil && c.Partitions != nil && c.Nulls == 0 {
 			known[instance] = append(known[instance], c.Partitions)
 			segments++
@@ -53,7 +53,7 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 }
 
 // eachSealed calls f for each segment of parts that has statistics.
-func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listed)) {
+func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listedSegment)) {
 	at := map[string]string{}
 	for i := range parts {
 		for _, name := range parts[i].Segments {

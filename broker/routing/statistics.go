@@ -172,7 +172,7 @@ func (s *valueSample) distinct() float64 {
 	if s.known < 2 {
 		return s.sum
 	}
-	drawn := min(drawnFrom(s.most, s.rows), s.sum)
+	drawn := min(populationSize(s.most, s.rows), s.sum)
 	if s.unrangeable {
 		return drawn
 	}
@@ -198,7 +198,7 @@ func (s *valueSample) covered() float64 {
 
 // populationSize estimates the size N of a uniform population from a sample, by solving distinct =
 // N(1 - e^(-rows/N)).
-func drawnFrom(distinct, rows float64) float64 {
+func populationSize(distinct, rows float64) float64 {
 	if distinct >= rows*0.99 {
 		return math.Inf(1)
 	}

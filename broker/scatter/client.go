@@ -140,7 +140,7 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 	own.Version = plan.CommonFragment(r.inst.FragmentVersion)
 	raw, err := plan.EncodeFragment(&own)
 	if errors.Is(err, plan.ErrFragment) {
-		return nil, r.refused(err.Error())
+		return nil, r.unsupported(err.Error())
 	}
 	if err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 			return st, errors.New("the response ended unexpectedly")
 		}
 		if err != nil {
-			return st, r.refusal(err)
+			return st, r.classifyError(err)
 		}
 		switch {
 		case chunk.Error != nil:
@@ -193,14 +193,14 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 
 // classifyError separates a rejected request from a transport failure. Retrying a rejected request
 // on the same server is pointless.
-func (r *remote) refusal(err error) error {
+func (r *remote) classifyError(err error) error {
 	s, ok := status.FromError(err)
 	if !ok {
 		return err
 	}
 	switch s.Code() {
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.Unimplemented:
-		return r.refused(s.Message())
+		return r.unsupported(s.Message())
 	case codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted:
 		return sqlerr.New(sqlerr.InternalError, "the server at %s rejected the query fragment: %s", r.inst.GrpcAddr, s.Message())
 	}
@@ -209,18 +209,18 @@ func (r *remote) refusal(err error) error {
 
 // unsupportedFragmentError means that a server cannot run a fragment. A replica on another release
 // may be able to.
-type refusedError struct{ err *sqlerr.Error }
+type unsupportedFragmentError struct{ err *sqlerr.Error }
 
-func (e *refusedError) Error() string { return e.err.Error() }
+func (e *unsupportedFragmentError) Error() string { return e.err.Error() }
 
-func (e *refusedError) Unwrap() error { return e.err }
+func (e *unsupportedFragmentError) Unwrap() error { return e.err }
 
-func (r *remote) refused(why string) error {
+func (r *remote) unsupported(why string) error {
 	release := r.inst.Build
 	if release == "" {
 		release = "unknown"
 	}
-	return &refusedError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not support this query: %s",
+	return &unsupportedFragmentError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not support this query: %s",
 		r.inst.Id, r.inst.GrpcAddr, release, why).
 		WithHint("During a rolling upgrade, new features are unavailable until all servers have been upgraded.")}
 }

@@ -25,24 +25,24 @@ import (
 )
 
 // fakeQueryService is a gRPC service with scripted responses.
-type wire struct {
+type fakeQueryService struct {
 	pb.UnimplementedServerServer
 	answer func(*pb.QueryRequest, grpc.ServerStreamingServer[pb.QueryChunk]) error
 	cancel func(id string) (found bool)
 }
 
-func (w *wire) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
+func (w *fakeQueryService) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
 	if w.cancel == nil {
 		return w.UnimplementedServerServer.Cancel(ctx, r)
 	}
 	return &pb.CancelResponse{Found: w.cancel(r.QueryId)}, nil
 }
 
-func (w *wire) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+func (w *fakeQueryService) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 	return w.answer(r, out)
 }
 
-func (w *wire) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
+func (w *fakeQueryService) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
 	if r.Table != "known" {
 		return nil, status.Error(codes.NotFound, "no such table")
 	}
@@ -60,7 +60,7 @@ func oneRow(text string) []byte {
 }
 
 // dial starts w and returns it as a broker reaches it.
-func dial(t *testing.T, w *wire) Server {
+func dial(t *testing.T, w *fakeQueryService) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -109,7 +109,7 @@ func ask(ctx context.Context, s Server) (rows []string, st stats.Leaf, err error
 }
 
 func TestRemoteAnswers(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	stats, err := json.Marshal(&stats.Leaf{TotalDocs: 7})
 	if err != nil {
@@ -144,7 +144,7 @@ func TestRemoteAnswers(t *testing.T) {
 }
 
 func TestRemoteErrors(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	f := func(answer func(grpc.ServerStreamingServer[pb.QueryChunk]) error) error {
 		t.Helper()
@@ -159,7 +159,7 @@ func TestRemoteErrors(t *testing.T) {
 	early := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return out.Send(&pb.QueryChunk{Batch: oneRow("a")})
 	})
-	if sqlerr.Code(named(t.Context(), "a", early)) != sqlerr.ConnectionFailure {
+	if sqlerr.Code(wrapServerError(t.Context(), "a", early)) != sqlerr.ConnectionFailure {
 		t.Errorf("error %v", early)
 	}
 	damaged := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
@@ -185,18 +185,18 @@ func TestRemoteErrors(t *testing.T) {
 	err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return status.Error(codes.FailedPrecondition, "protocol version 2 is newer")
 	})
-	if isOutage(named(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") || !strings.Contains(err.Error(), "127.0.0.1:") {
+	if isOutage(wrapServerError(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") || !strings.Contains(err.Error(), "127.0.0.1:") {
 		t.Errorf("error %v", err)
 	}
 	if err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return status.Error(codes.Unavailable, "going away")
-	}); !isOutage(named(t.Context(), "a", err)) {
+	}); !isOutage(wrapServerError(t.Context(), "a", err)) {
 		t.Errorf("error %v", err)
 	}
 }
 
 func TestRemoteCancel(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	begun, ended := make(chan struct{}), make(chan struct{})
 	w.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {

@@ -38,7 +38,7 @@ func (c *closedTime) await(ctx context.Context, at, now int64) error {
 
 // includePastCommits makes m resolve the past timestamps of a clause as every later statement will.
 // It reports whether that takes commits that the statement's pinned state lacks.
-func (s *Scatter) includePastCommits(m *moments, c *plan.TimeClause) (advanced bool, err error) {
+func (s *Scatter) includePastCommits(m *timeResolver, c *plan.TimeClause) (advanced bool, err error) {
 	now := time.Now().UnixMicro()
 	at, err := m.latestTimestamp(c, now)
 	if err != nil || at == math.MinInt64 || m.st.CommitAt(at) < m.st.Head() { // commit timestamps increase
@@ -58,7 +58,7 @@ func (s *Scatter) includePastCommits(m *moments, c *plan.TimeClause) (advanced b
 
 // latestTimestamp returns the latest timestamp of a clause that is not after now, or math.MinInt64 if
 // there is none. A future timestamp means the latest commit and is not repeatable.
-func (m *moments) latestTimestamp(c *plan.TimeClause, now int64) (int64, error) {
+func (m *timeResolver) latestTimestamp(c *plan.TimeClause, now int64) (int64, error) {
 	if c.PerRow && c.From.Kind == sql.PointTime {
 		return min(m.ctx.NowMicros, now), nil
 	}

@@ -10,7 +10,7 @@ import (
 
 // checkEnabled rejects a table that is disabled, or locked because its encryption key is
 // unavailable.
-func (r *runner) inService(t *schema.Table) error {
+func (r *runner) checkEnabled(t *schema.Table) error {
 	tab := r.pinned().Tables[t.ID]
 	if tab == nil || tab.Disabled() == nil {
 		return nil

@@ -31,7 +31,7 @@ const partialHint = "Use SET allow_partial = on to get a partial result from the
 
 // unavailable returns the client error for unreadable segments.
 func unavailable(names []string, cause error) error {
-	e := sqlerr.New(sqlerr.IOError, "%d segments are not available: %s", len(names), listed(names)).
+	e := sqlerr.New(sqlerr.IOError, "%d segments are not available: %s", len(names), abbreviate(names)).
 		WithHint(partialHint)
 	if cause != nil {
 		e.WithDetail("%v", cause)
@@ -40,7 +40,7 @@ func unavailable(names []string, cause error) error {
 }
 
 // abbreviate joins up to five names.
-func listed(names []string) string {
+func abbreviate(names []string) string {
 	shown := names[:min(len(names), 5)]
 	text := strings.Join(shown, ", ")
 	if len(names) > len(shown) {
@@ -50,7 +50,7 @@ func listed(names []string) string {
 }
 
 // wrapServerError turns a transport error into a connection failure that names the server.
-func named(ctx context.Context, instance string, err error) error {
+func wrapServerError(ctx context.Context, instance string, err error) error {
 	var se *sqlerr.Error
 	var miss missingSegments
 	if errors.As(err, &se) || errors.As(err, &miss) || ctx.Err() != nil {
@@ -75,8 +75,8 @@ func isOutage(err error) bool {
 
 // isReplicaSpecific reports whether err would recur on the same server but perhaps not on another
 // replica: an unsupported fragment or an internal error.
-func isLocal(err error) bool {
-	var refused *refusedError
+func isReplicaSpecific(err error) bool {
+	var refused *unsupportedFragmentError
 	return errors.As(err, &refused) || !isOutage(err) && sqlerr.Code(err) == sqlerr.InternalError
 }
 
@@ -94,7 +94,7 @@ func outage(err error) error {
 }
 
 // timeoutError returns a statement timeout that names the servers still outstanding.
-func slow(instances []string) error {
+func timeoutError(instances []string) error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout").
-		WithDetail("Still waiting for a complete response from %s.", listed(instances))
+		WithDetail("Still waiting for a complete response from %s.", abbreviate(instances))
 }

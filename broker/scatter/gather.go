@@ -39,9 +39,9 @@ func (r *runner) ExplainGather(g *plan.Gather) []string {
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	var leaves []*plan.Leaf
 	for _, l := range g.Leaves {
-		leaves = withSides(leaves, l)
+		leaves = withBuildSides(leaves, l)
 	}
-	return r.together(ctx, leaves, func(run *gatherRun) error {
+	return r.runExchange(ctx, leaves, func(run *gatherRun) error {
 		run.done, run.emit = g.Done, func(b *column.Batch, _ bool) error { return emit(b) }
 		return run.stage(ctx, g, g.Node.Input, nil, nil)
 	})
@@ -50,9 +50,9 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 // runExchange runs fragments that send rows to each other. They cannot be retried individually, so
 // a retryable failure restarts all of them with fresh routes, until rows have been emitted or
 // retryTimeout has passed. prepare adds the stages and scans of each attempt.
-func (r *runner) together(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*gatherRun) error) error {
+func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*gatherRun) error) error {
 	for _, leaf := range leaves {
-		halves, err := r.halves(leaf)
+		halves, err := r.splitHybrid(leaf)
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (r *runner) together(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*ga
 			}
 		}
 	}
-	until := time.Now().Add(patience)
+	until := time.Now().Add(retryTimeout)
 	for st := r.pinned(); ; {
 		run := &gatherRun{r: r, st: st, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
 		err := prepare(run)
@@ -76,19 +76,19 @@ func (r *runner) together(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*ga
 		if ctx.Err() != nil || timedOut(ctx, err) {
 			return run.interrupted(ctx, err)
 		}
-		if !run.again(err) || !time.Now().Before(until) {
-			return final(err)
+		if !run.canRetry(err) || !time.Now().Before(until) {
+			return clientError(err)
 		}
 		r.s.fleet.Again(peers.AfterFailure)
-		if st, err = r.moved(ctx, st, leaves); err != nil {
+		if st, err = r.awaitRetry(ctx, st, leaves); err != nil {
 			return err
 		}
 	}
 }
 
 // awaitRetry waits for a state change or retryBackoff, and returns the latest state.
-func (r *runner) moved(ctx *fn.Context, st *clusterview.State, leaves []*plan.Leaf) (*clusterview.State, error) {
-	wctx, cancel := context.WithTimeout(ctx, retryPause)
+func (r *runner) awaitRetry(ctx *fn.Context, st *clusterview.State, leaves []*plan.Leaf) (*clusterview.State, error) {
+	wctx, cancel := context.WithTimeout(ctx, retryBackoff)
 	defer cancel()
 	old := st.Index
 	st, _ = r.s.view.WaitFor(wctx, func(s *clusterview.State) bool { return s.Index > old })
@@ -96,13 +96,13 @@ func (r *runner) moved(ctx *fn.Context, st *clusterview.State, leaves []*plan.Le
 		return nil, ctx.Err()
 	}
 	for _, leaf := range leaves {
-		halves, err := r.halves(leaf)
+		halves, err := r.splitHybrid(leaf)
 		if err != nil {
 			return nil, err
 		}
 		for _, half := range halves {
-			if half != leaf && !r.stillWhole(half, st) {
-				return nil, final(errStale)
+			if half != leaf && !r.coversPinnedBoundary(half, st) {
+				return nil, clientError(errStale)
 			}
 		}
 	}
@@ -110,9 +110,9 @@ func (r *runner) moved(ctx *fn.Context, st *clusterview.State, leaves []*plan.Le
 }
 
 // canRetry reports whether another attempt may succeed.
-func (x *gatherRun) again(err error) bool {
+func (x *gatherRun) canRetry(err error) bool {
 	var none unserved
-	return !x.given() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isLocal(err) && !errors.Is(err, plan.ErrSideTooLarge))
+	return !x.emitted() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isReplicaSpecific(err) && !errors.Is(err, plan.ErrSideTooLarge))
 }
 
 // interrupted converts a deadline error into a timeout that names the outstanding servers.
@@ -120,16 +120,16 @@ func (x *gatherRun) interrupted(ctx context.Context, err error) error {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
 		return err
 	}
-	if len(x.atWork) == 0 { // the scans are done, but stages are running
-		return slow(x.servers)
+	if len(x.scanning) == 0 { // the scans are done, but stages are running
+		return timeoutError(x.servers)
 	}
-	slices.Sort(x.atWork)
-	return slow(slices.Compact(x.atWork))
+	slices.Sort(x.scanning)
+	return timeoutError(slices.Compact(x.scanning))
 }
 
 // isExchangeError reports whether a server failed on its connection to another server. The other
 // server's error is usually the root cause.
-func broken(err error) bool {
+func isExchangeError(err error) bool {
 	var told *sqlerr.Error
 	return errors.As(err, &told) && told.Code == sqlerr.ConnectionFailure
 }

@@ -121,7 +121,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 					if len(replicas) == 1 && (err == nil || !strings.Contains(err.Error(), "server a")) {
 						t.Errorf("got %q, %v", got, err)
 					}
-					if took := time.Since(start); took > 4*patience {
+					if took := time.Since(start); took > 4*retryTimeout {
 						t.Errorf("took %v", took)
 					}
 				})
@@ -135,7 +135,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 }
 
 // A server's own error takes precedence over other servers' errors on connections to it.
-func TestGatherTellsTheReason(t *testing.T) {
+func TestGatherReportsRootCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
@@ -172,7 +172,7 @@ func TestGatherTellsTheReason(t *testing.T) {
 
 // TestGatherWithEmptyStage has a stage without input finish immediately while its receiver is slow
 // to start.
-func TestGatherOfNothing(t *testing.T) {
+func TestGatherWithEmptyStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.seal("s1", "a", 1, 10)

@@ -14,13 +14,13 @@ import (
 // splitHybrid splits a leaf on a hybrid table into OFFLINE and REALTIME leaves, and returns other
 // leaves unchanged. The time boundary comes from the pinned state, so all leaves of a query agree
 // on it.
-func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
+func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
 	}
-	snap, err := r.named(leaf)
+	snap, err := r.explicitSnapshot(leaf)
 	if snap != nil || err != nil {
-		return halvesOf(leaf, snap, err)
+		return splitHybridAt(leaf, snap, err)
 	}
 	st := r.pinned()
 	offline := st.Tables[leaf.Offline.ID]
@@ -35,7 +35,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 }
 
 // splitHybridAt splits a hybrid leaf at a snapshot's time boundary.
-func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
+func splitHybridAt(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -66,20 +66,20 @@ func (r *runner) Explain(leaf *plan.Leaf) []string {
 
 // runHybrid runs the OFFLINE and REALTIME leaves concurrently. The caller merges their partial
 // results like those of different servers.
-func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	halves, err := r.halves(leaf)
+func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
 		return err
 	}
 	if len(halves) == 1 {
 		err := r.runTable(ctx, leaf, halves[0], want, emit)
 		if err == nil {
-			r.noteOther(leaf, halves[0])
+			r.recordOffline(leaf, halves[0])
 		}
 		return err
 	}
 	var mu sync.Mutex // serializes emit
-	return abreast(ctx, len(halves), func(ctx *fn.Context, i int) error {
+	return parallel(ctx, len(halves), func(ctx *fn.Context, i int) error {
 		return r.runTable(ctx, leaf, halves[i], nil, func(b *column.Batch, finished bool) error {
 			mu.Lock()
 			defer mu.Unlock()
@@ -90,7 +90,7 @@ func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 
 // recordOffline adds the OFFLINE table to the snapshot if only the REALTIME table was read. Another
 // query on the snapshot may need it.
-func (r *runner) noteOther(leaf, half *plan.Leaf) {
+func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 	b := r.pinned().Tables[leaf.Offline.ID].Boundary()
 	if half.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
 		r.reading.Note(&snapshot.Table{ID: leaf.Offline.ID, Index: r.pinned().Index, Boundary: &b.Time})
@@ -100,7 +100,7 @@ func (r *runner) noteOther(leaf, half *plan.Leaf) {
 // coversPinnedBoundary reports whether one table of a hybrid pair still has, in state now, all rows
 // that the query's time boundary assigns to it. After the boundary moves, segments that the other
 // table covers may be deleted.
-func (r *runner) stillWhole(half *plan.Leaf, now *clusterview.State) bool {
+func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.Whole {
 		return true // snapshot reads include retired segments
 	}

@@ -77,7 +77,7 @@ func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, erro
 	return strings.Join(got, " "), err
 }
 
-func TestHalvesAreAskedByOneBoundary(t *testing.T) {
+func TestHybridLeavesShareBoundary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newHybridRig(t)
 		f := func(r session.LeafRunner, segments string, asked ...string) {

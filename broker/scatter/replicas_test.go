@@ -24,7 +24,7 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 }
 
 // Failover is immediate, and later queries avoid the dead replica until it recovers.
-func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
+func TestImmediateFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		for _, s := range []string{"s1", "s2", "s3", "s4", "s5"} {
@@ -75,7 +75,7 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 }
 
 // If all replicas are down, they are retried until retryTimeout.
-func TestAllReplicasAway(t *testing.T) {
+func TestAllReplicasDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
@@ -85,7 +85,7 @@ func TestAllReplicasAway(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load()
-		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*patience {
+		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*retryTimeout {
 			t.Errorf("%d and %d calls in %v", a, b, time.Since(start))
 		}
 		// The only replica is asked although it is suspected.
@@ -135,7 +135,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 }
 
 // A server whose state is older than the plan's is skipped, or retried if it is the only replica.
-func TestFencedServersAreAskedAgain(t *testing.T) {
+func TestFencedServersAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")

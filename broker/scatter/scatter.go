@@ -59,16 +59,16 @@ type Servers interface {
 
 // Scatter runs leaves. It is safe for concurrent use.
 type Scatter struct {
-	view    *clusterview.View
-	router  *routing.Router
-	servers Servers
-	fleet   *peers.Fleet
-	pasts   pasts
-	quotas  quotas
-	meter   *metering.Meter
-	seen    seen
-	gathers atomic.Uint64 // numbers attempts at exchanges
-	eager   bool
+	view       *clusterview.View
+	router     *routing.Router
+	servers    Servers
+	fleet      *peers.Fleet
+	snapshots  snapshotCache
+	quotas     quotas
+	meter      *metering.Meter
+	watermarks readWatermarks
+	gathers    atomic.Uint64 // numbers attempts at exchanges
+	eager      bool
 
 	closedTime closedTime
 }
@@ -139,7 +139,7 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 // NewRunner begins a query.
 func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
-	r.charged = r.chargedRoom[:0]
+	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
 		r.reading = &snapshot.Reading{}
 	}
@@ -170,10 +170,10 @@ type runner struct {
 	erased    []string                // as in session.LeafStats
 	lines     map[*plan.Leaf][]string // nil without trace
 
-	charged     []string  // tables that were charged for this query
-	chargedRoom [2]string // inline storage for charged
-	commit      uint64    // commit at which temporal tables were read
-	timeless    bool      // the query read a non-temporal table
+	charged         []string  // tables that were charged for this query
+	chargedBuf      [2]string // inline storage for charged
+	commit          uint64    // commit at which temporal tables were read
+	readNonTemporal bool      // the query read a non-temporal table
 }
 
 // pinned returns the cluster state captured at the query's first read, so that all leaves see the
@@ -198,7 +198,7 @@ func (r *runner) Stats() session.LeafStats {
 	out := session.LeafStats{
 		Leaf: r.stats, ServersQueried: len(r.servers), ServersResponded: len(r.responded), PrunedByBroker: r.pruned,
 		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, Leaves: maps.Clone(r.lines),
-		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.timeless,
+		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.readNonTemporal,
 	}
 	if len(r.missing) == 0 {
 		out.Snapshot = r.reading.Snapshot()
@@ -208,7 +208,7 @@ func (r *runner) Stats() session.LeafStats {
 
 // Rows implements session.LeafRunner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
 		return 0 // running the leaf reports the error
 	}
@@ -237,7 +237,7 @@ func (s *Scatter) Statistics(table uint32) plan.Statistics {
 
 // retryTimeout is how long a leaf retries transient failures, such as a moving segment, an
 // unassigned new partition or a restarting server.
-const patience = 3 * time.Second
+const retryTimeout = 3 * time.Second
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
@@ -251,11 +251,11 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 
 // run selects the execution strategy for a leaf.
 func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if sidesSent(leaf) {
+	if exchangesBuildSides(leaf) {
 		return r.runJoined(ctx, leaf, want, emit)
 	}
 	if leaf.Offline != nil {
-		return r.runHalves(ctx, leaf, want, emit)
+		return r.runHybrid(ctx, leaf, want, emit)
 	}
 	return r.runTable(ctx, leaf, leaf, want, emit)
 }
@@ -270,7 +270,7 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wante
 	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun { return &leafRun{leaf: leaf, want: want, emit: emit} })
 	r.count(of, leaf, &run.tally)
 	if err == nil {
-		r.note(of, run)
+		r.recordSnapshot(of, run)
 	}
 	return err
 }
@@ -278,7 +278,7 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wante
 // attempt runs a leafRun from make. If the route is stale or incomplete, it retries with a new run
 // until rows have been emitted or retryTimeout has passed. It returns the last run.
 func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make func() *leafRun) (*leafRun, error) {
-	until := time.Now().Add(patience)
+	until := time.Now().Add(retryTimeout)
 	for {
 		run := make()
 		run.r, run.until = r, until
@@ -289,7 +289,7 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 		var none unserved
 		again := errors.As(err, &none) || errors.Is(err, errStale)
 		if !again || run.emitted() || !time.Now().Before(until) {
-			return run, final(err)
+			return run, clientError(err)
 		}
 		wctx, cancel := context.WithDeadline(ctx, until)
 		old := st.Index
@@ -298,8 +298,8 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 		if ctx.Err() != nil {
 			return run, ctx.Err()
 		}
-		if half && !r.stillWhole(run.leaf, st) {
-			return run, final(errStale)
+		if half && !r.coversPinnedBoundary(run.leaf, st) {
+			return run, clientError(errStale)
 		}
 	}
 }
@@ -311,12 +311,12 @@ func (r *runner) admit(t *schema.Table) error {
 	if err := r.reading.Behind(); err != nil {
 		return err
 	}
-	if err := r.inService(t); err != nil {
+	if err := r.checkEnabled(t); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.timeless = r.timeless || t.Temporal() == nil
+	r.readNonTemporal = r.readNonTemporal || t.Temporal() == nil
 	if !slices.Contains(r.charged, t.Name) {
 		if err := r.opt.Tab.Admit(metering.PlaceOf(t)); err != nil {
 			return err
@@ -332,7 +332,7 @@ func (r *runner) admit(t *schema.Table) error {
 }
 
 // clientError converts the error of the last attempt for the client.
-func final(err error) error {
+func clientError(err error) error {
 	if errors.Is(err, errStale) {
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", errStale).WithHint("Run the statement again.")
 	}

@@ -30,12 +30,12 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeController only sends watch events.
-type feed struct {
+type fakeController struct {
 	api.Controller
 	events chan *pb.WatchEvent
 }
 
-func (f *feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
+func (f *fakeController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
 	for {
 		select {
 		case ev := <-f.events:
@@ -105,7 +105,7 @@ func (s servers) Server(_ *clusterview.State, instance string) (Server, error) {
 // rig is a broker's scatter over scripted servers.
 type rig struct {
 	t       *testing.T
-	feed    *feed
+	feed    *fakeController
 	index   atomic.Uint64
 	sc      *Scatter
 	servers servers
@@ -113,7 +113,7 @@ type rig struct {
 
 func newRig(t *testing.T, names ...string) *rig {
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
-	g := &rig{t: t, feed: &feed{events: make(chan *pb.WatchEvent)}, servers: servers{}}
+	g := &rig{t: t, feed: &fakeController{events: make(chan *pb.WatchEvent)}, servers: servers{}}
 	view := clusterview.New("b", log)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -244,7 +244,7 @@ func TestOutageIsNamed(t *testing.T) {
 				if sqlerr.Code(err) != code || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v (%s), want %s with %q", err, sqlerr.Code(err), code, want)
 				}
-				if d := time.Since(start); d > 2*patience {
+				if d := time.Since(start); d > 2*retryTimeout {
 					t.Errorf("took %v", d)
 				}
 			})
@@ -258,7 +258,7 @@ func TestOutageIsNamed(t *testing.T) {
 
 // A response that breaks off is retried without duplicate rows, unless it has exceeded the buffer
 // and started streaming.
-func TestBrokenOffAnswers(t *testing.T) {
+func TestTruncatedResponses(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -285,7 +285,7 @@ func TestBrokenOffAnswers(t *testing.T) {
 		})
 	}
 	f("little", 1, "s1", true)
-	f("much", heldRows+1, strings.Repeat("x", heldRows+1), false)
+	f("much", maxBufferedRowBytes+1, strings.Repeat("x", maxBufferedRowBytes+1), false)
 }
 
 func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
@@ -308,7 +308,7 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 }
 
 // A leaf is rerouted if its segments are deleted while it runs.
-func TestDeletedSegmentIsRoutedAnew(t *testing.T) {
+func TestDeletedSegmentCausesReroute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
@@ -412,12 +412,12 @@ func TestUnknownTable(t *testing.T) {
 
 // If an older server rejects a fragment, an upgraded replica runs it. Without one, the error names
 // the release.
-func TestOlderServerIsSpared(t *testing.T) {
+func TestOlderServerFailsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")
 		old := &remote{inst: &pb.Instance{Id: "old", Build: "0.1"}}
 		g.servers["old"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
-			return stats.Leaf{}, old.refused("function f does not exist")
+			return stats.Leaf{}, old.unsupported("function f does not exist")
 		}
 		g.place("s1", "old", "new")
 		for range 4 { // whichever is asked first

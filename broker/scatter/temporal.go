@@ -22,7 +22,7 @@ import (
 // timeResolver resolves system-time clauses to commit numbers, and valid-time clauses to days or
 // microseconds. All leaves of a statement start from the pinned state, so they agree on the current
 // commit.
-type moments struct {
+type timeResolver struct {
 	ctx *fn.Context
 	st  *clusterview.State
 	now uint64 // current commit
@@ -31,7 +31,7 @@ type moments struct {
 // TableAt returns a temporal table's definition as of a system time. For an invalid time it returns
 // def; execution reports the error.
 func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint) (*schema.Table, error) {
-	m := moments{ctx: ctx, st: s.view.State()}
+	m := timeResolver{ctx: ctx, st: s.view.State()}
 	m.now = m.st.Head()
 	t := m.st.Tables[def.ID]
 	if t == nil { // created by an open transaction
@@ -57,9 +57,9 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 	if leaf.Temporal == nil {
 		return leaf, nil, nil
 	}
-	m := moments{ctx: ctx, st: r.pinned()}
+	m := timeResolver{ctx: ctx, st: r.pinned()}
 	m.now = cmp.Or(r.opt.Present, m.st.Head())
-	snap, err := r.named(leaf)
+	snap, err := r.explicitSnapshot(leaf)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +84,7 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 }
 
 // resolveTimes returns the leaf of a temporal table with the commits and valid times of its clauses.
-func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
+func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, error) {
 	if leaf.AsOf == "" {
 		r.mu.Lock()
 		r.commit = max(r.commit, m.now)
@@ -164,7 +164,7 @@ func backwards(cols []plan.LeafCol) []plan.LeafCol {
 
 // system resolves a system-time clause to commits. A range includes every commit that was current
 // at some time within it.
-func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
+func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	switch c.Kind {
 	case sql.TimeAll, sql.TimeShadowed:
 		return plan.TimeSpan{From: 0, To: int64(m.now) + 1, Shadowed: c.Kind == sql.TimeShadowed, PerCommit: c.PerRow}, nil
@@ -208,7 +208,7 @@ func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 }
 
 // ordered rejects an empty timestamp range, even if both bounds resolve to the same commit.
-func (m *moments) ordered(c *plan.TimeClause) error {
+func (m *timeResolver) ordered(c *plan.TimeClause) error {
 	if c.From.Kind != sql.PointTime || c.To.Kind != sql.PointTime {
 		return nil
 	}
@@ -229,7 +229,7 @@ func emptyRange(c *plan.TimeClause) error {
 
 // commit returns the commit that was current at p minus before, which counts commits or
 // microseconds depending on the kind of p.
-func (m *moments) commit(p plan.TimePoint, before int64) (int64, error) {
+func (m *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
 	switch p.Kind {
 	case sql.PointVersion:
 		n, err := m.value(p, schema.Int64)
@@ -255,7 +255,7 @@ func (m *moments) commit(p plan.TimePoint, before int64) (int64, error) {
 }
 
 // valid resolves a valid-time clause to days or microseconds, depending on t.
-func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err error) {
+func (m *timeResolver) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err error) {
 	if c.Kind == sql.TimeAll {
 		return plan.Always, nil
 	}
@@ -291,7 +291,7 @@ func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err
 }
 
 // value converts a constant time point to type t.
-func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
+func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
 	case !ok:
@@ -312,7 +312,7 @@ func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 }
 
 // tag returns the tag of a name.
-func (m *moments) tag(p plan.TimePoint) (*api.Tag, error) {
+func (m *timeResolver) tag(p plan.TimePoint) (*api.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
 		return nil, sqlerr.Unsupported("a tag name that varies by row")
@@ -328,18 +328,18 @@ func (m *moments) tag(p plan.TimePoint) (*api.Tag, error) {
 
 // onSingleServer routes all segments and uncommitted blocks of a temporal table to one server,
 // because row visibility depends on all of them.
-func (l *leafRun) together(route *routing.Route) (*routing.Route, error) {
-	own, out := l.own(), *route
+func (l *leafRun) onSingleServer(route *routing.Route) (*routing.Route, error) {
+	own, out := l.ownWrites(), *route
 	switch n := len(out.Parts); {
 	case n == 0 || own.Truncated:
-		return l.withOwn(route), nil
+		return l.withOwnWrites(route), nil
 	case n == 1:
 		if len(own.Blocks) == 0 {
 			return route, nil
 		}
 		out.Parts = slices.Clone(out.Parts)
 	default:
-		one, ok := l.gathered(out.Parts)
+		one, ok := l.mergeParts(out.Parts)
 		if !ok {
 			return nil, sqlerr.Unsupported("reading a temporal table whose segments are spread across multiple servers").
 				WithHint("Raise the replication of table %q to match its number of servers, or assign it to a tenant with a single server.", l.leaf.Table.Name)
@@ -351,7 +351,7 @@ func (l *leafRun) together(route *routing.Route) (*routing.Route, error) {
 }
 
 // mergeParts combines parts into one, if one of their servers has all segments.
-func (l *leafRun) gathered(parts []routing.Assignment) (all routing.Assignment, ok bool) {
+func (l *leafRun) mergeParts(parts []routing.Assignment) (all routing.Assignment, ok bool) {
 	var segs []*pb.Segment
 	for _, p := range parts {
 		all.Segments, all.Consuming, all.Rows = append(all.Segments, p.Segments...), append(all.Consuming, p.Consuming...), all.Rows+p.Rows

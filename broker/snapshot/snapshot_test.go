@@ -16,7 +16,7 @@ func sample() *Snapshot {
 	)
 }
 
-func TestNamesAreRead(t *testing.T) {
+func TestIdentifierRoundTrip(t *testing.T) {
 	want := sample()
 	got, err := Parse(want.String())
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -31,7 +31,7 @@ func TestNamesAreRead(t *testing.T) {
 }
 
 // TestCorruptIdentifiers corrupts and truncates an identifier at every position.
-func TestBrokenNames(t *testing.T) {
+func TestCorruptIdentifiers(t *testing.T) {
 	raw, _ := base64.RawURLEncoding.DecodeString(sample().String())
 	f := func(b []byte) {
 		t.Helper()

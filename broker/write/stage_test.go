@@ -22,7 +22,7 @@ func TestStageCopies(t *testing.T) {
 		case 'h':
 			select {
 			case <-ctx.Done():
-			case <-time.After(stageTime):
+			case <-time.After(stageTimeout):
 			}
 			return errors.New("no response")
 		}
@@ -39,7 +39,7 @@ func TestStageCopies(t *testing.T) {
 		{2, "h1 s2", "s3", "s2 s3", stageHedgeDelay},
 		{2, "f1 s2", "", "", 0},
 		{2, "f1 f2", "s3 s4", "", 0},
-		{2, "f1 h2", "s3 s4", "", stageTime},
+		{2, "f1 h2", "s3 s4", "", stageTimeout},
 		{1, "f1", "s2", "", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -37,12 +37,12 @@ import (
 const (
 	// stageTimeout bounds one attempt to stage a block. placeTimeout bounds the wait for a table's
 	// first server assignment.
-	stageTime = 30 * time.Second
-	placeTime = 10 * time.Second
+	stageTimeout = 30 * time.Second
+	placeTimeout = 10 * time.Second
 	// commitTimeout bounds the retries of a commit that gets no response.
-	commitTime = 30 * time.Second
+	commitTimeout = 30 * time.Second
 	// visibilityTimeout bounds the wait for a commit to appear in this broker's state.
-	settleTime = 10 * time.Second
+	visibilityTimeout = 10 * time.Second
 )
 
 // Writer implements session.Writer. It is safe for concurrent use.
@@ -56,15 +56,15 @@ type Writer struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	groups groups
+	groups groupCommitter
 
 	mu     sync.Mutex // guards the fields below
 	blocks uint64     // last block number
 	number uint64     // last commit number
 	open   []uint64   // commits in flight, ascending
 
-	held heldRows
-	old  oldCommits
+	inline inlineBudget
+	old    commitCache
 }
 
 // New returns a writer. ctl and servers are those of the broker.
@@ -121,7 +121,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 			return nil, err
 		}
 	}
-	if len(data) <= min(carry, api.SmallBlock) && w.held.room(w.view.State(), t.ID) {
+	if len(data) <= min(carry, api.SmallBlock) && w.inline.hasCapacity(w.view.State(), t.ID) {
 		b.Data = bytes.Clone(data)
 		return b, nil
 	}
@@ -134,7 +134,7 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 	if seg := w.view.State().Tables[t.ID].WriteSegment(); len(seg.GetReplicas()) > 0 {
 		return seg, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, placeTime)
+	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	if w.view.State().Tables[t.ID].WriteSegment() == nil {
 		_, err := w.ctl.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
@@ -142,7 +142,7 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 			Partitions: []*pb.Partition{{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0), StartOffsetText: api.WriteOffsetText(0)}},
 		})
 		if err != nil {
-			return nil, refusal(err)
+			return nil, controllerError(err)
 		}
 	}
 	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return len(st.Tables[t.ID].WriteSegment().GetReplicas()) > 0 })
@@ -157,7 +157,7 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, stageTime)
+	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
 	defer cancel()
 	head := &pb.WriteBlock{Id: b.Id, TableId: b.TableId, Rows: b.Rows, Bytes: b.Bytes, Crc: b.Crc, SchemaVersion: b.SchemaVersion, StagedMicros: b.StagedMicros}
 	if err := k.StageBlock(ctx, head, data); err != nil {
@@ -180,7 +180,7 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 			if err != nil {
 				return
 			}
-			ctx, cancel := context.WithTimeout(w.ctx, stageTime)
+			ctx, cancel := context.WithTimeout(w.ctx, stageTimeout)
 			defer cancel()
 			if err := k.DropBlocks(ctx, list); err != nil {
 				w.log.Debug("could not drop staged rows yet", "server", server, "err", err)
@@ -233,7 +233,7 @@ func (w *Writer) commit(c *pb.CommitWrites) error {
 // propose applies a command and waits until this broker's state includes it. It ignores statement
 // cancellation, because a proposed command cannot be withdrawn.
 func (w *Writer) propose(cmd *pb.Command) error {
-	ctx, cancel := context.WithTimeout(w.ctx, commitTime)
+	ctx, cancel := context.WithTimeout(w.ctx, commitTimeout)
 	defer cancel()
 	res, err := w.ctl.Propose(ctx, cmd)
 	if errors.Is(err, api.ErrConflict) && writesDisabledTable(w.view.State(), cmd) {
@@ -241,9 +241,9 @@ func (w *Writer) propose(cmd *pb.Command) error {
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)
 	}
 	if err != nil {
-		return refusal(err)
+		return controllerError(err)
 	}
-	ctx, cancel = context.WithTimeout(w.ctx, settleTime)
+	ctx, cancel = context.WithTimeout(w.ctx, visibilityTimeout)
 	defer cancel()
 	if w.view.State().Index >= res.Index {
 		return nil
@@ -265,7 +265,7 @@ func writesDisabledTable(st *clusterview.State, cmd *pb.Command) bool {
 }
 
 // controllerError maps an error from the controllers to a SQLSTATE.
-func refusal(err error) error {
+func controllerError(err error) error {
 	var e *api.Error
 	if !errors.As(err, &e) {
 		return unknown(err)

@@ -35,7 +35,7 @@ func TestRecorded(t *testing.T) {
 			if *record {
 				rerecord(t, name, list)
 			}
-			ours := openHere(t)
+			ours := openLocal(t)
 			step := 1
 			if strings.HasSuffix(name, ".gz") { // thousands of generated, independent statements
 				step = testutil.Scale(13, 1)
@@ -46,7 +46,7 @@ func TestRecorded(t *testing.T) {
 				}
 				compareRecord(t, ours, &list[i])
 				if strings.HasSuffix(name, ".gz") && strings.HasPrefix(list[i].SQL, "SET") {
-					ours.ask("RESET datestyle")
+					ours.query("RESET datestyle")
 				}
 			}
 		})
@@ -85,7 +85,7 @@ const (
 
 func compareRecord(t *testing.T, ours engine, r *Record) {
 	t.Helper()
-	got := settled(r.SQL, ours.ask(r.SQL))
+	got := normalize(r.SQL, ours.query(r.SQL))
 	// The records call every function of PostgreSQL. One that we lack cannot fail in the same way.
 	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Answer.Error != ""
 	if !missing && !Same(got, &r.Answer) {
@@ -111,9 +111,9 @@ func rerecord(t *testing.T, name string, list []Record) {
 			b.WriteString(r.SQL + "\n")
 			continue
 		}
-		r.Answer = *settled(r.SQL, theirs.ask(r.SQL))
+		r.Answer = *normalize(r.SQL, theirs.query(r.SQL))
 		if strings.HasPrefix(r.SQL, "SET") && strings.HasSuffix(name, ".gz") {
-			theirs.ask("RESET datestyle")
+			theirs.query("RESET datestyle")
 		}
 		if strings.HasSuffix(name, ".gz") && (r.Answer.Error != "" || len(r.Answer.String()) > recordedLength) {
 			continue
@@ -136,7 +136,7 @@ func rerecord(t *testing.T, name string, list []Record) {
 }
 
 // normalize prepares a result for comparison, and sorts it unless the statement has ORDER BY.
-func settled(sql string, a *Answer) *Answer {
+func normalize(sql string, a *Answer) *Answer {
 	for _, word := range []string{"DISTINCT", "GROUP BY", "UNION", "INTERSECT", "EXCEPT"} {
 		a.Merged = a.Merged || strings.Contains(sql, word)
 	}
@@ -179,13 +179,13 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours, theirs := openHere(t), openPostgres(t, *dsn)
+	ours, theirs := openLocal(t), openPostgres(t, *dsn)
 	for line := range strings.Lines(string(text)) {
 		sql := strings.TrimSuffix(strings.TrimSpace(line), ";")
 		if sql == "" || strings.HasPrefix(sql, "--") {
 			continue
 		}
-		got, want := settled(sql, ours.ask(sql)), settled(sql, theirs.ask(sql))
+		got, want := normalize(sql, ours.query(sql)), normalize(sql, theirs.query(sql))
 		if !Same(got, want) {
 			t.Error(Difference(sql, got, want))
 		}
@@ -198,7 +198,7 @@ func TestRandom(t *testing.T) {
 	if *dsn == "" {
 		t.Skip("needs -postgres: scripts/compare-postgres.sh gives it, in make nightly")
 	}
-	c := comparer{ours: openHere(t), theirs: openPostgres(t, *dsn)}
+	c := comparer{ours: openLocal(t), theirs: openPostgres(t, *dsn)}
 	found, statement := 0, statements[cmp.Or(*only, "random")]
 	if statement == nil {
 		t.Fatalf("no statements are of the kind %q", *only)
@@ -215,7 +215,7 @@ func TestRandom(t *testing.T) {
 			code, ok := c.differs(s)
 			return ok && code == first
 		})
-		got, want := c.ask(short)
+		got, want := c.query(short)
 		t.Errorf("seed %d: %s", n, Difference(short, got, want))
 	}
 }
@@ -226,11 +226,11 @@ type comparer struct {
 	refused      int
 }
 
-func (c *comparer) ask(sql string) (got, want *Answer) {
-	got, want = settled(sql, c.ours.ask(sql)), settled(sql, c.theirs.ask(sql))
+func (c *comparer) query(sql string) (got, want *Answer) {
+	got, want = normalize(sql, c.ours.query(sql)), normalize(sql, c.theirs.query(sql))
 	if strings.Contains(sql, "SET") {
-		c.ours.ask("RESET datestyle")
-		c.theirs.ask("RESET datestyle")
+		c.ours.query("RESET datestyle")
+		c.theirs.query("RESET datestyle")
 	}
 	return got, want
 }
@@ -238,7 +238,7 @@ func (c *comparer) ask(sql string) (got, want *Answer) {
 // differs reports whether a statement succeeds on PostgreSQL and has another outcome on Alluvium,
 // whose SQLSTATE it returns.
 func (c *comparer) differs(sql string) (code string, ok bool) {
-	got, want := c.ask(sql)
+	got, want := c.query(sql)
 	if want.Error != "" {
 		c.refused++
 	}

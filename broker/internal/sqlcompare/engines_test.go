@@ -18,21 +18,21 @@ import (
 )
 
 type engine interface {
-	ask(sql string) *Answer
+	query(sql string) *Answer
 }
 
 // localEngine runs Alluvium on in-memory tables.
-type here struct {
+type localEngine struct {
 	s *session.Session
 	c *testengine.Cluster
 }
 
-func openHere(t testing.TB) here {
+func openLocal(t testing.TB) localEngine {
 	t.Helper()
 	return openWith(t, session.Config{})
 }
 
-func openWith(t testing.TB, cfg session.Config) here {
+func openWith(t testing.TB, cfg session.Config) localEngine {
 	t.Helper()
 	c := testengine.New(t)
 	for _, table := range Tables() {
@@ -43,7 +43,7 @@ func openWith(t testing.TB, cfg session.Config) here {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	return here{s, c}
+	return localEngine{s, c}
 }
 
 // putTable creates a table whose first rows are in a sealed segment and the rest in a consuming one.
@@ -65,7 +65,7 @@ func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
 	c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:sealed], rows[sealed:])
 }
 
-func (h here) ask(sql string) *Answer {
+func (h localEngine) query(sql string) *Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	a, err := h.run(ctx, sql)
@@ -75,7 +75,7 @@ func (h here) ask(sql string) *Answer {
 	return a
 }
 
-func (h here) run(ctx context.Context, sql string) (*Answer, error) {
+func (h localEngine) run(ctx context.Context, sql string) (*Answer, error) {
 	stmts, err := h.s.Parse(sql)
 	if err != nil {
 		return nil, err
@@ -140,13 +140,13 @@ func openPostgres(t testing.TB, dsn string) postgres {
 	for _, table := range Tables() {
 		setup += table.DDL()
 	}
-	if a := p.ask(setup); a.Error != "" {
+	if a := p.query(setup); a.Error != "" {
 		t.Fatalf("tables in PostgreSQL: %s %s", a.Error, a.Text)
 	}
 	return p
 }
 
-func (p postgres) ask(sql string) *Answer {
+func (p postgres) query(sql string) *Answer {
 	a := &Answer{}
 	results, err := p.conn.Exec(context.Background(), sql).ReadAll()
 	var pe *pgconn.PgError

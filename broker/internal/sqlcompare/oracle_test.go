@@ -43,7 +43,7 @@ func TestOracleQueries(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		o.load(t, here{s, c}, d)
+		o.load(t, localEngine{s, c}, d)
 		for i := range uint64(100) {
 			o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
 		}
@@ -82,7 +82,7 @@ func TestOracleStatements(t *testing.T) {
 			}
 		}
 		for _, v := range d.Views {
-			if a := ours.ask("CREATE VIEW " + v.Name + " AS " + v.Query.String()); a.Error != "" {
+			if a := ours.query("CREATE VIEW " + v.Name + " AS " + v.Query.String()); a.Error != "" {
 				d.Views = d.Views[:slices.IndexFunc(d.Views, func(x View) bool { return x.Name == v.Name })]
 				break // later views may depend on this one
 			}
@@ -163,14 +163,14 @@ func (o *oracle) load(t *testing.T, ours engine, d *Dataset) {
 	}
 	for _, v := range d.Views {
 		// If PostgreSQL rejects a view, it rejects the statements that read it, which are then not compared.
-		o.theirs.ask("CREATE VIEW " + v.Name + " AS " + v.Query.Postgres())
+		o.theirs.query("CREATE VIEW " + v.Name + " AS " + v.Query.Postgres())
 	}
 }
 
 func mustRun(t *testing.T, e engine, statements ...string) {
 	t.Helper()
 	for _, sql := range statements {
-		if a := e.ask(sql); a.Error != "" {
+		if a := e.query(sql); a.Error != "" {
 			t.Fatalf("%s: %s %s", sql, a.Error, a.Text)
 		}
 	}
@@ -231,7 +231,7 @@ func (o *oracle) run(statement *Syntax, written string, subset plan.Rules) []out
 	var outcomes []outcome
 	for _, disabled := range []plan.Rules{plan.AllRules, 0, subset} {
 		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
-		a := o.ours.ask(set)
+		a := o.ours.query(set)
 		if a.Error == "" {
 			a = execute(o.ours, statement.String(), written)
 		} else {
@@ -250,14 +250,14 @@ const postgresName = "PostgreSQL"
 // execute returns the rows of a query, or those of the written table before the write is rolled back.
 func execute(e engine, sql, written string) *Answer {
 	if written != "" {
-		e.ask("BEGIN")
-		defer e.ask("ROLLBACK")
-		if a := e.ask(sql); a.Error != "" {
+		e.query("BEGIN")
+		defer e.query("ROLLBACK")
+		if a := e.query(sql); a.Error != "" {
 			return a
 		}
 		sql = "SELECT * FROM " + written
 	}
-	a := e.ask(sql)
+	a := e.query(sql)
 	for _, row := range a.Rows {
 		for i, v := range row {
 			if strings.Contains(v, ".") { // of equal numerics such as 1.2 and 1.20, any may represent a group

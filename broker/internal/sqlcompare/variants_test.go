@@ -12,7 +12,7 @@ import (
 
 // TestJoinStrategies reruns the recorded joins on the broker, with spilling, and with exchanges
 // between servers.
-func TestJoinsOtherwise(t *testing.T) {
+func TestJoinStrategies(t *testing.T) {
 	list := readFile(t, "testdata/joins.txt.gz")
 	f := func(setting string, servers int, spills bool) {
 		t.Helper()
@@ -22,7 +22,7 @@ func TestJoinsOtherwise(t *testing.T) {
 		}
 		ours := openWith(t, session.Config{Spill: spill})
 		ours.c.Spread(servers, spill)
-		if a := ours.ask(setting); a.Error != "" {
+		if a := ours.query(setting); a.Error != "" {
 			t.Fatal(a.Text)
 		}
 		refused, asked := 0, 0
@@ -32,7 +32,7 @@ func TestJoinsOtherwise(t *testing.T) {
 				continue
 			}
 			asked++
-			got := settled(r.SQL, ours.ask(r.SQL))
+			got := normalize(r.SQL, ours.query(r.SQL))
 			if spills && got.Error == sqlerr.OutOfMemory {
 				refused++
 				continue

@@ -45,7 +45,7 @@ func (r *runner) Exchanging(tables []uint32) int {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
 	for _, t := range r.c.tables {
-		if _, hybrid := r.c.divided[t.Name]; hybrid {
+		if _, hybrid := r.c.boundaries[t.Name]; hybrid {
 			return 0
 		}
 	}
@@ -85,13 +85,13 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 }
 
 // exchangesBuildSides reports whether a leaf receives a build side from other servers.
-func getsSides(l *plan.Leaf) bool {
+func exchangesBuildSides(l *plan.Leaf) bool {
 	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
 }
 
 // runSpread runs a leaf that several servers read.
 func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if getsSides(leaf) {
+	if exchangesBuildSides(leaf) {
 		r.c.exchanged.Add(1)
 	}
 	return r.onServers(ctx, []*plan.Leaf{leaf}, func(on session.LeafRunner) error {
@@ -110,7 +110,7 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.
 	view, done := clusterview.New("broker", slog.New(slog.DiscardHandler)), make(chan struct{})
 	go func() {
 		defer close(done)
-		view.Run(inner, feed{changes: changes})
+		view.Run(inner, staticController{changes: changes})
 	}()
 	defer func() { cancel(); <-done }()
 	if _, err := view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index > 0 }); err != nil {
@@ -123,12 +123,12 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.
 }
 
 // staticController serves one fixed cluster state.
-type feed struct {
+type staticController struct {
 	api.Controller
 	changes []*pb.Change
 }
 
-func (f feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
+func (f staticController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
 	if err := g(&pb.WatchEvent{Index: 1, Snapshot: true, SnapshotEnd: true, Changes: f.changes}); err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	}
 	fctx := f.Context()
 	fctx.Context, fctx.Memory = ctx, resource.NewAccount(f.MemoryLimit)
-	ways := func(to plan.Receiver, port int) (exchange.Outlet, error) { return n.way(fctx, to, port) }
+	ways := func(to plan.Receiver, port int) (exchange.Outlet, error) { return n.openSender(fctx, to, port) }
 	if f.Stage != nil {
 		return n.stages.Run(fctx, f, n.r.c.spill, ways, emit)
 	}
@@ -245,7 +245,7 @@ func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
 }
 
 // openSender returns a sender to a stage. Batches for another server are encoded as on the network.
-func (n *node) way(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
+func (n *node) openSender(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	if to.Instance == n.name {
 		return n.stages.Way(ctx, to.Stage, port, n.name)
 	}

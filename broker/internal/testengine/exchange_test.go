@@ -15,7 +15,7 @@ import (
 )
 
 // TestExchangesMatchSingleServer runs each statement on one server and with forced exchanges.
-func TestExchangesGiveTheSame(t *testing.T) {
+func TestExchangesMatchSingleServer(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "d", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}}, {ID: 4, Name: "n", Type: schema.Int32}}
 	parts := make([][][]string, 5)

@@ -16,7 +16,7 @@ import (
 var geoFields = []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "place", Type: schema.Bytea}}
 
 // geoVariants creates the test tables. nil values are NULL.
-func geoWays(t *testing.T, raw bool, resolution int, values [][]byte) *ways {
+func geoVariants(t *testing.T, raw bool, resolution int, values [][]byte) *variants {
 	t.Helper()
 	var rows [][]string
 	for i, v := range values {
@@ -30,7 +30,7 @@ func geoWays(t *testing.T, raw bool, resolution int, values [][]byte) *ways {
 	if raw {
 		ix.NoDictionary = []string{"place"}
 	}
-	return newWays(t, geoFields, ix, rows...)
+	return newVariants(t, geoFields, ix, rows...)
 }
 
 func TestGeoIndexBySQL(t *testing.T) {
@@ -40,7 +40,7 @@ func TestGeoIndexBySQL(t *testing.T) {
 	}
 	values = append(values, nil, (&geo.Geometry{Kind: geo.KindPoint, Geography: true}).AppendBytes(nil))
 	for _, raw := range []bool{false, true} {
-		w := geoWays(t, raw, 5, values)
+		w := geoVariants(t, raw, 5, values)
 		const index = "geo index"
 		w.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, 1)) < 8000", "104 105 106", "")
 		w.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, true)) <= 7000", "104 105 106", index)
@@ -57,7 +57,7 @@ func TestGeoIndexBySQL(t *testing.T) {
 		if got, err := run(w.sessions["pinot"], "SELECT count(*) FROM indexed WHERE ST_WITHIN(place, "+box+") = 0"); err != nil || got[0] != "399" {
 			t.Errorf("with = 0: %v, %v", got, err)
 		}
-		for _, table := range wayNames {
+		for _, table := range variantNames {
 			_, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE ST_DISTANCE(place, ST_POINT(12, 52)) < 1")
 			if err == nil || !strings.Contains(err.Error(), "cannot mix a geometry and a geography") {
 				t.Errorf("%s: error %v", table, err)
@@ -86,7 +86,7 @@ func TestGeoIndexMetamorphic(t *testing.T) {
 				values[i] = geo.AppendPoint(nil, x, y, geography)
 			}
 		}
-		w := geoWays(t, r.IntN(2) == 0, r.IntN(9), values)
+		w := geoVariants(t, r.IntN(2) == 0, r.IntN(9), values)
 		for range 15 {
 			where, want := randomGeoCondition(t, r, geography, values)
 			w.ids(t, where, want, "")

@@ -63,7 +63,7 @@ func divide(t *testing.T, r *rand.Rand, rows [][]string, col int, typ schema.Typ
 
 // TestHybridMatchesSingleTable compares a hybrid table with a plain one, for several nullable time
 // column types and for boundaries on, between and beyond the values.
-func TestHybridAnswersAsOneTable(t *testing.T) {
+func TestHybridMatchesSingleTable(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 10) {
 		r := rand.New(rand.NewPCG(seed, 12))
 		c := New(t)
@@ -89,7 +89,7 @@ func TestHybridAnswersAsOneTable(t *testing.T) {
 		}
 		for i := range 60 {
 			sql := pick(r, mixedQuery, mixedQuery, rowsQuery, timeQuery(cfg.TimeColumn))(r)
-			want, got := answerOf(t, s, sql, "one", i), answerOf(t, s, sql, "t", i)
+			want, got := resultOf(t, s, sql, "one", i), resultOf(t, s, sql, "t", i)
 			if got != want {
 				t.Errorf("seed %d, %s up to %d, %s:\n%s\nwant\n%s", seed, cfg.TimeColumn, at, sql, got, want)
 				break
@@ -123,7 +123,7 @@ func timeQuery(col string) func(*rand.Rand) string {
 	}
 }
 
-func answerOf(t *testing.T, s *session.Session, sql, table string, i int) string {
+func resultOf(t *testing.T, s *session.Session, sql, table string, i int) string {
 	t.Helper()
 	if _, err := run(s, "SET star_tree = "+[]string{"on", "off"}[i%2]); err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func answerOf(t *testing.T, s *session.Session, sql, table string, i int) string
 
 // TestHybridPruning checks that a plan skips a table that the filter excludes, and adds the
 // boundary predicate only where needed.
-func TestHybridReadsWhatItNeeds(t *testing.T) {
+func TestHybridPruning(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "at", Type: schema.Int32}, {ID: 2, Name: "x", Type: schema.Int64}}
 	rows := func(from, to int) (out [][]string) {

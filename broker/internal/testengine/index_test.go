@@ -17,19 +17,19 @@ import (
 
 // variants holds the same rows in three tables: consuming, sealed without indexes, and sealed with
 // indexes.
-type ways struct {
+type variants struct {
 	sessions map[string]*session.Session // by dialect
 }
 
-var wayNames = []string{"consuming", "plain", "indexed"}
+var variantNames = []string{"consuming", "plain", "indexed"}
 
-func newWays(t *testing.T, fields []schema.Field, ix schema.IndexingConfig, rows ...[]string) *ways {
+func newVariants(t *testing.T, fields []schema.Field, ix schema.IndexingConfig, rows ...[]string) *variants {
 	t.Helper()
 	c := New(t)
 	c.Put(t, "consuming", fields, rows...)
 	c.PutParts(t, "plain", schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: ix.NoDictionary}}, fields, rows, nil)
 	c.PutParts(t, "indexed", schema.TableConfig{Indexing: ix}, fields, rows, nil)
-	w := &ways{sessions: map[string]*session.Session{}}
+	w := &variants{sessions: map[string]*session.Session{}}
 	e := c.Engine(session.Config{})
 	for _, dialect := range []string{"postgres", "pinot"} {
 		s, err := e.Open(session.Options{User: "admin", Database: Database})
@@ -81,10 +81,10 @@ func run(s *session.Session, sql string) ([]string, error) {
 
 // ids checks which ids match a predicate in every variant and dialect. The indexed table must use
 // method, unless it is empty.
-func (w *ways) ids(t *testing.T, where, want, method string) {
+func (w *variants) ids(t *testing.T, where, want, method string) {
 	t.Helper()
 	for dialect, s := range w.sessions {
-		for _, table := range wayNames {
+		for _, table := range variantNames {
 			sql := fmt.Sprintf("SELECT id FROM %s WHERE %s ORDER BY id", table, where)
 			got, err := run(s, sql)
 			if err != nil {
@@ -107,14 +107,14 @@ func (w *ways) ids(t *testing.T, where, want, method string) {
 
 // A predicate guarded by CASE WHEN uses dictionaries and indexes, but raises no error for rows that
 // the guard excludes.
-func TestConditionsBehindCase(t *testing.T) {
+func TestPredicatesGuardedByCase(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "desk", Type: schema.Text}, {ID: 3, Name: "n", Type: schema.Int32},
 		{ID: 4, Name: "word", Type: schema.Text}, {ID: 5, Name: "same", Type: schema.Text}}
 	rows := [][]string{{"0", "mine", "1", "7", "x"}, {"1", "mine", "2", "8", "x"}, {"2", "mine", Null, Null, "x"}, {"3", Null, "0", "no", "x"}}
 	for i := range 200 {
 		rows = append(rows, []string{fmt.Sprint(10 + i), "theirs", fmt.Sprint(i % 3), "no", "x"})
 	}
-	w := newWays(t, fields, schema.IndexingConfig{NoDictionary: []string{"id"}}, rows...)
+	w := newVariants(t, fields, schema.IndexingConfig{NoDictionary: []string{"id"}}, rows...)
 	delete(w.sessions, "pinot")
 	for _, c := range []struct{ then, want, method string }{
 		{"n / 2 = 1", "1", "((n / 2) = 1) by id"},
@@ -133,7 +133,7 @@ func TestConditionsBehindCase(t *testing.T) {
 	}
 	w.ids(t, "id < 10 AND NOT CASE WHEN desk = 'mine' THEN 2 / n = 1 ELSE false END", "0 3", "")
 	w.ids(t, "CASE WHEN desk = 'mine' AND n = 0 THEN same::int = 1 ELSE false END", "", "")
-	for _, table := range wayNames {
+	for _, table := range variantNames {
 		if _, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE CASE WHEN desk = 'mine' THEN same::int = 1 ELSE false END"); err == nil {
 			t.Errorf("%s: a row that is let there does not fail", table)
 		}
@@ -159,7 +159,7 @@ func TestJSONIndexBySQL(t *testing.T) {
 		}
 	}
 	ix := schema.IndexingConfig{NoDictionary: []string{"doc"}, JSON: map[string]schema.JSONIndexConfig{"doc": {}}}
-	w := newWays(t, fields, ix, rows...)
+	w := newVariants(t, fields, ix, rows...)
 	match := func(cond, want string) {
 		t.Helper()
 		w.ids(t, "JSON_MATCH(doc, '"+strings.ReplaceAll(cond, "'", "''")+"')", want, "json index")
@@ -182,7 +182,7 @@ func TestJSONIndexBySQL(t *testing.T) {
 		{"pinot", `JSONEXTRACTSCALAR(doc, '$.name', 'STRING') = 'bob'`, "2"},
 		{"pinot", `JSONEXTRACTINDEX(doc, '$.name', 'STRING') IN ('bob', 'eve')`, "1 2"},
 	} {
-		one := &ways{sessions: map[string]*session.Session{s.dialect: w.sessions[s.dialect]}}
+		one := &variants{sessions: map[string]*session.Session{s.dialect: w.sessions[s.dialect]}}
 		method := "json index"
 		if strings.Contains(s.where, "[") {
 			method = ""
@@ -214,7 +214,7 @@ func TestJSONIndexMetamorphic(t *testing.T) {
 		if r.IntN(2) == 0 {
 			ix.NoDictionary = []string{"doc"}
 		}
-		w := newWays(t, fields, ix, rows...)
+		w := newVariants(t, fields, ix, rows...)
 		for range 25 {
 			where := "JSON_MATCH(doc, '" + strings.ReplaceAll(randomCondition(r, 2), "'", "''") + "')"
 			if r.IntN(4) == 0 {
@@ -272,7 +272,7 @@ func TestTextIndexBySQL(t *testing.T) {
 		rows = append(rows, []string{fmt.Sprint(i), n})
 	}
 	for _, raw := range [][]string{nil, {"note"}} {
-		w := newWays(t, fields, schema.IndexingConfig{NoDictionary: raw, Text: []string{"note"}}, rows...)
+		w := newVariants(t, fields, schema.IndexingConfig{NoDictionary: raw, Text: []string{"note"}}, rows...)
 		match := func(query, want string) {
 			t.Helper()
 			w.ids(t, "TEXT_MATCH(note, '"+strings.ReplaceAll(query, "'", "''")+"')", want, "")
@@ -301,7 +301,7 @@ func TestLikeBySQL(t *testing.T) {
 	for i, s := range []string{"abc", "abd", "ab", "b", "", Null, "xabc", "aböc", "a%c", "abc"} {
 		rows = append(rows, []string{fmt.Sprint(i), s})
 	}
-	w := newWays(t, fields, schema.IndexingConfig{FST: []string{"s"}}, rows...)
+	w := newVariants(t, fields, schema.IndexingConfig{FST: []string{"s"}}, rows...)
 	w.ids(t, "s LIKE 'ab%'", "0 1 2 7 9", "")
 	w.ids(t, "s NOT LIKE 'ab%'", "3 4 6 8", "")
 	w.ids(t, "NOT s NOT LIKE 'ab%'", "0 1 2 7 9", "")

@@ -10,8 +10,8 @@ import (
 )
 
 // only restricts w to one dialect.
-func (w *ways) only(dialect string) *ways {
-	return &ways{sessions: map[string]*session.Session{dialect: w.sessions[dialect]}}
+func (w *variants) only(dialect string) *variants {
+	return &variants{sessions: map[string]*session.Session{dialect: w.sessions[dialect]}}
 }
 
 // TestMultiValueConditionsBySQL checks conditions on the elements of
@@ -33,7 +33,7 @@ func TestMultiValueConditionsBySQL(t *testing.T) {
 	for i := range 600 { // enough rows for an index to be chosen
 		rows = append(rows, []string{fmt.Sprint(100 + i), fmt.Sprintf("{t%d,u%d}", i%50, i%7), fmt.Sprintf("{%d,%d}", 1000+i%50, 2000+i%7), fmt.Sprintf("{%d}", 100+i%9)})
 	}
-	w := newWays(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
+	w := newVariants(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
 	pg, pinot := w.only("postgres"), w.only("pinot")
 	for _, c := range []struct{ where, want, method string }{
 		{"'red' = ANY(tags)", "0 1", "by inverted"},

@@ -48,10 +48,10 @@ func (r *runner) FragmentVersion([]uint32) uint32 { return plan.FragmentVersion 
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
-	if r.spread() && getsSides(leaf) {
+	if r.spread() && exchangesBuildSides(leaf) {
 		return r.runSpread(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	for i := 0; i < len(halves) && err == nil; i++ {
 		err = r.run(ctx, halves[i], nil, emit)
 	}
@@ -60,10 +60,10 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 
 // RunGroups implements rel.Leaves.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if r.spread() && (getsSides(leaf) || len(leaf.GroupBy) > 0) {
+	if r.spread() && (exchangesBuildSides(leaf) || len(leaf.GroupBy) > 0) {
 		return r.runSpread(ctx, leaf, want, emit)
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if len(halves) > 1 {
 		return r.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 	}
@@ -74,18 +74,18 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 }
 
 // splitHybrid splits a hybrid leaf at the time boundary, and returns other leaves unchanged.
-func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
+func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
 	}
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
-	return leaf.Halves(r.c.divided[leaf.Table.Name])
+	return leaf.Halves(r.c.boundaries[leaf.Table.Name])
 }
 
 // Explain implements session.LeafRunner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
-	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
+	if halves, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
 		return plan.DescribeHalves(halves)
 	}
 	return nil

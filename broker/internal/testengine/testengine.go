@@ -37,14 +37,14 @@ const Stuck = "stuck"
 type Cluster struct {
 	exec *exec.Engine
 
-	mu      sync.Mutex // guards the fields below
-	version uint64
-	tables  []*schema.Table
-	segs    map[uint32]*mutable.Segment
-	sealed  map[uint32][]segment.Segment
-	missing []string
-	divided map[string]int64 // time boundaries of hybrid tables
-	stopped atomic.Pointer[string]
+	mu         sync.Mutex // guards the fields below
+	version    uint64
+	tables     []*schema.Table
+	segs       map[uint32]*mutable.Segment
+	sealed     map[uint32][]segment.Segment
+	missing    []string
+	boundaries map[string]int64 // time boundaries of hybrid tables
+	stopped    atomic.Pointer[string]
 	// smallMessages makes leaf joins fail with plan.ErrSideTooLarge.
 	smallMessages atomic.Bool
 	servers       int // set by Spread; 0 disables exchanges
@@ -99,10 +99,10 @@ func (c *Cluster) PutHybrid(tb testing.TB, name string, cfg schema.TableConfig, 
 	c.tables = slices.DeleteFunc(slices.Clone(c.tables), func(x *schema.Table) bool { return x.Name == name })
 	c.put(tb, name, schema.Offline, cfg, fields, offline...)
 	c.put(tb, name, schema.Realtime, cfg, fields, realtime...)
-	if c.divided == nil {
-		c.divided = map[string]int64{}
+	if c.boundaries == nil {
+		c.boundaries = map[string]int64{}
 	}
-	c.divided[name] = at
+	c.boundaries[name] = at
 }
 
 // put adds a table. c.mu is held.

@@ -57,7 +57,7 @@ func putTable(t *testing.T, c *Cluster, table data.Table, parts int) {
 }
 
 // query returns a statement's rows as text.
-func ask(s *session.Session, sql string) (out answer.Rows, err error) {
+func query(s *session.Session, sql string) (out answer.Rows, err error) {
 	stmts, err := s.Parse(sql)
 	if err != nil {
 		return nil, err
@@ -116,12 +116,12 @@ func TestTPCH(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Close)
-		if _, err := ask(s, "SET "+setting); err != nil {
+		if _, err := query(s, "SET "+setting); err != nil {
 			t.Fatal(err)
 		}
 		for _, q := range queries {
 			t.Run(q.Name+" "+setting, func(t *testing.T) {
-				got, err := ask(s, q.SQL)
+				got, err := query(s, q.SQL)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Definitions are stored as written, together with the objects that their names resolved to. To
+// keep its meaning, a printed definition uses the current names and qualifies those that are not on
+// the search path.
+
+// definedText returns the query of a view or function for a search path.
+func (s *snapshot) definedText(o *object, path []string) string {
+	text := strings.TrimSuffix(strings.TrimSpace(o.SQL), ";")
+	stmt, err := o.statement()
+	if err != nil {
+		return text
+	}
+	var out strings.Builder
+	at := 0
+	for _, r := range stmt.References() {
+		now, ok := s.currentName(o.Refs, &r, path)
+		if !ok || r.Start < at || r.End > len(text) {
+			continue
+		}
+		out.WriteString(text[at:r.Start])
+		out.WriteString(now)
+		at = r.End
+	}
+	return out.String() + text[at:]
+}
+
+// currentName returns the replacement text for a reference. ok is false if the reference stays as
+// written.
+func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (text string, ok bool) {
+	i := slices.IndexFunc(refs, func(x Ref) bool {
+		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
+	})
+	if i < 0 {
+		return "", false
+	}
+	if r.Function {
+		o := s.objects[refs[i].ID]
+		return visibleName(o.namespace, o.name, path), true
+	}
+	e := s.referred(refs[i].ID)
+	if e == nil {
+		return "", false
+	}
+	name := e.name
+	if half := refs[i].half(); half != "" && e.isTable() {
+		name += "_" + string(half)
+	}
+	text = visibleName(e.namespace, name, path)
+	cols := refs[i].columnsOf(e.table.Schema)
+	if e.isTable() && cols != nil {
+		list := make([]string, 0, len(cols))
+		for _, c := range cols {
+			f := fieldByID(e.table.Schema, c.ID)
+			switch {
+			case f == nil:
+			case f.Name == c.Name:
+				list = append(list, fn.QuoteIdent(c.Name))
+			default:
+				list = append(list, fn.QuoteIdent(f.Name)+" AS "+fn.QuoteIdent(c.Name))
+			}
+		}
+		text = "(SELECT " + strings.Join(list, ", ") + " FROM " + text + ")"
+	}
+	if !r.Aliased && (!strings.EqualFold(name, r.Name) || text[0] == '(') {
+		text += " " + fn.QuoteIdent(r.Name)
+	}
+	return text, true
+}
+
+func (s *snapshot) isFunction(id uint32) bool {
+	o := s.objects[id]
+	return o != nil && o.Kind == KindFunction
+}
+
+func fieldByID(s *schema.Schema, id uint32) *schema.Field {
+	for i := range s.Fields {
+		if s.Fields[i].ID == id {
+			return &s.Fields[i]
+		}
+	}
+	return nil
+}
+
+// visibleName quotes a name, and qualifies it if its schema is not on the search path.
+func visibleName(space, name string, path []string) string {
+	if slices.Contains(path, space) {
+		return fn.QuoteIdent(name)
+	}
+	return fn.QuoteIdent(space) + "." + fn.QuoteIdent(name)
+}
+
+// viewText is the query of a view as PostgreSQL prints it.
+func (s *snapshot) viewText(e *entry, path []string) string {
+	text := s.definedText(e.view, path)
+	if e.view.Named {
+		names := make([]string, len(e.view.Columns))
+		for i, c := range e.view.Columns {
+			names[i] = c.Name
+		}
+		text = "SELECT * FROM (" + text + ") AS " + fn.QuoteIdent(e.name) + "(" + identList(names) + ")"
+	}
+	return " " + text + ";"
+}
+
+// ViewDef returns the query of a view.
+func (c *Catalog) ViewDef(oid uint32) (string, bool) {
+	return c.ViewDefIn([]string{schema.PublicSchema}, oid)
+}
+
+// ViewDefIn is ViewDef for a search path.
+func (c *Catalog) ViewDefIn(path []string, oid uint32) (string, bool) {
+	s := c.snapshot()
+	e := s.byOID[oid]
+	if e == nil || e.view == nil {
+		return "", false
+	}
+	return s.viewText(e, path), true
+}

@@ -1,0 +1,174 @@
+package catalog
+
+import (
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func catalogNameRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "catalog_name")
+	r.add(c.src.Database())
+	return r.done(nil)
+}
+
+func schemataRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	owner, _ := c.RoleName(oidOwner)
+	r := newRowset(d, "schema_name")
+	for _, s := range s.namespaces {
+		r.add(s.name)
+	}
+	return r.done(map[string]any{"catalog_name": c.src.Database(), "schema_owner": owner})
+}
+
+// eachRelation calls f for built-in relations, tables and views. It skips materialized views, which
+// the SQL standard lacks.
+func eachRelation(s *snapshot, f func(schemaName, name string, view, writes bool)) {
+	for _, v := range s.defs {
+		f(v.schema, v.name, v.kind == "v", false)
+	}
+	for _, e := range s.entries {
+		if !e.materialized() && e.seq == nil {
+			f(e.namespace, e.name, e.view != nil, e.isWritable())
+		}
+	}
+}
+
+func infoTablesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "table_type", "is_insertable_into")
+	eachRelation(s, func(schemaName, name string, view, writes bool) {
+		typ := "BASE TABLE"
+		if view {
+			typ = "VIEW"
+		}
+		r.add(schemaName, name, typ, yesNo(writes))
+	})
+	return r.done(map[string]any{"table_catalog": c.src.Database(), "is_typed": "NO"})
+}
+
+func infoViewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name")
+	eachRelation(s, func(schemaName, name string, view, _ bool) {
+		if view {
+			r.add(schemaName, name)
+		}
+	})
+	return r.done(map[string]any{
+		"table_catalog": c.src.Database(), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
+		"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+	})
+}
+
+func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
+		"character_maximum_length", "character_octet_length", "numeric_precision", "numeric_precision_radix",
+		"numeric_scale", "datetime_precision", "udt_name", "dtd_identifier", "column_default", "is_identity", "identity_generation", "is_updatable",
+		"is_generated", "generation_expression")
+	add := func(schemaName, table string, f *schema.Field, num int, required bool, def, identity any, writes bool, expression any) {
+		name, t := f.Name, f.Type
+		is := "NEVER"
+		if expression != nil {
+			is, def = "ALWAYS", nil
+		}
+		nullable := "YES"
+		if required {
+			nullable = "NO"
+		}
+		x := facetsOf(t)
+		if f.HasTimePrecision && !t.List {
+			x.timePrecision = f.TimeDigits()
+		}
+		r.add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
+			x.timePrecision, fn.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
+	}
+	for _, v := range s.defs {
+		for i, col := range v.cols {
+			add(v.schema, v.name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil)
+		}
+	}
+	for _, e := range s.entries {
+		for i := range e.table.Schema.Fields {
+			if e.materialized() || e.seq != nil {
+				break
+			}
+			f := &e.table.Schema.Fields[i]
+			var expression any
+			if ddl.Generated(f) {
+				expression = f.Computed
+			}
+			add(e.namespace, e.name, f, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.isWritable(), expression)
+		}
+	}
+	db := c.src.Database()
+	return r.done(map[string]any{
+		"table_catalog": db, "udt_catalog": db, "udt_schema": "pg_catalog", "is_self_referencing": "NO",
+		"identity_cycle": "NO",
+	})
+}
+
+// dataType is the name of a type as information_schema shows it.
+func dataType(t schema.Type) string {
+	switch {
+	case t.List, t.ID == schema.TypeNested:
+		return "ARRAY"
+	case t.ID == schema.TypeInt2Vector || t.ID == schema.TypeOIDVector:
+		return "ARRAY"
+	}
+	t.Length, t.Precision, t.Scale = 0, 0, 0
+	return t.String()
+}
+
+// facets holds the length and precision attributes of a type. Attributes that do not apply are nil.
+type facets struct {
+	length, octets, precision, radix, scale, timePrecision any
+}
+
+func facetsOf(t schema.Type) facets {
+	var x facets
+	if t.List {
+		return x
+	}
+	switch t.ID {
+	case schema.TypeInt16:
+		x.precision, x.radix, x.scale = 16, 2, 0
+	case schema.TypeInt32:
+		x.precision, x.radix, x.scale = 32, 2, 0
+	case schema.TypeInt64:
+		x.precision, x.radix, x.scale = 64, 2, 0
+	case schema.TypeFloat32:
+		x.precision, x.radix = 24, 2
+	case schema.TypeFloat64:
+		x.precision, x.radix = 53, 2
+	case schema.TypeNumeric:
+		x.radix = 10
+		if t.Precision > 0 {
+			x.precision, x.scale = t.Digits()
+		}
+	case schema.TypeVarchar, schema.TypeChar:
+		x.octets = 1 << 30
+		if t.Length > 0 {
+			x.length, x.octets = t.Length, t.Length*4
+		}
+	case schema.TypeText, schema.TypeSymbol:
+		x.octets = 1 << 30
+	case schema.TypeDate:
+		x.timePrecision = 0
+	case schema.TypeTime, schema.TypeTimeTZ, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeInterval:
+		x.timePrecision = 6
+	}
+	return x
+}
+
+func characterSetRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "character_set_name")
+	r.add("UTF8")
+	return r.done(map[string]any{
+		"character_repertoire": "UCS", "form_of_use": "UTF8", "default_collate_catalog": c.src.Database(),
+		"default_collate_schema": "pg_catalog", "default_collate_name": "default",
+	})
+}
+
+func itoa(n int) string { return strconv.Itoa(n) }

@@ -1,0 +1,241 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// This file presents unique and foreign key constraints to clients.
+
+// Referrer is a foreign key of a table.
+type Referrer struct {
+	Table *schema.Table
+	Key   schema.ForeignKey
+}
+
+// Referring returns the foreign keys that refer to a table, by its raw name.
+func (c *Catalog) Referring(table string) []Referrer { return c.snapshot().refers[table] }
+
+// addReferrers indexes foreign keys by referenced table.
+func (s *snapshot) addReferrers() {
+	s.refers = map[string][]Referrer{}
+	for _, e := range s.entries {
+		if !e.isTable() {
+			continue
+		}
+		for _, f := range e.table.Schema.ForeignKeys {
+			to := e.refersTo(&f)
+			s.refers[to] = append(s.refers[to], Referrer{e.table, f})
+		}
+	}
+}
+
+// hasForeignKeys reports whether a table is on either side of a foreign key. PostgreSQL implements
+// foreign keys with triggers, so its tools look for them only if relhastriggers is set.
+func (s *snapshot) hasForeignKeys(e *entry) bool {
+	return e.isTable() && (len(e.table.Schema.ForeignKeys) > 0 || len(s.refers[e.table.Name]) > 0)
+}
+
+// refersTo is the raw name of the table that a foreign key refers to.
+func (e *entry) refersTo(f *schema.ForeignKey) string {
+	if f.Table == "" {
+		return e.table.Name
+	}
+	return f.Table
+}
+
+// The OIDs of key constraints are derived from the table's ID.
+const (
+	firstUniqueOID  = 6 << ruleBits
+	firstForeignOID = 7 << ruleBits
+	// constraintBit distinguishes the OID of a unique constraint from that of its index.
+	constraintBit = 0x80
+)
+
+func (e *entry) uniqueOID(i int) uint32 { return firstUniqueOID | e.id()<<8&ruleMask | uint32(i)&0x7f }
+
+func (e *entry) foreignOID(i int) uint32 {
+	return firstForeignOID | e.id()<<8&ruleMask | uint32(i)&0xff
+}
+
+// attributeNumbers returns the 1-based positions of the named columns.
+func attributeNumbers(t *schema.Table, names []string) []int16 {
+	out := make([]int16, len(names))
+	for i, name := range names {
+		out[i] = int16(t.Schema.Index(name) + 1)
+	}
+	return out
+}
+
+// uniqueIndexes returns the indexes that back UNIQUE constraints.
+func (e *entry) uniqueIndexes() (out []*index) {
+	if !e.isTable() {
+		return nil
+	}
+	for i, u := range e.table.Schema.Uniques {
+		if !u.Index {
+			out = append(out, &index{oid: e.uniqueOID(i), name: u.Name, method: "btree", columns: attributeNumbers(e.table, u.Columns), unique: true})
+		}
+	}
+	return out
+}
+
+// constraint is the pg_constraint row of a primary, unique or foreign key.
+type constraint struct {
+	oid, index, other uint32
+	name, kind        string
+	columns, keys     []int16
+	onDelete          string // one of actionCodes
+	onUpdate          string
+	definition        string // text before the referenced table's name
+	to                *entry // referenced table, or nil
+	rest              string // text after the referenced table's name
+}
+
+// text is the definition for a search path.
+func (k *constraint) text(path []string) string {
+	if k.to == nil {
+		return k.definition
+	}
+	return k.definition + visibleName(k.to.namespace, k.to.name, path) + k.rest
+}
+
+// actionCodes maps referential actions to pg_constraint codes. actionRules maps the codes to
+// standard SQL names.
+var (
+	actionCodes = map[string]string{"": "a", "cascade": "c", "set null": "n", "set default": "d"}
+	actionRules = map[string]string{"a": "NO ACTION", "c": "CASCADE", "n": "SET NULL", "d": "SET DEFAULT"}
+)
+
+// keyConstraints returns a table's unique and foreign key constraints.
+func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
+	if !e.isTable() {
+		return nil
+	}
+	for i, u := range e.table.Schema.Uniques {
+		if !u.Index {
+			out = append(out, constraint{oid: e.uniqueOID(i) | constraintBit, index: e.uniqueOID(i), name: u.Name, kind: "u",
+				columns: attributeNumbers(e.table, u.Columns), definition: "UNIQUE (" + identList(u.Columns) + ")"})
+		}
+	}
+	for i, f := range e.table.Schema.ForeignKeys {
+		to := s.exact[e.refersTo(&f)]
+		if to == nil {
+			continue
+		}
+		k := constraint{oid: e.foreignOID(i), other: to.oid, name: f.Name, kind: "f", columns: attributeNumbers(e.table, f.Columns), keys: attributeNumbers(to.table, f.Keys),
+			onDelete: actionCodes[f.OnDelete], onUpdate: actionCodes[f.OnUpdate],
+			definition: "FOREIGN KEY (" + identList(f.Columns) + ") REFERENCES ", to: to, rest: "(" + identList(f.Keys) + ")"}
+		for _, x := range to.indexes {
+			if slices.Equal(x.columns, k.keys) && (x.primary || x.unique) {
+				k.index = x.oid
+				break
+			}
+		}
+		if f.OnUpdate != "" {
+			k.rest += " ON UPDATE " + strings.ToUpper(f.OnUpdate)
+		}
+		if f.OnDelete != "" {
+			k.rest += " ON DELETE " + strings.ToUpper(f.OnDelete)
+		}
+		out = append(out, k)
+	}
+	return out
+}
+
+// allKeyConstraints returns the primary key, if any, followed by keyConstraints.
+func (s *snapshot) allKeyConstraints(e *entry) []constraint {
+	rest := s.keyConstraints(e)
+	if !e.hasPrimaryKey() {
+		return rest
+	}
+	return append([]constraint{{oid: e.constraintOID(), index: e.indexOID(), name: indexName(e), kind: "p", columns: e.keyColumns()}}, rest...)
+}
+
+var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
+
+func tableConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
+	for _, e := range s.entries {
+		for _, k := range s.allKeyConstraints(e) {
+			r.add(e.namespace, e.namespace, k.name, e.name, constraintTypes[k.kind])
+		}
+	}
+	db := c.src.Database()
+	return r.done(map[string]any{
+		"constraint_catalog": db, "table_catalog": db, "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
+	})
+}
+
+func keyColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
+	for _, e := range s.entries {
+		for _, k := range s.allKeyConstraints(e) {
+			for i, n := range k.columns {
+				var other any
+				if k.kind == "f" {
+					other = i + 1
+				}
+				r.add(e.namespace, e.namespace, k.name, e.name, e.table.Schema.Fields[n-1].Name, i+1, other)
+			}
+		}
+	}
+	db := c.src.Database()
+	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
+}
+
+// constraintColumnRows builds constraint_column_usage, which lists the referenced columns for a
+// foreign key.
+func constraintColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
+	for _, e := range s.entries {
+		for _, k := range s.allKeyConstraints(e) {
+			of, columns := e, k.columns
+			if k.kind == "f" {
+				of, columns = s.byOID[k.other], k.keys
+			}
+			for _, n := range columns {
+				r.add(e.namespace, of.namespace, k.name, of.name, of.table.Schema.Fields[n-1].Name)
+			}
+		}
+	}
+	db := c.src.Database()
+	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
+}
+
+// keyConstraint returns the constraint with an object id, nil for none.
+func (c *Catalog) keyConstraint(oid uint32) *constraint {
+	if oid&^ruleMask != firstUniqueOID&^ruleMask && oid&^ruleMask != firstForeignOID&^ruleMask {
+		return nil
+	}
+	s := c.snapshot()
+	if e := s.byOID[tableOID(oid&ruleMask>>8)]; e != nil {
+		for _, k := range s.keyConstraints(e) {
+			if k.oid == oid {
+				return &k
+			}
+		}
+	}
+	return nil
+}
+
+func referentialRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
+	for _, e := range s.entries {
+		for _, k := range s.keyConstraints(e) {
+			if k.kind != "f" {
+				continue
+			}
+			to, index := s.indexOf(k.index)
+			if index == nil {
+				continue
+			}
+			r.add(e.namespace, k.name, to.namespace, index.name, actionRules[k.onDelete], actionRules[k.onUpdate])
+		}
+	}
+	db := c.src.Database()
+	return r.done(map[string]any{"constraint_catalog": db, "unique_constraint_catalog": db, "match_option": "NONE"})
+}

@@ -1,0 +1,271 @@
+package catalog
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Clients usually query the catalog for one table among thousands. Building the rows of a few
+// tables on demand is faster than scanning the rows of all tables, and needs no cache.
+
+// keyColumns lists the columns that support lookups: names, and the OIDs of tables and their
+// dependent objects.
+var keyColumns = map[string]bool{
+	"pg_attribute.attrelid": true, "pg_class.oid": true, "pg_class.relname": true, "pg_class.reltype": true, "pg_index.indrelid": true,
+	"pg_index.indexrelid": true, "pg_constraint.conrelid": true, "pg_constraint.confrelid": true, "pg_constraint.oid": true, "pg_description.objoid": true,
+	"pg_type.oid": true, "pg_depend.objid": true, "pg_attrdef.adrelid": true,
+	"pg_tables.tablename": true, "pg_indexes.tablename": true, "tables.table_name": true, "columns.table_name": true,
+	"table_privileges.table_name": true, "role_table_grants.table_name": true,
+	"column_privileges.table_name": true, "role_column_grants.table_name": true,
+	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
+}
+
+func (d *relDef) keyed(col int) bool { return keyColumns[d.name+"."+d.cols[col].Name] }
+
+// find builds a superset of the rows whose column col is in keys. It returns nil if a full scan is
+// needed.
+func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
+	build := tableRelations[d.schema+"."+d.name]
+	if build == nil || !d.keyed(col) {
+		return nil
+	}
+	s := c.snapshot()
+	few := selection{seen: map[any]bool{}}
+	for i := range keys.N {
+		switch {
+		case keys.IsNull(i):
+		case keys.Kind() == schema.KindBytes:
+			few.addNamed(s, string(keys.Bytes(i)))
+		case keys.Value(i).I == 0 && (d.cols[col].Name == "reltype" || d.cols[col].Name == "confrelid"):
+			return nil // 0 matches every index, or every constraint except foreign keys
+		case d.cols[col].Name == "confrelid":
+			few.addReferring(s, uint32(keys.Value(i).I))
+		case !few.addID(c, s, uint32(keys.Value(i).I)):
+			return nil
+		}
+	}
+	return build(c, s.only(few.entries, few.defs), d)
+}
+
+// selection is the set of user and built-in relations that lookup keys match.
+type selection struct {
+	entries []*entry
+	defs    []*relDef
+	seen    map[any]bool
+}
+
+func (f *selection) addTable(e *entry) {
+	if !f.seen[e] {
+		f.seen[e] = true
+		f.entries = append(f.entries, e)
+	}
+}
+
+func (f *selection) addDef(d *relDef) {
+	if !f.seen[d] {
+		f.seen[d] = true
+		f.defs = append(f.defs, d)
+	}
+}
+
+func (f *selection) addNamed(s *snapshot, name string) {
+	for _, e := range s.names()[name] {
+		f.addTable(e)
+	}
+	for _, d := range defsByName()[name] {
+		f.addDef(d)
+	}
+}
+
+// addReferring adds the tables whose foreign keys reference table oid.
+func (f *selection) addReferring(s *snapshot, oid uint32) {
+	e := s.byOID[oid]
+	if e == nil || !e.isTable() {
+		return
+	}
+	for _, r := range s.refers[e.table.Name] {
+		f.addTable(s.exact[r.Table.Name])
+	}
+}
+
+// addID adds the relation that oid belongs to. It returns false if oid may identify another kind of
+// object.
+func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
+	if oid < firstUserOID {
+		for _, d := range []*relDef{c.defs[oid], rowTypeDef(oid)} {
+			if d != nil {
+				f.addDef(d)
+			}
+		}
+		return true
+	}
+	e := s.byOID[oid-(oid-firstUserOID)%oidsPerTable]
+	if e == nil {
+		e = s.indexed[oid]
+	}
+	if e != nil {
+		f.addTable(e)
+	}
+	return e != nil
+}
+
+// defsByName indexes the built-in relations by name.
+var defsByName = sync.OnceValue(func() map[string][]*relDef {
+	m := map[string][]*relDef{}
+	for _, d := range relDefs() {
+		m[d.name] = append(m[d.name], d)
+	}
+	return m
+})
+
+// findRows is plan.Virtual's Find.
+func (c *Catalog) findRows(d *relDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
+	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
+		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, c.find(d, col, keys)), need), nil
+	}
+}
+
+// keysOf is plan.Virtual's Keys: the names by which tables are found.
+func (c *Catalog) keysOf(d *relDef) func(int) *column.Vector {
+	return func(col int) *column.Vector {
+		if t := d.cols[col].Type; d.keyed(col) && t.Kind() == schema.KindBytes {
+			return c.snapshot().allNames(t)
+		}
+		return nil
+	}
+}
+
+// allNames lists the names of tables, their indexes and the system's relations.
+func (s *snapshot) allNames(t schema.Type) *column.Vector {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.keys[t]
+	if v == nil {
+		v = column.New(t, len(s.names()))
+		for name := range s.names() {
+			v.Append(column.BytesValue(t, []byte(name)))
+		}
+		for name := range defsByName() {
+			if s.names()[name] == nil {
+				v.Append(column.BytesValue(t, []byte(name)))
+			}
+		}
+		s.keys[t] = v
+	}
+	return v
+}
+
+// byName indexes the entries by their own names and the names of their indexes.
+func (s *snapshot) byName() map[string][]*entry {
+	m := make(map[string][]*entry, 2*len(s.entries))
+	for _, e := range s.entries {
+		m[e.name] = append(m[e.name], e)
+		for _, x := range e.indexes {
+			m[x.name] = append(m[x.name], e)
+		}
+	}
+	return m
+}
+
+// perTable estimates the rows per table of the relations that have a row per column.
+var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
+
+// liveRows is the row estimate for relations that show runtime state.
+const liveRows = 100
+
+// perObject reports whether the relation has rows for every table.
+func (d *relDef) perObject() bool {
+	for i := range d.cols {
+		if d.keyed(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
+// exactly.
+func (c *Catalog) rowsOf(d *relDef) func() int {
+	key, perObject := d.schema+"."+d.name, d.perObject()
+	build := tableRelations[key]
+	return func() int {
+		s := c.snapshot()
+		switch {
+		case build != nil && perObject:
+			return (len(s.entries) + len(s.defs)) * max(perTable[key], 1)
+		case build != nil:
+			return s.cached(d, func() *column.Batch { return build(c, s, d) }).N
+		case d.schema == "system":
+			return len(s.entries)
+		case liveRelations[key] != nil:
+			return liveRows
+		}
+		return 0
+	}
+}
+
+// distinctOf returns an estimator of a column's distinct values; 0 means unknown.
+func (c *Catalog) distinctOf(d *relDef) func(int) int {
+	rows, perObject, columns := c.rowsOf(d), d.perObject(), perTable[d.schema+"."+d.name]
+	return func(col int) int {
+		switch name := d.cols[col].Name; {
+		case name == "oid":
+			return rows()
+		case d.keyed(col):
+			return rows() / max(columns, 1)
+		case name == "attnum" || name == "ordinal_position":
+			return columns
+		case perObject:
+			return 10 // kinds, schemas, flags
+		}
+		return 0
+	}
+}
+
+// only returns a view of s that is restricted to the given user and built-in relations.
+func (s *snapshot) only(entries []*entry, defs []*relDef) *snapshot {
+	return &snapshot{
+		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
+		namespaces: s.namespaces, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers, defs: defs, names: s.names,
+		roleSet: s.roleSet,
+	}
+}
+
+// maxCachedTables is the number of tables up to which per-column relations are cached.
+const maxCachedTables = 1000
+
+// tablesPerBatch is the batch size of per-column relations that are not cached.
+const tablesPerBatch = 64
+
+// batchesOf implements plan.Virtual.Batches for per-column relations. Above maxCachedTables, their
+// rows are streamed.
+func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.Batch, error) {
+	build := tableRelations[d.schema+"."+d.name]
+	if perTable[d.schema+"."+d.name] == 0 {
+		return nil
+	}
+	return func(ctx *fn.Context, need []int) func() (*column.Batch, error) {
+		s := c.snapshot()
+		rest, defs := s.entries, s.defs
+		if len(rest) <= maxCachedTables {
+			return nil
+		}
+		if name, listsRoles := roleColumns[d.name]; listsRoles {
+			need = append(slices.Clip(need), d.index[name])
+		}
+		part := d.only(need)
+		return func() (*column.Batch, error) {
+			if len(rest) == 0 && defs == nil {
+				return nil, nil
+			}
+			n := min(len(rest), tablesPerBatch)
+			some := s.only(rest[:n], defs)
+			rest, defs = rest[n:], nil
+			return c.withVisibleRoles(ctx, d, build(c, some, part)), nil
+		}
+	}
+}

@@ -1,0 +1,315 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// LookupRegclass finds the object id of a relation by its SQL name, which may
+// be qualified and quoted.
+func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, ok bool) {
+	parts, ok := c.splitName(name)
+	if !ok {
+		return 0, false
+	}
+	quoted := strings.Contains(name, `"`)
+	switch len(parts) {
+	case 1:
+		for _, s := range append([]string{"pg_catalog", tempSpace}, searchPath...) {
+			if oid, ok := c.lookupIn(s, parts[0], quoted); ok {
+				return oid, true
+			}
+		}
+		return c.lookupIn("public", parts[0], quoted)
+	case 2:
+		return c.lookupIn(parts[0], parts[1], quoted)
+	}
+	return 0, false
+}
+
+// splitName splits a qualified name, and drops the database if it is the current one.
+func (c *Catalog) splitName(name string) (parts []string, ok bool) {
+	parts, ok = fn.SplitName(name)
+	if len(parts) == 3 && parts[0] == c.src.Database() {
+		parts = parts[1:]
+	}
+	return parts, ok && len(parts) <= 2
+}
+
+func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) {
+	if v := c.virtual[schemaName][name]; v != nil {
+		return v.OID, true
+	}
+	s := c.snapshot()
+	if e, _ := s.find(schema.JoinSchema(schemaName, name), quoted); e != nil {
+		return e.oid, true
+	}
+	if x := s.indexNamed(schemaName, name); x != nil {
+		return x.oid, true
+	}
+	return 0, false
+}
+
+// indexName is the name of the index of a primary key.
+func indexName(e *entry) string { return e.name + "_pkey" }
+
+// RegclassName returns the SQL name of a relation, qualified unless it is
+// visible.
+func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
+	if d := c.defs[oid]; d != nil {
+		if d.schema == "pg_catalog" {
+			return fn.QuoteIdent(d.name), true
+		}
+		return fn.QuoteIdent(d.schema) + "." + fn.QuoteIdent(d.name), true
+	}
+	s := c.snapshot()
+	if e := s.byOID[oid]; e != nil && oid == e.oid {
+		return e.quoted(), true
+	}
+	if _, x := s.indexOf(oid); x != nil {
+		return fn.QuoteIdent(x.name), true
+	}
+	return "", false
+}
+
+// quoted returns the quoted name, qualified unless the relation is temporary or in public.
+func (e *entry) quoted() string {
+	if e.namespace == schema.PublicSchema || e.temp != nil {
+		return fn.QuoteIdent(e.name)
+	}
+	return fn.QuoteIdent(e.namespace) + "." + fn.QuoteIdent(e.name)
+}
+
+// LookupRegtype finds the object id of a type by its SQL name.
+func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
+	if oid, ok := fn.NamedType(name); ok {
+		return oid, true
+	}
+	base, list := strings.CutSuffix(name, "[]")
+	relation, ok := c.LookupRegclass(nil, base)
+	if !ok {
+		return 0, false
+	}
+	if d := c.defs[relation]; d != nil {
+		oid = d.rowType
+	} else if e := c.snapshot().byOID[relation]; e != nil && e.oid == relation {
+		oid = e.rowTypeOID()
+	} else {
+		return 0, false
+	}
+	if list {
+		oid++
+	}
+	return oid, true
+}
+
+// RegtypeName returns the name of a relation's row type or of its array type.
+func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
+	row, relation := uint32(0), uint32(0)
+	if d := rowTypeDef(oid); d != nil {
+		row, relation = d.rowType, d.oid
+	} else if e := c.snapshot().byOID[oid-(oid-firstUserOID)%oidsPerTable]; e != nil && oid >= firstUserOID {
+		row, relation = e.rowTypeOID(), e.oid
+	}
+	name, ok := c.RegclassName(relation)
+	switch {
+	case ok && oid == row:
+		return name, true
+	case ok && oid == row+1:
+		return name + "[]", true
+	}
+	return "", false
+}
+
+// LookupRegproc returns the OID of a function given as "name" or "name(types)". A name that matches
+// several user-defined functions is not found.
+func (c *Catalog) LookupRegproc(name string) (oid uint32, ok bool) {
+	name, args, typed := strings.Cut(name, "(")
+	parts, ok := c.splitName(name)
+	if !ok {
+		return 0, false
+	}
+	if oid, ok = procs().byName[parts[len(parts)-1]]; ok && (len(parts) == 1 || parts[0] == "pg_catalog") {
+		return oid, true
+	}
+	var found []*object
+	for _, o := range c.snapshot().functions[strings.ToLower(parts[len(parts)-1])] {
+		if (len(parts) == 1 || parts[0] == o.namespace) && (!typed || o.hasParameterTypes(strings.TrimSuffix(args, ")"))) {
+			found = append(found, o)
+		}
+	}
+	if len(found) != 1 {
+		return 0, false
+	}
+	return tableOID(found[0].Id), true
+}
+
+// hasParameterTypes reports whether the function's parameters match a comma-separated list of
+// types.
+func (o *object) hasParameterTypes(types string) bool {
+	list := strings.Split(types, ",")
+	if strings.TrimSpace(types) == "" {
+		list = nil
+	}
+	return slices.EqualFunc(list, o.Args, func(name string, a Column) bool {
+		t, ok := fn.ParseTypeName(strings.TrimSpace(name))
+		return ok && t.OID() == typeOIDOf(a.Type)
+	})
+}
+
+// RegprocName returns the name of a function.
+func (c *Catalog) RegprocName(oid uint32) (name string, ok bool) {
+	if name, ok = procs().byOID[oid]; ok {
+		return name, true
+	}
+	if o := c.snapshot().objects[ObjectID(oid)]; o != nil && o.Kind == KindFunction && tableOID(o.Id) == oid {
+		return visibleName(o.namespace, o.name, []string{schema.PublicSchema}), true
+	}
+	return "", false
+}
+
+// LookupRegnamespace finds the object id of a schema.
+func (c *Catalog) LookupRegnamespace(name string) (oid uint32, ok bool) {
+	parts, ok := fn.SplitName(name)
+	if !ok || len(parts) != 1 {
+		return 0, false
+	}
+	return c.snapshot().namespaceOID(parts[0])
+}
+
+// RegnamespaceName returns the name of a schema.
+func (c *Catalog) RegnamespaceName(oid uint32) (name string, ok bool) {
+	return c.snapshot().namespaceName(oid)
+}
+
+// TableVisible reports whether a relation is found without its schema.
+func (c *Catalog) TableVisible(searchPath []string, oid uint32) bool {
+	if d := c.defs[oid]; d != nil {
+		return d.schema == "pg_catalog" || slices.Contains(searchPath, d.schema)
+	}
+	s := c.snapshot()
+	e := s.byOID[oid]
+	if e == nil {
+		e = s.indexed[oid]
+	}
+	return e != nil && (e.temp != nil || len(searchPath) == 0 && e.namespace == schema.PublicSchema || slices.Contains(searchPath, e.namespace))
+}
+
+// databaseOwner is PostgreSQL's implicit role for the database owner. It owns schema public and
+// cannot log in.
+const (
+	databaseOwner    = "pg_database_owner"
+	oidDatabaseOwner = 6171
+)
+
+// ConstraintDef returns the definition of a constraint.
+func (c *Catalog) ConstraintDef(oid uint32) (string, bool) {
+	return c.ConstraintDefIn([]string{schema.PublicSchema}, oid)
+}
+
+// ConstraintDefIn is ConstraintDef for a search path.
+func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
+	if k := c.check(oid); k != nil {
+		return "CHECK ((" + k.Expression + "))", true
+	}
+	if k := c.keyConstraint(oid); k != nil {
+		return k.text(path), true
+	}
+	e := c.snapshot().byOID[oid]
+	if e == nil || oid != e.constraintOID() {
+		return "", false
+	}
+	return "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")", true
+}
+
+func identList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, n := range names {
+		quoted[i] = fn.QuoteIdent(n)
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// Description returns the comment on an object, or on a column (sub > 0) of a relation.
+func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
+	s := c.snapshot()
+	if o := s.objects[ObjectID(oid)]; o != nil && commented[o.Kind] != 0 && tableOID(o.Id) == oid && sub == 0 {
+		text, ok := s.comments[commentKey{o.Id, 0}]
+		return text, ok
+	}
+	if d := c.defs[oid]; d != nil {
+		text := d.description(int(sub))
+		return text, text != ""
+	}
+	e := s.byOID[oid]
+	if e == nil && sub == 0 {
+		if p := procs().find(oid); p != nil {
+			text := p.description()
+			return text, text != ""
+		}
+	}
+	if e == nil || oid != e.oid || sub < 0 || int(sub) > len(e.table.Schema.Fields) {
+		return "", false
+	}
+	comment := s.comment(e, int(sub))
+	return comment, comment != ""
+}
+
+// comment returns the comment on a relation (sub 0) or on its column sub.
+func (s *snapshot) comment(e *entry, sub int) string {
+	id := (e.oid - firstUserOID) / oidsPerTable
+	if sub == 0 {
+		return s.comments[commentKey{id, 0}]
+	}
+	f := &e.table.Schema.Fields[sub-1]
+	if text, ok := s.comments[commentKey{id, f.ID}]; ok {
+		return text
+	}
+	return f.Comment
+}
+
+// TakesWrites implements fn.Describer.
+func (c *Catalog) TakesWrites(oid uint32) bool {
+	e := c.snapshot().byOID[oid]
+	return e != nil && e.oid == oid && e.isWritable()
+}
+
+// isWritable reports whether SQL writes the relation's rows, as opposed to a stream.
+func (e *entry) isWritable() bool { return e.temp != nil || e.isTable() && e.realtime == nil }
+
+// RelationBytes returns the stored size of a table.
+func (c *Catalog) RelationBytes(oid uint32) int64 {
+	e := c.snapshot().byOID[oid]
+	if e == nil || oid != e.oid {
+		return 0
+	}
+	n, holder := int64(0), e.storageTable()
+	if holder == "" {
+		return 0
+	}
+	for _, s := range c.src.Segments() {
+		if s.visible() && rawName(s.Table) == holder {
+			n += s.Bytes
+		}
+	}
+	return n
+}
+
+// DatabaseBytes returns the stored size of all tables.
+func (c *Catalog) DatabaseBytes() int64 {
+	n := int64(0)
+	for _, s := range c.src.Segments() {
+		if s.visible() {
+			n += s.Bytes
+		}
+	}
+	return n
+}
+
+// rawName cuts _REALTIME or _OFFLINE off.
+func rawName(name string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(name, "_REALTIME"), "_OFFLINE")
+}

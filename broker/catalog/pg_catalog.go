@@ -1,0 +1,403 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// tableRelations holds the builders of relations that depend only on definitions. A relation that
+// is neither here nor in liveRelations is empty.
+var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch{
+	"pg_catalog.pg_type":            typeRows,
+	"pg_catalog.pg_range":           rangeRows,
+	"pg_catalog.pg_proc":            procRows,
+	"pg_catalog.pg_operator":        operatorRows,
+	"pg_catalog.pg_cast":            castRows,
+	"pg_catalog.pg_namespace":       namespaceRows,
+	"pg_catalog.pg_class":           classRows,
+	"pg_catalog.pg_attribute":       attributeRows,
+	"pg_catalog.pg_index":           indexRows,
+	"pg_catalog.pg_constraint":      constraintRows,
+	"pg_catalog.pg_description":     descriptionRows,
+	"pg_catalog.pg_depend":          dependRows,
+	"pg_catalog.pg_rewrite":         rewriteRows,
+	"pg_catalog.pg_extension":       extensionRows,
+	"pg_catalog.pg_am":              amRows,
+	"pg_catalog.pg_language":        languageRows,
+	"pg_catalog.pg_collation":       collationRows,
+	"pg_catalog.pg_tablespace":      tablespaceRows,
+	"pg_catalog.pg_database":        databaseRows,
+	"pg_catalog.pg_tables":          pgTablesRows,
+	"pg_catalog.pg_indexes":         pgIndexesRows,
+	"pg_catalog.pg_views":           pgViewsRows,
+	"pg_catalog.pg_matviews":        pgMatviewsRows,
+	"pg_catalog.pg_attrdef":         attrdefRows,
+	"pg_catalog.pg_sequence":        pgSequenceRows,
+	"pg_catalog.pg_db_role_setting": roleSettingRows,
+	"pg_catalog.pg_auth_members":    memberRows,
+	"pg_catalog.pg_default_acl":     defaultACLRows,
+	"pg_catalog.pg_policy":          policyRows,
+	"pg_catalog.pg_policies":        policiesRows,
+	"system.masks":                  maskRows,
+
+	"pg_catalog.pg_opclass":           operatorClassRows,
+	"pg_catalog.pg_stat_all_indexes":  statIndexRows,
+	"pg_catalog.pg_stat_user_indexes": statIndexRows,
+
+	"information_schema.information_schema_catalog_name": catalogNameRows,
+	"information_schema.schemata":                        schemataRows,
+	"information_schema.tables":                          infoTablesRows,
+	"information_schema.columns":                         infoColumnsRows,
+	"information_schema.views":                           infoViewsRows,
+	"information_schema.sequences":                       infoSequencesRows,
+	"information_schema.check_constraints":               checkConstraintRows,
+	"information_schema.table_constraints":               tableConstraintRows,
+	"information_schema.key_column_usage":                keyColumnRows,
+	"information_schema.constraint_column_usage":         constraintColumnRows,
+	"information_schema.referential_constraints":         referentialRows,
+	"information_schema.character_sets":                  characterSetRows,
+	"information_schema.table_privileges":                privilegeRows,
+	"information_schema.role_table_grants":               privilegeRows,
+	"information_schema.column_privileges":               columnPrivilegeRows,
+	"information_schema.role_column_grants":              columnPrivilegeRows,
+}
+
+func namespaceRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "nspname", "nspowner", "nspacl")
+	for _, x := range s.namespaces {
+		model := s.roleSet().model
+		acl, _ := model.ACL(model.Schema(x.name))
+		if x.oid == oidPublic && acl.Owner == "" { // match PostgreSQL's default, or pg_dump emits the difference
+			r.add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, fn.QuoteIdent))
+			continue
+		}
+		r.add(x.oid, x.name, s.ownerOID(&acl), s.aclItems(&acl, access.Schema, 0))
+	}
+	return r.done(nil)
+}
+
+// classRow describes a row of pg_class.
+type classRow struct {
+	oid, namespace, am uint32
+	rowType            uint32
+	name, kind         string
+	columns            int
+	hasIndex           bool
+	options            any // WITH (…), nil for none
+	checks             int
+	empty              bool // unpopulated materialized view
+	rules, triggers    bool
+	acl                access.ACL
+}
+
+func classRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "relname", "relnamespace", "relam", "relfilenode", "relkind", "relnatts", "relhasindex", "relreplident", "reltype", "reloptions",
+		"relispopulated", "relchecks", "relpersistence", "relhasrules", "relhastriggers", "relowner", "relacl", "relrowsecurity", "relforcerowsecurity")
+	temp, _ := s.namespaceOID(tempSpace)
+	add := func(c classRow) {
+		filenode, identity, persistence := c.oid, "n", "p"
+		if temp != 0 && c.namespace == temp {
+			persistence = "t"
+		}
+		if c.kind == "v" {
+			filenode = 0
+		}
+		if c.oid >= firstUserOID && (c.kind == "r" || c.kind == "m") {
+			identity = "d"
+		}
+		kind := access.Table
+		if c.kind == "S" {
+			kind = access.Sequence
+		}
+		r.add(c.oid, c.name, c.namespace, c.am, filenode, c.kind, c.columns, c.hasIndex, identity, c.rowType, c.options, !c.empty, c.checks, persistence, c.rules, c.triggers,
+			s.ownerOID(&c.acl), s.aclItems(&c.acl, kind, 0), c.acl.RowSecurity, c.acl.Forced)
+	}
+	for _, v := range s.defs {
+		ns, _ := schemaOID(v.schema)
+		am := uint32(0)
+		if v.kind == "r" {
+			am = oidHeap
+		}
+		add(classRow{oid: v.oid, rowType: v.rowType, namespace: ns, am: am, name: v.name, kind: v.kind, columns: len(v.cols)})
+	}
+	for _, e := range s.entries {
+		namespace, _ := s.namespaceOID(e.namespace)
+		am := uint32(oidHeap)
+		if e.kind() == "v" || e.kind() == "S" {
+			am = 0
+		}
+		acl := s.aclOf(e)
+		add(classRow{acl: acl, oid: e.oid, rowType: e.rowTypeOID(), namespace: namespace, am: am, name: e.name, kind: e.kind(),
+			columns: len(e.table.Schema.Fields), hasIndex: len(e.indexes) > 0, options: e.options(), empty: e.view != nil && e.view.Empty,
+			checks: len(e.table.Schema.Checks), rules: e.view != nil, triggers: s.hasForeignKeys(e)})
+		for _, x := range e.indexes {
+			add(classRow{acl: access.ACL{Owner: acl.Owner}, oid: x.oid, namespace: namespace, am: methodOID(x.method), name: x.name, kind: "i", columns: len(x.columns)})
+		}
+	}
+	return r.done(map[string]any{
+		"reloftype": 0, "reltablespace": 0, "relpages": 0, "reltuples": -1.0,
+		"relallvisible": 0, "reltoastrelid": 0, "relisshared": false,
+		"relhassubclass": false, "relispartition": false, "relrewrite": 0,
+		"relfrozenxid": 0, "relminmxid": 0,
+	})
+}
+
+func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
+		"attalign", "attstorage", "attnotnull", "attcollation", "atthasdef", "attidentity", "attgenerated", "attacl")
+	generated, grants := "", any(nil)
+	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
+		name, t := f.Name, f.Type
+		p, mod := physicalOf(t), f.Typmod()
+		if a, ok := t.Array(); ok { // see fn.FormatType
+			p.dims, mod = int(a.More)+1, -1-int32(a.More)
+		}
+		r.add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)
+	}
+	for _, v := range s.defs {
+		for i, c := range v.cols {
+			add(v.oid, &schema.Field{Name: c.Name, Type: c.Type}, i+1, false, false, "")
+		}
+	}
+	for _, e := range s.entries {
+		acl := s.aclOf(e)
+		for i := range e.table.Schema.Fields {
+			f := &e.table.Schema.Fields[i]
+			identity := ""
+			grants = s.aclItems(&acl, access.Table, f.ID)
+			if ddl.Generated(f) {
+				generated = "s"
+			} else if f.Identity != "" {
+				identity = f.Identity[:1]
+			}
+			add(e.oid, f, i+1, notNull(e, f), defaultOf(e, f) != nil, identity)
+			generated, grants = "", nil
+		}
+		for _, x := range e.indexes {
+			for i, k := range x.columns {
+				if k == 0 {
+					add(x.oid, &schema.Field{Name: "expr", Type: schema.Text}, i+1, false, false, "")
+					continue
+				}
+				f := &e.table.Schema.Fields[k-1]
+				add(x.oid, f, i+1, false, false, "")
+			}
+		}
+	}
+	return r.done(map[string]any{
+		"attstattarget": -1, "attcacheoff": -1, "attcompression": "", "atthasmissing": false,
+		"attisdropped": false, "attislocal": true, "attinhcount": 0,
+	})
+}
+
+// notNull reports whether a column never holds NULL.
+func notNull(e *entry, f *schema.Field) bool {
+	if f.NotNull {
+		return true
+	}
+	for _, k := range e.table.Schema.PrimaryKey {
+		if k == f.Name {
+			return true
+		}
+	}
+	return false
+}
+
+// physical holds the storage attributes of a type for pg_attribute.
+type physical struct {
+	length, dims   int
+	byVal          bool
+	align, storage string
+	collation      int64
+}
+
+// physicals caches physicalOf for the few types that exist.
+var physicals = func() map[uint32]physical {
+	m := map[uint32]physical{}
+	for _, t := range fn.PGTypes() {
+		p := physical{length: int(t.Len), byVal: t.ByVal, align: t.Align, storage: t.Storage, collation: int64(t.Collation)}
+		if t.Category == "A" && t.Name[0] == '_' {
+			p.dims = 1
+		}
+		m[t.OID] = p
+	}
+	return m
+}()
+
+func physicalOf(t schema.Type) physical { return physicals[t.OID()] }
+
+func indexRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",
+		"indisunique", "indisprimary", "indexprs", "indpred")
+	for _, e := range s.entries {
+		for _, x := range e.indexes {
+			n, order := len(x.columns), make([]int16, len(x.columns))
+			for i := range order {
+				order[i] = x.order(i)
+			}
+			r.add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
+		}
+	}
+	return r.done(map[string]any{
+		"indnullsnotdistinct": false, "indisexclusion": false,
+		"indimmediate": true, "indisclustered": false, "indisvalid": true, "indcheckxmin": false, "indisready": true,
+		"indislive": true, "indisreplident": false,
+	})
+}
+
+func constraintRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
+		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype")
+	for _, e := range s.entries {
+		namespace, _ := s.namespaceOID(e.namespace)
+		for _, k := range s.allKeyConstraints(e) {
+			if k.kind == "f" {
+				r.add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, k.other, k.keys, k.onUpdate, k.onDelete, "s")
+				continue
+			}
+			r.add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, 0, nil, " ", " ", " ")
+		}
+		for i := range e.table.Schema.Checks {
+			c := &e.table.Schema.Checks[i]
+			r.add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ")
+		}
+	}
+	return r.done(map[string]any{
+		"condeferrable": false, "condeferred": false, "convalidated": true,
+		"contypid": 0, "conparentid": 0,
+		"conislocal": true, "coninhcount": 0,
+	})
+}
+
+// commented maps the other kinds of objects that take comments, besides relations, to their
+// catalog's OID.
+var commented = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
+
+func descriptionRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "objoid", "classoid", "objsubid", "description")
+	for _, e := range s.entries {
+		for i := range len(e.table.Schema.Fields) + 1 {
+			if comment := s.comment(e, i); comment != "" {
+				r.add(e.oid, oidPgClass, i, comment)
+			}
+		}
+	}
+	for _, v := range s.defs {
+		addBuiltinDescriptions(r, v)
+	}
+	if s.comments[commentKey{}] == "" {
+		r.add(oidPublic, oidPgNamespace, 0, "standard public schema")
+	}
+	for key, text := range s.comments {
+		if o := s.objects[key.id]; o != nil && commented[o.Kind] != 0 {
+			r.add(tableOID(o.Id), commented[o.Kind], 0, text)
+		}
+	}
+	return r.done(nil)
+}
+
+func amRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "amname", "amtype")
+	r.add(oidHeap, "heap", "t")
+	for _, m := range accessMethods {
+		r.add(m.oid, m.name, "i")
+	}
+	return r.done(map[string]any{"amhandler": 0})
+}
+
+func languageRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "lanname", "lanpltrusted")
+	r.add(oidInternal, "internal", false)
+	r.add(oidSQL, "sql", true)
+	return r.done(map[string]any{"lanowner": oidOwner, "lanispl": false, "lanplcallfoid": 0, "laninline": 0, "lanvalidator": 0})
+}
+
+func collationRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "collname", "collprovider", "collcollate", "collctype")
+	r.add(100, "default", "d", nil, nil)
+	r.add(950, "C", "c", "C", "C")
+	r.add(951, "POSIX", "c", "POSIX", "POSIX")
+	return r.done(map[string]any{"collnamespace": oidPgCatalog, "collowner": oidOwner, "collisdeterministic": true, "collencoding": -1})
+}
+
+func tablespaceRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "spcname")
+	r.add(1663, "pg_default")
+	r.add(1664, "pg_global")
+	return r.done(map[string]any{"spcowner": oidOwner})
+}
+
+// maintenanceDatabase is the database that tools connect to by default.
+const maintenanceDatabase = "postgres"
+
+func databaseRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "datname")
+	r.add(oidDatabase, c.src.Database())
+	if c.src.Database() != maintenanceDatabase {
+		r.add(oidMaintenance, maintenanceDatabase)
+	}
+	return r.done(map[string]any{
+		"datdba": oidOwner, "encoding": 6, "datlocprovider": "c", "datistemplate": false, "datallowconn": true,
+		"datconnlimit": -1, "datfrozenxid": 0, "datminmxid": 0, "dattablespace": 1663, "datcollate": "C", "datctype": "C",
+	})
+}
+
+func pgTablesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	admin := s.roleSet().admin
+	r := newRowset(d, "schemaname", "tablename", "hasindexes", "tableowner", "rowsecurity")
+	for _, v := range s.defs {
+		if v.kind == "r" {
+			r.add(v.schema, v.name, false, admin, false)
+		}
+	}
+	for _, e := range s.entries {
+		if e.kind() == "r" {
+			acl := s.aclOf(e)
+			r.add(e.namespace, e.name, len(e.indexes) > 0, cmp.Or(acl.Owner, admin), acl.RowSecurity)
+		}
+	}
+	return r.done(map[string]any{"hasrules": false, "hastriggers": false})
+}
+
+func pgIndexesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "schemaname", "tablename", "indexname", "indexdef")
+	for _, e := range s.entries {
+		for _, x := range e.indexes {
+			r.add(e.namespace, e.name, x.name, x.definition(e))
+		}
+	}
+	return r.done(nil)
+}
+
+func pgViewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	owner, _ := c.RoleName(oidOwner)
+	r := newRowset(d, "schemaname", "viewname", "definition")
+	for _, v := range s.defs {
+		if v.kind == "v" {
+			r.add(v.schema, v.name, "")
+		}
+	}
+	for _, e := range s.entries {
+		if e.kind() == "v" {
+			r.add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
+		}
+	}
+	return r.done(map[string]any{"viewowner": owner})
+}
+
+func pgMatviewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	owner, _ := c.RoleName(oidOwner)
+	r := newRowset(d, "schemaname", "matviewname", "ispopulated", "definition")
+	for _, e := range s.entries {
+		if e.materialized() {
+			r.add(e.namespace, e.name, !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
+		}
+	}
+	return r.done(map[string]any{"matviewowner": owner, "hasindexes": false})
+}

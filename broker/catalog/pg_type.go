@@ -1,0 +1,66 @@
+package catalog
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
+		"typrelid", "typelem", "typarray", "typalign", "typstorage", "typcollation", "typinput", "typoutput", "typreceive", "typsend",
+		"typmodin", "typmodout", "typsubscript")
+	add := func(t *fn.PGType, namespace, relation uint32) {
+		f := t.Funcs
+		r.add(t.OID, t.Name, namespace, t.Len, t.ByVal, t.Kind, t.Category, t.Preferred, t.Delim, relation, t.Elem, t.Array, t.Align,
+			t.Storage, t.Collation, f[0].OID, f[1].OID, f[2].OID, f[3].OID, f[4].OID, f[5].OID, f[6].OID)
+	}
+	for i := range fn.PGTypes() {
+		add(&fn.PGTypes()[i], oidPgCatalog, 0)
+	}
+	row, array := rowTypes()
+	addRow := func(oid uint32, name string, namespace, relation uint32) {
+		row.OID, row.Name, row.Array = oid, name, oid+1
+		add(&row, namespace, relation)
+		array.OID, array.Name, array.Elem = oid+1, "_"+name, oid
+		add(&array, namespace, 0)
+	}
+	for _, v := range s.defs {
+		namespace, _ := schemaOID(v.schema)
+		addRow(v.rowType, v.name, namespace, v.oid)
+	}
+	for _, e := range s.entries {
+		namespace, _ := s.namespaceOID(e.namespace)
+		addRow(e.rowTypeOID(), e.name, namespace, e.oid)
+	}
+	return r.done(map[string]any{
+		"typowner": oidOwner, "typisdefined": true, "typanalyze": 0, "typnotnull": false, "typbasetype": 0, "typtypmod": -1, "typndims": 0,
+	})
+}
+
+// rowTypes returns pg_type templates for the row types of tables and for their array types.
+func rowTypes() (row, array fn.PGType) {
+	for _, t := range fn.PGTypes() {
+		switch t.Name {
+		case "record":
+			row = t
+		case "_text":
+			array = t
+		}
+	}
+	row.Kind, row.Category = "c", "C"
+	array.Collation, array.Align = 0, "d"
+	return row, array
+}
+
+// rangeRows describes the range types in pg_type. They have no values here, but drivers such as
+// Npgsql resolve the subtype of every range type when they connect.
+func rangeRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
+	r.add(3904, 23, 4451, 1978)   // int4range
+	r.add(3906, 1700, 4532, 3125) // numrange
+	r.add(3908, 1114, 4533, 3128) // tsrange
+	r.add(3910, 1184, 4534, 3127) // tstzrange
+	r.add(3912, 1082, 4535, 3122) // daterange
+	r.add(3926, 20, 4536, 3124)   // int8range
+	return r.done(map[string]any{"rngcollation": 0, "rngcanonical": 0, "rngsubdiff": 0})
+}

@@ -1,0 +1,126 @@
+package catalog
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// ResolvedRelation is a relation that DDL can target.
+type Known struct {
+	ID      uint32
+	Raw     string // name in the cluster state; qualified unless the schema is public
+	Table   *schema.Table
+	Offline *schema.Table // OFFLINE table of a hybrid table
+	Object  *pb.SQLObject // set for a view or sequence
+	Store   *schema.Table // backing table of a materialized view, or nil
+	// Temporary marks a temporary table, and System a read-only built-in relation.
+	Temporary, System bool
+}
+
+// Find resolves a name that the parser has case-folded. It returns nil if there is no such
+// relation.
+func (c *Catalog) Find(ctx context.Context, path []string, schemaName, name string) (*Known, error) {
+	quoted := name != strings.ToLower(name)
+	r, err := c.In(path).Relation(ctx, schemaName, name, quoted)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	e := c.snapshot().byOID[r.OID]
+	if e == nil {
+		return &Known{System: true, Raw: name}, nil
+	}
+	return e.resolved(), nil
+}
+
+// ByID returns a table or view, nil if there is none.
+func (c *Catalog) ByID(id uint32) *Known {
+	if e := c.snapshot().byOID[tableOID(id)]; e != nil && id != 0 {
+		return e.resolved()
+	}
+	return nil
+}
+
+// Columns returns the columns of any user relation in the form of a table definition.
+func (c *Catalog) Columns(k *Known) *schema.Table {
+	if k.Table != nil {
+		return k.Table
+	}
+	if e := c.snapshot().exact[k.Raw]; e != nil {
+		return e.table
+	}
+	return nil
+}
+
+func (e *entry) resolved() *Known {
+	k := &Known{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
+	if e.view != nil {
+		k.Object, k.Store = e.view.SQLObject, e.store
+	} else if e.seq != nil {
+		k.Object = e.seq.SQLObject
+	} else if e.temp == nil {
+		r := e.relation()
+		k.Table, k.Offline = r.Table, r.Offline
+	}
+	return k
+}
+
+// Objects returns all SQL objects other than tables, sorted by ID.
+func (c *Catalog) Objects() []*pb.SQLObject {
+	objects, _ := c.src.Objects()
+	return objects
+}
+
+// Object returns the object with an id, nil for none.
+func (c *Catalog) Object(id uint32) *pb.SQLObject {
+	if o := c.snapshot().objects[id]; o != nil {
+		return o.SQLObject
+	}
+	return nil
+}
+
+// ObjectNamed returns the object of a kind with a raw name, nil for none.
+func (c *Catalog) ObjectNamed(kind, raw string) *pb.SQLObject {
+	for _, o := range c.Objects() {
+		if o.Kind == kind && strings.EqualFold(o.Name, raw) {
+			return o
+		}
+	}
+	return nil
+}
+
+// Dependents returns the objects that transitively depend on id, in an order in which they can be
+// dropped. It omits parts of the object itself, such as indexes, comments and ACLs.
+func (c *Catalog) Dependents(id uint32) []*pb.SQLObject {
+	var out []*pb.SQLObject
+	seen := map[uint32]bool{}
+	objects := c.Objects()
+	var visit func(id uint32)
+	visit = func(id uint32) {
+		for _, o := range objects {
+			part := o.Kind == access.KindACL || o.Kind == access.KindPolicy && slices.Index(o.Uses, id) == 0
+			if part || o.Kind == KindComment || o.Kind == KindIndex || o.Kind == KindSequence || seen[o.Id] || !slices.Contains(o.Uses, id) {
+				continue
+			}
+			seen[o.Id] = true
+			visit(o.Id)
+			out = append(out, o)
+		}
+	}
+	visit(id)
+	return out
+}
+
+// TableNames returns the raw names of the tables of a schema.
+func (c *Catalog) TableNames(space string) (out []string) {
+	for _, e := range c.snapshot().entries {
+		if e.namespace == space && e.isTable() {
+			out = append(out, schema.JoinSchema(e.namespace, e.name))
+		}
+	}
+	return out
+}

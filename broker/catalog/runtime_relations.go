@@ -1,0 +1,216 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// liveRelations holds the builders of relations that show runtime state. Their rows are never
+// cached.
+var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Batch, error){
+	"pg_catalog.pg_roles":                 rolesRows,
+	"pg_catalog.pg_user":                  userRows,
+	"pg_catalog.pg_settings":              pgSettingsRows,
+	"pg_catalog.pg_cursors":               cursorRows,
+	"pg_catalog.pg_sequences":             pgSequencesRows,
+	"pg_catalog.pg_prepared_statements":   preparedRows,
+	"pg_catalog.pg_stat_activity":         activityRows,
+	"pg_catalog.pg_stat_user_tables":      statTableRows,
+	"pg_catalog.pg_stat_all_tables":       statTableRows,
+	"information_schema.enabled_roles":    enabledRoleRows,
+	"information_schema.applicable_roles": applicableRoleRows,
+	"system.tables":                       systemTables,
+	"system.keys":                         systemKeys,
+	"system.segments":                     systemSegments,
+	"system.instances":                    systemInstances,
+	"system.consumers":                    systemConsumers,
+	"system.remote_reads":                 systemRemoteReads,
+	"system.ingestion_errors":             systemErrors,
+	"system.ingestion_gaps":               systemGaps,
+	"system.ingestion_mismatches":         systemMismatches,
+	"system.stream_reads":                 systemStreamReads,
+	"system.queries":                      systemQueries,
+	"system.query_rules":                  systemRules,
+	"system.query_stats":                  systemQueryStats,
+	"system.routes":                       systemRoutes,
+	"system.settings":                     systemSettings,
+	"system.cluster_settings":             systemClusterSettings,
+	"system.table_versions":               systemVersions,
+	"system.jobs":                         systemJobs,
+	"system.commits":                      systemCommits,
+	"system.tags":                         systemTags,
+	"system.holds":                        systemHolds,
+	"system.usage":                        systemUsage,
+	"system.quotas":                       systemQuotas,
+	"system.lineage":                      systemLineage,
+}
+
+// settingValue returns the session's value of a setting, or the default without a session.
+func settingValue(ctx *fn.Context, s Setting) (value, source string) {
+	value, source = s.Default, "default"
+	if ctx.Session == nil {
+		return value, source
+	}
+	if v, ok := ctx.Session.Setting(s.Name); ok && v != s.Default {
+		return v, "session"
+	}
+	return value, source
+}
+
+func pgSettingsRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+	r := newRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
+	for _, s := range sortedSettings(c) {
+		value, source := settingValue(ctx, s)
+		def := s.base(s.Default)
+		r.add(s.Name, s.base(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Least), optional(s.Most))
+	}
+	return r.done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
+}
+
+func sortedSettings(c *Catalog) []Setting {
+	out := slices.Clone(c.src.Settings())
+	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+// optional maps "" to NULL.
+func optional(s string) any {
+	if s == "" {
+		return nil
+	}
+	return s
+}
+
+func enumOf(s Setting) any {
+	if len(s.Enum) == 0 {
+		return nil
+	}
+	return s.Enum
+}
+
+// queryTextFilter returns a function that hides the SQL of other users from non-administrators, as
+// in PostgreSQL.
+func (c *Catalog) queryTextFilter(ctx *fn.Context) func(owner, text string) string {
+	user, all := ctx.User, c.Access().Role(ctx.User).GetAdmin()
+	if rights := rightsOf(ctx); rights != nil {
+		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil { // other principals may share the name
+			user = ""
+		}
+	}
+	return func(owner, text string) string {
+		if all || owner == user {
+			return text
+		}
+		return "<insufficient privilege>"
+	}
+}
+
+// activityRows shows the sessions of all brokers.
+func activityRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+	ids, shown := map[string]uint32{}, c.queryTextFilter(ctx)
+	for _, u := range c.roles() {
+		ids[u.Name] = u.oid
+	}
+	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
+	for _, s := range c.src.Sessions(ctx) {
+		var began any
+		if !s.Started.IsZero() {
+			began = s.Started
+		}
+		r.add(s.PID, ids[s.User], s.User, s.App, optional(s.Client), s.Opened, began, s.Changed, s.State, shown(s.User, s.Text))
+	}
+	return r.done(map[string]any{"datid": oidDatabase, "datname": c.src.Database(), "backend_type": "client backend"}), nil
+}
+
+// tableStats are sums over the segments of a table.
+type tableStats struct {
+	segments, consuming, rows, bytes int64
+	// partial is true if no server reported the size of some consuming segment.
+	partial bool
+}
+
+// stats returns segment totals by table name with type suffix.
+func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
+	out := map[string]*tableStats{}
+	seen := c.src.Observe(ctx)
+	for _, s := range c.src.Segments() {
+		if !s.visible() {
+			continue
+		}
+		t := out[s.Table]
+		if t == nil {
+			t = &tableStats{}
+			out[s.Table] = t
+		}
+		t.segments++
+		if s.State == "CONSUMING" {
+			t.consuming++
+		}
+		rows, bytes, ok := seen.size(&s)
+		t.rows += seen.liveRows(&s, rows)
+		t.bytes += bytes
+		t.partial = t.partial || !ok
+	}
+	return out
+}
+
+// size returns the rows and bytes of a segment. For a consuming segment they come from heartbeats,
+// and ok is false if no replica reported them.
+func (o Observation) size(s *Segment) (rows, bytes int64, ok bool) {
+	if s.State != "CONSUMING" {
+		return s.Rows, s.Bytes, true
+	}
+	for _, id := range s.Servers {
+		in := o[id]
+		if copy, has := in.Segments[s.Name]; has && in.responsive() {
+			rows, bytes, ok = max(rows, copy.Rows), max(bytes, copy.Bytes), true
+		}
+	}
+	return rows, bytes, ok
+}
+
+// liveRows returns how many of a segment's stored rows queries see. The two counts of hidden rows
+// are not added: the deleted rows of an upsert table are a subset of its superseded rows.
+func (o Observation) liveRows(s *Segment, stored int64) int64 {
+	hidden := s.Deleted
+	for _, id := range s.Servers {
+		hidden = max(hidden, o[id].Segments[s.Name].Superseded)
+	}
+	return max(stored-hidden, 0)
+}
+
+// ifKnown returns v if known, and NULL otherwise.
+func ifKnown[T any](known bool, v T) any {
+	if !known {
+		return nil
+	}
+	return v
+}
+
+func statTableRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+	stats := c.stats(ctx)
+	r := newRowset(d, "relid", "relname", "n_live_tup", "n_tup_ins")
+	for _, e := range c.snapshot().entries {
+		rows := int64(0)
+		for _, half := range []*schema.Table{e.realtime, e.offline} {
+			if half != nil && stats[half.NameWithType()] != nil {
+				rows += stats[half.NameWithType()].rows
+			}
+		}
+		if !c.SeesFigures(rightsOf(ctx), e.oid) {
+			rows = 0
+		}
+		r.add(e.oid, e.name, rows, rows)
+	}
+	return r.done(map[string]any{
+		"schemaname": "public", "seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,
+		"n_tup_del": 0, "n_tup_hot_upd": 0, "n_dead_tup": 0, "n_mod_since_analyze": 0, "n_ins_since_vacuum": 0,
+		"vacuum_count": 0, "autovacuum_count": 0, "analyze_count": 0, "autoanalyze_count": 0,
+	}), nil
+}

@@ -1,0 +1,170 @@
+package catalog
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// This file presents defaults, CHECK constraints and other stored expressions to clients.
+
+// defaultOf returns a column's DEFAULT as SQL, or nil. It omits identity columns, and Pinot's
+// default null values, which only substitute for NULL.
+func defaultOf(e *entry, f *schema.Field) any {
+	switch {
+	case f.Identity != "" && !ddl.Generated(f):
+		return nil
+	case f.Computed != "":
+		return f.Computed
+	case !f.HasDefault || !e.table.Schema.ColumnNulls:
+		return nil
+	case f.Type.IsNumeric() || f.Type == schema.Bool:
+		return f.Default
+	}
+	// PostgreSQL shows the type of the literal, which has no modifier.
+	typ := schema.Type{ID: f.Type.ID, List: f.Type.List}.String()
+	switch f.Type.ID {
+	case schema.TypeChar:
+		typ = fn.InternalName(f.Type)
+	case schema.TypeBit, schema.TypeNested, schema.TypeNumeric:
+		typ = f.Type.String()
+	}
+	return "'" + strings.ReplaceAll(f.Default, "'", "''") + "'::" + typ
+}
+
+func identityOf(f *schema.Field) any {
+	return map[string]any{"always": "ALWAYS", "default": "BY DEFAULT"}[f.Identity]
+}
+
+func yesNo(yes bool) string {
+	if yes {
+		return "YES"
+	}
+	return "NO"
+}
+
+func itoa64(n int64) string { return strconv.FormatInt(n, 10) }
+
+// The OIDs of defaults and CHECK constraints are derived from the table's ID.
+const (
+	firstDefaultOID = 4 << ruleBits
+	firstCheckOID   = 5 << ruleBits
+	ruleBits        = 29
+	ruleMask        = 1<<ruleBits - 1
+)
+
+func (e *entry) id() uint32 { return (e.oid - firstUserOID) / oidsPerTable }
+
+func (e *entry) defaultOID(i int) uint32 {
+	return firstDefaultOID | e.id()<<11&ruleMask | uint32(i+1)
+}
+
+func (e *entry) checkOID(i int) uint32 { return firstCheckOID | e.id()<<8&ruleMask | uint32(i) }
+
+// check returns the constraint with an object id, nil for none.
+func (c *Catalog) check(oid uint32) *schema.Check {
+	if oid&^ruleMask != firstCheckOID {
+		return nil
+	}
+	e := c.snapshot().byOID[tableOID(oid&ruleMask>>8)]
+	if e == nil || int(oid&0xff) >= len(e.table.Schema.Checks) {
+		return nil
+	}
+	return &e.table.Schema.Checks[oid&0xff]
+}
+
+// checkColumns returns the attribute numbers that a CHECK constraint references.
+func checkColumns(e *entry, c *schema.Check) []int16 {
+	out := []int16{}
+	for _, i := range plan.ReferencedFields(e.table.Schema, c.Expression) {
+		out = append(out, int16(i+1))
+	}
+	return out
+}
+
+func attrdefRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "oid", "adrelid", "adnum", "adbin")
+	for _, e := range s.entries {
+		for i := range e.table.Schema.Fields {
+			if text := defaultOf(e, &e.table.Schema.Fields[i]); text != nil {
+				r.add(e.defaultOID(i), e.oid, i+1, text)
+			}
+		}
+	}
+	return r.done(nil)
+}
+
+func checkConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "constraint_name", "check_clause")
+	for _, e := range s.entries {
+		for i := range e.table.Schema.Checks {
+			r.add(e.namespace, e.table.Schema.Checks[i].Name, "("+e.table.Schema.Checks[i].Expression+")")
+		}
+	}
+	return r.done(map[string]any{"constraint_catalog": c.src.Database()})
+}
+
+// objectsOf returns the object ids of the sequences and user functions that a stored expression
+// uses. Calls are matched by name, so a function that has overloads is not found.
+func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
+	sequenceNames, functionNames := plan.ReferencedObjects(expression)
+	for _, name := range sequenceNames {
+		if oid, ok := c.LookupRegclass(nil, name); ok && !slices.Contains(sequences, oid) {
+			sequences = append(sequences, oid)
+		}
+	}
+	for _, parts := range functionNames {
+		name := parts[len(parts)-1]
+		candidates := slices.DeleteFunc(slices.Clone(c.snapshot().functions[strings.ToLower(name)]), func(o *object) bool {
+			return len(parts) > 1 && o.namespace != parts[len(parts)-2]
+		})
+		if len(candidates) == 1 && (len(parts) > 1 || len(fn.Overloads(name)) == 0) {
+			functions = append(functions, tableOID(candidates[0].Id))
+		}
+	}
+	return sequences, functions
+}
+
+// ExpressionUse is a stored expression that depends on a sequence or a function.
+type ExpressionUse struct {
+	Table       string // raw name
+	Description string // for example "constraint c on table t"
+}
+
+// ExpressionUses returns the stored expressions of tables by the object ids of the sequences and
+// functions that they use.
+func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
+	uses := map[uint32][]ExpressionUse{}
+	for _, e := range c.snapshot().entries {
+		add := func(what string, expressions ...string) {
+			for _, text := range expressions {
+				sequences, functions := c.objectsOf(text)
+				for _, oid := range append(sequences, functions...) {
+					uses[oid] = append(uses[oid], ExpressionUse{e.table.Name, what + " table " + e.name})
+				}
+			}
+		}
+		s := e.table.Schema
+		for i := range s.Fields {
+			switch f := &s.Fields[i]; {
+			case ddl.Generated(f):
+				add("column "+f.Name+" of", f.Computed)
+			case f.Computed != "":
+				add("default value for column "+f.Name+" of", f.Computed)
+			}
+		}
+		for _, k := range s.Checks {
+			add("constraint "+k.Name+" on", k.Expression)
+		}
+		for _, x := range s.UniqueIndexes {
+			add("index "+x.Name+" on", x.Expressions()...)
+		}
+	}
+	return uses
+}

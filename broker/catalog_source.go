@@ -1,0 +1,517 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// source implements catalog.Source on the broker's view of the cluster.
+type source struct {
+	b        *Broker
+	servers  scatter.Servers
+	observer observer
+	listed   atomic.Pointer[tableList]
+}
+
+// tableList is a cached result of Tables.
+type tableList struct {
+	tables  []*schema.Table
+	version uint64
+}
+
+var _ catalog.Source = (*source)(nil)
+
+// Tables implements catalog.Source.
+func (s *source) Tables() ([]*schema.Table, uint64) {
+	st := s.b.view.State()
+	if l := s.listed.Load(); l != nil && l.version == st.TablesVersion {
+		return l.tables, l.version
+	}
+	out := tablesOf(st)
+	s.listed.Store(&tableList{out, st.TablesVersion})
+	return out, st.TablesVersion
+}
+
+// tablesOf lists the tables that statements can name.
+func tablesOf(st *clusterview.State) []*schema.Table {
+	out := make([]*schema.Table, 0, len(st.Tables))
+	unreadable := map[string]bool{} // hide both parts of a hybrid table to avoid partial results
+	for _, t := range st.Tables {
+		if t.Def == nil {
+			unreadable[t.Name] = true
+		}
+	}
+	for _, t := range st.Tables {
+		if !unreadable[t.Name] && t.Pending() == nil {
+			out = append(out, t.Def.Shown())
+		}
+	}
+	slices.SortFunc(out, func(a, b *schema.Table) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}
+
+// Objects implements catalog.Source.
+func (s *source) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
+	return objectsOf(s.b.view.State()), nil
+}
+
+func objectsOf(st *clusterview.State) []*pb.SQLObject {
+	return slices.SortedFunc(maps.Values(st.Objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
+}
+
+// Database implements catalog.Source.
+func (s *source) Database() string { return Database }
+
+// Broker implements catalog.Source.
+func (s *source) Broker() string { return s.b.cfg.Instance.Id }
+
+// Users implements catalog.Source.
+func (s *source) Users() []*pb.User { return slices.Collect(maps.Values(s.b.view.State().Users)) }
+
+// Instances implements catalog.Source.
+func (s *source) Instances() []catalog.Instance {
+	var out []catalog.Instance
+	for _, i := range s.b.view.State().Instances {
+		out = append(out, catalog.Instance{
+			ID: i.Id, Role: strings.ToLower(strings.TrimPrefix(i.Role.String(), "ROLE_")), Host: i.Host, Port: int(i.Port),
+			GRPCPort: portOf(i.GrpcAddr), HTTPPort: portOf(i.HttpAddr), Tags: i.Tags, Version: i.Build,
+			Started: micros(i.JoinedMicros), Processor: i.Processor, Kernels: i.Kernels,
+		})
+	}
+	slices.SortFunc(out, func(a, b catalog.Instance) int { return strings.Compare(a.ID, b.ID) })
+	return out
+}
+
+// portOf returns the port of an address, 0 if there is none.
+func portOf(addr string) int {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return 0
+	}
+	n, err := strconv.Atoi(port)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+func micros(us int64) time.Time {
+	if us == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(us).UTC()
+}
+
+// Commits implements catalog.Source.
+func (s *source) Commits(ctx context.Context) ([]catalog.Commit, error) {
+	st := s.b.view.State()
+	var out []catalog.Commit
+	for c, err := range s.b.writer.Commits(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		x := catalog.Commit{Number: c.Number, At: micros(c.TimeMicros), Author: c.Author, Message: c.Message, Token: c.Token, Hash: c.Hash}
+		for _, t := range c.Tables {
+			x.Rows += t.EndSeq - t.FirstSeq
+			x.Rollback = max(x.Rollback, t.Rollback)
+			if r := t.Removal; r != nil {
+				x.Removed, x.Horizon = x.Removed+r.Rows, max(x.Horizon, r.Commit)
+				if r.Erased {
+					x.Erased = append(x.Erased, t.TableId)
+				}
+			}
+			if tab := st.Tables[t.TableId]; tab != nil && tab.Def != nil {
+				x.Tables = append(x.Tables, tab.Name)
+			}
+		}
+		out = append(out, x)
+	}
+	return out, nil
+}
+
+// Erasures implements catalog.Source.
+func (s *source) Erasures(table uint32, after uint64) []uint64 {
+	return s.b.writer.Erasures(table, after)
+}
+
+// Segments implements catalog.Source.
+func (s *source) Segments() []catalog.Segment {
+	var out []catalog.Segment
+	st := s.b.view.State()
+	for _, t := range sortedTables(st) {
+		offline := coverageOf(st, t)
+		for _, g := range t.Sorted() {
+			c := segmentOf(t, g)
+			if offline.hasLateRows(g) {
+				c.Warnings = append(c.Warnings, lateRowsWarning)
+			}
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+func sortedTables(st *clusterview.State) []*clusterview.Table {
+	var out []*clusterview.Table
+	for _, t := range st.Tables {
+		if t.Def != nil {
+			out = append(out, t)
+		}
+	}
+	slices.SortFunc(out, func(a, b *clusterview.Table) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
+	state := strings.TrimPrefix(g.Status.String(), "SEGMENT_")
+	switch {
+	case g.Staged:
+		state = "STAGED"
+	case !api.Visible(g):
+		state = "RETIRED"
+	}
+	c := catalog.Segment{
+		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
+		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
+		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(api.DeadRows(g)),
+	}
+	if oldest, newest, ok := api.SegmentTimes(t.Def, g); ok {
+		c.MinTime, c.MaxTime = micros(oldest), micros(newest)
+	}
+	now := time.Now().UnixMicro()
+	if why := cmp.Or(api.DoubtfulTimes(t.Def, g), api.RetentionObstacle(t.Def, g, now)); why != "" {
+		c.Warnings = append(c.Warnings, why)
+	}
+	if tier := api.TierOf(t.Def, g, now); tier != nil {
+		c.Tier, c.Remote = tier.Name, api.IsRemote(t.Def, g, now)
+	}
+	c.Servers = g.Replicas
+	return c
+}
+
+// Observe implements catalog.Source.
+func (s *source) Observe(ctx context.Context) catalog.Observation { return s.observer.get(ctx) }
+
+// QueryStats implements catalog.Source.
+func (s *source) QueryStats() []catalog.QueryStat {
+	var out []catalog.QueryStat
+	for _, q := range s.b.engine.QueryStats() {
+		out = append(out, catalog.QueryStat(q))
+	}
+	return out
+}
+
+// Routes implements catalog.Source.
+func (s *source) Routes() []catalog.Route {
+	var out []catalog.Route
+	for _, p := range s.b.scatter.Peers() {
+		out = append(out, catalog.Route{
+			Server: p.Instance, State: p.Grade.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Asked), Failed: int64(p.Failed),
+			Outrun: int64(p.Outrun), Pace: p.Pace, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
+		})
+	}
+	return out
+}
+
+// Jobs implements catalog.Source.
+func (s *source) Jobs() []catalog.Job {
+	var out []catalog.Job
+	jobs := s.b.view.State().Jobs
+	for _, n := range slices.Backward(slices.Sorted(maps.Keys(jobs))) {
+		j := jobs[n]
+		out = append(out, catalog.Job{
+			ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: strings.TrimPrefix(j.Status.String(), "JOB_"), Owner: j.Owner,
+			Done: int64(j.Done), Total: int64(j.Total), Error: j.Error, Created: micros(j.CreatedMicros), Changed: micros(j.ChangedMicros),
+			Finished: micros(j.FinishedMicros), Parameters: string(j.Parameters), Progress: string(j.Progress),
+		})
+	}
+	return out
+}
+
+// Gaps implements catalog.Source.
+func (s *source) Gaps() []catalog.Gap {
+	st := s.b.view.State()
+	var out []catalog.Gap
+	for _, g := range st.Gaps {
+		name := ""
+		if t := st.Tables[g.TableId]; t != nil {
+			name = t.Name
+		}
+		out = append(out, catalog.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
+			Count: g.Missing, At: micros(g.TimeMicros), Reason: api.GapReason(g)})
+	}
+	return out
+}
+
+// Rules implements catalog.Source.
+func (s *source) Rules() *resource.Rules { return s.b.view.State().Rules }
+
+// Control implements catalog.Source.
+func (s *source) Control() catalog.Control {
+	st := s.b.view.State()
+	out := catalog.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
+	for _, t := range sortedTables(st) {
+		if b := t.Boundary(); b != nil {
+			out.Boundaries[t.Name] = api.BoundaryText(t.Def, b)
+		}
+		if p := t.Pause(); p != nil {
+			out.Paused[t.Def.ID] = api.Paused(t.Name, p)
+		}
+		for _, v := range slices.Sorted(maps.Keys(t.Versions)) {
+			d := t.Versions[v]
+			out.Versions = append(out.Versions, catalog.TableVersion{Table: t.Name, Version: d.Version, SchemaVersion: d.SchemaVersion,
+				At: micros(d.TimeMicros), By: d.User, Change: d.Change})
+		}
+	}
+	return out
+}
+
+// Queries implements catalog.Source.
+func (s *source) Queries() []catalog.Query {
+	var out []catalog.Query
+	for _, q := range s.b.engine.Running() {
+		out = append(out, catalog.Query{ID: q.ID, PID: q.PID, User: q.User, App: q.App, Client: q.Remote, Text: q.SQL, Started: q.Start})
+	}
+	return out
+}
+
+// Sessions implements catalog.Source.
+func (s *source) Sessions(ctx context.Context) []catalog.Session {
+	var out []catalog.Session
+	for _, a := range s.b.activities(ctx) {
+		out = append(out, catalog.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
+			Opened: a.Opened, Started: a.Started, Changed: a.Change})
+	}
+	return out
+}
+
+// Settings implements catalog.Source.
+func (s *source) Settings() []catalog.Setting {
+	var out []catalog.Setting
+	for _, x := range session.DefaultSettings() {
+		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
+			Unit: x.Unit, Least: x.Least, Most: x.Most, Base: x.Base})
+	}
+	return out
+}
+
+// systemTableTimeout bounds the wait for a server's rows of a system table.
+const systemTableTimeout = 5 * time.Second
+
+// queryServers fetches a system table from all servers and calls row serially for each row. It
+// returns errors by server ID. Servers known to be unresponsive fail without a request.
+func (s *source) queryServers(ctx context.Context, table string, row func(instance string, b *column.Batch, i int)) map[string]error {
+	st, seen := s.b.view.State(), s.Observe(ctx)
+	ctx, cancel := context.WithTimeout(ctx, systemTableTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	failed := map[string]error{}
+	fail := func(id string, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		failed[id] = err
+	}
+	for id, inst := range st.Instances {
+		if inst.Role != pb.Role_ROLE_SERVER {
+			continue
+		}
+		if seen[id].State == api.InstanceSilent {
+			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is unresponsive", id))
+			continue
+		}
+		safego.Go(&wg, func() error {
+			b, err := s.queryServer(ctx, st, id, table)
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for i := range b.N {
+				row(id, b, i)
+			}
+			return nil
+		}, func(err error) {
+			if err != nil {
+				fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", id, err))
+			}
+		})
+	}
+	wg.Wait()
+	return failed
+}
+
+func (s *source) queryServer(ctx context.Context, st *clusterview.State, id, table string) (*column.Batch, error) {
+	srv, err := s.servers.Server(st, id)
+	if err != nil {
+		return nil, err
+	}
+	return srv.SystemTable(ctx, table)
+}
+
+func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(i)) }
+
+// Consumers implements catalog.Source. Partitions on unreachable servers are listed with an unknown
+// state.
+func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
+	var out []catalog.Consumer
+	failed := s.queryServers(ctx, api.SystemConsumers, func(inst string, b *column.Batch, i int) {
+		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
+		var since, heard time.Time
+		if len(b.Cols) > 10 { // older servers lack this column
+			since = micros(n(10))
+		}
+		if len(b.Cols) > 11 {
+			heard = micros(n(11))
+		}
+		out = append(out, catalog.Consumer{
+			Since: since,
+			Table: text(b, 0, i), Partition: int32(n(1)), Instance: inst, Segment: text(b, 2, i), State: text(b, 3, i),
+			Offset: text(b, 4, i), Latest: text(b, 5, i), LagRows: n(6), LagMillis: n(7), Rows: n(8), Error: text(b, 9, i), Heard: heard,
+		})
+	})
+	out = append(out, unreachableConsumers(s.b.view.State(), failed)...)
+	slices.SortFunc(out, func(a, b catalog.Consumer) int {
+		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition))
+	})
+	return out, nil
+}
+
+// unreachableConsumers returns the consuming segments of the failed servers.
+func unreachableConsumers(st *clusterview.State, failed map[string]error) []catalog.Consumer {
+	var out []catalog.Consumer
+	if len(failed) == 0 {
+		return nil
+	}
+	for _, t := range sortedTables(st) {
+		for _, g := range t.Segments {
+			for _, id := range g.Replicas {
+				if err := failed[id]; err != nil && g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+					out = append(out, catalog.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
+						State: api.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
+				}
+			}
+		}
+	}
+	return out
+}
+
+// IngestionErrors implements catalog.Source.
+func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError, error) {
+	var out []catalog.IngestionError
+	failed := s.queryServers(ctx, api.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
+		out = append(out, catalog.IngestionError{
+			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
+			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
+		})
+	})
+	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
+		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))
+	})
+	return out, replicaErrors(s.b.view.State(), failed)
+}
+
+// IngestionMismatches implements catalog.Source. A column has no values only if no server saw one.
+func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMismatch, error) {
+	type key struct{ table, kind, name string }
+	found := map[key]catalog.IngestionMismatch{}
+	failed := s.queryServers(ctx, api.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
+		k, since := key{text(b, 0, i), text(b, 1, i), text(b, 2, i)}, micros(b.Cols[4].Int64s[i])
+		m, known := found[k]
+		if !known || since.Before(m.Since) {
+			m.Since = since
+		}
+		m.Table, m.Kind, m.Name, m.Rows = k.table, k.kind, k.name, m.Rows+b.Cols[3].Int64s[i]
+		found[k] = m
+	})
+	// During a rolling upgrade, older servers do not have this table.
+	maps.DeleteFunc(failed, func(_ string, err error) bool { return status.Code(err) == codes.NotFound })
+	var out []catalog.IngestionMismatch
+	for k, m := range found {
+		if _, filled := found[key{k.table, api.FieldColumnFilled, k.name}]; k.kind == api.FieldUnmatched || !filled {
+			out = append(out, m)
+		}
+	}
+	slices.SortFunc(out, func(a, b catalog.IngestionMismatch) int {
+		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
+	})
+	return out, replicaErrors(s.b.view.State(), failed)
+}
+
+// StreamReads implements catalog.Source. It fails if a server with segments is unreachable, because
+// totals would be too low.
+func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
+	var out []catalog.StreamRead
+	failed := s.queryServers(ctx, api.SystemStreamReads, func(inst string, b *column.Batch, i int) {
+		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
+		out = append(out, catalog.StreamRead{
+			Instance: inst, Stream: text(b, 0, i), Billing: text(b, 1, i), Consumer: text(b, 2, i), Since: micros(n(3)),
+			PushedShards: n(4), PolledShards: n(5), Calls: n(6), Throttled: n(7), PushedBytes: n(8), PolledBytes: n(9),
+			ShardHours: b.Cols[10].Float64s[i], Dollars: b.Cols[11].Float64s[i], Note: text(b, 12, i),
+		})
+	})
+	slices.SortFunc(out, func(a, b catalog.StreamRead) int {
+		return cmp.Or(strings.Compare(a.Stream, b.Stream), strings.Compare(a.Instance, b.Instance))
+	})
+	return out, replicaErrors(s.b.view.State(), failed)
+}
+
+// RemoteReads implements catalog.Source. Unreachable servers are omitted.
+func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
+	var out []catalog.RemoteReads
+	s.queryServers(ctx, api.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
+		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
+		out = append(out, catalog.RemoteReads{
+			Table: text(b, 0, i), Instance: inst, Segments: n(1), Bytes: n(2), InMemory: n(3), OnDisk: n(4),
+			Requests: n(5), Failures: n(6), Fetched: n(7), FromDisk: n(8), FromMemory: n(9), Error: text(b, 10, i),
+		})
+	})
+	slices.SortFunc(out, func(a, b catalog.RemoteReads) int {
+		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Instance, b.Instance))
+	})
+	return out
+}
+
+// replicaErrors joins the errors of the failed servers that hold segments.
+func replicaErrors(st *clusterview.State, failed map[string]error) error {
+	if len(failed) == 0 {
+		return nil
+	}
+	var errs []error
+	for _, t := range sortedTables(st) {
+		for _, g := range t.Segments {
+			for _, id := range g.Replicas {
+				if err := failed[id]; err != nil {
+					errs = append(errs, err)
+					delete(failed, id)
+				}
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

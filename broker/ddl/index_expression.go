@@ -1,0 +1,178 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Segments index only columns. A predicate on a single-column expression is evaluated once per
+// distinct value, and the column's index then finds the rows. An expression index therefore becomes
+// an index on its column. A partial index covers all rows.
+
+// expressionIndex parses an expression or partial index. It returns nil for a plain index.
+func (t *Table) expressionIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
+	if x.WhereClause == nil && !slices.ContainsFunc(x.IndexParams, func(n *pg.Node) bool { return n.GetIndexElem().Expr != nil }) {
+		return nil, nil
+	}
+	out := &schema.UniqueIndex{Name: name}
+	for _, n := range x.IndexParams {
+		e := n.GetIndexElem()
+		if e.Expr == nil {
+			i, err := t.Find(e.Name)
+			if err != nil {
+				return nil, err
+			}
+			out.Parts = append(out.Parts, Quote(t.Schema.Fields[i].Name))
+			continue
+		}
+		part, err := t.indexText(e.Expr)
+		if err != nil {
+			return nil, err
+		}
+		out.Parts = append(out.Parts, part)
+	}
+	var err error
+	if x.WhereClause != nil {
+		out.Where, err = t.indexText(x.WhereClause)
+	}
+	return out, err
+}
+
+// describe records the key parts, the predicate and the columns that they reference.
+func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
+	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
+	for _, i := range plan.ReferencedFields(s, special.Expressions()...) {
+		x.Names[s.Fields[i].Name] = s.Fields[i].ID
+	}
+}
+
+// ExpressionIndex returns the parts and predicate of an expression or partial index, using current
+// column names. It returns nil for a plain index.
+func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
+	if len(x.Parts) == 0 {
+		return nil
+	}
+	names := map[string]string{}
+	for was, id := range x.Names {
+		if at := s.IndexID(id); at >= 0 && s.Fields[at].Name != was {
+			names[was] = s.Fields[at].Name
+		}
+	}
+	rename := func(text string) string {
+		if renamed, err := plan.RenameColumns(text, schema.ColumnExpression, names); err == nil {
+			return renamed
+		}
+		return text // An absent predicate does not parse. Everything else did when it was stored.
+	}
+	out := &schema.UniqueIndex{Name: name, Where: rename(x.Where)}
+	for _, part := range x.Parts {
+		out.Parts = append(out.Parts, rename(part))
+	}
+	return out
+}
+
+// UsesDroppedColumn reports whether a column of the index was dropped, in which case PostgreSQL
+// drops the index.
+func (x *Index) Lost(s *schema.Schema) bool {
+	gone := func(id uint32) bool { return s.IndexID(id) < 0 }
+	for _, id := range x.Names {
+		if gone(id) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(x.IDs, gone) || slices.ContainsFunc(x.Include, gone)
+}
+
+// Renumber maps the index's column IDs through now after a rewrite, and reports whether any
+// matched.
+func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
+	next := func(id uint32) uint32 {
+		if n := now[id]; n != 0 {
+			ok = true
+			return n
+		}
+		return id
+	}
+	for i := range x.IDs {
+		x.IDs[i] = next(x.IDs[i])
+	}
+	for i := range x.Include {
+		x.Include[i] = next(x.Include[i])
+	}
+	for name, id := range x.Names {
+		x.Names[name] = next(id)
+	}
+	return ok
+}
+
+// indexExpression indexes the column of a single-column expression.
+func (t *Table) indexExpression(x *Index, part string) error {
+	fields := plan.ReferencedFields(t.Schema, part)
+	if len(fields) > 1 {
+		t.notice("queries will evaluate " + part + " for each row because an expression over multiple columns cannot be indexed")
+	}
+	if len(fields) != 1 {
+		return nil // The session rejects an expression without columns when it binds the expression.
+	}
+	if indexKeys[methodFor(x.Method, schema.Text)] == "" {
+		return noMethod(x.Method)
+	}
+	f, key := &t.Schema.Fields[fields[0]], "invertedIndexColumns"
+	switch {
+	case f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB:
+		key = "jsonIndexColumns"
+	case f.Type.IsTime() && !f.Type.List:
+		key = "rangeIndexColumns"
+	}
+	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
+	if !f.Type.AllowsDictionary() {
+		t.noticeScanned(f)
+		return nil
+	}
+	t.addToList(key, f.Name)
+	return nil
+}
+
+// include records the INCLUDE columns, which have no effect on columnar segments.
+func (t *Table) include(x *Index, list []*pg.Node) error {
+	for _, n := range list {
+		i, err := t.Find(n.GetIndexElem().Name)
+		if err != nil {
+			return err
+		}
+		x.Include = append(x.Include, t.Schema.Fields[i].ID)
+	}
+	return nil
+}
+
+// partOptions returns the collation, operator class and ordering of a key part, with a leading
+// space. Segments choose their own order, so the text is only for display.
+func partOptions(e *pg.IndexElem) string {
+	var out strings.Builder
+	if n := len(e.Collation); n > 0 {
+		out.WriteString(" COLLATE " + Quote(e.Collation[n-1].GetString_().GetSval()))
+	}
+	if n := len(e.Opclass); n > 0 {
+		out.WriteString(" " + e.Opclass[n-1].GetString_().GetSval())
+	}
+	down := e.Ordering == pg.SortByDir_SORTBY_DESC
+	if down {
+		out.WriteString(" DESC")
+	}
+	switch e.NullsOrdering {
+	case pg.SortByNulls_SORTBY_NULLS_FIRST:
+		if !down {
+			out.WriteString(" NULLS FIRST")
+		}
+	case pg.SortByNulls_SORTBY_NULLS_LAST:
+		if down {
+			out.WriteString(" NULLS LAST")
+		}
+	}
+	return out.String()
+}

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// controllerTimeout bounds the retries of a statement's call to the controllers, like those of a
+// commit. Without it, a statement would wait for a lost quorum until statement_timeout.
+const controllerTimeout = 30 * time.Second
+
+// callController makes a statement's call to the controllers.
+func callController[Req, Res any](ctx context.Context, call func(context.Context, Req) (Res, error), req Req) (Res, error) {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	return call(ctx, req)
+}
+
+// ddlApplier sends the DDL of sessions to the controllers.
+type ddlApplier struct {
+	src      *source
+	catalogs atomic.Uint64 // number of session catalogs created
+}
+
+var _ session.Definer = (*ddlApplier)(nil)
+
+// Define implements session.Definer.
+func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	r.ProtocolVersion = api.ProtocolVersion
+	before := d.src.b.view.State()
+	res, err := callController(ctx, d.src.b.cfg.Controller.Define, r)
+	if err != nil {
+		return nil, err
+	}
+	if res.Index > 0 {
+		_, err = d.src.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index && !st.Arriving() })
+		d.src.b.view.WaitForNewSchemas(ctx, before)
+	}
+	return res, err
+}
+
+// Draw implements session.Definer.
+func (d *ddlApplier) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
+	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
+	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
+	if err != nil {
+		return nil, err
+	}
+	o := &pb.SQLObject{}
+	return o, proto.Unmarshal(res.Result, o)
+}
+
+// Abandon implements session.Definer.
+func (d *ddlApplier) Abandon(table string) {
+	b := d.src.b
+	safego.BestEffort(&b.wg, func() {
+		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: session.DropTable(table)})
+		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
+			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
+		}
+	})
+}
+
+// Broker implements session.Definer.
+func (d *ddlApplier) Broker() string { return d.src.b.cfg.Instance.Id }
+
+// With implements session.Definer.
+func (d *ddlApplier) With(changes []*pb.Change, temps []*plan.Virtual) session.Catalog {
+	return catalog.New(&sessionSource{source: d.src, changes: changes, temps: temps, id: d.catalogs.Add(1)})
+}
+
+// sessionSource is the cluster as one session sees it, including its uncommitted DDL and its
+// temporary tables.
+type sessionSource struct {
+	*source
+	changes []*pb.Change
+	temps   []*plan.Virtual
+	id      uint64
+	own     atomic.Pointer[tableList] // cached result of Tables
+}
+
+// Tables implements catalog.Source. The version is unique to this catalog.
+func (p *sessionSource) Tables() ([]*schema.Table, uint64) {
+	const bits = 36
+	st := p.b.view.State()
+	version := 1<<63 | p.id<<bits | st.TablesVersion&(1<<bits-1)
+	if l := p.own.Load(); l != nil && l.version == version {
+		return l.tables, version
+	}
+	l := &tableList{tablesOf(st.With(p.changes)), version}
+	p.own.Store(l)
+	return l.tables, version
+}
+
+// Objects implements catalog.Source.
+func (p *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
+	return objectsOf(p.b.view.State().With(p.changes)), p.temps
+}
+
+// Users implements catalog.Source.
+func (p *sessionSource) Users() []*pb.User {
+	return slices.Collect(maps.Values(p.b.view.State().With(p.changes).Users))
+}
+
+// dropOwnPending drops uncommitted tables that this broker's transactions created before it
+// restarted. Those transactions can no longer commit or roll back.
+func (b *Broker) dropOwnPending() {
+	st, err := b.view.WaitFor(b.ctx, func(st *clusterview.State) bool { return st.Synced })
+	if err != nil {
+		return
+	}
+	var cmds []*pb.Command
+	for _, t := range st.Tables {
+		if p := t.Pending(); p != nil && p.Broker == b.cfg.Instance.Id && p.TimeMicros < b.started.UnixMicro() {
+			cmds = append(cmds, session.DropTable(t.Name)...)
+		}
+	}
+	for len(cmds) > 0 {
+		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: cmds})
+		if err == nil || b.ctx.Err() != nil {
+			return
+		}
+		b.cfg.Logger.Warn("could not drop tables created by abandoned transactions", "err", err)
+		select {
+		case <-time.After(10 * time.Second):
+		case <-b.ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// noQuorum retries every call until its context ends, as api.Client does.
+type noQuorum struct{ api.Controller }
+
+func (noQuorum) Define(ctx context.Context, _ *pb.DefineRequest) (*pb.DefineResponse, error) {
+	<-ctx.Done()
+	return nil, api.ErrUnavailable
+}
+
+func (noQuorum) Propose(ctx context.Context, _ *pb.Command) (*pb.ApplyResponse, error) {
+	<-ctx.Done()
+	return nil, api.ErrUnavailable
+}
+
+func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
+		if _, err := d.Define(ctx, &pb.DefineRequest{}); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
+			t.Errorf("Define returned %v; the statement's context has the error %v", err, ctx.Err())
+		}
+		if _, err := d.Draw(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
+			t.Errorf("Draw returned %v; the statement's context has the error %v", err, ctx.Err())
+		}
+	})
+}

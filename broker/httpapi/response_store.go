@@ -1,0 +1,321 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/certs"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Pinot's cursors: with getCursor=true, the broker stores the result, returns its first page, and
+// serves the others under /responseStore. Behind a load balancer those requests can reach any
+// broker, which uses the request ID to forward them to the owner.
+
+const (
+	storedResultTTL = time.Hour
+	// maxStoredPerUser bounds one user's stored results on a broker.
+	maxStoredPerUser = 100
+	// pageRows is the default page size.
+	pageRows = 10_000
+)
+
+// responseStore holds this broker's stored results. It is safe for concurrent use.
+type responseStore struct {
+	mu     sync.Mutex // guards stored
+	stored map[string]*storedResponse
+}
+
+type storedResponse struct {
+	user  string
+	timer *time.Timer // expires the result
+
+	mu     sync.Mutex // guards the fields below; never acquired before responseStore.mu
+	result *session.Kept
+	resp   response // without rows
+}
+
+// cursorPage is Pinot's metadata for a page.
+type cursorPage struct {
+	Offset                  int64  `json:"offset"`
+	NumRows                 int64  `json:"numRows"`
+	BrokerHost              string `json:"brokerHost"`
+	BrokerPort              int    `json:"brokerPort"`
+	SubmissionTimeMs        int64  `json:"submissionTimeMs"`
+	ExpirationTimeMs        int64  `json:"expirationTimeMs"`
+	CursorResultWriteTimeMs int64  `json:"cursorResultWriteTimeMs"`
+	CursorFetchTimeMs       int64  `json:"cursorFetchTimeMs"`
+	BytesWritten            int64  `json:"bytesWritten"`
+}
+
+// pageParams parses the offset and numRows parameters.
+func pageParams(r *http.Request) (skip, rows int64, err error) {
+	q := r.URL.Query()
+	for _, p := range []struct {
+		name  string
+		value *int64
+	}{{"offset", &skip}, {"numRows", &rows}} {
+		if text := q.Get(p.name); text != "" {
+			if *p.value, err = strconv.ParseInt(text, 10, 64); err != nil || *p.value < 0 {
+				return 0, 0, &optionError{p.name + " must be a non-negative integer: " + strconv.Quote(text)}
+			}
+		}
+	}
+	if rows == 0 {
+		rows = pageRows
+	}
+	return skip, rows, nil
+}
+
+// wantsCursor reports whether the URL has getCursor=true.
+func wantsCursor(r *http.Request) bool {
+	return r.URL.RawQuery != "" && strings.EqualFold(r.URL.Query().Get("getCursor"), "true")
+}
+
+// storeResult runs the last statement of a request, stores its result and returns the first page.
+func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, p *session.Prepared, params []column.Value) (*response, error) {
+	_, rows, err := pageParams(r)
+	if err != nil {
+		return nil, err
+	}
+	rows = cmp.Or(a.pageRows, rows)
+	start := time.Now()
+	answer, err := s.Keep(ctx, p, params)
+	if err != nil {
+		return nil, err
+	}
+	k := &storedResponse{user: h.identity(r), result: answer, resp: *newResponse(answer.QueryID())}
+	k.resp.addStats(answer.Stats())
+	k.resp.NumRowsResultSet, k.resp.BrokerID = answer.Count(), h.cfg.BrokerID
+	k.resp.cursorPage = &cursorPage{
+		BrokerHost: h.cfg.Host, BrokerPort: h.cfg.Port, SubmissionTimeMs: start.UnixMilli(), ExpirationTimeMs: start.Add(storedResultTTL).UnixMilli(),
+		CursorResultWriteTimeMs: time.Since(start).Milliseconds(), BytesWritten: answer.Bytes(),
+	}
+	resp, err := k.page(0, rows, h.cfg.MaxRows, s.MemoryLimit())
+	if err == nil {
+		err = h.store.add(k)
+	}
+	if err != nil {
+		answer.Close()
+		return nil, err
+	}
+	return resp, nil
+}
+
+// page returns a response with up to n rows, starting at offset skip.
+func (k *storedResponse) page(skip, n, most, memory int64) (*response, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch {
+	case k.result == nil:
+		return nil, errResultExpired
+	case n > most:
+		return nil, &optionError{"page size cannot exceed " + strconv.FormatInt(most, 10) + " rows"}
+	case skip > 0 && skip >= k.result.Count():
+		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " + strconv.FormatInt(k.result.Count(), 10) + " rows"}
+	}
+	start := time.Now()
+	resp, at := k.resp, *k.resp.cursorPage
+	resp.table = &resultTable{schema: describe(k.result.Columns()), rows: rowBlocks{limit: memory}}
+	err := k.result.Page(skip, n, func(b *column.Batch) error {
+		at.NumRows += int64(b.N)
+		return resp.table.rows.add(k.result.FnContext(), b)
+	})
+	at.Offset, at.CursorFetchTimeMs = skip, time.Since(start).Milliseconds()
+	resp.cursorPage = &at
+	return &resp, err
+}
+
+var errResultExpired = sqlerr.New(sqlerr.InvalidCursorName, "the stored result is no longer available").WithHint("Run the query again.")
+
+// add stores a result for storedResultTTL.
+func (s *responseStore) add(k *storedResponse) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := 0
+	for _, o := range s.stored {
+		if o.user == k.user {
+			own++
+		}
+	}
+	if own >= maxStoredPerUser {
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many stored results: the limit of %d has been reached for user %q", own, k.user).
+			WithHint("Use DELETE /responseStore/{requestId} to delete a result that you no longer need.")
+	}
+	if s.stored == nil {
+		s.stored = map[string]*storedResponse{}
+	}
+	id := k.resp.RequestID
+	s.stored[id] = k
+	k.timer = time.AfterFunc(storedResultTTL, func() { s.drop(id) })
+	return nil
+}
+
+// get returns a stored result of the user by, or nil. An empty by matches all users.
+func (s *responseStore) get(id, by string) *storedResponse {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k := s.stored[id]; k != nil && (by == "" || k.user == by) {
+		return k
+	}
+	return nil
+}
+
+// drop deletes a stored result. It waits for a concurrent page read.
+func (s *responseStore) drop(id string) {
+	s.mu.Lock()
+	k := s.stored[id]
+	delete(s.stored, id)
+	s.mu.Unlock()
+	if k == nil {
+		return
+	}
+	k.timer.Stop()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.result.Close()
+	k.result = nil
+}
+
+// list returns a user's stored results, oldest first. An empty by matches all users.
+func (s *responseStore) list(by string) []*response {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := []*response{}
+	for _, k := range s.stored {
+		if by == "" || k.user == by {
+			out = append(out, &k.resp)
+		}
+	}
+	slices.SortFunc(out, func(a, b *response) int {
+		return cmp.Or(cmp.Compare(a.SubmissionTimeMs, b.SubmissionTimeMs), cmp.Compare(a.RequestID, b.RequestID))
+	})
+	return out
+}
+
+// Close deletes all stored results.
+func (h *Handler) Close() {
+	for _, r := range h.store.list("") {
+		h.store.drop(r.RequestID)
+	}
+}
+
+// ownerFilter returns the identity whose results a request may access, or "" for an administrator.
+func (h *Handler) ownerFilter(r *http.Request) string {
+	if h.reader(r) {
+		return h.identity(r)
+	}
+	return ""
+}
+
+// identity returns a key for the request's principal. The user name alone is not enough, because a
+// user's tokens can have different filters.
+func (h *Handler) identity(r *http.Request) string {
+	if p := auth.PrincipalOf(r.Context()); p != nil {
+		return fmt.Sprintf("%q %t %q %q %q", p.User, p.External, p.Roles, p.Attributes, p.Filters)
+	}
+	return h.cfg.User(r)
+}
+
+// withStored looks up the request's stored result for f, or forwards the request to the broker that
+// has it.
+func (h *Handler) withStored(f func(w http.ResponseWriter, r *http.Request, k *storedResponse)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		id := r.PathValue("id")
+		if k := h.store.get(id, h.ownerFilter(r)); k != nil {
+			f(w, r, k)
+			return
+		}
+		if !h.forward(w, r, session.PIDOf(id)) {
+			httpError(w, http.StatusNotFound, "no stored result for query "+strconv.Quote(id)+"; run the query again")
+		}
+	}
+}
+
+func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, k *storedResponse) {
+	skip, rows, err := pageParams(r)
+	var resp *response
+	if err == nil {
+		resp, err = k.page(skip, rows, h.cfg.MaxRows, 0)
+	}
+	if err != nil {
+		httpError(w, statusOf(err), errorText(err))
+		return
+	}
+	h.write(w, resp)
+}
+
+func (h *Handler) getStoredMetadata(w http.ResponseWriter, _ *http.Request, k *storedResponse) {
+	writeJSON(w, http.StatusOK, &k.resp)
+}
+
+func (h *Handler) deleteStored(w http.ResponseWriter, _ *http.Request, k *storedResponse) {
+	h.store.drop(k.resp.RequestID)
+	writeJSON(w, http.StatusOK, map[string]string{"status": "Query results for " + k.resp.RequestID + " deleted."})
+}
+
+func (h *Handler) listStored(w http.ResponseWriter, r *http.Request) {
+	writeJSON(w, http.StatusOK, h.store.list(h.ownerFilter(r)))
+}
+
+// newPeerClient returns the client for other brokers.
+func newPeerClient(dial certs.Dialer) *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		DialContext: dial.DialContext, DisableCompression: true, DisableKeepAlives: true, ResponseHeaderTimeout: 5 * time.Second,
+	}}
+}
+
+// anyBroker is the process ID of a session whose broker is unknown.
+const anyBroker = -1
+
+// forward proxies a request to the brokers that may own session pid, and reports whether one
+// handled it. A request is forwarded at most once.
+func (h *Handler) forward(w http.ResponseWriter, r *http.Request, pid int32) bool {
+	return r.Header.Get(api.PassedHeader) == "" && h.cfg.Elsewhere != nil && h.proxy(w, r, h.cfg.Elsewhere(pid))
+}
+
+// proxy sends the request with the caller's credentials to each address in turn, and relays the
+// first response other than 404.
+func (h *Handler) proxy(w http.ResponseWriter, r *http.Request, addrs []string) bool {
+	for _, addr := range addrs {
+		req, err := http.NewRequestWithContext(r.Context(), r.Method, "http://"+addr+r.URL.RequestURI(), nil)
+		if err != nil {
+			continue
+		}
+		req.Header.Set(api.PassedHeader, "1")
+		login := r.Header.Get("Authorization")
+		if h.cfg.Onward != nil {
+			login = h.cfg.Onward(r)
+		}
+		if login != "" {
+			req.Header.Set("Authorization", login)
+		}
+		res, err := h.peers.Do(req)
+		if err != nil {
+			continue
+		}
+		defer res.Body.Close()
+		if res.StatusCode == http.StatusNotFound {
+			continue
+		}
+		w.Header().Set("Content-Type", res.Header.Get("Content-Type"))
+		w.WriteHeader(res.StatusCode)
+		if _, err := io.Copy(w, res.Body); err != nil {
+			panic(http.ErrAbortHandler) // a truncated response must not look complete
+		}
+		return true
+	}
+	return false
+}

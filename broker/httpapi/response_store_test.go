@@ -1,0 +1,139 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+)
+
+// pageReply is a decoded page of a stored result.
+type pageReply struct {
+	reply
+	Offset, NumRows                    int64
+	SubmissionTimeMs, ExpirationTimeMs int64
+	BrokerHost                         string
+	BrokerPort                         int
+}
+
+func getPage(t *testing.T, h http.Handler, method, target, body string) (int, *pageReply) {
+	t.Helper()
+	status, raw := call(h, method, target, []byte(body))
+	var p pageReply
+	if err := json.Unmarshal(raw, &p); err != nil {
+		t.Fatalf("%s %s: %v: %s", method, target, err, raw)
+	}
+	return status, &p
+}
+
+const manyNumbers = `{"sql":"SELECT g FROM generate_series(1, 25) g ORDER BY g LIMIT 100"}`
+
+// TestStoredResults pages through a result on its own broker and through a forwarding broker.
+func TestStoredResults(t *testing.T) {
+	user := "admin"
+	own := newHandler(t, testengine.New(t), func(c *Config) {
+		c.Host, c.Port = "10.0.0.1", 8099
+		c.User = func(*http.Request) string { return user }
+		c.Reader = func(*http.Request) bool { return user != "admin" }
+	})
+	t.Cleanup(own.Close)
+	srv := httptest.NewServer(own)
+	t.Cleanup(srv.Close)
+	var asked int32
+	other := newHandler(t, testengine.New(t), func(c *Config) {
+		c.Elsewhere = func(pid int32) []string {
+			asked = pid
+			return []string{"127.0.0.1:1", strings.TrimPrefix(srv.URL, "http://")}
+		}
+	})
+
+	_, first := getPage(t, own, "POST", "/query/sql?getCursor=true&numRows=10", manyNumbers)
+	if first.NumRowsResultSet != 25 || first.NumRows != 10 || first.Offset != 0 || first.BrokerHost != "10.0.0.1" || first.BrokerPort != 8099 ||
+		first.ExpirationTimeMs <= first.SubmissionTimeMs || len(first.Exceptions) > 0 {
+		t.Fatalf("first page %+v", first)
+	}
+	for _, h := range []http.Handler{own, other} {
+		for skip, want := range map[int]string{0: "[[1],[2]]", 7: "[[8],[9]]", 24: "[[25]]"} {
+			status, p := getPage(t, h, "GET", fmt.Sprintf("/responseStore/%s/results?offset=%d&numRows=2", first.RequestID, skip), "")
+			if status != http.StatusOK || string(p.ResultTable.Rows) != want || p.Offset != int64(skip) || p.NumRowsResultSet != 25 {
+				t.Errorf("page at %d: status %d, %s of %d, want %s", skip, status, p.ResultTable.Rows, p.NumRowsResultSet, want)
+			}
+		}
+		if status, _ := getPage(t, h, "GET", "/responseStore/"+first.RequestID+"/results?offset=25", ""); status != http.StatusBadRequest {
+			t.Errorf("page behind the end: status %d", status)
+		}
+	}
+	if asked != session.PIDOf(first.RequestID) || asked == 0 {
+		t.Errorf("the session %d was asked for, of query %s", asked, first.RequestID)
+	}
+
+	user = "reader" // sees only its own results
+	if status, _ := getPage(t, own, "GET", "/responseStore/"+first.RequestID, ""); status != http.StatusNotFound {
+		t.Errorf("another user's answer: status %d", status)
+	}
+	user = "admin"
+	if _, raw := call(own, "GET", "/responseStore", nil); !strings.Contains(string(raw), first.RequestID) {
+		t.Errorf("list: %s", raw)
+	}
+	if status, _ := getPage(t, other, "DELETE", "/responseStore/"+first.RequestID, ""); status != http.StatusOK {
+		t.Errorf("delete: status %d", status)
+	}
+	if status, _ := getPage(t, other, "GET", "/responseStore/"+first.RequestID+"/results", ""); status != http.StatusNotFound {
+		t.Errorf("page of a deleted answer: status %d", status)
+	}
+}
+
+// TestCursorByOptions requests a cursor through query options, and uses the trailing-slash paths of
+// Pinot's Java client.
+func TestCursorByOptions(t *testing.T) {
+	h := newHandler(t, testengine.New(t), nil)
+	t.Cleanup(h.Close)
+	const query = "SELECT g FROM generate_series(1, 5) g ORDER BY g"
+	for _, body := range []string{
+		`{"sql":"` + query + `","queryOptions":"getCursor=true;cursorNumRows=2"}`,
+		`{"sql":"SET getCursor = true; ` + query + `; SET cursorNumRows = 2"}`,
+	} {
+		_, first := getPage(t, h, "POST", "/query/sql", body)
+		if len(first.Exceptions) > 0 || first.NumRowsResultSet != 5 || string(first.ResultTable.Rows) != "[[1],[2]]" {
+			t.Fatalf("%s: %+v", body, first)
+		}
+		for _, step := range []struct {
+			method string
+			status int
+		}{{"GET", http.StatusOK}, {"DELETE", http.StatusOK}, {"GET", http.StatusNotFound}} {
+			if status, _ := getPage(t, h, step.method, "/responseStore/"+first.RequestID+"/", ""); status != step.status {
+				t.Errorf("%s: status %d, want %d", step.method, status, step.status)
+			}
+		}
+	}
+	if _, p := getPage(t, h, "POST", "/query/sql", `{"sql":"SELECT 1","queryOptions":"getCursor=true;cursorNumRows=some"}`); len(p.Exceptions) != 1 {
+		t.Error("a page of some rows is accepted")
+	}
+}
+
+// TestStoredResultsAreBounded checks the per-user limit and invalid cursor requests.
+func TestStoredResultsAreBounded(t *testing.T) {
+	h := newHandler(t, testengine.New(t), nil)
+	t.Cleanup(h.Close)
+	for range maxStoredPerUser {
+		if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SELECT 1"}`); len(p.Exceptions) > 0 {
+			t.Fatal(p.Exceptions)
+		}
+	}
+	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 || p.Exceptions[0].ErrorCode != errorResourceLimit {
+		t.Errorf("one more answer: %+v", p.Exceptions)
+	}
+	for _, bad := range []string{"numRows=-1", "numRows=x", "numRows=99999999"} {
+		if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true&"+bad, `{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 {
+			t.Errorf("%s is accepted", bad)
+		}
+	}
+	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SHOW timezone"}`); len(p.Exceptions) != 1 {
+		t.Error("an answer to SHOW is kept")
+	}
+}

@@ -1,0 +1,144 @@
+package httpapi
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// linesType is a streaming format for clients that display rows incrementally. The first line
+// describes the columns:
+//
+//	{"requestId":"7-1","sqlTypes":["bigint"],"dataSchema":{"columnNames":["id"],"columnDataTypes":["LONG"]}}
+//
+// Each row follows as a JSON array. The last line is Pinot's response without resultTable. Its
+// "exceptions" holds any error after the first rows, and "warnings" the notices of all statements.
+// "writes" means that the request may have changed data, so the client must not retry it
+// automatically.
+//
+// The media type parameter rows=n limits the rows, and "moreRows" reports truncation. With
+// statement=hidden, errors do not quote the statement.
+const linesType = "application/vnd.alluvium.rows"
+
+// rowLines writes a linesType response.
+type rowLines struct {
+	out     *streamWriter
+	ctx     *fn.Context
+	buf     []byte
+	rows    int64
+	maxRows int64 // 0 means no limit
+}
+
+func (l *rowLines) begin(res *session.Result) error {
+	l.buf = appendString(append(l.buf, `{"requestId":`...), res.QueryID())
+	if cols := res.Columns(); cols != nil {
+		// Pinot's type names do not distinguish timestamps with and without a time zone.
+		sqlTypes := make([]string, len(cols))
+		for i, c := range cols {
+			sqlTypes[i] = c.Type.String()
+		}
+		l.buf = appendStrings(append(l.buf, `,"sqlTypes":`...), sqlTypes)
+		d := describe(cols)
+		l.buf = d.appendTo(append(l.buf, `,"dataSchema":`...))
+	}
+	l.buf = append(l.buf, "}\n"...)
+	return l.flush()
+}
+
+// add writes the rows of a batch. all is false if the row limit cut it short.
+func (l *rowLines) add(b *column.Batch) (all bool, err error) {
+	n := b.N
+	if l.maxRows > 0 {
+		n = int(min(int64(n), l.maxRows-l.rows))
+	}
+	for i := range n {
+		l.buf = append(appendRow(l.buf, l.ctx, b, i), '\n')
+	}
+	l.rows += int64(n)
+	return n == b.N, l.flush()
+}
+
+func (l *rowLines) flush() error {
+	_, err := l.out.Write(l.buf)
+	l.buf = l.buf[:0]
+	l.out.control.Flush() // if unsupported, rows are only delayed
+	return err
+}
+
+// sendLines streams a result as linesType. It returns an error only before the first row, or if the
+// client has disconnected.
+func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOptions, sql string, most int64, writes bool, commit func() error) error {
+	b, err := res.Next()
+	if err != nil {
+		return err
+	}
+	out.w.Header().Set("Content-Type", linesType)
+	l := &rowLines{out: out, ctx: res.FnContext(), maxRows: most}
+	if err := l.begin(res); err != nil {
+		return err
+	}
+	all := true
+	for b != nil && err == nil && all {
+		var gone error
+		if all, gone = l.add(b); gone != nil {
+			return gone
+		}
+		if all {
+			b, err = res.Next()
+		}
+	}
+	if err == nil && all {
+		err = res.Finish()
+	}
+	if err == nil {
+		err = commit()
+	}
+	resp := newResponse(res.QueryID())
+	resp.Writes = writes
+	resp.addStats(res.Stats())
+	for _, n := range res.Notices() {
+		// addStats has already reported the notices that are derived from the statistics.
+		if !slices.Contains(resp.Warnings, n.Message) && n.Code != sqlerr.PartialResult {
+			a.addNotice(n)
+		}
+	}
+	if err != nil {
+		f := failed(withCaret(err, sql))
+		resp.Exceptions = append(f.Exceptions, resp.Exceptions...)
+		if f.internalCause != "" {
+			h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", f.internalCause)
+		}
+	}
+	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)
+	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, a.clientID, append(a.warnings, resp.Warnings...)
+	resp.TimeUsedMs = out.elapsed().Milliseconds()
+	l.buf = append(resp.appendTo(append(l.buf, '{')), '\n')
+	return l.flush()
+}
+
+// addNotice reports a statement's notice to the client as a warning.
+func (a *requestOptions) addNotice(n session.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
+
+// rowLimit parses the media type's rows parameter.
+func rowLimit(params map[string]string) int64 {
+	n, err := strconv.ParseInt(params["rows"], 10, 64)
+	if err != nil || n < 0 {
+		return 0
+	}
+	return n
+}
+
+// errorPosition returns an error's 1-based character position in sql, or 0.
+func errorPosition(err error, sql string) int {
+	var e *sqlerr.Error
+	if !errors.As(err, &e) || e.Position <= 0 || e.Position > len(sql)+1 || sql == "" {
+		return 0
+	}
+	return utf8.RuneCountInString(sql[:e.Position-1]) + 1
+}

@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestObserver(t *testing.T) {
+	asked, leading := 0, int64(2000)
+	var answer error
+	o := observer{instances: func() iter.Seq[string] { return slices.Values([]string{"a", "b", "c", "d"}) }, status: func(context.Context) (*pb.StatusResponse, error) {
+		asked++
+		return &pb.StatusResponse{LeaseMillis: 3000, LeadingMillis: leading, HeartbeatAgeMillis: []int64{10, 4000, 10}, Heartbeats: []*pb.HeartbeatRequest{
+			{InstanceId: "a", Segments: []*pb.SegmentReport{{Name: "s", State: "ONLINE"}}}, {InstanceId: "b"}, {InstanceId: "c", Draining: true},
+		}}, answer
+	}}
+	got := o.get(t.Context())
+	if a, b, c := got["a"], got["b"], got["c"]; a.State != "ALIVE" || a.Segments["s"].State != "ONLINE" ||
+		b.State != "SILENT" || c.State != "DRAINING" || !b.Seen.Before(a.Seen) {
+		t.Errorf("%+v", got)
+	}
+	if got["d"].State != "UNKNOWN" {
+		t.Errorf("a leader that is new knows of d: %+v", got["d"])
+	}
+	if o.get(t.Context()); asked != 1 {
+		t.Errorf("the controllers were asked %d times for one page", asked)
+	}
+	o.at, leading = o.at.Add(-observationTTL), 4000
+	if got := o.get(t.Context()); got["d"].State != "SILENT" {
+		t.Errorf("nothing was heard of d: %+v", got["d"])
+	}
+	o.at, answer = o.at.Add(-observationTTL), errors.New("no leader")
+	if got := o.get(t.Context()); got != nil {
+		t.Errorf("without an answer something is known: %+v", got)
+	}
+}

@@ -1,0 +1,132 @@
+package peers
+
+import (
+	"math/bits"
+	"sync"
+	"time"
+)
+
+const (
+	// historySteps is the number of buckets per power of two.
+	historySteps = 4
+	// historyFrom is the upper bound of the first bucket.
+	historyFrom    = 32 * time.Microsecond
+	historyBuckets = 26 * historySteps // up to half an hour
+	// historyDecayAt is the sample count at which all buckets are halved.
+	historyDecayAt = 1024
+	// historyRefresh is the number of new samples after which percentiles are recomputed.
+	historyRefresh = 16
+)
+
+// history is an exponentially decaying latency histogram. It is safe for concurrent use.
+type history struct {
+	mu      sync.Mutex
+	n       uint32
+	buckets [historyBuckets]uint32
+	fresh   int // samples added since cached was computed
+	cached  percentiles
+}
+
+type percentiles struct {
+	n             uint32 // sample count
+	p25, p50, p99 time.Duration
+}
+
+// bucketOf returns the log-linear bucket of d.
+func bucketOf(d time.Duration) int {
+	x := uint64(max(d, 0) / (historyFrom / historySteps))
+	if x < historySteps {
+		return 0
+	}
+	octave := bits.Len64(x) - 3 // 4..7 is the first
+	step := int(x>>octave) - historySteps
+	return min(octave*historySteps+step+1, historyBuckets-1)
+}
+
+// bucketEnd returns the upper bound of a bucket.
+func bucketEnd(i int) time.Duration {
+	if i == 0 {
+		return historyFrom
+	}
+	octave, step := (i-1)/historySteps, (i-1)%historySteps
+	return (historyFrom / historySteps) * time.Duration((historySteps+step+1)<<octave)
+}
+
+func (h *history) add(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.buckets[bucketOf(d)]++
+	h.n++
+	h.fresh++
+	if h.n >= historyDecayAt {
+		h.n = 0
+		for i := range h.buckets {
+			h.buckets[i] /= 2
+			h.n += h.buckets[i]
+		}
+	}
+}
+
+func (h *history) percentiles() percentiles {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.fresh >= historyRefresh || h.fresh > 0 && h.n <= 4*historyRefresh {
+		h.fresh = 0
+		h.cached = percentiles{h.n, h.quantile(h.n / 4), h.quantile(h.n / 2), h.quantile(h.n - 1 - h.n/100)}
+	}
+	return h.cached
+}
+
+// quantile returns an upper bound for the sample with zero-based rank before.
+func (h *history) quantile(before uint32) time.Duration {
+	for i, n := range h.buckets {
+		if n > before {
+			return bucketEnd(i)
+		}
+		before -= n
+	}
+	return 0
+}
+
+// Kind groups requests with comparable latency: those on the same table with a similar row count.
+type Kind struct {
+	Table uint32
+	// Size is about the base-4 logarithm of the sealed row count. Aggregate distinguishes
+	// aggregations from row scans.
+	Size      uint8
+	Aggregate bool
+}
+
+// KindOf classifies a request.
+func KindOf(table uint32, rows int64, aggregate bool) Kind {
+	return Kind{table, uint8(bits.Len64(uint64(rows)) / 2), aggregate}
+}
+
+// maxKinds bounds memory. When it is reached, all histories are discarded.
+const maxKinds = 20_000
+
+// kinds keeps the history of each kind.
+type kinds struct {
+	mu sync.RWMutex
+	m  map[Kind]*history
+}
+
+func (k *kinds) of(kind Kind) *history {
+	k.mu.RLock()
+	h := k.m[kind]
+	k.mu.RUnlock()
+	if h != nil {
+		return h
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if h = k.m[kind]; h != nil {
+		return h
+	}
+	if k.m == nil || len(k.m) >= maxKinds {
+		k.m = map[Kind]*history{}
+	}
+	h = &history{}
+	k.m[kind] = h
+	return h
+}

@@ -1,0 +1,34 @@
+package pgwire
+
+import (
+	"errors"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestClientThatDoesNotRead checks that the write timeout restarts with each write.
+func TestClientThatDoesNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := net.Pipe()
+		defer client.Close()
+		w := &deadlineWriter{conn: server, limit: time.Minute}
+		go func() {
+			time.Sleep(59 * time.Second)
+			client.Read(make([]byte, 1))
+			time.Sleep(59 * time.Second)
+			client.Read(make([]byte, 1))
+		}()
+		for range 2 {
+			if _, err := w.Write([]byte("x")); err != nil {
+				t.Fatalf("a slow client: %v", err)
+			}
+		}
+		start := time.Now()
+		if _, err := w.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != time.Minute {
+			t.Errorf("a client that does not read: %v after %v", err, time.Since(start))
+		}
+	})
+}

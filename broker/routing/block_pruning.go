@@ -1,0 +1,136 @@
+package routing
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// blockSegments is the maximum number of segments per block. In a time-ordered table, most blocks
+// are pruned as a whole.
+const blockSegments = 32
+
+// block is a run of segments with merged statistics, the first level of pruning.
+type block struct {
+	segs []listedSegment
+	rows int64
+	// ranges merges the statistics on first use.
+	ranges plan.RangeFunc
+}
+
+// blockColumn is a column's merged range in a block.
+type blockColumn struct {
+	id    uint32
+	known plan.Range
+}
+
+// newBlocks groups sealed segments into blocks that do not span partitions. It reuses the unchanged
+// blocks of old.
+func newBlocks(segs []listedSegment, old *listing) (out []*block) {
+	known := map[*segment.Stats]*block{} // keyed by the first segment's statistics
+	if old != nil {
+		for _, b := range old.blocks {
+			known[b.segs[0].stats] = b
+		}
+	}
+	for from := 0; from < len(segs); {
+		to := from + 1
+		for to < len(segs) && to-from < blockSegments && segs[to].seg.Partition == segs[from].seg.Partition {
+			to++
+		}
+		out = append(out, newBlock(segs[from:to], known[segs[from].stats]))
+		from = to
+	}
+	return out
+}
+
+// newBlock returns a block for segs. It reuses the statistics of was, which may be nil, if that has
+// the same segments.
+func newBlock(segs []listedSegment, was *block) *block {
+	if was != nil && slices.EqualFunc(segs, was.segs, func(a, b listedSegment) bool { return a.stats == b.stats }) {
+		return &block{segs, was.rows, was.ranges}
+	}
+	columns := sync.OnceValue(func() []blockColumn { return mergeRanges(segs) })
+	rows := int64(0)
+	for i := range segs {
+		rows += int64(segs[i].seg.Rows)
+	}
+	return &block{segs, rows, func(c *plan.LeafCol) plan.Range {
+		if c.ID == 0 {
+			return plan.Unbounded
+		}
+		known := columns()
+		i, ok := slices.BinarySearchFunc(known, c.ID, func(x blockColumn, id uint32) int { return cmp.Compare(x.id, id) })
+		if !ok {
+			return plan.Range{HasNulls: true, AllNull: true}
+		}
+		return known[i].known
+	}}
+}
+
+// mergeRanges merges the segments' ranges for each column, sorted by column ID.
+func mergeRanges(segs []listedSegment) []blockColumn {
+	var ids []uint32
+	for i := range segs {
+		for k := range segs[i].stats.Columns {
+			ids = append(ids, segs[i].stats.Columns[k].ID)
+		}
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	out := make([]blockColumn, len(ids))
+	for n, id := range ids {
+		col := plan.LeafCol{ID: id}
+		r := segs[0].ranges(&col)
+		for i := 1; i < len(segs); i++ {
+			r = union(r, segs[i].ranges(&col))
+		}
+		if r.Holds = nil; r.HasRange {
+			r.Holds = partitionFilter(segs, id)
+		}
+		out[n] = blockColumn{id, r}
+	}
+	return out
+}
+
+// partitionFilter returns a test of whether a value maps to a partition that occurs in segs, or nil
+// if unknown.
+func partitionFilter(segs []listedSegment, id uint32) func(column.Value) bool {
+	list := make([]*segment.Partitions, len(segs))
+	for i := range segs {
+		if c := segs[i].stats.Column(id); c != nil {
+			list[i] = c.Partitions
+		}
+	}
+	if all := segment.UnitePartitions(list); all != nil {
+		return all.Holds
+	}
+	return nil
+}
+
+// union returns a range that covers a and b.
+func union(a, b plan.Range) plan.Range {
+	nulls := a.HasNulls || b.HasNulls
+	switch {
+	case a.AllNull:
+		a, b = b, a
+		fallthrough
+	case b.AllNull:
+		a.HasNulls = true
+		return a
+	case !a.HasRange || !b.HasRange || a.Type != b.Type:
+		return plan.Range{HasNulls: nulls}
+	}
+	if segment.Compare(b.Min, a.Min) < 0 {
+		a.Min = b.Min
+	}
+	if segment.Compare(b.Max, a.Max) > 0 {
+		a.Max = b.Max
+	}
+	a.HasNulls = nulls
+	return a
+}

@@ -1,0 +1,101 @@
+package routing
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// If rows can supersede rows in other segments, as in upsert tables, only a server with all
+// segments of a partition can determine visibility. Such a colocated partition is read on one
+// complete replica or not at all.
+
+// isColocated reports whether each partition of t must be read on a single server.
+func isColocated(t *clusterview.Table) bool {
+	return t != nil && t.Def != nil && t.Def.Config != nil && t.Def.Config.Together()
+}
+
+// partitionKey returns the rendezvous key of a colocated partition.
+func partitionKey(seg *pb.Segment) uint32 { return (seg.TableId*16777619 ^ seg.Partition) * 16777619 }
+
+// completeReplicas returns the registered servers that serve all of segs, by descending rank and
+// then rendezvous score.
+func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []string {
+	if len(segs) == 0 {
+		return nil
+	}
+	all, key := slices.Clone(api.Serving(segs[0])), partitionKey(segs[0])
+	all = slices.DeleteFunc(all, func(id string) bool {
+		return h.Of(st.Instances[id]) == Absent || slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(api.Serving(seg), id) })
+	})
+	slices.SortFunc(all, func(a, b string) int {
+		return cmp.Or(cmp.Compare(h.Of(st.Instances[b]), h.Of(st.Instances[a])), cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))
+	})
+	return all
+}
+
+// requireCompleteReplicas restricts each partition to its highest-ranked complete replicas.
+func (c *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Health) {
+	of := map[uint32][]*pb.Segment{}
+	for i := range c.listing.segs {
+		seg := c.listing.segs[i].seg
+		of[seg.Partition] = append(of[seg.Partition], seg)
+	}
+	may := map[uint32][]int32{}
+	c.maxReplicas = 0
+	for partition, segs := range of {
+		all := completeReplicas(st, segs, h)
+		for _, id := range all {
+			if i, ok := slices.BinarySearch(c.servers, id); ok && h.Of(st.Instances[id]) == h.Of(st.Instances[all[0]]) {
+				may[partition] = append(may[partition], int32(i))
+			}
+		}
+		c.maxReplicas = min(max(c.maxReplicas, len(may[partition])), maxRoutingTables)
+	}
+	for i := range c.eligible {
+		c.eligible[i] = may[c.listing.segs[i].seg.Partition]
+	}
+	c.busy = c.inUse()
+}
+
+// byPartition is like balanced, but assigns whole partitions.
+func (c *replicaSelector) byPartition(n int) []int32 {
+	rows, total := map[uint32]int64{}, int64(0)
+	for i := range c.listing.segs {
+		seg := c.listing.segs[i].seg
+		rows[seg.Partition] += int64(seg.Rows) + 1
+		total += int64(seg.Rows) + 1
+	}
+	at, load, of := make([]int32, len(c.eligible)), make([]int64, len(c.servers)), map[uint32]int32{}
+	for i, may := range c.eligible {
+		partition := c.listing.segs[i].seg.Partition
+		server, chosen := of[partition]
+		switch {
+		case len(may) == 0:
+			server = -1
+		case !chosen:
+			server = take(may, n, load, rows[partition], share(total, max(c.busy, 1)))
+		}
+		of[partition], at[i] = server, server
+	}
+	return at
+}
+
+// pickCompleteReplica returns the best complete replica of a partition, or "". It uses one in avoid
+// only as a last resort.
+func pickCompleteReplica(st *clusterview.State, t *clusterview.Table, partition uint32, h *Health, avoid []string) string {
+	var segs []*pb.Segment
+	for seg := range t.From(partition, 0) {
+		if api.Visible(seg) && (seg.Rows > 0 || seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED) {
+			segs = append(segs, seg)
+		}
+	}
+	all := completeReplicas(st, segs, h)
+	if len(all) == 0 {
+		return ""
+	}
+	return all[max(slices.IndexFunc(all, func(id string) bool { return !slices.Contains(avoid, id) }), 0)]
+}

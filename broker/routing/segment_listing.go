@@ -1,0 +1,182 @@
+package routing
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// listing holds the visible segments of one immutable version of a table. Segments with statistics
+// come first, sorted by partition and time, then those without, and consuming segments last.
+type listing struct {
+	table *clusterview.Table
+	segs  []listedSegment
+	// blocks covers the segments that have statistics.
+	blocks []*block
+	empty  int   // committed segments without rows, which are never routed
+	rows   int64 // total over segs
+	// columns caches planner statistics.
+	columns columnStatistics
+}
+
+// listedSegment is a segment with its statistics. stats is nil, and the segment is never pruned, if
+// it is not yet committed or its statistics are unreadable.
+type listedSegment struct {
+	seg    *pb.Segment
+	stats  *segment.Stats
+	ranges plan.RangeFunc // derived from stats
+}
+
+// class is the primary sort key of a listing.
+func (s *listedSegment) class() int {
+	switch {
+	case s.stats != nil:
+		return 0
+	case s.seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
+		return 1
+	}
+	return 2
+}
+
+func compareListed(a, b *listedSegment) int {
+	if c := cmp.Compare(a.class(), b.class()); c != 0 {
+		return c
+	}
+	if a.stats != nil {
+		if c := cmp.Or(cmp.Compare(a.seg.Partition, b.seg.Partition), cmp.Compare(a.stats.MinTime, b.stats.MinTime)); c != 0 {
+			return c
+		}
+	}
+	return strings.Compare(a.seg.Name, b.seg.Name)
+}
+
+// listings caches the latest listing of each table.
+type listings struct {
+	mu sync.RWMutex
+	m  map[uint32]*listing
+}
+
+// of returns the listing of a table of a state.
+func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *listing {
+	t := st.Tables[id]
+	l.mu.RLock()
+	old := l.m[id]
+	l.mu.RUnlock()
+	if old != nil && (old.table == t || old.table.Alike(t)) {
+		return old
+	}
+	x := newListing(t, stats, old)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.m == nil {
+		l.m = map[uint32]*listing{}
+	}
+	for other := range l.m {
+		if st.Tables[other] == nil {
+			delete(l.m, other)
+		}
+	}
+	l.m[id] = x
+	return x
+}
+
+// newListing builds a table's listing, reusing the unchanged blocks of old.
+func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing {
+	x := &listing{table: t, segs: make([]listedSegment, 0, t.NumSegments())}
+	for _, seg := range t.Segments {
+		if !api.Visible(seg) {
+			continue
+		}
+		e := listedSegment{seg: seg}
+		if seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+			if seg.Rows == 0 {
+				x.empty++
+				continue
+			}
+			e.stats, e.ranges = stats.get(seg)
+		}
+		x.segs = append(x.segs, e)
+		x.rows += int64(seg.Rows)
+	}
+	slices.SortFunc(x.segs, func(a, b listedSegment) int { return compareListed(&a, &b) })
+	sealed := len(x.segs)
+	for sealed > 0 && x.segs[sealed-1].stats == nil {
+		sealed--
+	}
+	x.blocks = newBlocks(x.segs[:sealed], old)
+	return x
+}
+
+// matches calls f with the index of each segment that may match the leaf's filter. It returns the
+// number of pruned segments and their rows.
+func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int64) {
+	from := 0
+	for _, b := range x.blocks {
+		if plan.CanMatch(leaf, b.ranges) {
+			for i := range b.segs {
+				if plan.CanMatch(leaf, b.segs[i].ranges) {
+					f(from + i)
+				} else {
+					pruned++
+					rows += int64(b.segs[i].seg.Rows)
+				}
+			}
+		} else {
+			pruned += len(b.segs)
+			rows += b.rows
+		}
+		from += len(b.segs)
+	}
+	for i := from; i < len(x.segs); i++ {
+		f(i)
+	}
+	return pruned, rows
+}
+
+// maxCachedStats is the size at which the cache is cleared.
+const maxCachedStats = 1_000_000
+
+// statsCache keeps decoded statistics by segment name and checksum.
+type statsCache struct {
+	mu sync.RWMutex
+	m  map[statsKey]knownStats
+}
+
+type statsKey struct {
+	name string
+	crc  uint32
+}
+
+type knownStats struct {
+	stats  *segment.Stats
+	ranges plan.RangeFunc
+}
+
+// get returns the statistics of a segment, nil when they cannot be read (then
+// it is not pruned).
+func (c *statsCache) get(seg *pb.Segment) (*segment.Stats, plan.RangeFunc) {
+	key := statsKey{seg.Name, seg.Crc}
+	c.mu.RLock()
+	k, ok := c.m[key]
+	c.mu.RUnlock()
+	if ok {
+		return k.stats, k.ranges
+	}
+	if s, err := segment.DecodeStats(seg.ColumnStats); err == nil {
+		k = knownStats{s, plan.StatsRanges(s)}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.m == nil || len(c.m) >= maxCachedStats {
+		c.m = map[statsKey]knownStats{}
+	}
+	c.m[key] = k
+	return k.stats, k.ranges
+}

@@ -1,0 +1,77 @@
+package scatter
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// minExchangeBuildRows is the scan size from which servers send a build side directly to each
+// other, because the broker would be a bottleneck.
+const minExchangeBuildRows = 50_000
+
+// MakesTables implements rel.Leaves. An in-process server shares the broker's hash tables.
+func (r *runner) MakesTables() bool {
+	_, local := r.s.servers.(Local)
+	return !local
+}
+
+// SendsSides implements rel.Leaves.
+func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
+	if !r.MakesTables() || r.opt.NoExchange || r.opt.AllowPartial || r.Rows(build) < minExchangeBuildRows {
+		return false
+	}
+	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
+	for _, id := range tables {
+		if own := r.opt.Writes.Of(id); own.Truncated || len(own.Blocks)+len(own.Dead) > 0 {
+			return false
+		}
+	}
+	return plan.ServersSendSides(r.FragmentVersion(tables))
+}
+
+// NoteSides implements rel.Leaves.
+func (r *runner) NoteSides(done func(n plan.Node, s rel.Stats)) { r.done = done }
+
+// runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
+// while finalizing groups, the whole leaf is retried with partial aggregation.
+func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	given := false
+	err := r.joined(ctx, leaf, want, func(b *column.Batch, finished bool) error {
+		given = true
+		return emit(b, finished)
+	})
+	if given || want == nil || len(leaf.GroupBy) == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		return err
+	}
+	return r.joined(ctx, leaf, nil, emit)
+}
+
+func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	return r.runExchange(ctx, withBuildSides(nil, leaf), func(run *gatherRun) error {
+		run.done, run.emit = r.done, emit
+		if err := run.leaf(ctx, leaf, want, nil); err != nil || len(run.servers) > 0 {
+			return err
+		}
+		return (&leafRun{leaf: leaf, emit: emit}).empty()
+	})
+}
+
+func exchangesBuildSides(l *plan.Leaf) bool {
+	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
+}
+
+// withBuildSides appends l and, recursively, the leaves that produce its build sides.
+func withBuildSides(list []*plan.Leaf, l *plan.Leaf) []*plan.Leaf {
+	list = append(list, l)
+	for i := range l.Joins {
+		if l.Joins[i].From != nil {
+			list = withBuildSides(list, l.Joins[i].From)
+		}
+	}
+	return list
+}

@@ -1,0 +1,34 @@
+package scatter
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+)
+
+// A failed catch-up fails the statement under every execution strategy. The transaction's next
+// statement retries the catch-up.
+func TestFailedCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, all := twoReplicas(t)
+		g.exchangers()
+		behind := errors.New("nobody answers")
+		o := session.LeafOptions{Reading: &snapshot.Reading{}, CatchUp: func() error { return behind }}
+		if _, _, err := g.run(t.Context(), o); !errors.Is(err, behind) {
+			t.Errorf("a leaf: %v", err)
+		}
+		if _, err := g.join(t.Context(), o); !errors.Is(err, behind) {
+			t.Errorf("a leaf with a build side: %v", err)
+		}
+		if _, _, err := g.gather(t.Context(), o); !errors.Is(err, behind) {
+			t.Errorf("an exchange: %v", err)
+		}
+		behind = nil
+		if got, _, err := g.gather(t.Context(), o); err != nil || got != all {
+			t.Errorf("the next statement: %q, %v", got, err)
+		}
+	})
+}

@@ -1,0 +1,363 @@
+package scatter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/peers"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// gatherRun is one attempt at a plan in which servers exchange rows: a Gather, or a leaf whose
+// build sides come from other servers. Each stage runs on every server that scans for the attempt.
+//
+// Receivers start before their senders, so a sender that cannot find its receiver knows that the
+// receiver has finished.
+type gatherRun struct {
+	r    *runner
+	st   *clusterview.State
+	id   string
+	emit func(b *column.Batch, finished bool) error
+	// done, if not nil, receives each operator's statistics over all servers.
+	done func(n plan.Node, s rel.Stats)
+
+	stages  []*stage // stages[0] produces the result; without stages, the first leaf does
+	scans   []*scan
+	servers []string
+
+	ctx    *fn.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu          sync.Mutex // guards the fields below and the statistics of stages and scans
+	err         error      // first failure
+	exchangeErr error      // reported only if no root cause arrives
+	complete    bool       // the result is complete
+	scanning    []string   // instances with a running scan
+
+	out       sync.Mutex // guards the fields below, serialises emit
+	buffered  []bufferedBatch
+	bytes     int64
+	streaming bool // output has started, so no retry is possible
+}
+
+// stage is the part of a plan between exchanges.
+type stage struct {
+	root    plan.Node
+	to      *stage             // nil: the broker
+	by      *plan.Redistribute // how rows are distributed to the parent stage
+	senders []int              // sender count per port; fragment fills in ports that a stage feeds
+	at      []plan.Receiver
+	split   *plan.Split      // see plan.Send
+	stats   []stats.Operator // merged over all servers
+}
+
+// run executes the prepared stages and scans.
+func (x *gatherRun) run(ctx *fn.Context) error {
+	if len(x.servers) == 0 {
+		return nil // no segments to read
+	}
+	slices.Sort(x.servers)
+	for i, s := range x.stages {
+		for k, instance := range x.servers {
+			s.at = append(s.at, plan.Receiver{Instance: instance, Stage: fmt.Sprintf("%s.%d.%d", x.id, i, k)})
+		}
+	}
+	for _, s := range x.stages {
+		s.split = x.split(s)
+	}
+	x.ctx, x.cancel = withCancel(ctx)
+	defer x.cancel()
+	x.begin()
+	x.wg.Wait()
+	switch { // all goroutines have exited
+	case x.err != nil:
+		return x.err
+	case x.exchangeErr != nil:
+		return x.exchangeErr
+	}
+	return x.release()
+}
+
+// stage finds the stages below a Gather or Redistribute, and the segments of their leaves.
+func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
+	s := &stage{root: root, to: to, by: by}
+	x.stages = append(x.stages, s)
+	for _, p := range plan.Ports(root) {
+		s.senders = append(s.senders, 0)
+		var err error
+		if leaf, ok := p.Input.(*plan.Leaf); ok {
+			err = x.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
+		} else {
+			err = x.stage(ctx, g, p.Input, s, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// launch is a fragment to start. run calls began once the fragment can receive rows.
+type launch struct {
+	depth  int
+	result bool // the fragment sends rows to the broker
+	run    func(began func())
+}
+
+// begin starts the fragments level by level, receivers first. A sender without input finishes
+// immediately, so its receiver must already exist.
+func (x *gatherRun) begin() {
+	list := x.launches()
+	slices.SortStableFunc(list, func(a, b launch) int { return cmp.Compare(a.depth, b.depth) })
+	var ready, top, work sync.WaitGroup
+	safego.Daemon(&x.wg, x.watch)
+	for i, l := range list {
+		if i > 0 && l.depth > list[i-1].depth {
+			ready.Wait()
+		}
+		ready.Add(1)
+		work.Add(1)
+		if l.result {
+			top.Add(1)
+		}
+		began := sync.OnceFunc(ready.Done)
+		safego.Go(&x.wg, func() error { l.run(began); return nil }, func(err error) {
+			if err != nil {
+				x.fail(err, false)
+			}
+			began()
+			if l.result {
+				top.Done()
+			}
+			work.Done()
+		})
+	}
+	safego.Daemon(&x.wg, func() {
+		top.Wait()
+		x.finish(&work)
+	})
+}
+
+// launches lists the fragments of all stages and leaves.
+func (x *gatherRun) launches() (list []launch) {
+	for i, s := range x.stages {
+		f := x.fragment(s)
+		for _, at := range s.at {
+			list = append(list, launch{s.depth(), i == 0, func(began func()) {
+				own := *f
+				own.Stage = &plan.Stage{ID: at.Stage, Root: s.root, Senders: f.Stage.Senders}
+				x.compute(s, at.Instance, &own, began)
+			}})
+		}
+	}
+	for _, s := range x.scans {
+		depth := s.depth()
+		if len(s.inputs) == 0 {
+			depth = math.MaxInt // receives nothing, so it starts last
+		}
+		for i := range s.parts {
+			list = append(list, launch{depth, s.to == nil, func(began func()) { x.read(s, i, began) }})
+		}
+	}
+	return list
+}
+
+// depth returns the number of exchanges between the stage and the root stage.
+func (s *stage) depth() int {
+	if s.to == nil {
+		return 0
+	}
+	return s.to.depth() + 1
+}
+
+// statsGracePeriod is how long the remaining fragments may take to report statistics after the
+// result is complete.
+const statsGracePeriod = 100 * time.Millisecond
+
+// finish waits for the remaining fragments, and cancels them after statsGracePeriod.
+func (x *gatherRun) finish(work *sync.WaitGroup) {
+	x.mu.Lock()
+	x.complete = x.err == nil && x.exchangeErr == nil
+	x.mu.Unlock()
+	timer := time.AfterFunc(statsGracePeriod, x.cancel)
+	defer timer.Stop()
+	work.Wait()
+	x.cancel()
+}
+
+// compute runs a stage on a server. The server signals readiness with an empty first batch.
+func (x *gatherRun) compute(s *stage, instance string, f *plan.Fragment, ready func()) {
+	st, err := x.execute(instance, f, func(b *column.Batch) error {
+		if len(b.Cols) == 0 {
+			ready()
+			return nil
+		}
+		return x.put(b, false)
+	})
+	if err == nil {
+		x.mergeOperatorStats(s, st.Operators)
+	}
+}
+
+// fragment returns the template that all servers of a stage share.
+func (x *gatherRun) fragment(s *stage) *plan.Fragment {
+	f := x.r.baseFragment(x.ctx, x.st)
+	senders := slices.Clone(s.senders)
+	for i, p := range plan.Ports(s.root) {
+		if _, ok := p.Input.(*plan.Leaf); !ok {
+			senders[i] = len(x.servers)
+		}
+	}
+	f.Stage = &plan.Stage{Senders: senders}
+	if s.to != nil {
+		f.Send = s.to.send(s.by)
+	}
+	return f
+}
+
+// send says how rows are sent to a port of the stage.
+func (s *stage) send(by *plan.Redistribute) *plan.Send {
+	return &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
+}
+
+// execute runs a fragment on a server. Its error ends the attempt.
+func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
+	peer := x.r.s.fleet.Peer(instance)
+	peer.Begin()
+	srv, err := x.r.s.servers.Server(x.st, instance)
+	if err == nil {
+		st, err = x.r.execute(x.ctx, srv, f, emit)
+	}
+	exchangeErr := isExchangeError(err)
+	if err != nil && x.ctx.Err() == nil && !exchangeErr {
+		err = wrapServerError(x.ctx, instance, err)
+	}
+	if err != nil && x.ctx.Err() == nil && !exchangeErr && (isOutage(err) || isReplicaSpecific(err)) {
+		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
+	} else {
+		peer.Left()
+	}
+	if err != nil {
+		x.fail(err, exchangeErr)
+	}
+	return st, err
+}
+
+// rootCauseWait is how long an exchange error waits for the other server's own error.
+const rootCauseWait = time.Second
+
+// fail ends the attempt. The first error wins, except that an exchange error counts only if no
+// other follows within rootCauseWait.
+func (x *gatherRun) fail(err error, exchangeErr bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	ended := x.ctx.Err() != nil
+	switch {
+	case x.err != nil || x.complete || ended && x.exchangeErr != nil:
+	case !exchangeErr || ended:
+		x.err = err
+		x.cancel()
+	case x.exchangeErr == nil:
+		x.exchangeErr = err
+		time.AfterFunc(rootCauseWait, x.cancel)
+	}
+}
+
+// How long a server may miss pings before the attempt fails. A sole replica gets longer, because it
+// may only be overloaded.
+const (
+	replicaSilenceTimeout     = time.Second
+	soleReplicaSilenceTimeout = 10 * time.Second
+)
+
+// watch fails the attempt if one of its servers stops responding to pings.
+func (x *gatherRun) watch() {
+	silent := map[string]time.Time{}
+	for {
+		select {
+		case <-x.ctx.Done():
+			return
+		case <-time.After(2 * peers.PingAfter):
+		}
+		for _, instance := range x.servers {
+			if x.r.s.fleet.Peer(instance).Alive(x.ctx) {
+				delete(silent, instance)
+				continue
+			}
+			since, known := silent[instance]
+			if !known {
+				silent[instance] = time.Now()
+			} else if time.Since(since) >= x.silenceTimeout(instance) {
+				x.fail(sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
+				return
+			}
+		}
+	}
+}
+
+func (x *gatherRun) silenceTimeout(instance string) time.Duration {
+	for _, s := range x.scans {
+		if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Instance == instance && !p.Spare }) {
+			return soleReplicaSilenceTimeout
+		}
+	}
+	return replicaSilenceTimeout
+}
+
+// put buffers a result batch so that the attempt can be retried. Above bufferLimit it switches to
+// streaming.
+func (x *gatherRun) put(b *column.Batch, finished bool) error {
+	x.out.Lock()
+	defer x.out.Unlock()
+	if x.streaming {
+		return x.emit(b, finished)
+	}
+	x.buffered = append(x.buffered, bufferedBatch{b, finished})
+	for _, v := range b.Cols {
+		x.bytes += v.MemoryBytes()
+	}
+	if x.bytes <= x.bufferLimit() {
+		return nil
+	}
+	return x.release()
+}
+
+// bufferLimit returns how many bytes of the result may be buffered.
+func (x *gatherRun) bufferLimit() int64 {
+	if len(x.stages) == 0 {
+		return x.scans[0].run.bufferLimit()
+	}
+	return maxBufferedRowBytes
+}
+
+// release emits the buffered batches. The caller holds x.out, unless all goroutines have exited.
+func (x *gatherRun) release() error {
+	held := x.buffered
+	x.streaming, x.buffered = true, nil
+	for _, p := range held {
+		if err := x.emit(p.batch, p.finished); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *gatherRun) emitted() bool {
+	x.out.Lock()
+	defer x.out.Unlock()
+	return x.streaming
+}

@@ -1,0 +1,219 @@
+package scatter
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// scan is a leaf, or a part of one, that servers read for a gatherRun.
+type scan struct {
+	of    *plan.Leaf
+	run   *leafRun
+	parts []routing.Assignment
+	want  *plan.Wanted // as for leafRun.parts
+	to    *target      // nil: the broker
+	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
+	// IDs.
+	inputs []plan.Input
+	id     string
+	rows   int64
+}
+
+// target is the destination of a leaf's rows: a port of a stage, or a build-side port of another
+// leaf's scans.
+type target struct {
+	stage *stage
+	by    *plan.Redistribute
+
+	scans []*scan
+	port  int
+	once  sync.Once
+	sides *plan.Send // cached result of send for scans
+}
+
+// leaf routes a leaf and the leaves of its build sides.
+func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.Wanted, to *target) error {
+	halves, err := x.r.splitHybrid(of)
+	if err != nil {
+		return err
+	}
+	var scans, reading []*scan
+	for _, half := range halves {
+		if len(halves) > 1 {
+			want = nil
+		}
+		some, err := x.scan(ctx, half, want)
+		if err != nil {
+			return err
+		}
+		scans = append(scans, some...)
+	}
+	for _, s := range scans {
+		s.of, s.to, s.id = of, to, fmt.Sprintf("%s.s%d", x.id, len(x.scans))
+		x.scans = append(x.scans, s)
+		if len(s.parts) == 0 {
+			continue
+		}
+		reading = append(reading, s)
+		to.expect(len(s.parts))
+		for _, p := range s.parts {
+			x.servers = merge(x.servers, []string{p.Instance})
+		}
+	}
+	if len(reading) == 0 {
+		return nil // no scan needs the build sides
+	}
+	port := 0
+	for i := range of.Joins {
+		from := of.Joins[i].From
+		if from == nil {
+			continue
+		}
+		in := plan.Input{Join: i}
+		for _, c := range from.Out {
+			in.Types = append(in.Types, c.Type)
+		}
+		for _, s := range reading {
+			s.inputs = append(s.inputs, in)
+		}
+		if err := x.leaf(ctx, from, nil, &target{scans: reading, port: port}); err != nil {
+			return err
+		}
+		port++
+	}
+	return nil
+}
+
+// scan routes a leaf on one table. Partition-wise aggregation adds a second scan for the shared
+// groups.
+func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted) ([]*scan, error) {
+	run := &leafRun{r: x.r, leaf: leaf, want: want}
+	route, err := run.route(ctx, x.st)
+	if err != nil {
+		return nil, err
+	}
+	if len(route.Unserved) > 0 {
+		return nil, unserved(route.Unserved)
+	}
+	run.tally.pruned, run.tally.stats.TotalDocs = route.Pruned, route.PrunedDocs
+	s := &scan{run: run, parts: route.Parts}
+	if want == nil || len(route.Parts) < 2 {
+		s.want = want
+		return []*scan{s}, nil
+	}
+	a := run.groupPartitioning(route)
+	if a == nil {
+		return []*scan{s}, nil
+	}
+	s.want = want
+	rest, parts, err := run.splitShared(a)
+	if err != nil || len(parts) == 0 {
+		return []*scan{s}, err
+	}
+	return []*scan{s, {run: rest, parts: parts}}, nil
+}
+
+// depth returns the number of exchanges between the scan and the root.
+func (s *scan) depth() int {
+	switch {
+	case s.to == nil:
+		return 0
+	case s.to.stage != nil:
+		return s.to.stage.depth() + 1
+	}
+	return s.to.scans[0].depth() + 1
+}
+
+// expect increases the target's sender count.
+func (t *target) expect(senders int) {
+	switch {
+	case t == nil:
+	case t.stage != nil:
+		t.stage.senders[t.by.Port] += senders
+	default:
+		for _, s := range t.scans {
+			s.inputs[t.port].Senders += senders
+		}
+	}
+}
+
+// send says where rows go.
+func (t *target) send() *plan.Send {
+	switch {
+	case t == nil:
+		return nil
+	case t.stage != nil:
+		return t.stage.send(t.by)
+	}
+	t.once.Do(func() {
+		t.sides = &plan.Send{Port: t.port}
+		for _, s := range t.scans {
+			join := &s.run.leaf.Joins[s.inputs[t.port].Join]
+			for i := range s.parts {
+				t.sides.To = append(t.sides.To, plan.Receiver{Instance: s.parts[i].Instance, Stage: s.inputsOf(i)})
+				t.sides.Near = append(t.sides.Near, s.run.buildFilter(&s.parts[i], join))
+			}
+		}
+	})
+	return t.sides
+}
+
+// inputsOf returns the cluster-wide receiver ID for a part's build sides.
+func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
+
+// buildFilter returns the key ranges of the build rows that can match a part's segments, or nil for
+// all rows.
+func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.Near {
+	for k, in := range l.spansOfKeys(p, j) {
+		if in != nil && isIntegerType(j.From.Out[j.BuildKeys[k]].Type) {
+			return &plan.Near{Col: j.BuildKeys[k], In: in}
+		}
+	}
+	return nil
+}
+
+// read runs one part of a scan. A part that receives build sides signals readiness with an empty
+// first batch.
+func (x *gatherRun) read(s *scan, part int, ready func()) {
+	p := &s.parts[part]
+	f := s.run.fragment(x.ctx, x.st, p, s.want)
+	var shared int
+	f.Seen, shared = s.run.marks(p)
+	f.Send = s.to.send()
+	waits := len(s.inputs) > 0
+	if waits {
+		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), Sides: s.inputs}
+	}
+	x.mu.Lock()
+	x.scanning = append(x.scanning, p.Instance)
+	x.mu.Unlock()
+	cost, err := x.execute(p.Instance, f, func(b *column.Batch) error {
+		if waits {
+			waits = false
+			ready()
+			return nil
+		}
+		return x.put(b, s.want != nil)
+	})
+	if err != nil {
+		return
+	}
+	x.mu.Lock()
+	i := slices.Index(x.scanning, p.Instance)
+	x.scanning = slices.Delete(x.scanning, i, i+1)
+	for _, o := range cost.Operators {
+		s.rows += o.Rows
+	}
+	x.mu.Unlock()
+	a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
+	if x.r.opt.Trace {
+		a.choice = s.run.choice(x.st, p, "")
+	}
+	s.run.recordReply(&a)
+}

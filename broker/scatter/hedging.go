@@ -1,0 +1,250 @@
+package scatter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/peers"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// attemptResult is the outcome of a possibly hedged request for a part.
+type attemptResult struct {
+	err error
+	// retryable is true if no rows were emitted and a retry may succeed.
+	retryable bool
+	tried     []string // servers that failed
+	// outOfMemory is true if the server could not finalize its groups in memory and no rows were
+	// emitted.
+	outOfMemory bool
+}
+
+// sendHedged sends a part to its server. If the server is unusually slow or misses a ping, the part
+// is also sent to other replicas, and the first complete response wins.
+func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, tried []string) attemptResult {
+	o := &responseBuffer{l: l}
+	if !p.Spare {
+		return l.runPrimary(ctx, st, p, want, o)
+	}
+	fctx, cancel := withCancel(ctx)
+	defer cancel()
+	r := &hedgeRace{done: make(chan struct{}), first: cancel}
+	o.race = r
+	hedgeDelay := l.r.s.fleet.Patience(l.kind(p))
+	parent := ctx.Context
+	timer := time.AfterFunc(min(hedgeDelay, peers.PingAfter), func() {
+		defer close(r.done)
+		hedgeCtx := *fctx // the caller may have changed *ctx by now
+		hedgeCtx.Context = parent
+		err := safego.Call(func() error {
+			l.runHedge(&hedgeCtx, p, want, tried, r, hedgeDelay)
+			return nil
+		})
+		if err != nil {
+			r.err, r.retryable = err, false
+		}
+	})
+	a := l.runPrimary(fctx, st, p, want, o)
+	if timer.Stop() || !r.leave(o, a.err != nil && a.retryable) {
+		return a
+	}
+	<-r.done
+	return attemptResult{err: r.err, retryable: r.retryable, tried: append(a.tried, r.tried...)}
+}
+
+// withCancel returns a cancelable copy of ctx.
+func withCancel(ctx *fn.Context) (*fn.Context, context.CancelFunc) {
+	own := *ctx
+	inner, cancel := context.WithCancel(ctx.Context)
+	own.Context = inner
+	return &own, cancel
+}
+
+func (l *leafRun) kind(p *routing.Assignment) peers.Kind {
+	return peers.KindOf(l.leaf.Table.ID, p.Rows, l.leaf.Aggregate)
+}
+
+// runPrimary makes the first attempt at a part.
+func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *responseBuffer) attemptResult {
+	err, again := l.try(ctx, st, p, want, o)
+	if err == nil {
+		err = o.finish()
+	} else {
+		o.fail()
+	}
+	if err == nil {
+		return attemptResult{}
+	}
+	outOfMemory := want != nil && len(l.leaf.GroupBy) > 0 && sqlerr.Code(err) == sqlerr.OutOfMemory && !o.emitted()
+	return attemptResult{err, again, []string{p.Instance}, outOfMemory}
+}
+
+// runHedge sends a running part to other replicas once it is overdue.
+func (l *leafRun) runHedge(ctx *fn.Context, p *routing.Assignment, want *plan.Wanted, tried []string, r *hedgeRace, hedgeDelay time.Duration) {
+	fctx, cancel := withCancel(ctx)
+	defer cancel()
+	if !r.watch(cancel) {
+		return
+	}
+	why, ok := l.overdue(fctx, p.Instance, hedgeDelay)
+	if !ok {
+		return
+	}
+	avoid := append(slices.Clip(tried), p.Instance)
+	st := l.r.s.view.State()
+	parts, missing, gone := l.place(st, *p, avoid)
+	_, stuck := untried(parts, avoid)
+	if gone || len(missing)+len(stuck) > 0 || l.anySilent(parts) || !r.enter() {
+		return
+	}
+	l.r.s.fleet.Again(why)
+	o := &responseBuffer{l: l, race: r, why: fmt.Sprintf("%s is %s", p.Instance, why)}
+	if r.err, r.retryable = l.tryAll(fctx, st, parts, want, o); r.err == nil {
+		r.err = o.finish()
+	}
+	if r.err == nil {
+		l.r.s.fleet.Won()
+		return
+	}
+	o.fail()
+	for i := range parts {
+		r.tried = append(r.tried, parts[i].Instance)
+	}
+}
+
+// overdue waits until a hedge is justified: the server misses a ping, or the hedge delay has passed
+// and the budget allows a hedge. It returns false if ctx is done first.
+func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.Duration) (peers.Reason, bool) {
+	f := l.r.s.fleet
+	peer := f.Peer(instance)
+	for waited := min(hedgeDelay, peers.PingAfter); ctx.Err() == nil; {
+		if waited >= hedgeDelay && hedgeDelay <= peers.MaxHedge && f.Hedge() {
+			peer.Doubt() // it may be down rather than slow
+			return peers.WhileSlow, true
+		}
+		if !peer.Alive(ctx) {
+			return peers.WhileSilent, true
+		}
+		pause := 2 * peers.PingAfter
+		if waited < hedgeDelay {
+			pause = min(pause, hedgeDelay-waited)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+		waited += pause
+	}
+	return 0, false
+}
+
+func (l *leafRun) anySilent(parts []routing.Assignment) bool {
+	h := l.r.s.fleet.Health()
+	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Grade(p.Instance) == routing.Silent })
+}
+
+// tryAll makes one attempt that spans several servers.
+func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, o *responseBuffer) (err error, again bool) {
+	if len(parts) == 1 {
+		return l.try(ctx, st, &parts[0], want, o)
+	}
+	fctx, cancel := withCancel(ctx)
+	defer cancel()
+	var wg sync.WaitGroup
+	var once sync.Once
+	for i := range parts {
+		var retryable bool
+		safego.Go(&wg, func() (e error) {
+			e, retryable = l.try(fctx, st, &parts[i], nil, o)
+			return e
+		}, func(e error) {
+			if e != nil {
+				once.Do(func() { err, again = e, retryable })
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return err, again
+}
+
+// try sends one request and records the outcome in the server's health.
+func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted, o *responseBuffer) (err error, retryable bool) {
+	l.begin(p.Instance)
+	defer l.end(p.Instance)
+	peer := l.r.s.fleet.Peer(p.Instance)
+	start := peer.Begin()
+	var emitErr error // returned by the consumer of the rows
+	srv, err := l.r.s.servers.Server(st, p.Instance)
+	f := l.fragment(ctx, st, p, want)
+	var shared int
+	f.Seen, shared = l.marks(p)
+	var cost stats.Leaf
+	if err == nil {
+		cost, err = l.r.execute(ctx, srv, f, func(b *column.Batch) error {
+			emitErr = o.put(b, want != nil)
+			return emitErr
+		})
+	}
+	switch {
+	case err == nil:
+		peer.Answered(l.kind(p), start)
+		a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
+		if l.r.opt.Trace {
+			a.choice = l.choice(st, p, o.why)
+		}
+		o.addReply(a)
+		return nil, false
+	case o.lostRace():
+		peer.Outrun(l.kind(p), start)
+		return errLostRace, false
+	case ctx.Err() != nil || timedOut(ctx, err):
+		peer.Left()
+		return l.interrupted(ctx, err), false
+	case emitErr != nil:
+		peer.Left()
+		return emitErr, false
+	}
+	err = wrapServerError(ctx, p.Instance, err)
+	retryable = isOutage(err) || isReplicaSpecific(err)
+	if retryable {
+		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
+	} else {
+		peer.Left()
+	}
+	return err, retryable && !o.emitted()
+}
+
+// choice describes for EXPLAIN ANALYZE why a server was chosen: the reason for a hedge, or the
+// health of the other replicas.
+func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why string) string {
+	if why != "" {
+		return "queried because " + why
+	}
+	h := l.r.s.fleet.Health()
+	var others []string
+	for _, name := range p.Segments {
+		for _, inst := range api.Serving(st.Segment(l.leaf.Table.ID, name)) {
+			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != p.Instance && !slices.Contains(others, text) {
+				others = append(others, text)
+			}
+		}
+	}
+	if len(others) == 0 {
+		return "no other replica"
+	}
+	slices.Sort(others)
+	return "other replicas: " + abbreviate(others)
+}

@@ -1,0 +1,388 @@
+package scatter
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/peers"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// leafRun is one attempt at a leaf. It reads each segment of one route exactly once. A failed part
+// is retried on the current replicas without affecting other parts, until it has emitted rows or
+// the retry deadline passes.
+type leafRun struct {
+	r        *runner
+	leaf     *plan.Leaf
+	want     *plan.Wanted // nil if servers should return partial aggregates
+	emit     func(b *column.Batch, finished bool) error
+	until    time.Time    // retry deadline
+	buffered atomic.Int64 // bytes in the response buffers of all parts
+	// positions is true if the run fetches only the end positions of consuming partitions.
+	positions bool
+	src       tableSource // set once the leaf is routed
+	// positionsUnknown is set if a server did not report its read positions, so no snapshot can be
+	// recorded.
+	positionsUnknown atomic.Bool
+	sides            encodedBuildSides
+	// sharedOnly, if not nil, means that the run reads only the groups that span servers.
+	sharedOnly *groupPartitioning
+
+	mu    sync.Mutex // serialises emit, guards the fields below
+	sent  bool
+	tally tally
+	open  []string          // instances with a request in flight
+	ends  map[uint32]uint64 // read position of each consuming partition
+}
+
+// tally holds the execution statistics of a leaf.
+type tally struct {
+	stats              stats.Leaf
+	pruned             int
+	queried, responded []string
+	missing, lines     []string
+}
+
+func (l *leafRun) emitted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sent
+}
+
+func (l *leafRun) deliver(b *column.Batch, finished bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sent = true
+	return l.emit(b, finished)
+}
+
+// scatter sends the fragments and waits for all of them.
+func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
+	route, err := l.route(ctx, st)
+	if err != nil {
+		return err
+	}
+	if len(route.Unserved) > 0 && !l.r.opt.AllowPartial {
+		return unserved(route.Unserved)
+	}
+	l.tally.pruned, l.tally.missing = route.Pruned, route.Unserved
+	l.tally.stats.TotalDocs = route.PrunedDocs
+	if len(route.Parts) == 0 {
+		return l.empty()
+	}
+	if a := l.groupPartitioning(route); a != nil {
+		return l.runPartitionWise(ctx, st, route.Parts, a)
+	}
+	want := l.want
+	if len(route.Parts) > 1 {
+		want = nil
+	}
+	return l.parts(ctx, st, route.Parts, want)
+}
+
+// route resolves the table version that the leaf reads, and assigns its segments to servers.
+func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	if l.positions {
+		l.src = tableSource{st: st, router: l.r.s.router, index: st.Index}
+	} else {
+		leaf, newer, err := l.r.atTimes(ctx, l.leaf)
+		if err != nil {
+			return nil, err
+		}
+		l.leaf = leaf
+		var src *tableSource
+		if newer != nil {
+			src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
+		} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
+			return nil, err
+		}
+		l.src = *src
+		if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, l.src.st); err != nil {
+			return nil, err
+		}
+	}
+	route, err := l.src.router.Route(l.src.st, l.leaf.ForPruning())
+	switch {
+	case err != nil:
+		return nil, err
+	case l.positions:
+		return consumingOnly(route), nil
+	case l.leaf.Temporal != nil:
+		return l.onSingleServer(route)
+	case len(l.ownWrites().Blocks) > 0 && l.leaf.Table.Config.Replaces():
+		return nil, sqlerr.Unsupported("reading table " + l.leaf.Table.Name + " in a transaction that has written to it").
+			WithHint("Upserts to a stream table take effect only when the transaction commits.")
+	}
+	if err := l.checkOwnDeletes(); err != nil {
+		return nil, err
+	}
+	if err := l.checkOwnConflicts(ctx); err != nil {
+		return nil, err
+	}
+	return l.withOwnWrites(route), nil
+}
+
+// consumingOnly restricts a route to its consuming segments.
+func consumingOnly(route *routing.Route) *routing.Route {
+	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
+	for _, p := range route.Parts {
+		if len(p.Consuming) > 0 {
+			out.Parts = append(out.Parts, routing.Assignment{Instance: p.Instance, Segments: p.Consuming, Consuming: p.Consuming, Spare: p.Spare})
+		}
+	}
+	return out
+}
+
+// parts runs the parts of a route concurrently. want must be nil unless each part has all rows of
+// its groups.
+func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.Wanted, tried ...string) error {
+	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
+}
+
+// parallel calls f concurrently for 0 to n-1. The first error cancels the other calls.
+func parallel(ctx *fn.Context, n int, f func(ctx *fn.Context, i int) error) error {
+	if n == 1 {
+		return f(ctx, 0)
+	}
+	g, gctx := safego.NewGroup(ctx)
+	fctx := *ctx
+	fctx.Context = gctx
+	for i := range n {
+		g.Start(func() error { return f(&fctx, i) })
+	}
+	return g.Wait()
+}
+
+// empty emits the result of a leaf without segments. An aggregate without GROUP BY still has one
+// row.
+func (l *leafRun) empty() error {
+	if !l.leaf.Aggregate || len(l.leaf.GroupBy) > 0 {
+		return nil
+	}
+	b, err := reduce.Empty(l.leaf.Aggs)
+	if err != nil {
+		return err
+	}
+	return l.deliver(b, false)
+}
+
+// part runs one assignment with retries. tried lists the instances that have already failed for its
+// segments. want must be nil unless the part has all rows of its groups.
+func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.Wanted, tried ...string) error {
+	for {
+		a := l.sendHedged(ctx, st, &p, want, tried)
+		if a.outOfMemory { // partial aggregation need not hold all groups in memory
+			want = nil
+			continue
+		}
+		if a.err == nil || !a.retryable {
+			return a.err
+		}
+		tried = append(slices.Clip(tried), a.tried...)
+		var parts []routing.Assignment
+		var stop error
+		if parts, st, stop = l.failover(ctx, p, tried, a.err); stop != nil {
+			return stop
+		}
+		l.r.s.fleet.Again(peers.AfterFailure)
+		switch len(parts) {
+		case 0:
+			return l.empty()
+		case 1:
+			p = parts[0]
+		default:
+			return l.parts(ctx, st, parts, nil, tried...)
+		}
+	}
+}
+
+// timerSlack is the tolerated difference between the broker's deadline and the server's, which
+// starts when the fragment arrives.
+const timerSlack = 100 * time.Millisecond
+
+// timedOut reports whether a server hit the statement deadline just before the broker did.
+func timedOut(ctx context.Context, err error) bool {
+	d, ok := ctx.Deadline()
+	return ok && time.Until(d) < timerSlack && sqlerr.Code(err) == sqlerr.QueryCanceled
+}
+
+// interrupted converts a deadline error into a timeout that names the outstanding servers.
+func (l *leafRun) interrupted(ctx context.Context, err error) error {
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.open)
+	return timeoutError(slices.Compact(slices.Clone(l.open)))
+}
+
+// retryBackoff is the delay before a retry if the state has not changed, for example while a server
+// restarts.
+const retryBackoff = 200 * time.Millisecond
+
+// failover reassigns a failed part. Untried replicas are used immediately. Segments without one are
+// dropped if partial results are allowed; otherwise failover waits before a retry.
+func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+	st := l.r.s.view.State()
+	if p.Private && len(p.Segments) == 0 {
+		return l.failoverOwnWrites(st, tried, cause)
+	}
+	parts, missing, gone := l.place(st, p, tried)
+	switch {
+	case gone && l.r.opt.AllowPartial && l.emitted():
+		l.lose(p.Segments)
+		return nil, st, nil
+	case gone:
+		return nil, st, errStale
+	}
+	fresh, stuck := untried(parts, tried)
+	stuck = append(stuck, missing...)
+	if len(stuck) == 0 {
+		return fresh, st, nil
+	}
+	if isReplicaSpecific(cause) {
+		return nil, st, cause // all replicas failed, and waiting will not help
+	}
+	if l.r.opt.AllowPartial {
+		l.lose(stuck)
+		l.gaveUp(tried)
+		return fresh, st, nil
+	}
+	return l.wait(ctx, st, p, cause)
+}
+
+// wait backs off until all segments of a failed part have a known server, possibly the same one, or
+// the retry deadline passes.
+func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
+	for time.Now().Before(l.until) {
+		wctx, cancel := context.WithTimeout(ctx, retryBackoff)
+		old := st.Index
+		st, _ = l.r.s.view.WaitFor(wctx, func(s *clusterview.State) bool { return s.Index > old })
+		cancel()
+		if ctx.Err() != nil {
+			return nil, st, l.interrupted(ctx, ctx.Err())
+		}
+		parts, missing, gone := l.place(st, p, []string{p.Instance})
+		switch {
+		case gone:
+			return nil, st, errStale
+		case len(missing) == 0:
+			return parts, st, nil
+		}
+	}
+	return nil, st, outage(cause)
+}
+
+// untried splits parts into those of instances that were not tried and the
+// segments of the others.
+func untried(parts []routing.Assignment, tried []string) (fresh []routing.Assignment, stuck []string) {
+	for _, p := range parts {
+		if slices.Contains(tried, p.Instance) {
+			stuck = append(stuck, p.Segments...)
+		} else {
+			fresh = append(fresh, p)
+		}
+	}
+	return fresh, stuck
+}
+
+// bufferLimit returns how many bytes the leaf's response buffers may hold in total.
+func (l *leafRun) bufferLimit() int64 {
+	if l.leaf.Aggregate {
+		return maxBufferedGroupBytes
+	}
+	return maxBufferedRowBytes
+}
+
+func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.Wanted) *plan.Fragment {
+	f := l.r.baseFragment(ctx, st)
+	f.Leaf, f.Segments, f.Consuming, f.Wanted = l.leaf, p.Segments, p.Consuming, want
+	f.Fence.Index, f.Fence.Dead, f.Snapshot = l.src.index, l.src.dead, l.src.cut
+	f.EncodeSides = l.encoder(p)
+	own := l.ownWrites()
+	if p.Private {
+		f.Private = ownBlocks(own.Blocks)
+	}
+	for _, d := range own.Dead {
+		f.Dead = append(f.Dead, plan.DeadRows{Segment: d.Segment, Rows: d.Rows})
+	}
+	return f
+}
+
+// baseFragment returns a fragment with the fields that are common to the whole statement.
+func (r *runner) baseFragment(ctx *fn.Context, st *clusterview.State) *plan.Fragment {
+	f := &plan.Fragment{
+		NowMicros: ctx.NowMicros, Zone: ctx.Zone, Dialect: ctx.Dialect, User: r.opt.User,
+		Settings: r.opt.Settings, Trace: r.opt.Trace, MemoryLimit: r.opt.Tab.Memory(r.opt.MemoryLimit),
+		Fence: plan.Fence{Cluster: st.ClusterID, Index: st.Index},
+	}
+	if d, ok := ctx.Deadline(); ok {
+		f.TimeoutMicros = max(time.Until(d).Microseconds(), 1)
+	}
+	return f
+}
+
+// begin records a request in flight, until end is called.
+func (l *leafRun) begin(instance string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = append(l.open, instance)
+}
+
+func (l *leafRun) end(instance string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.Index(l.open, instance); i >= 0 {
+		l.open = slices.Delete(l.open, i, i+1)
+	}
+}
+
+// recordReply records the read positions and statistics of a part whose rows were emitted.
+func (l *leafRun) recordReply(a *reply) {
+	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
+	if len(a.stats.Shown) < len(a.marks) { // a server of an older release
+		l.positionsUnknown.Store(true)
+	}
+	for i, shown := range a.stats.Shown {
+		if i < len(a.marks) && shown.Partition == api.WritePartition {
+			shown.Rows = a.marks[i].Seq // the server excluded later rows
+		}
+		l.reached(shown.Partition, shown.Rows)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tally.queried = append(l.tally.queried, a.instance)
+	l.tally.responded = append(l.tally.responded, a.instance)
+	if l.r.opt.Trace {
+		l.tally.lines = append(l.tally.lines, traceLines(a)...)
+	}
+	a.stats.Segments, a.stats.Shown = nil, nil
+	l.tally.stats.Merge(&a.stats)
+}
+
+// gaveUp counts servers whose part is missing.
+func (l *leafRun) gaveUp(instances []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tally.queried = append(l.tally.queried, instances...)
+}
+
+func (l *leafRun) lose(segments []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tally.missing = append(l.tally.missing, segments...)
+}

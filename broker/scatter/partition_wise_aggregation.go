@@ -1,0 +1,179 @@
+package scatter
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// Partition-wise aggregation: if a table is sorted or partitioned by a GROUP BY column, most groups
+// are confined to one server. That server finalizes them and applies HAVING and LIMIT, which saves
+// transfer and merging. Groups that span servers, for example at segment boundaries, are read by a
+// second leaf and merged as usual.
+
+// groupPartitioning describes how a leaf's groups are distributed over servers.
+type groupPartitioning struct {
+	col    int             // index of the leaf column that separates the servers
+	shared []plan.Interval // values that occur on several servers
+}
+
+const (
+	// Minimum row count and key range at which a second leaf pays off.
+	minPartitionWiseRows   = 200_000
+	minPartitionWiseValues = 10_000
+	// maxShared limits the shared ranges, because each adds a predicate that is evaluated for every
+	// segment.
+	maxShared = 64
+)
+
+// Finished implements session.Exchanger.
+func (r *runner) Finished(leaf *plan.Leaf) bool {
+	halves, err := r.splitHybrid(leaf)
+	switch {
+	case err != nil:
+		return false
+	case leaf.Temporal != nil:
+		return true // one server reads all of it
+	case len(halves) > 1:
+		return false
+	}
+	src := tableSource{st: r.pinned(), router: r.s.router}
+	route, err := src.router.Route(src.st, halves[0])
+	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, halves[0], route.Parts) != nil)
+}
+
+// groupPartitioning returns nil if partition-wise aggregation does not apply to the route.
+func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
+	if l.want == nil || l.leaf.Temporal != nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
+		return nil
+	}
+	return l.r.s.groupPartitioning(&l.src, l.leaf, route.Parts)
+}
+
+func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []routing.Assignment) *groupPartitioning {
+	rows := int64(0)
+	for i := range parts {
+		if parts[i].Private || len(parts[i].Consuming) > 0 {
+			return nil
+		}
+		rows += parts[i].Rows
+	}
+	if rows < minPartitionWiseRows && !s.eager {
+		return nil
+	}
+	for i, e := range leaf.GroupBy {
+		at := leaf.GroupColumn(i)
+		if at < 0 {
+			continue
+		}
+		col := &leaf.Cols[at]
+		if src.router.Partitioned(src.st, leaf, col, parts) {
+			return &groupPartitioning{col: at}
+		}
+		if !isIntegerExpr(e) {
+			continue
+		}
+		spans := src.router.Spans(src.st, leaf, col, parts)
+		if shared, ok := sharedValues(spans, s.eager); ok && len(spans) == segmentsOf(parts) {
+			return &groupPartitioning{at, shared}
+		}
+	}
+	return nil
+}
+
+func segmentsOf(parts []routing.Assignment) (n int) {
+	for i := range parts {
+		n += len(parts[i].Segments)
+	}
+	return n
+}
+
+// sharedValues returns the ranges in which spans of different servers overlap. ok is false if there
+// are NULLs, too much overlap, or too few values to benefit.
+func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok bool) {
+	if slices.ContainsFunc(spans, func(s routing.Span) bool { return s.Nulls }) {
+		return nil, false
+	}
+	slices.SortFunc(spans, func(a, b routing.Span) int { return cmp.Compare(a.Min, b.Min) })
+	reach := map[string]int64{} // largest Max so far, per server
+	var both []routing.Span
+	width, common := 0.0, 0.0
+	for _, s := range spans {
+		width += float64(s.Max) - float64(s.Min) + 1
+		for instance, end := range reach {
+			if end = min(end, s.Max); instance != s.Instance && end >= s.Min {
+				both = append(both, routing.Span{Min: s.Min, Max: end})
+			}
+		}
+		if end, known := reach[s.Instance]; !known || end < s.Max {
+			reach[s.Instance] = s.Max
+		}
+	}
+	shared = mergeSpans(both)
+	for _, s := range shared {
+		common += float64(s.Max) - float64(s.Min) + 1
+	}
+	return shared, (width >= minPartitionWiseValues && common <= width/20 || eager) && len(shared) <= maxShared
+}
+
+// runPartitionWise has servers finalize their own groups, and concurrently reads the shared groups
+// as partial aggregates.
+func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, a *groupPartitioning) error {
+	if len(a.shared) == 0 {
+		return l.parts(ctx, st, parts, l.want)
+	}
+	rest, others, err := l.splitShared(a)
+	if err != nil {
+		return err
+	}
+	err = parallel(ctx, 2, func(ctx *fn.Context, i int) error {
+		switch {
+		case i == 0:
+			return l.parts(ctx, st, parts, l.want)
+		case len(others) == 0:
+			return nil
+		}
+		return rest.parts(ctx, st, others, nil)
+	})
+	l.tally.stats.Merge(rest.tally.withoutSegmentCounts())
+	l.tally.lines = append(l.tally.lines, rest.tally.lines...)
+	l.tally.missing = append(l.tally.missing, rest.tally.missing...)
+	return err
+}
+
+// splitShared excludes the shared groups from l.leaf, and returns a run and parts that read only
+// those groups.
+func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignment, error) {
+	own, common, err := l.leaf.Apart(a.col, a.shared)
+	if err != nil || len(a.shared) == 0 {
+		return nil, nil, err
+	}
+	l.leaf = own
+	rest := &leafRun{r: l.r, leaf: common, emit: l.deliver, until: l.until, src: l.src, sharedOnly: a}
+	route, err := l.src.router.Route(l.src.st, common)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(route.Unserved) > 0 {
+		return nil, nil, unserved(route.Unserved)
+	}
+	parts := slices.Clone(route.Parts)
+	for i := range parts {
+		parts[i].Rows = 0 // classify its latency with small requests
+	}
+	return rest, parts, nil
+}
+
+// withoutSegmentCounts returns the statistics of a leaf whose segments another leaf has already
+// counted.
+func (t *tally) withoutSegmentCounts() *stats.Leaf {
+	s := t.stats
+	s.TotalDocs, s.SegmentsQueried, s.SegmentsProcessed, s.SegmentsMatched, s.SegmentsPruned = 0, 0, 0, 0, 0
+	s.Remote.Segments = 0
+	return &s
+}

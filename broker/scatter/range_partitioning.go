@@ -1,0 +1,99 @@
+package scatter
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// split chooses range partitioning for a stage, or returns nil. It looks for the largest input
+// whose segments have nearly disjoint key ranges, as with a sorted column. Partitioning along those
+// ranges keeps most rows on the server that reads them.
+func (x *gatherRun) split(s *stage) *plan.Split {
+	ports := plan.Ports(s.root)
+	var spans []routing.Span
+	key := 0
+	for k := range ports[0].Keys {
+		if slices.ContainsFunc(ports, func(p *plan.Redistribute) bool { return k >= len(p.Keys) || !isIntegerExpr(p.Keys[k]) }) {
+			continue
+		}
+		for _, p := range ports {
+			if found := x.spans(p, k); rowsOf(found) > rowsOf(spans) {
+				spans, key = found, k
+			}
+		}
+	}
+	return splitOf(key, spans, x.servers)
+}
+
+func isIntegerExpr(e plan.Expr) bool { return isIntegerType(e.Type()) }
+
+func isIntegerType(t schema.Type) bool {
+	return t.ID != schema.TypeNumeric && (t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64)
+}
+
+// spans returns the sorted segment ranges of a key, or nil unless they are nearly disjoint.
+func (x *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
+	for _, scan := range x.scans {
+		if scan.to == nil || scan.to.by != p {
+			continue
+		}
+		col := scan.run.leaf.ColumnOf(p.Keys[key])
+		if col == nil {
+			return nil
+		}
+		out = append(out, scan.run.src.router.Spans(scan.run.src.st, scan.run.leaf, col, scan.parts)...)
+	}
+	slices.SortFunc(out, func(a, b routing.Span) int { return cmp.Or(cmp.Compare(a.Min, b.Min), cmp.Compare(a.Max, b.Max)) })
+	if !nearlyDisjoint(out) {
+		return nil
+	}
+	return out
+}
+
+func rowsOf(spans []routing.Span) (n int64) {
+	for i := range spans {
+		n += spans[i].Rows
+	}
+	return n
+}
+
+// nearlyDisjoint reports whether sorted spans overlap by at most 5%.
+func nearlyDisjoint(spans []routing.Span) bool {
+	width, common := 0.0, 0.0
+	for i, s := range spans {
+		width += float64(s.Max) - float64(s.Min) + 1
+		if i > 0 {
+			common += max(float64(min(spans[i-1].Max, s.Max))-float64(s.Min)+1, 0)
+		}
+	}
+	return common <= width/20
+}
+
+// splitOf assigns each server the key ranges of its spans. It returns nil if a server would get
+// more than 1.5 times the mean row count.
+func splitOf(key int, spans []routing.Span, servers []string) *plan.Split {
+	if len(spans) == 0 {
+		return nil
+	}
+	s := &plan.Split{Key: key}
+	rows := make([]int64, len(servers))
+	for _, x := range spans {
+		owner := slices.Index(servers, x.Instance)
+		rows[owner] += x.Rows
+		if n := len(s.Owners); n > 0 && s.Owners[n-1] == owner {
+			continue
+		}
+		s.Owners = append(s.Owners, owner)
+		if len(s.Owners) > 1 {
+			s.Bounds = append(s.Bounds, x.Min)
+		}
+	}
+	if slices.Max(rows)*int64(2*len(servers)) > 3*rowsOf(spans) {
+		return nil
+	}
+	return s
+}

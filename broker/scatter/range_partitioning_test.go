@@ -1,0 +1,42 @@
+package scatter
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/routing"
+)
+
+func TestSplitOf(t *testing.T) {
+	f := func(name string, spans []routing.Span, want map[int64]int) {
+		t.Helper()
+		if !nearlyDisjoint(spans) {
+			if want != nil {
+				t.Errorf("%s: the spans are not apart", name)
+			}
+			return
+		}
+		s := splitOf(0, spans, []string{"a", "b"})
+		if (s == nil) != (want == nil) {
+			t.Errorf("%s: %+v", name, s)
+			return
+		}
+		for x, owner := range want {
+			if got := s.Owner(x); got != owner {
+				t.Errorf("%s: %d goes to %d, want %d of %+v", name, x, got, owner, s)
+			}
+		}
+		if want != nil && !slices.IsSorted(s.Bounds) {
+			t.Errorf("%s: bounds %v", name, s.Bounds)
+		}
+	}
+	f("sorted", []routing.Span{span("a", 1, 1000, 10), span("b", 1000, 2000, 10), span("b", 2001, 3000, 10), span("a", 3000, 4000, 10)},
+		map[int64]int{-5: 0, 1: 0, 999: 0, 1000: 1, 2500: 1, 3000: 0, 9000: 0})
+	f("mixed", []routing.Span{span("a", 1, 1000, 10), span("b", 3, 990, 10)}, nil)
+	f("on one server", []routing.Span{span("a", 1, 1000, 100), span("b", 1001, 1100, 10)}, nil)
+	f("unknown", nil, nil)
+}
+
+func span(instance string, lo, hi, rows int64) routing.Span {
+	return routing.Span{Instance: instance, Min: lo, Max: hi, Rows: rows}
+}

@@ -1,0 +1,98 @@
+package scatter
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// readWatermarks provides monotonic reads on replicated consuming partitions. It records how many
+// rows of each partition this broker's queries have seen. Replicas lag each other, so each fragment
+// carries the watermark and the server waits to reach it; otherwise COUNT(*) could decrease after a
+// failover. A partition stays tracked if it shrinks to one replica, which may be the lagging one.
+type readWatermarks struct {
+	mu sync.Mutex
+	m  map[partitionKey]uint64
+}
+
+type partitionKey struct{ table, partition uint32 }
+
+// marks returns the position that the server must reach in each consuming partition of p.
+// readWatermarks tracks the responses for out[:shared].
+func (l *leafRun) marks(p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+	if l.src.at == nil {
+		return l.r.s.watermarks.marks(l.src.st, l.leaf.Table.ID, p)
+	}
+	for _, name := range p.Consuming {
+		seg := l.src.st.Segment(l.leaf.Table.ID, name)
+		if i := slices.IndexFunc(l.src.cut, func(m plan.SnapshotMark) bool { return m.Partition == seg.GetPartition() }); seg != nil && i >= 0 {
+			out = append(out, l.src.cut[i])
+		}
+	}
+	return out, 0
+}
+
+// marks returns the required positions for p's consuming segments, tracked partitions first. The
+// position is 0 for a stream partition that was never replicated.
+func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+	var rest []plan.SnapshotMark
+	for _, name := range p.Consuming {
+		seg := st.Segment(table, name)
+		if seg == nil {
+			continue
+		}
+		if seg.Partition == api.WritePartition {
+			rest = append(rest, plan.SnapshotMark{Partition: seg.Partition, Seq: st.Tables[table].Written()})
+			continue
+		}
+		s.mu.Lock()
+		rows, known := s.m[partitionKey{table, seg.Partition}]
+		s.mu.Unlock()
+		mark := plan.SnapshotMark{Partition: seg.Partition, Seq: rows}
+		if known || len(seg.Replicas) > 1 {
+			out = append(out, mark)
+		} else {
+			rest = append(rest, mark)
+		}
+	}
+	if out == nil {
+		return rest, 0
+	}
+	return append(out, rest...), len(out)
+}
+
+// note advances the watermarks from a response. A position below the requested one means that the
+// stream has lost rows, so the watermark is lowered.
+func (s *readWatermarks) note(st *clusterview.State, table uint32, asked []plan.SnapshotMark, shown []stats.Shown) {
+	if len(shown) == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.m == nil {
+		s.m = map[partitionKey]uint64{}
+	}
+	for i, x := range shown {
+		key := partitionKey{table, x.Partition}
+		if _, known := s.m[key]; !known {
+			s.evictDropped(st)
+		}
+		if cut := i < len(asked) && x.Rows < asked[i].Seq; cut && s.m[key] == asked[i].Seq || x.Rows > s.m[key] {
+			s.m[key] = x.Rows
+		}
+	}
+}
+
+// evictDropped removes the entries of dropped tables. The caller holds mu.
+func (s *readWatermarks) evictDropped(st *clusterview.State) {
+	for key := range s.m {
+		if st.Tables[key.table] == nil {
+			delete(s.m, key)
+		}
+	}
+}

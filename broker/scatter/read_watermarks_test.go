@@ -1,0 +1,51 @@
+package scatter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// Watermarks carry over to another replica, and drop if the stream loses rows. Tracking starts when
+// a partition is replicated and continues when it returns to one replica.
+func TestReadWatermarks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, "a", "b")
+		asked := ""
+		has := func(rows uint64) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
+			return func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+				asked = fmt.Sprint(f.Seen)
+				st, err := answer(f, emit)
+				for _, m := range f.Seen {
+					st.Shown = append(st.Shown, stats.Shown{Partition: m.Partition, Rows: rows})
+				}
+				return st, err
+			}
+		}
+		f := func(rows uint64, want string) {
+			t.Helper()
+			g.servers["a"].execute, g.servers["b"].execute = has(rows), has(rows)
+			if g.must("s1"); asked != want {
+				t.Errorf("asked with %s, want %s", asked, want)
+			}
+		}
+		g.place("s1", "a")
+		f(90, "[{0 0}]")
+		g.place("s1", "a", "b")
+		f(100, "[{0 0}]")
+		f(150, "[{0 100}]")
+		g.servers["a"].setPing(func(context.Context) error { return errors.New("gone") })
+		g.sc.fleet.Peer("a").Doubt()
+		f(120, "[{0 150}]") // the end of a stream that lost rows
+		f(130, "[{0 120}]")
+		f(130, "[{0 130}]")
+		g.place("s1", "b") // the move is over, and a had more rows
+		f(140, "[{0 130}]")
+	})
+}

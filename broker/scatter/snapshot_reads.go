@@ -1,0 +1,298 @@
+package scatter
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// tableSource is the table version that a leaf reads: the current one or a snapshot. Retries of its
+// parts read the same version.
+type tableSource struct {
+	st     *clusterview.State // for a snapshot, contains only this table
+	router *routing.Router
+	index  uint64 // log index; later deletes are not visible
+	dead   uint64 // index of the last delete up to index
+	// at is the snapshot, or nil for the latest rows. cut holds the end positions of partitions
+	// that may have later rows.
+	at  *snapshot.Table
+	cut []plan.SnapshotMark
+	// explicit is true if the statement or session specified the snapshot, which then excludes
+	// uncommitted writes.
+	explicit bool
+}
+
+// source resolves the table version that a leaf reads.
+func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*tableSource, error) {
+	at, named, err := r.tableSnapshot(ctx, leaf, st)
+	if err != nil {
+		return nil, err
+	}
+	if at == nil {
+		return &tableSource{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
+	}
+	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
+		st = now // has current segment locations and purges
+	}
+	if st, err = r.awaitIndex(ctx, st, at.Index); err != nil {
+		return nil, err
+	}
+	src, err := r.s.snapshots.of(r.s.router, st, leaf.Table, at)
+	if src != nil {
+		src.explicit = named
+	}
+	return src, err
+}
+
+// awaitIndex waits until the state reaches the index of a snapshot, which may come from another
+// broker.
+func (r *runner) awaitIndex(ctx context.Context, st *clusterview.State, index uint64) (*clusterview.State, error) {
+	if st.Index >= index {
+		return st, nil
+	}
+	wctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	defer cancel()
+	st, err := r.s.view.WaitFor(wctx, func(s *clusterview.State) bool { return s.Index >= index })
+	switch {
+	case err == nil:
+		return st, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	}
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "this broker is too far behind to read the snapshot: it needs cluster log entry %d, but has only reached entry %d", index, st.Index)
+}
+
+// tableSnapshot returns the snapshot that a leaf must read, or nil for the latest rows.
+func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (at *snapshot.Table, named bool, err error) {
+	snap, err := r.explicitSnapshot(leaf)
+	if err != nil {
+		return nil, true, err
+	}
+	if snap != nil {
+		at, err := tableOf(snap, st, leaf.Table)
+		if err == nil && leaf.AsOf == "" {
+			r.reading.Note(at)
+		}
+		return at, true, err
+	}
+	id := leaf.Table.ID
+	if r.reading.Whole && !r.opt.Writes.Renames(id) && !r.reading.NoteName(id, leaf.Table.Name, r.s.view.State()) {
+		return nil, false, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent replacement of table %q", leaf.Table.Name).
+			WithHint("The transaction might succeed if retried.")
+	}
+	if at := r.reading.Table(id); at != nil {
+		return at, false, nil
+	}
+	if !r.reading.Whole && !slices.Contains(r.repeated, id) {
+		return nil, false, nil
+	}
+	at, err = r.reading.Fix(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
+	return at, false, err
+}
+
+// explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
+func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
+	name := cmp.Or(leaf.AsOf, r.opt.Snapshot)
+	if name == "" {
+		return nil, nil
+	}
+	snap, err := snapshot.Parse(name)
+	if err == nil {
+		err = snap.Check(r.pinned().ClusterID)
+	}
+	return snap, err
+}
+
+// tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it
+// has no partitions, so that a log index determines its rows.
+func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
+	if at := snap.Of(t.ID); at != nil {
+		return at, nil
+	}
+	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
+		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
+	}
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the statement that took the snapshot did not read that table", t.Name).
+		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
+}
+
+// positions takes a snapshot of a table. It uses the state of the transaction's first statement,
+// except for stream partitions, whose current positions it fetches from the servers.
+func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
+	base, st := r.pinned(), r.s.view.State()
+	if base.Tables[t.ID] == nil {
+		base = st // created after the state was pinned
+	}
+	run := &leafRun{}
+	if streams(st.Tables[t.ID]) {
+		var err error
+		leaf := &plan.Leaf{Table: t}
+		run, err = r.attempt(ctx, st, false, func() *leafRun {
+			return &leafRun{leaf: leaf, emit: func(*column.Batch, bool) error { return nil }, positions: true}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if p := base.Tables[t.ID]; p != nil && p.Partitions[api.WritePartition] != nil {
+		run.reached(api.WritePartition, p.Written())
+	}
+	return run.read(t.ID, base.Index), nil
+}
+
+// reached notes how far a partition was read.
+func (l *leafRun) reached(partition uint32, seq uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ends == nil {
+		l.ends = map[uint32]uint64{}
+	}
+	l.ends[partition] = max(l.ends[partition], seq)
+}
+
+// read returns the snapshot formed by a log index and the run's read positions.
+func (l *leafRun) read(table uint32, index uint64) *snapshot.Table {
+	out := &snapshot.Table{ID: table, Index: index}
+	for _, partition := range slices.Sorted(maps.Keys(l.ends)) {
+		out.Ends = append(out.Ends, snapshot.End{Partition: partition, Seq: l.ends[partition]})
+	}
+	return out
+}
+
+// recordSnapshot adds the table version that a completed run has read to the query's snapshot.
+func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
+	if l.src.at != nil || l.positionsUnknown.Load() {
+		return
+	}
+	t := l.read(l.leaf.Table.ID, l.src.index)
+	if of.Offline != nil {
+		if b := r.pinned().Tables[of.Offline.ID].Boundary(); b != nil {
+			t.Boundary = &b.Time
+		}
+	}
+	r.reading.Note(t)
+}
+
+// streams reports whether a table has stream partitions.
+func streams(t *clusterview.Table) bool {
+	if t == nil {
+		return false
+	}
+	for id := range t.Partitions {
+		if id != api.WritePartition {
+			return true
+		}
+	}
+	return false
+}
+
+const maxCachedSnapshots = 64
+
+// snapshotCache is an LRU cache of tables as of snapshots, because reconstructing one visits all
+// its segments. It is safe for concurrent use.
+type snapshotCache struct {
+	mu sync.Mutex
+	m  map[string]*cachedSnapshot
+}
+
+type cachedSnapshot struct {
+	of     *clusterview.Table // table state from which the entry was built
+	table  *clusterview.Past
+	router *routing.Router
+	cut    []plan.SnapshotMark
+	used   time.Time
+}
+
+// of returns a table as of a snapshot.
+func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *schema.Table, at *snapshot.Table) (*tableSource, error) {
+	now := st.Tables[t.ID]
+	switch {
+	case now == nil:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", t.Name)
+	case now.History().GetFromIndex() > at.Index:
+		return nil, tooOld(st, t, at)
+	}
+	key := at.Key()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.m[key]
+	if p == nil || p.of != now && !p.of.Alike(now) {
+		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Beside()}
+		ends := p.table.Cut
+		if t.Config != nil && t.Config.Replaces() {
+			// Rows in pruned segments still supersede others, so servers need the end of every
+			// partition, even if it coincides with the end of a segment.
+			ends = at.EndsByPartition()
+		}
+		for _, partition := range slices.Sorted(maps.Keys(ends)) {
+			p.cut = append(p.cut, plan.SnapshotMark{Partition: partition, Seq: ends[partition]})
+		}
+		c.put(key, p)
+	}
+	p.used = time.Now()
+	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, dead: p.table.Dead, at: at, cut: p.cut}, nil
+}
+
+// put inserts an entry, evicting the least recently used one if the cache is full. The caller holds
+// mu.
+func (c *snapshotCache) put(key string, p *cachedSnapshot) {
+	if c.m == nil {
+		c.m = map[string]*cachedSnapshot{}
+	}
+	if len(c.m) >= maxCachedSnapshots && c.m[key] == nil {
+		oldest := ""
+		for k, o := range c.m {
+			if oldest == "" || o.used.Before(c.m[oldest].used) {
+				oldest = k
+			}
+		}
+		delete(c.m, oldest)
+	}
+	c.m[key] = p
+}
+
+// tooOld returns the error for an expired snapshot, which names the oldest readable one.
+func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
+	h := st.Tables[t.ID].History()
+	oldest := snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at))
+	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
+	return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
+		WithDetail("The oldest readable snapshot of the table is %s", oldest).
+		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
+}
+
+// oldestOf returns the oldest retained snapshot of a table. Each stream partition ends at the start
+// of the segment that was consuming then, because the exact position was not recorded.
+func oldestOf(t *clusterview.Table, h *pb.TableHistory, at *snapshot.Table) snapshot.Table {
+	out := snapshot.Table{ID: at.ID, Index: h.FromIndex, Boundary: at.Boundary}
+	for _, id := range slices.Sorted(maps.Keys(t.Partitions)) {
+		if id == api.WritePartition {
+			out.Ends = append(out.Ends, snapshot.End{Partition: id, Seq: h.Written})
+			continue
+		}
+		end, found := uint64(0), false
+		for seg := range t.From(id, 0) {
+			if seg.Load == 0 && seg.VisibleIndex <= h.FromIndex && (seg.RetiredIndex == 0 || seg.RetiredIndex > h.FromIndex) {
+				end, found = max(end, seg.FirstSeq), true
+			}
+		}
+		if found {
+			out.Ends = append(out.Ends, snapshot.End{Partition: id, Seq: end})
+		}
+	}
+	return out
+}

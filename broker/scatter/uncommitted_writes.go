@@ -1,0 +1,130 @@
+package scatter
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// A transaction reads its uncommitted writes as an extra part of the leaf. Any server can run that
+// part, because servers fetch missing blocks from each other.
+
+// ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
+// past commits exclude them.
+func (l *leafRun) ownWrites() (none session.TableChanges) {
+	if l.src.explicit || l.leaf.Temporal != nil && l.leaf.Temporal.Past {
+		return none
+	}
+	return l.r.opt.Writes.Of(l.leaf.Table.ID)
+}
+
+// withOwnWrites applies the transaction's inserts and truncation to a route. It does not modify
+// route, which is shared.
+func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
+	own := l.ownWrites()
+	if !own.Truncated && len(own.Blocks) == 0 {
+		return route
+	}
+	out := *route
+	if own.Truncated {
+		out.Parts, out.Unserved = nil, nil
+	}
+	if len(own.Blocks) > 0 {
+		first := "" // fails later as an unknown instance
+		if servers := l.ownServers(own.Blocks); len(servers) > 0 {
+			first = servers[0]
+		}
+		out.Parts = append(slices.Clip(out.Parts), routing.Assignment{Instance: first, Private: true})
+	}
+	return &out
+}
+
+// checkOwnDeletes fails if rows that the transaction has deleted have moved to another segment, where
+// the transaction would see them again. Its commit would fail for the same reason.
+func (l *leafRun) checkOwnDeletes() error {
+	own, table := l.ownWrites(), l.src.st.Tables[l.leaf.Table.ID]
+	if table == nil || len(own.Dead) == 0 {
+		return nil
+	}
+	blocks := make(map[string]bool, len(own.Blocks))
+	for _, b := range own.Blocks {
+		blocks[b.Id] = true
+	}
+	for _, d := range own.Dead {
+		if !blocks[d.Segment] && rowsMoved(table.Segment(d.Segment), d) {
+			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent compaction of table %q", l.leaf.Table.Name).
+				WithDetail("Segment %s, in which the transaction has changed rows, was sealed, replaced or deleted.", d.Segment)
+		}
+	}
+	return nil
+}
+
+// rowsMoved reports whether rows are no longer in the segment in which they were read. A merge
+// replaces the segment, and a seal can end it before rows that its consumer had already appended.
+func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
+	if seg == nil || !api.Visible(seg) {
+		return true
+	}
+	if seg.Partition != api.WritePartition || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return false
+	}
+	rows, err := api.ParseDead(d.Rows) // Servers report an invalid bitmap.
+	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= api.Numbers(seg)
+}
+
+// checkOwnConflicts fails if the leaf would read commits that conflict with the transaction's writes.
+func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
+	check, id := l.r.opt.CheckConflicts, l.leaf.Table.ID
+	if check == nil || l.src.explicit {
+		return nil
+	}
+	return check(ctx, id, session.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
+}
+
+// ownBlocks converts uncommitted blocks to their form in a fragment.
+func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
+	for _, b := range blocks {
+		out = append(out, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+	}
+	return out
+}
+
+// failoverOwnWrites picks an untried server for the uncommitted blocks.
+func (l *leafRun) failoverOwnWrites(st *clusterview.State, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+	for _, s := range l.ownServers(l.ownWrites().Blocks) {
+		if !slices.Contains(tried, s) {
+			return []routing.Assignment{{Instance: s, Private: true}}, st, nil
+		}
+	}
+	return nil, st, outage(cause)
+}
+
+// ownServers returns the candidates for reading uncommitted blocks: servers that have staged one,
+// then the write segment's replicas. Small blocks are not staged and are sent with the fragment.
+func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
+	for _, b := range blocks {
+		out = append(out, b.Servers...)
+	}
+	return append(out, l.r.s.view.State().Tables[l.leaf.Table.ID].WriteSegment().GetReplicas()...)
+}
+
+func privateBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
+	for _, b := range f.Private {
+		out = append(out, &pb.WriteBlock{Id: b.ID, Servers: b.Servers, Crc: b.CRC, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+	}
+	return out
+}
+
+func privateDead(f *plan.Fragment) (out []*pb.DeadRows) {
+	for _, d := range f.Dead {
+		out = append(out, &pb.DeadRows{Segment: d.Segment, Rows: d.Rows})
+	}
+	return out
+}

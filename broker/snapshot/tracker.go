@@ -1,0 +1,147 @@
+package snapshot
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// Tracker builds the snapshot of a statement or transaction. It pins each table at its first read,
+// so that later reads see the same rows. It is safe for concurrent use.
+type Reading struct {
+	// PinBeforeRead pins each table before it is read rather than afterward, so that partial and
+	// concurrent reads are also repeatable.
+	Whole bool
+
+	mu         sync.Mutex // guards the fields below
+	state      *clusterview.State
+	catchUpErr error // why state may be stale
+	tables     map[uint32]*Table
+	pinning    map[uint32]*sync.Mutex
+	names      map[uint32]string // table names at first read
+}
+
+// State returns the pinned cluster state, calling now on first use. An error from now means that
+// the state may be stale, and is returned by CatchUpError.
+func (r *Reading) State(now func() (*clusterview.State, error)) *clusterview.State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state == nil {
+		r.state, r.catchUpErr = now()
+	}
+	return r.state
+}
+
+// Version returns the log index at which the state was fixed, and how many rows SQL had committed
+// to a table by then. ok is false if the state is not fixed yet.
+func (r *Reading) Version(table uint32) (index, written uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state == nil {
+		return 0, 0, false
+	}
+	return r.state.Index, r.state.Tables[table].Written(), true
+}
+
+// CatchUpError returns the error that occurred when the state was pinned.
+func (r *Reading) Behind() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.catchUpErr
+}
+
+// ResetIfStale unpins the state if pinning reported an error, so that the next statement retries.
+func (r *Reading) Again() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.catchUpErr != nil {
+		r.state, r.catchUpErr = nil, nil
+	}
+}
+
+// Table returns the pinned version of a table, or nil.
+func (r *Reading) Table(id uint32) *Table {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tables[id]
+}
+
+// Note pins a table at t, unless it is already pinned.
+func (r *Reading) Note(t *Table) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tables[t.ID] != nil {
+		return
+	}
+	if r.tables == nil {
+		r.tables = map[uint32]*Table{}
+	}
+	r.tables[t.ID] = t
+}
+
+// NoteName records the name by which a table is read. It returns false if the name referred to
+// another table earlier, which no longer has that name in the state now.
+func (r *Reading) NoteName(id uint32, name string, now *clusterview.State) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for other, earlier := range r.names {
+		// The halves of a hybrid table share their name.
+		if t := now.Tables[other]; other != id && earlier == name && (t == nil || t.Name != name) {
+			return false
+		}
+	}
+	if r.names == nil {
+		r.names = map[uint32]string{}
+	}
+	r.names[id] = cmp.Or(r.names[id], name)
+	return true
+}
+
+// Name returns the name by which a table was first read, or "" if none was recorded.
+func (r *Reading) Name(id uint32) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.names[id]
+}
+
+// Pin returns the pinned version of a table, calling find if there is none. Concurrent calls for
+// the same table wait for the first.
+func (r *Reading) Fix(id uint32, find func() (*Table, error)) (*Table, error) {
+	r.mu.Lock()
+	if r.pinning == nil {
+		r.pinning = map[uint32]*sync.Mutex{}
+	}
+	one := r.pinning[id]
+	if one == nil {
+		one = &sync.Mutex{}
+		r.pinning[id] = one
+	}
+	r.mu.Unlock()
+	one.Lock()
+	defer one.Unlock()
+	if t := r.Table(id); t != nil {
+		return t, nil
+	}
+	t, err := find()
+	if err == nil {
+		r.Note(t)
+	}
+	return t, err
+}
+
+// Snapshot returns the tables pinned so far, or nil if there are none.
+func (r *Reading) Snapshot() *Snapshot {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.tables) == 0 || r.state == nil {
+		return nil
+	}
+	list := make([]Table, 0, len(r.tables))
+	for _, t := range r.tables {
+		list = append(list, *t)
+	}
+	slices.SortFunc(list, func(a, b Table) int { return cmp.Compare(a.ID, b.ID) })
+	return New(r.state.ClusterID, list...)
+}

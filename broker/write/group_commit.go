@@ -1,0 +1,188 @@
+package write
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+const (
+	// targetInFlight is the number of concurrent group commits while commits are fast. maxInFlight
+	// is the hard limit.
+	targetInFlight, maxInFlight = 2, 4
+	// groupDelay is how long a group waits for more statements while other groups are in flight.
+	groupDelay = 2 * time.Millisecond
+	// maxGroupedRows is the row count from which a statement commits on its own.
+	maxGroupedRows = 1000
+)
+
+// groupCommitter batches concurrent inserts into group commits. A second group starts only once it
+// has half of the outstanding statements. Two groups of similar size therefore alternate, one
+// staging while the other commits, which maximizes the statements per commit. If commits are slow,
+// more groups start after groupDelay.
+type groupCommitter struct {
+	run func(*group) // stages and commits a group
+	ctx context.Context
+	wg  *sync.WaitGroup
+
+	mu          sync.Mutex // guards the fields below
+	inFlight    int
+	outstanding int    // statements in next and in the groups in flight
+	next        *group // group that accepts statements, or nil
+}
+
+// group is a set of inserts that commit together.
+type group struct {
+	parts      []*part
+	statements int
+	begun      time.Time
+	done       chan struct{} // closed when all parts have their outcome
+}
+
+// part holds a group's rows for one version of one table.
+type part struct {
+	table *schema.Table
+	rows  column.Batch
+	block *pb.WriteBlock
+	err   error
+}
+
+// Insert implements session.Writer.
+func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
+	if rows.N >= maxGroupedRows {
+		b, err := w.Stage(ctx, t, rows, api.SmallBlock)
+		if err != nil {
+			return err
+		}
+		return w.commitParts([]*part{{table: t, block: b}})
+	}
+	g, p := w.groups.join(t, rows)
+	<-g.done
+	return p.err
+}
+
+// join adds rows to the open group, and starts the group if it is ready.
+func (s *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *part) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.next == nil {
+		s.next = &group{done: make(chan struct{}), begun: time.Now()}
+	}
+	g := s.next
+	p := g.part(t)
+	p.rows.Extend(rows)
+	g.statements++
+	s.outstanding++
+	if next := s.ready(); next != nil {
+		safego.Daemon(s.wg, func() { s.runGroups(next) })
+	} else if g.statements == 1 {
+		time.AfterFunc(groupDelay, s.startOverdue)
+	}
+	return g, p
+}
+
+// startOverdue starts the open group after groupDelay, so that it does not wait for a stuck one.
+func (s *groupCommitter) startOverdue() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil { // the writer is closed
+		return
+	}
+	if next := s.ready(); next != nil {
+		safego.Daemon(s.wg, func() { s.runGroups(next) })
+	}
+}
+
+// ready detaches and returns the open group if it should start now. The caller holds mu.
+func (s *groupCommitter) ready() *group {
+	g := s.next
+	if g == nil || s.inFlight == maxInFlight {
+		return nil
+	}
+	alone := s.inFlight > 0 && 2*g.statements < s.outstanding
+	if (alone || s.inFlight >= targetInFlight) && time.Since(g.begun) < groupDelay {
+		return nil
+	}
+	s.next = nil
+	s.inFlight++
+	return g
+}
+
+// runGroups runs g, and then any groups that have become ready.
+func (s *groupCommitter) runGroups(g *group) {
+	for g != nil {
+		s.run(g)
+		s.mu.Lock()
+		s.inFlight--
+		s.outstanding -= g.statements
+		g = s.ready()
+		s.mu.Unlock()
+	}
+}
+
+func (g *group) part(t *schema.Table) *part {
+	for _, p := range g.parts {
+		if p.table == t {
+			return p
+		}
+	}
+	p := &part{table: t, rows: column.Batch{Cols: make([]*column.Vector, len(t.Schema.Fields))}}
+	for i := range t.Schema.Fields {
+		p.rows.Cols[i] = column.New(t.Schema.Fields[i].Type, 8)
+	}
+	g.parts = append(g.parts, p)
+	return p
+}
+
+// run stages the rows of a group and commits them.
+func (w *Writer) run(g *group) {
+	defer close(g.done)
+	var wg sync.WaitGroup
+	stage := func(p *part) (err error) {
+		p.block, err = w.Stage(w.ctx, p.table, &p.rows, api.SmallBlock)
+		return err
+	}
+	for _, p := range g.parts[1:] {
+		safego.Go(&wg, func() error { return stage(p) }, func(err error) { p.err = err })
+	}
+	g.parts[0].err = safego.Call(func() error { return stage(g.parts[0]) })
+	wg.Wait()
+	staged := make([]*part, 0, len(g.parts))
+	for _, p := range g.parts {
+		if p.err == nil {
+			staged = append(staged, p)
+		}
+	}
+	if len(staged) == 0 || w.commitParts(staged) == nil {
+		return
+	}
+	if len(staged) == 1 || sqlerr.Code(staged[0].err) == sqlerr.TransactionUnknown {
+		return
+	}
+	for _, p := range staged { // one table's error must not fail the others
+		w.commitParts([]*part{p})
+	}
+}
+
+// commitParts commits the parts' blocks atomically and stores the outcome in each part.
+func (w *Writer) commitParts(parts []*part) error {
+	c := &pb.CommitWrites{}
+	for _, p := range parts {
+		c.Tables = append(c.Tables, &pb.TableWrites{TableId: p.table.ID, Blocks: []*pb.WriteBlock{p.block}})
+	}
+	err := w.commit(c)
+	for _, p := range parts {
+		p.err = err
+	}
+	if err != nil && len(parts) == 1 && sqlerr.Code(err) != sqlerr.TransactionUnknown {
+		w.Discard([]*pb.WriteBlock{parts[0].block})
+	}
+	return err
+}

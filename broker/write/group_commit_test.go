@@ -1,0 +1,88 @@
+package write
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// While the first group hangs, later inserts still commit and are still batched.
+func TestGroupsPassOneThatIsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var sizes []int
+		stuck := make(chan struct{})
+		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
+			mu.Lock()
+			sizes = append(sizes, g.parts[0].rows.N)
+			first := len(sizes) == 1
+			mu.Unlock()
+			if first {
+				<-stuck
+			}
+			time.Sleep(time.Millisecond)
+			close(g.done)
+		}}
+		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Type: schema.Int64}}}}
+		insert := func() {
+			v := column.New(schema.Int64, 1)
+			v.Append(column.IntValue(schema.Int64, 1))
+			g, _ := s.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
+			<-g.done
+		}
+		s.wg.Go(insert)
+		synctest.Wait()
+		var clients sync.WaitGroup
+		for range 8 {
+			clients.Go(func() {
+				for range 100 {
+					insert()
+				}
+			})
+		}
+		clients.Wait()
+		close(stuck)
+		s.wg.Wait()
+		rows := 0
+		for _, n := range sizes {
+			rows += n
+		}
+		if rows != 801 || len(sizes) > 300 {
+			t.Errorf("%d rows in %d groups", rows, len(sizes))
+		}
+	})
+}
+
+// If commits are slow, clients spend little time waiting for other clients' commits.
+func TestGroupsWhereCommitsAreSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const commit = 20 * time.Millisecond
+		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
+			time.Sleep(commit)
+			close(g.done)
+		}}
+		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Type: schema.Int64}}}}
+		begin := time.Now()
+		var clients sync.WaitGroup
+		for range 32 {
+			clients.Go(func() {
+				for range 10 {
+					v := column.New(schema.Int64, 1)
+					v.Append(column.IntValue(schema.Int64, 1))
+					g, _ := s.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
+					<-g.done
+				}
+			})
+		}
+		clients.Wait()
+		s.wg.Wait()
+		if took := time.Since(begin); took > 13*commit {
+			t.Errorf("ten inserts of each client took %v, a commit %v", took, commit)
+		}
+	})
+}

@@ -1,0 +1,37 @@
+package write
+
+import (
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// inlineBudget limits the rows that commits store inline in the cluster state. Servers normally
+// persist such rows within seconds. If they fall behind, new rows are staged on servers instead.
+type inlineBudget struct {
+	mu        sync.Mutex // guards the fields below
+	checkedAt time.Time
+	full      bool // the cluster-wide limit is reached
+}
+
+// inlineCheckInterval is how often the total over all tables is recomputed.
+const inlineCheckInterval = time.Second
+
+func (h *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {
+	return st.Tables[table].HeldBytes() < api.HeldBytes && !h.isFull(st)
+}
+
+func (h *inlineBudget) isFull(st *clusterview.State) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if now := time.Now(); now.Sub(h.checkedAt) >= inlineCheckInterval {
+		held := uint64(0)
+		for _, t := range st.Tables {
+			held += t.HeldBytes()
+		}
+		h.checkedAt, h.full = now, held >= api.HeldInAll
+	}
+	return h.full
+}

@@ -13,7 +13,7 @@ import (
 const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table had covered its earliest timestamp, " +
 	"so queries on the hybrid table may not see all of its rows"
 
-// offlineCoverage records when the OFFLINE half of a hybrid table first reached each point in time.
+// offlineCoverage records when the OFFLINE table of a hybrid table first reached each point in time.
 // The zero value, for any other table, covers nothing.
 type offlineCoverage struct {
 	boundary int64

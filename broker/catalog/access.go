@@ -31,7 +31,7 @@ func rightsOf(ctx *fn.Context) *access.Rights {
 	return ctx.Session.(Viewer).Rights()
 }
 
-// role is a role with its object id.
+// role is a role with its OID.
 type role struct {
 	*pb.User
 	oid uint32
@@ -82,7 +82,7 @@ func (c *Catalog) RoleName(oid uint32) (string, bool) {
 	return name, ok
 }
 
-// LookupRole finds the object id of a role.
+// LookupRole finds the OID of a role.
 func (c *Catalog) LookupRole(name string) (oid uint32, ok bool) {
 	oid, ok = c.snapshot().roleSet().oids[name]
 	return oid, ok

@@ -13,7 +13,7 @@ import (
 )
 
 // relationList has a line per relation of pg_catalog and information_schema of
-// PostgreSQL 15: schema, name, object id (0: none of its own), kind (r or v)
+// PostgreSQL 15: schema, name, OID (0: none of its own), kind (r or v)
 // and its columns as name:type.
 //
 //go:embed data/relations.txt

@@ -206,7 +206,7 @@ func constraintColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
 }
 
-// keyConstraint returns the constraint with an object id, nil for none.
+// keyConstraint returns the constraint with an OID, nil for none.
 func (c *Catalog) keyConstraint(oid uint32) *constraint {
 	if oid&^ruleMask != firstUniqueOID&^ruleMask && oid&^ruleMask != firstForeignOID&^ruleMask {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// LookupRegclass finds the object id of a relation by its SQL name, which may
+// LookupRegclass finds the OID of a relation by its SQL name, which may
 // be qualified and quoted.
 func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, ok bool) {
 	parts, ok := c.splitName(name)
@@ -83,7 +83,7 @@ func (e *entry) quoted() string {
 	return fn.QuoteIdent(e.namespace) + "." + fn.QuoteIdent(e.name)
 }
 
-// LookupRegtype finds the object id of a type by its SQL name.
+// LookupRegtype finds the OID of a type by its SQL name.
 func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 	if oid, ok := fn.NamedType(name); ok {
 		return oid, true
@@ -171,7 +171,7 @@ func (c *Catalog) RegprocName(oid uint32) (name string, ok bool) {
 	return "", false
 }
 
-// LookupRegnamespace finds the object id of a schema.
+// LookupRegnamespace finds the OID of a schema.
 func (c *Catalog) LookupRegnamespace(name string) (oid uint32, ok bool) {
 	parts, ok := fn.SplitName(name)
 	if !ok || len(parts) != 1 {

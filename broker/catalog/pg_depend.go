@@ -2,7 +2,7 @@ package catalog
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// Object ids of the catalogs that pg_depend refers to.
+// OIDs of the catalogs that pg_depend refers to.
 const (
 	oidPgType       = 1247
 	oidPgConstraint = 2606

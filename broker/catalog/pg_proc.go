@@ -136,7 +136,7 @@ func (p *procTable) add(x proc) {
 	}
 }
 
-// Object ids of the languages of functions.
+// OIDs of the languages of functions.
 const (
 	oidInternal = 12
 	oidSQL      = 14
@@ -150,7 +150,7 @@ func listOrNull[T any](list []T) any {
 	return list
 }
 
-// procTypeOID is the object id of an argument type; the pseudo types of
+// procTypeOID is the OID of an argument type; the pseudo types of
 // functions over any type are shown as "any" and anyarray.
 func procTypeOID(t schema.Type) uint32 {
 	switch {

@@ -12,7 +12,7 @@ var rewrite = flag.Bool("rewrite", false, "write the expected results of testdat
 
 // TestClientStatements runs the statements that clients send for their catalog
 // commands, as they were captured, and compares the rows with goldens. In the
-// texts $EVENTS$ and $INDEX$ stand for object ids.
+// SQL, $EVENTS$ and $INDEX$ stand for OIDs.
 func TestClientStatements(t *testing.T) {
 	files, err := filepath.Glob("testdata/*/*.sql")
 	if err != nil || len(files) == 0 {

@@ -92,7 +92,7 @@ type KnownSequence struct {
 	Object *pb.SQLObject
 }
 
-// Sequence returns the sequence with an object id, nil if there is none.
+// Sequence returns the sequence with an OID, nil if there is none.
 func (c *Catalog) Sequence(oid uint32) *KnownSequence {
 	if e := c.snapshot().byOID[oid]; e != nil && e.seq != nil {
 		return &KnownSequence{e.seq.Sequence, e.seq.SQLObject}

@@ -207,7 +207,7 @@ func (e *entry) half(typ schema.TableType) *plan.Relation {
 
 // find resolves a name of a table: exact when quoted; otherwise the exact
 // lower-case match, else the only one that differs by case. x_REALTIME and
-// x_OFFLINE name one half of x.
+// x_OFFLINE select one physical table of x.
 func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 	if e := s.findEntry(name, quoted); e != nil {
 		if !e.isTable() {

@@ -17,7 +17,7 @@ import (
 // modify values after returning them.
 type Source interface {
 	// Tables returns the tables as the broker knows them and a version that
-	// changes whenever they do. Both halves of a hybrid table are listed.
+	// changes whenever they do. Both tables of a hybrid pair are listed.
 	Tables() (tables []*schema.Table, version uint64)
 	// Objects returns the SQL objects other than tables, and the session's temporary tables. The
 	// version from Tables covers both.

@@ -67,7 +67,7 @@ func (e *entry) defaultOID(i int) uint32 {
 
 func (e *entry) checkOID(i int) uint32 { return firstCheckOID | e.id()<<8&ruleMask | uint32(i) }
 
-// check returns the constraint with an object id, nil for none.
+// check returns the constraint with an OID, nil for none.
 func (c *Catalog) check(oid uint32) *schema.Check {
 	if oid&^ruleMask != firstCheckOID {
 		return nil
@@ -110,7 +110,7 @@ func checkConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"constraint_catalog": c.src.Database()})
 }
 
-// objectsOf returns the object ids of the sequences and user functions that a stored expression
+// objectsOf returns the OIDs of the sequences and user functions that a stored expression
 // uses. Calls are matched by name, so a function that has overloads is not found.
 func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 	sequenceNames, functionNames := plan.ReferencedObjects(expression)
@@ -137,7 +137,7 @@ type ExpressionUse struct {
 	Description string // for example "constraint c on table t"
 }
 
-// ExpressionUses returns the stored expressions of tables by the object ids of the sequences and
+// ExpressionUses returns the stored expressions of tables by the OIDs of the sequences and
 // functions that they use.
 func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
 	uses := map[uint32][]ExpressionUse{}

@@ -19,7 +19,7 @@ var rewrite = flag.Bool("rewrite", false, "write the expected answers of testdat
 
 // TestProtocol plays the scripts of testdata, each on a connection of its own.
 // A script is made of blocks: messages to send, a line of dashes, the messages
-// that answer. Messages are written as
+// expected in response. Messages are written as
 //
 //	Q sql                               Query
 //	P statement oid,oid|- sql           Parse

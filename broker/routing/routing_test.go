@@ -56,7 +56,7 @@ func ranged(name string, lo, hi int64) *pb.Segment {
 	return &pb.Segment{Name: name, TableId: 1, Status: pb.SegmentStatus_SEGMENT_COMMITTED, Rows: 10, ColumnStats: stats, Replicas: []string{"a"}}
 }
 
-// silent returns the health of a cluster where some instances do not answer.
+// silent returns the health of a cluster where some instances are unresponsive.
 func silent(instances ...string) func() *Health {
 	grades := map[string]Grade{}
 	for _, i := range instances {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// frozen takes a fragment and never answers, as a stopped process does.
+// frozen takes a fragment and never responds, as a stopped process does.
 func frozen(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) (stats.Leaf, error) {
 	<-ctx.Done()
 	return stats.Leaf{}, ctx.Err()
@@ -266,7 +266,7 @@ func TestCompleteOrError(t *testing.T) {
 	}
 }
 
-// EXPLAIN ANALYZE names the replicas and why one was asked.
+// EXPLAIN ANALYZE names the replicas and why one was queried.
 func TestTraceNamesReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, _ := twoReplicas(t)

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// hybridRig has a hybrid table: the segment r1 of its REALTIME half 1 on a, o1 of its
-// OFFLINE half 2 on b.
+// hybridRig has a hybrid table: the segment r1 of its REALTIME table 1 on a, o1 of its
+// OFFLINE table 2 on b.
 type hybridRig struct {
 	*rig
 	leaf *plan.Leaf
@@ -66,7 +66,7 @@ func boundaryAt(at int64) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{Id: 2, Name: "t", Type: "OFFLINE", Boundary: &pb.TimeBoundary{Time: at}}}}
 }
 
-// ask runs the leaf and returns the segments that answered.
+// ask runs the leaf and returns the segments that were read.
 func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, error) {
 	var got []string
 	err := r.RunLeaf(&fn.Context{Context: ctx}, g.leaf, func(b *column.Batch) error {

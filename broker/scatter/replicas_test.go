@@ -88,7 +88,7 @@ func TestAllReplicasDown(t *testing.T) {
 		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*retryTimeout {
 			t.Errorf("%d and %d calls in %v", a, b, time.Since(start))
 		}
-		// The only replica is asked although it is suspected.
+		// The only replica is queried although it is suspected.
 		g.servers["a"].execute = nil
 		g.place("s1", "a")
 		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {

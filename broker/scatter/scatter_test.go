@@ -48,7 +48,7 @@ func (f *fakeController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*
 	}
 }
 
-// server is a server whose answers are scripted: one row per segment, the
+// server is a server whose responses are scripted: one row per segment, the
 // segment's name.
 type server struct {
 	Server // nil: these tests do not write
@@ -146,7 +146,7 @@ func (g *rig) send(name string, replicas ...string) {
 	}}}
 }
 
-// run runs a leaf and returns the names of the segments that answered, sorted.
+// run runs a leaf and returns the names of the segments that were read, sorted.
 func (g *rig) run(ctx context.Context, o session.LeafOptions) (string, session.LeafStats, error) {
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
 	var got []string
@@ -420,7 +420,7 @@ func TestOlderServerFailsOver(t *testing.T) {
 			return stats.Leaf{}, old.unsupported("function f does not exist")
 		}
 		g.place("s1", "old", "new")
-		for range 4 { // whichever is asked first
+		for range 4 { // whichever is queried first
 			if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
 				t.Errorf("got %q, %v", got, err)
 			}

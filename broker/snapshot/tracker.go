@@ -87,7 +87,7 @@ func (r *Reading) NoteName(id uint32, name string, now *clusterview.State) bool 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other, earlier := range r.names {
-		// The halves of a hybrid table share their name.
+		// The tables of a hybrid pair share their name.
 		if t := now.Tables[other]; other != id && earlier == name && (t == nil || t.Name != name) {
 			return false
 		}

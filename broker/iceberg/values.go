@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// Levels of Parquet for values that may be missing, and for those of lists that may be, too.
+// Parquet definition levels for optional values and for optional lists of optional elements.
 const (
 	noValue, aValue                         = 0, 1
 	noList, emptyList, noElement, anElement = 0, 1, 2, 3
 )
 
-// levels are where the values of a column stand in its rows: def says how far each is there, rep
-// which ones go on a list, at which of the vector's elements they are.
+// levels holds Parquet definition and repetition levels. at lists the indexes of the non-NULL
+// values.
 type levels struct {
 	def, rep []int16
 	at       []int
@@ -26,7 +26,7 @@ type levels struct {
 func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 	if !v.Type.List {
 		for i := range v.N {
-			if v.IsNull(i) || endless(v, i) {
+			if v.IsNull(i) || isInfinite(v, i) {
 				l.def = append(l.def, noValue)
 				continue
 			}
@@ -46,7 +46,7 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 		}
 		for k := from; k < to; k++ {
 			l.rep = append(l.rep, min(int16(k-from), 1))
-			if v.Elems.IsNull(k) || endless(v.Elems, k) {
+			if v.Elems.IsNull(k) || isInfinite(v.Elems, k) {
 				l.def = append(l.def, noElement)
 				continue
 			}
@@ -56,8 +56,8 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 	return l, v.Elems
 }
 
-// write writes a flat vector to its part of a file.
-func (f form) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
+// write writes a flat vector to a column chunk.
+func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
 	l, v := levelsOf(v)
 	switch to := to.(type) {
 	case *file.BooleanColumnChunkWriter:
@@ -123,8 +123,8 @@ func pick[T any](at []int, from []T) []T {
 	return out
 }
 
-// check refuses results of computations that have more digits than their type says.
-func (f form) check(c column.Int128) error {
+// check rejects computed values that exceed their type's precision.
+func (f typeMapping) check(c column.Int128) error {
 	limit := column.Int128From(0)
 	if f.digits < len(column.PowersOfTen) {
 		limit = column.Int128From(column.PowersOfTen[f.digits])
@@ -135,7 +135,7 @@ func (f form) check(c column.Int128) error {
 	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", f.name).WithHint("Cast the column to a numeric type with a higher precision.")
 }
 
-func (f form) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
+func (f typeMapping) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	if d.IsSpecial() || d.Scale == column.DecimalWide {
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", f.name).WithHint("Cast the column to text or double precision.")
 	}
@@ -146,8 +146,8 @@ func (f form) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	return bytesOf(d.Coef, f.length), err
 }
 
-// texts returns values as bytes. Those without a type in Iceberg are formatted. The file keeps some of
-// them, so that their memory is not used again.
+// texts returns values as bytes, formatting types that Iceberg lacks. The Parquet writer retains
+// some values, so buffers must not be reused.
 func texts(v *column.Vector, at []int) []parquet.ByteArray {
 	out := make([]parquet.ByteArray, len(at))
 	if v.Type.IsText() || v.Type.ID == schema.TypeBytea {

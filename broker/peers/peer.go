@@ -11,135 +11,134 @@ import (
 )
 
 const (
-	// slowPace is how many times longer than usual, and than those of the other
-	// servers, a server's parts must take on average to be avoided; slowFloor is the
-	// least time that counts as long.
-	slowPace  = 3
-	slowFloor = 10 * time.Millisecond
-	// paceParts is how many parts the average looks back, and how many it needs.
-	paceParts = 8
-	// A slow server is avoided for slowTime, each time in a row for twice as long up
-	// to slowMost; then queries try it again.
-	slowTime = time.Second
-	slowMost = 30 * time.Second
+	// A server is slow if its slowdown exceeds slowFactor times that of the other servers. A
+	// request that takes less than slowFloor never marks a server as slow.
+	slowFactor = 3
+	slowFloor  = 10 * time.Millisecond
+	// slowdownWindow is the span of the moving average in requests, and the minimum sample count.
+	slowdownWindow = 8
+	// A slow server is avoided for slowTime, doubling with each repeat up to maxSlowTime.
+	slowTime    = time.Second
+	maxSlowTime = 30 * time.Second
 )
 
-// Peer is what was seen of one server. It is safe for concurrent use.
+// Peer tracks one server. It is safe for concurrent use.
 type Peer struct {
 	fleet    *Fleet
 	instance string
 	times    history
 	observe  prometheus.Observer
-	running  atomic.Int64  // parts under way
-	pace     atomic.Uint32 // how long they take, in 1/256 of the usual
-	grade    atomic.Uint32 // a routing.Grade, changed under mu
+	running  atomic.Int64  // requests in flight
+	slowdown atomic.Uint32 // moving average of relative latency; 256 is typical
+	rank     atomic.Uint32 // a routing.HealthRank, written under mu
 
-	mu       sync.Mutex // guards the fields below
-	asked    uint64
-	failed   uint64
-	outrun   uint64 // parts that another server answered in its place
-	seen     int    // parts since it was last found slow
-	strikes  int
-	since    time.Time // of the grade
-	lastErr  string
-	failedAt time.Time
-	probe    *probe // under way, nil for none
+	mu        sync.Mutex // guards the fields below
+	requests  uint64
+	failed    uint64
+	lostRaces uint64 // requests that lost a hedge race
+	samples   int    // samples since the last recovery
+	strikes   int
+	since     time.Time // last rank change
+	lastErr   string
+	failedAt  time.Time
+	probe     *probe // ping in flight, or nil
 }
 
-// Begin counts a part that is sent.
+// Begin records the start of a request and returns the time. The caller must then call exactly one
+// of Succeeded, LostRace, Released and Failed.
 func (p *Peer) Begin() time.Time {
 	p.running.Add(1)
 	p.fleet.hedges.earn()
 	return time.Now()
 }
 
-// Load rates how much the server has to do: what is under way, more if it takes
-// distinctly longer than others.
+// Load returns one plus the requests in flight, scaled up if the server's latency is more than
+// twice the typical one.
 func (p *Peer) Load() float64 {
-	return float64(1+p.running.Load()) * max(1, float64(p.pace.Load())/512)
+	return float64(1+p.running.Load()) * max(1, float64(p.slowdown.Load())/512)
 }
 
-// Answered ends a part that was answered.
+// Succeeded ends a successful request and records its latency.
 func (p *Peer) Answered(kind Kind, start time.Time) {
 	took := time.Since(start)
 	p.running.Add(-1)
 	p.times.add(took)
 	p.observe.Observe(took.Seconds())
 	h := p.fleet.kinds.of(kind)
-	u := h.usual()
+	u := h.percentiles()
 	h.add(took)
-	p.judge(took, u)
+	p.updateSlowdown(took, u)
 	if p.is(routing.Silent) {
-		p.good(routing.Silent)
+		p.recoverFrom(routing.Silent)
 	}
 }
 
-// Outrun ends a part that another server answered in this one's place, after it took
-// at least so long.
+// LostRace ends a request that another replica completed first. The elapsed time is a lower bound
+// of its latency.
 func (p *Peer) Outrun(kind Kind, start time.Time) {
 	p.running.Add(-1)
 	p.mu.Lock()
-	p.outrun++
+	p.lostRaces++
 	p.mu.Unlock()
-	p.judge(time.Since(start), p.fleet.kinds.of(kind).usual())
+	p.updateSlowdown(time.Since(start), p.fleet.kinds.of(kind).percentiles())
 }
 
-// Left ends a part that nobody waits for any more, or whose error is the query's own.
+// Released ends a request without affecting the server's health, for example after a cancellation
+// or a query error.
 func (p *Peer) Left() {
 	p.running.Add(-1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked++
+	p.requests++
 }
 
-// Failed ends a part that the server could not answer. silent tells that no answer
-// came at all.
+// Failed ends a request that failed because of the server. silent is true if the server was
+// unreachable.
 func (p *Peer) Failed(err error, silent bool) {
 	p.running.Add(-1)
 	p.mu.Lock()
-	p.asked++
+	p.requests++
 	p.failed++
 	p.lastErr, p.failedAt = err.Error(), time.Now()
 	p.mu.Unlock()
 	if silent {
-		p.silent(err)
+		p.markSilent(err)
 	}
 }
 
-// judge compares the time of a part with what is usual of its kind. The lower quartile
-// is what servers that are well need, as long as a quarter of the parts meet one.
-func (p *Peer) judge(took time.Duration, u usual) {
+// updateSlowdown compares a latency with the p25 of its kind, and may mark the server as slow. The
+// p25 reflects healthy servers as long as they serve a quarter of the requests.
+func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked++
-	if u.n < paceParts || u.p25 == 0 {
+	p.requests++
+	if u.n < slowdownWindow || u.p25 == 0 {
 		return
 	}
 	ratio := min(max(float64(took)/float64(u.p25), 1./16), 64)
-	pace := float64(p.pace.Load()) / 256
-	pace += (ratio - pace) / paceParts
-	p.pace.Store(uint32(pace * 256))
-	p.seen++
+	pace := float64(p.slowdown.Load()) / 256
+	pace += (ratio - pace) / slowdownWindow
+	p.slowdown.Store(uint32(pace * 256))
+	p.samples++
 	switch {
-	case pace > slowPace && p.seen >= paceParts && took > slowFloor && p.is(routing.Good) && pace > slowPace*p.fleet.paceBeside(p):
-		p.become(routing.Slow)
-		time.AfterFunc(min(slowTime<<min(p.strikes, 10), slowMost), func() { p.good(routing.Slow) })
+	case pace > slowFactor && p.samples >= slowdownWindow && took > slowFloor && p.is(routing.Good) && pace > slowFactor*p.fleet.othersSlowdown(p):
+		p.setRank(routing.Slow)
+		time.AfterFunc(min(slowTime<<min(p.strikes, 10), maxSlowTime), func() { p.recoverFrom(routing.Slow) })
 		p.strikes++
-	case pace < slowPace/2 && p.seen > 8*paceParts:
+	case pace < slowFactor/2 && p.samples > 8*slowdownWindow:
 		p.strikes = 0
 	}
 }
 
-// State is what a broker thinks of a server, as system.routes shows it.
+// State is a broker's view of a server, as shown in system.routes.
 type State struct {
 	Instance string
 	Grade    routing.Grade
-	Since    time.Time // when it came into the grade; zero: it always was
+	Since    time.Time // last rank change, or zero
 	Running  int64
-	// Asked counts parts, Failed those without an answer, Outrun those that another
-	// server answered first.
+	// Asked counts completed requests, Failed errors, and Outrun requests that lost a hedge race.
 	Asked, Failed, Outrun uint64
-	// Pace is how long parts take compared with others of their kind: 1 is usual.
+	// Pace is the latency relative to requests of the same kind; 1 is typical.
 	Pace      float64
 	P50, P99  time.Duration
 	LastError string
@@ -147,11 +146,11 @@ type State struct {
 }
 
 func (p *Peer) state() State {
-	u := p.times.usual()
+	u := p.times.percentiles()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Instance: p.instance, Grade: routing.Grade(p.grade.Load()), Since: p.since, Running: p.running.Load(), Asked: p.asked, Failed: p.failed, Outrun: p.outrun,
-		Pace: float64(p.pace.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
+		Instance: p.instance, Grade: routing.Grade(p.rank.Load()), Since: p.since, Running: p.running.Load(), Asked: p.requests, Failed: p.failed, Outrun: p.lostRaces,
+		Pace: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
 	}
 }

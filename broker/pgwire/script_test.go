@@ -19,7 +19,7 @@ var rewrite = flag.Bool("rewrite", false, "write the expected answers of testdat
 
 // TestProtocol plays the scripts of testdata, each on a connection of its own.
 // A script is made of blocks: messages to send, a line of dashes, the messages
-// that answer. Messages are written as
+// expected in response. Messages are written as
 //
 //	Q sql                               Query
 //	P statement oid,oid|- sql           Parse
@@ -61,8 +61,8 @@ func playFile(t *testing.T, addr, file string) {
 	}
 }
 
-// play sends the messages of a block and returns the answers up to the
-// ReadyForQuery of each Query, Sync and FunctionCall.
+// play sends the messages of a block and returns the responses, up to the ReadyForQuery of each
+// Query, Sync and FunctionCall.
 func play(t *testing.T, fe *pgproto3.Frontend, input string) string {
 	t.Helper()
 	cycles := 0
@@ -245,9 +245,8 @@ func showError(m *pgproto3.ErrorResponse) string {
 	return out
 }
 
-// TestSuspendedPortalsStandStill checks that the statement timeout bounds each
-// turn of a portal, not the pauses of the client.
-func TestSuspendedPortalsStandStill(t *testing.T) {
+// The statement timeout applies to each Execute, not to the time for which a portal is suspended.
+func TestTimeoutExcludesPortalSuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
 		play(t, fe, "Q BEGIN\nQ SET statement_timeout = 150")

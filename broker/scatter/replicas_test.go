@@ -23,9 +23,8 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 	return stats.Leaf{}, errors.New("connection refused")
 }
 
-// A segment's other replica is asked at once, and the dead one is spared for a
-// while by the queries that follow.
-func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
+// Failover is immediate, and later queries avoid the dead replica until it recovers.
+func TestImmediateFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		for _, s := range []string{"s1", "s2", "s3", "s4", "s5"} {
@@ -50,7 +49,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		if d := time.Since(start); d > 0 {
 			t.Errorf("took %v", d)
 		}
-		time.Sleep(time.Minute) // no query tries it out
+		time.Sleep(time.Minute) // only pings probe it, not queries
 		ask(1)
 		g.servers["a"].execute = nil
 		g.servers["a"].setPing(nil)
@@ -60,7 +59,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 	})
 }
 
-// A part of the answer is given only where there is no other replica.
+// A partial result omits only segments without a live replica.
 func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -75,8 +74,8 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 	})
 }
 
-// With all replicas away each is asked again and again until patience ends.
-func TestAllReplicasAway(t *testing.T) {
+// If all replicas are down, they are retried until retryTimeout.
+func TestAllReplicasDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
@@ -86,10 +85,10 @@ func TestAllReplicasAway(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load()
-		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*patience {
+		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*retryTimeout {
 			t.Errorf("%d and %d calls in %v", a, b, time.Since(start))
 		}
-		// The only replica is asked although it is suspected.
+		// The only replica is queried although it is suspected.
 		g.servers["a"].execute = nil
 		g.place("s1", "a")
 		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
@@ -98,7 +97,7 @@ func TestAllReplicasAway(t *testing.T) {
 	})
 }
 
-// A receiver that wants no more rows is no fault of the server.
+// An error from the consumer of the rows does not affect the server's health.
 func TestReceiverErrorsArePassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
@@ -135,9 +134,8 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 	})
 }
 
-// A server that is behind what the query was planned with is passed over, and asked again
-// when nobody else has the rows.
-func TestFencedServersAreAskedAgain(t *testing.T) {
+// A server whose state is older than the plan's is skipped, or retried if it is the only replica.
+func TestFencedServersAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")

@@ -1,7 +1,8 @@
-// Package controller is the role that decides: it holds the cluster's state in
-// a Raft log, tells brokers and servers what changed, completes segments, gives
-// partitions to servers, and serves the admin HTTP API. It knows segments only
-// by their metadata; it never reads one, and never talks to a stream.
+// Package controller runs the cluster's control plane. It replicates metadata with Raft, streams
+// changes to brokers and servers, places segments, and serves the admin API.
+//
+// This package wires the services in its subpackages, runs their loops on the leader, and
+// implements api.Controller and its gRPC server. See DESIGN.md for the package map and lock order.
 package controller
 
 import (
@@ -11,19 +12,38 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/auditlog"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/backups"
 	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/subtasks"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/usage"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/crypt"
@@ -35,76 +55,43 @@ import (
 var ErrNoPassword = errors.New("a password for user admin is required to initialize the data directory: set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without a password")
 
 // Controller is one controller instance. It is safe for concurrent use.
-//
-// The state lives in node and changes only through propose. What instances
-// report by heartbeat (leases) is soft state of the leader: it is lost with
-// the leadership, and a new leader waits a lease before it calls anyone gone.
 type Controller struct {
-	models  models
-	cfg     Config
-	log     *slog.Logger
-	metrics *metrics
-	node    *raft.Node
-	leases  *leases
-	peers   *peerConns
-	gate    *auth.Gate
-	handler http.Handler
-	// brokers passes queries on; nextBroker takes them in turn.
-	brokers    *http.Client
-	nextBroker atomic.Uint32
-	jobs       jobSteps
-	keeper     *balance.Keeper // only the leader's loop uses it
-	units      tasks.Leases
-	planner    *tasks.Planner
-	// wake asks the leader's loop to look at once: an instance has come.
-	wake chan struct{}
-	// uploads holds a token for each segment that is being taken in.
-	uploads chan struct{}
-	// caughtUp tells that the state here was once the cluster's: before, after
-	// a start, it may lack what the log still holds.
-	caughtUp atomic.Bool
-	// closedTime is the latest system time that a broker has read while this controller led.
-	closedTime closedTime
-	// stuck remembers the partitions that were moved for their consumers' sake.
-	stuck stuckMoves
-	// bounds is what the leader knows of time boundaries.
-	bounds boundaryKeeper
-	// doubts are what retention kept at the leader's last look.
-	doubts atomic.Pointer[doubts]
-	// scaling is the leader's advice about the number of replicas.
-	scaling scaling
-	// activity is how busy the leader found the cluster.
-	activity activityHistory
-	// summaries keeps what is told of all tables for as long as it is nearly new.
-	summaries summaries
-	sums      tableSums
-	// linked has a place for each query that runs for the link of a dashboard.
-	linked chan struct{}
-	// folders are the data folders of servers, and who uses them.
-	folders folders
-	// guests are controllers that wait to be added, as the leader knows them.
-	guests guests
-	// removing has controllers removed one after the other.
-	removing sync.Mutex
-	// outside says why no leader talks to this controller, nil when one does.
-	outside atomic.Pointer[string]
-	// recovery is how far the leader has archived the cluster.
-	recovery     recoveryPoint
-	finalArchive sync.Once
-	wiped        wipes
-	keys         keySurvey
-	// recorder makes the entries of the audit trail; auditFaults are those of the leader's work on it.
-	recorder    *audit.Recorder
-	auditFaults auditFaults
+	cfg      Config
+	log      *slog.Logger
+	metrics  *metrics
+	gate     *auth.Gate
+	recorder *audit.Recorder
+	handler  http.Handler
 
-	begun time.Time
+	cluster    *proposer.Proposer
+	liveness   *liveness.Tracker
+	members    *members.Manager
+	authz      *authz.Authorizer
+	proxy      *proxy.Client
+	jobs       *jobs.Runner
+	placement  *placement.Manager
+	advisor    *placement.ScaleAdvisor
+	reporter   *status.Reporter
+	usage      *usage.Accountant
+	boundaries *timeboundary.Manager
+	tables     *tables.Manager
+	encryption *encryption.Monitor
+	archive    *recovery.Archive
+	backups    *backups.Manager
+	loads      *loads.Manager
+	offsets    *offsets.Manager
+	gc         *gc.Collector
+	subtasks   *subtasks.Scheduler
+	auditLog   *auditlog.Manager
+
+	wake         chan struct{} // requests an immediate placement pass
+	finalArchive sync.Once
+	begun        time.Time
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
-
-var _ api.Controller = (*Controller)(nil)
 
 // New returns a controller that does nothing until Start.
 func New(cfg Config) (*Controller, error) {
@@ -112,48 +99,35 @@ func New(cfg Config) (*Controller, error) {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
 	cfg.setDefaults()
-	if err := cfg.keepIdentity(); err != nil {
+	if err := cfg.loadIdentity(); err != nil {
 		return nil, err
 	}
-	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(raftDir(cfg.DataDir))) {
+	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(recovery.RaftDir(cfg.DataDir))) {
 		return nil, ErrNoPassword
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{
-		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), leases: newLeases(cfg.Lease, cfg.Now),
-		peers: newPeerConns(api.DialOptions(cfg.Secret, api.Over(cfg.Dial))), brokers: newBrokerClient(cfg.Dial), wake: make(chan struct{}, 1),
-		uploads: make(chan struct{}, maxUploads), linked: make(chan struct{}, linkQueries), ctx: ctx, cancel: cancel, begun: time.Now(), planner: tasks.NewPlanner(),
+		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), metrics: newMetrics(),
+		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, begun: time.Now(),
 	}
-	c.planner.Sealed = c.sealedBefore
-	c.metrics = newMetrics(cfg.Registerer, c)
-	c.gate = auth.NewGate(c, cfg.Secret, c.open)
-	c.recorder = audit.NewRecorder(audit.Config{Instance: cfg.ID, Policy: c.auditPolicy, Propose: c.propose, Reserved: true, Logger: c.log})
-	c.gate.Observe(c.witness)
+	c.wireServices()
+	c.registerMetrics()
 	for _, kind := range []string{balance.KindRebalance, balance.KindDrain} {
-		c.jobs.put(kind, c.moveSegments)
+		c.jobs.Register(kind, c.placement.MoveSegments)
 	}
-	c.jobs.put(balance.KindTenant, c.tenantStep)
+	c.jobs.Register(balance.KindTenant, c.placement.TenantStep)
 	for _, kind := range tasks.Names() {
-		c.jobs.put(kind, c.taskStep)
+		c.jobs.Register(kind, c.subtasks.Step)
 	}
-	c.jobs.put(kindPurge, c.purgeStep)
-	c.jobs.put(api.JobWipe, c.wipeStep)
-	c.jobs.put(schema.TaskRetention, c.retentionStep)
+	c.jobs.Register(gc.KindPurge, c.gc.PurgeStep)
+	c.jobs.Register(api.JobWipe, c.gc.WipeStep)
+	c.jobs.Register(schema.TaskRetention, c.gc.RetentionStep)
 	c.handler = c.newHandler()
 	return c, nil
 }
 
-func raftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
-
-// Recover makes the damaged log of a lone controller usable again; see
-// raft.Recover.
-func Recover(dataDir string, box *crypt.Box, log *slog.Logger) (*raft.Recovery, error) {
-	return raft.Recover(raftDir(dataDir), box, log)
-}
-
-// Start opens the Raft log and begins to take part in the cluster. It returns
-// at once; Health tells when the controller is ready. Calls made before that
-// wait for a leader.
+// Start opens the Raft log and starts the background loops. It does not wait for readiness; see
+// Health and WaitReady.
 func (c *Controller) Start(ctx context.Context) error {
 	box, err := crypt.NewBox(ctx, c.cfg.Keys)
 	if err != nil {
@@ -171,7 +145,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	}
 	dir := ""
 	if c.cfg.DataDir != "" {
-		dir = raftDir(c.cfg.DataDir)
+		dir = recovery.RaftDir(c.cfg.DataDir)
 	}
 	node, err := raft.Open(raft.Config{
 		ID: c.cfg.ID, Dir: dir, Box: box, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
@@ -181,85 +155,77 @@ func (c *Controller) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.node = node
-	c.wg.Go(c.introduce)
+	c.cluster.Node = node
+	c.wg.Go(c.members.RunJoinLoop)
 	c.metrics.attach(node)
-	c.wg.Go(c.leadership)
-	c.wg.Go(c.reportSelf)
-	c.wg.Go(c.keepSums)
-	c.wg.Go(c.keepWiped)
+	c.wg.Go(c.watchLeadership)
+	c.wg.Go(c.runHeartbeatLoop)
+	c.wg.Go(c.reporter.RunTotalsUpdater)
+	c.wg.Go(c.gc.RunLogWiper)
 	c.recorder.Start()
 	return nil
 }
 
-// Close stops the controller. What it agreed to stays in the log.
+// Close stops the controller and waits for its goroutines.
 func (c *Controller) Close() error {
-	c.recorder.Close() // while its entries can get into the log
+	c.recorder.Close() // flush while proposals still work
 	c.cancel()
 	c.wg.Wait()
 	var err error
-	if c.node != nil {
-		c.finalArchive.Do(c.archiveOnClose)
-		err = c.node.Close()
+	if c.cluster.Node != nil {
+		c.finalArchive.Do(c.archive.ArchiveOnClose)
+		err = c.cluster.Node.Close()
 	}
-	c.brokers.CloseIdleConnections()
-	return errors.Join(err, c.peers.close())
+	c.proxy.HTTP.CloseIdleConnections()
+	return errors.Join(err, c.cluster.Peers.Close())
 }
 
 // Handler serves the admin HTTP API and the UI.
 func (c *Controller) Handler() http.Handler { return c.handler }
 
-// State returns the latest state that this controller knows. It is immutable.
-func (c *Controller) State() *state.State {
-	if c.node == nil {
-		return state.New()
-	}
-	return c.node.State()
-}
-
 // Health returns the state of the controller's components. The controller is ready when the
 // cluster has a leader, has been bootstrapped, and knows this controller's command version.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
-	if c.node == nil || c.node.Leader() == "" {
+	if c.cluster.Node == nil || c.cluster.Node.Leader() == "" {
 		h["raft"] = "no leader"
-		if why := c.outside.Load(); why != nil {
+		if why := c.members.LeaderlessReason(); why != nil {
 			h["raft"] += ": " + *why
 		}
-	} else if err := c.node.Halted(); err != nil {
+	} else if err := c.cluster.Node.Halted(); err != nil {
 		h["raft"] = err.Error()
-	} else if c.node.Refilling() {
+	} else if c.cluster.Node.Refilling() {
 		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if err := c.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
-	if !c.synced() {
+	if !c.cluster.Synced() {
 		h["cluster"] = "not initialized, or still replaying the log"
-	} else if !c.versionRegistered() {
+	} else if !c.cluster.VersionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if _, _, problem := c.recovery.load(); problem != "" && c.leads() {
+	if problem := c.archive.Problem(); problem != "" && c.cluster.IsLeader() {
 		h["state archive"] = problem
 	}
-	c.auditFaults.addTo(h)
-	if text := c.doubts.Load().health(); text != "ok" {
+	c.auditLog.AddHealth(h)
+	if text := c.gc.RetentionHealth(); text != "ok" {
 		h["retention"] = text
 	}
-	c.keyHealth(h)
+	c.encryption.AddHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
-	var observed map[string]observation // known to the leader; asking it would take time
-	if c.leads() {
-		observed = c.observed(c.ctx)
+	var observed map[string]liveness.Observation // leader only; a health check must not wait for an RPC
+	if c.cluster.IsLeader() {
+		observed = c.liveness.Observe(c.ctx)
 	}
 	for id, o := range observed {
-		if s := o.silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
+		if s := o.Silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
 			h["instance "+id] = s
 		}
 	}
-	st, faults := c.State(), streamFaultsOf(observed)
+	st, faults := c.State(), status.StreamErrorsOf(observed)
 	for tab := range st.Tables() {
-		if s := c.problemOf(st, tab, faults); s != "" {
+		if s := c.reporter.IngestionProblem(st, tab, faults); s != "" {
 			h["table "+tab.Name] = strings.TrimPrefix(s, "table "+tab.Name+" ")
 		}
 	}
@@ -273,28 +239,10 @@ func (c *Controller) diskError() error {
 			return err
 		}
 	}
-	if c.node == nil {
+	if c.cluster.Node == nil {
 		return nil
 	}
-	return c.node.DiskError()
-}
-
-// synced tells whether the state here can be answered from: since the start it
-// was once as new as what the cluster had committed.
-func (c *Controller) synced() bool {
-	if c.node != nil && c.node.Halted() != nil && len(c.node.Voters()) > 1 {
-		return false // the others know more
-	}
-	if c.caughtUp.Load() {
-		return true
-	}
-	if c.node == nil || c.node.IsLeader() || c.node.Leader() == "" || c.State().ClusterID == "" {
-		return false // a leader knows once it has taken over
-	}
-	if s := c.node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
-		c.caughtUp.Store(true)
-	}
-	return c.caughtUp.Load()
+	return c.cluster.Node.DiskError()
 }
 
 // WaitReady waits until the controller is ready or ctx ends.
@@ -321,28 +269,55 @@ func (c *Controller) self() *pb.Instance {
 		Processor: simd.Processor(), Kernels: simd.Summary(),
 		CommandVersion: state.CommandVersion, ClusterKey: c.cfg.Keys.ClusterKey(),
 	}
-	in.Host, in.Port = splitAddr(c.cfg.AdvertiseHTTP)
+	in.Host, in.Port = lookup.SplitAddr(c.cfg.AdvertiseHTTP)
 	return in
 }
 
-var _ auth.Accounts = (*Controller)(nil)
-
-// Account implements auth.Accounts over the users of the state.
-func (c *Controller) Account(user string) (auth.Account, bool) {
-	return access.Account(c.State().User(user), time.Now())
-}
-
-// open tells whether loopback requests need no password.
-func (c *Controller) open() bool { return c.cfg.Demo && c.synced() && !hasUsers(c.State()) }
-
-func hasUsers(st *state.State) bool {
-	for u := range st.Users() {
-		if access.Closes(u) {
-			return true
-		}
-	}
-	return false
-}
-
-// Gate tells who may come in over HTTP.
+// Gate returns the authenticator of the HTTP API.
 func (c *Controller) Gate() *auth.Gate { return c.gate }
+
+// EnsureTable creates a table and its schema from Pinot JSON documents, unless a table of that name
+// and type exists.
+func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []byte) (created bool, err error) {
+	if err := c.WaitReady(ctx); err != nil {
+		return false, err
+	}
+	d, err := c.tables.Parse(tableJSON, schemaJSON)
+	if err != nil {
+		return false, err
+	}
+	if c.State().TableOfType(d.Name, string(d.Type)) != nil {
+		return false, nil
+	}
+	_, err = c.tables.Create(ctx, d, true)
+	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.Name, string(d.Type)) != nil {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// uploadDir returns the directory for temporary files.
+func (c *Controller) uploadDir() string {
+	if c.cfg.DataDir == "" {
+		return os.TempDir()
+	}
+	return filepath.Join(c.cfg.DataDir, "uploads")
+}
+
+// clearUploads removes what a killed controller left behind.
+func (c *Controller) clearUploads() error {
+	if c.cfg.DataDir == "" {
+		return nil
+	}
+	if err := os.RemoveAll(c.uploadDir()); err != nil {
+		return err
+	}
+	return os.MkdirAll(c.uploadDir(), 0o700)
+}
+
+// recordLogin audits an authentication attempt. Without a leader it queues the entry instead of
+// blocking, so that operators can log in to diagnose the outage.
+func (c *Controller) recordLogin(a auth.Attempt) error {
+	_ = c.recorder.Attempt(a, c.cluster.Node != nil && c.cluster.Node.Leader() != "")
+	return nil
+}

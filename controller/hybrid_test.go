@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -10,11 +9,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// hybrid makes the REALTIME half of the loader's table.
+// hybrid adds a REALTIME table to the loader's OFFLINE table.
 func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	l.t.Helper()
 	if status, body := l.call(l.t, "POST", "/tables", testTable); status != 200 {
@@ -64,10 +65,10 @@ func testHybridOverHTTP(t *testing.T) {
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
 		if s := string(tab.ConfigJson); tab.SchemaVersion != 3 || !strings.Contains(s, `"who"`) || strings.Contains(s, `"user"`) || len(tab.ColumnIds) != 4 {
-			t.Errorf("%s is not what the other half is: %v", typedName(tab), tab)
+			t.Errorf("%s is not what the other half is: %v", lookup.TypedName(tab), tab)
 		}
 	}
-	f("PUT", "/tables/events", strings.Replace(strings.Replace(offlineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
+	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
 	if s := string(l.State().TableOfType("events", "OFFLINE").ConfigJson); !strings.Contains(s, "900") {
 		t.Errorf("the config of the OFFLINE half is %s", s)
 	}
@@ -76,14 +77,14 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events", "", 200, `{"REALTIME":{`)
 	f("POST", "/tables/events/timeBoundary", "", 404, "isn't a hybrid table")
 	f("DELETE", "/tableConfigs/events", "", 200)
-	both := fmt.Sprintf(`{"tableName":"events","schema":%s,"realtime":%s,"offline":%s}`, testSchema, testTable, offlineTable)
+	both := fmt.Sprintf(`{"tableName":"events","schema":%s,"realtime":%s,"offline":%s}`, testSchema, testTable, testOfflineTable)
 	f("POST", "/tableConfigs/validate", both, 200)
 	f("POST", "/tableConfigs", both, 200)
 	daily := strings.ReplaceAll(both, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"30"`)
 	f("PUT", "/tableConfigs/events", strings.Replace(daily, `"INT"`, `"LONG"`, 1), 200, "offline.config.segmentsConfig.retentionTimeValue")
 	for _, tab := range l.State().TablesNamed("events") {
 		if !strings.Contains(string(tab.ConfigJson), `"30"`) || !strings.Contains(string(tab.SchemaJson), `"LONG"`) {
-			t.Errorf("%s has still %s", typedName(tab), tab.ConfigJson)
+			t.Errorf("%s has still %s", lookup.TypedName(tab), tab.ConfigJson)
 		}
 	}
 	f("DELETE", "/tables/events", "", 200, "[events_REALTIME, events_OFFLINE] deleted")
@@ -92,14 +93,14 @@ func testHybridOverHTTP(t *testing.T) {
 	}
 }
 
-func TestHalfRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHalfRulesNameRoutes) }
+func TestHybridRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHybridRulesNameRoutes) }
 
-func testHalfRulesNameRoutes(t *testing.T) {
+func testHybridRulesNameRoutes(t *testing.T) {
 	known := map[string]bool{}
 	for _, rt := range one(t, nil).routes() {
-		known[rt.method+" "+rt.path] = true
+		known[rt.Method+" "+rt.Path] = true
 	}
-	for name := range halfRules {
+	for name := range httpapi.HybridRules {
 		if !known[name] {
 			t.Errorf("there is no %s", name)
 		}
@@ -112,15 +113,15 @@ func testApplyHybrid(t *testing.T) {
 	n := one(t, nil)
 	f := func(want string, query string, docs ...string) {
 		t.Helper()
-		if res := n.apply(t, query, 200, docs...); res.actions() != want {
-			t.Errorf("apply: %s, want %s", res.actions(), want)
+		if res := n.apply(t, query, 200, docs...); actionsOf(res) != want {
+			t.Errorf("apply: %s, want %s", actionsOf(res), want)
 		}
 	}
-	f("create events_OFFLINE", "", testSchema, offlineTable)
+	f("create events_OFFLINE", "", testSchema, testOfflineTable)
 	wide := strings.Replace(testSchema, `"INT"`, `"LONG"`, 1)
-	f("change events_OFFLINE, create events_REALTIME", "", wide, testTable, offlineTable)
-	f("none events_REALTIME, none events_OFFLINE", "", testTable, offlineTable, wide)
-	f("none events_REALTIME, change events_OFFLINE", "", testTable, strings.Replace(offlineTable, `["user"]`, `[]`, 1))
+	f("change events_OFFLINE, create events_REALTIME", "", wide, testTable, testOfflineTable)
+	f("none events_REALTIME, none events_OFFLINE", "", testTable, testOfflineTable, wide)
+	f("none events_REALTIME, change events_OFFLINE", "", testTable, strings.Replace(testOfflineTable, `["user"]`, `[]`, 1))
 	f("none events_REALTIME, delete events_OFFLINE", "prune=true", wide, testTable)
 }
 
@@ -180,42 +181,13 @@ func testBoundaryFollowsLoads(t *testing.T) {
 	at(now - 3*day)
 }
 
-func TestBoundaryRule(t *testing.T) {
-	def := func(hourly bool) *schema.Table {
-		return &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Name: "at", Type: schema.Int64, Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitHours, Size: 1}}}},
-			Config: &schema.TableConfig{TimeColumn: "at", Hourly: hourly}}
-	}
-	row := func(at int64) rowTime { return rowTime{at: at, known: true} }
-	none, unknown := rowTime{none: true, known: true}, rowTime{}
-	f := func(what string, hourly bool, newest, oldest rowTime, set bool, want int64, wantOK bool) {
-		t.Helper()
-		if got, ok := boundaryOf(def(hourly), boundaryFacts{newest: newest, oldest: oldest, set: set}); ok != wantOK || ok && got != want {
-			t.Errorf("%s: %d %v, want %d %v", what, got, ok, want, wantOK)
-		}
-	}
-	f("a day before", false, row(100), row(10), false, 76, true)
-	f("an hour before", true, row(100), row(10), false, 99, true)
-	f("no files", false, none, row(10), true, 0, false)
-	f("no stream yet", false, row(100), none, false, 100, true)
-	f("the stream begins later", false, row(100), row(90), false, 89, true)
-	f("the stream begins behind the files", false, row(100), row(200), false, 100, true)
-	f("nobody tells", false, row(100), unknown, false, 100, true)
-	f("nobody tells any more", false, row(100), unknown, true, 0, false)
-	f("at the beginning of time", false, row(100), row(math.MinInt64), false, 76, true)
-	for moved, want := range map[int64]int64{110: 100, 90: 90} {
-		if got, _ := boundaryOf(def(false), boundaryFacts{newest: row(100), oldest: row(10), exact: true, moved: moved}); got != want {
-			t.Errorf("files of the stream itself up to %d: %d, want %d", moved, got, want)
-		}
-	}
-}
+func TestWatermarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testWatermarkIsSetOnce) }
 
-func TestMoveMarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testMoveMarkIsSetOnce) }
-
-func testMoveMarkIsSetOnce(t *testing.T) {
+func testWatermarkIsSetOnce(t *testing.T) {
 	l := newLoader(t)
 	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
 	l.hybrid()
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"GET", path, "", 200, "{}"},
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
@@ -227,7 +199,7 @@ func testMoveMarkIsSetOnce(t *testing.T) {
 	})
 }
 
-// TestRetentionLeavesNoHole: the boundary is ahead of what the REALTIME half loses.
+// The boundary advances past REALTIME segments before they expire.
 func TestRetentionLeavesNoHole(t *testing.T) { testutil.VirtualTime(t, testRetentionLeavesNoHole) }
 
 func testRetentionLeavesNoHole(t *testing.T) {
@@ -248,10 +220,10 @@ func testRetentionLeavesNoHole(t *testing.T) {
 		t.Fatal(err)
 	}
 	offline = l.State().Table(offline.Id)
-	if err := l.moveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
+	if err := l.boundaries.Move(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
 		t.Fatal(err)
 	}
-	names, err := l.coverExpired(t.Context(), realtime, []string{seg.Name})
+	names, err := l.boundaries.CoverExpired(t.Context(), realtime, []string{seg.Name})
 	if err != nil || !slices.Equal(names, []string{seg.Name}) {
 		t.Errorf("may go: %v, %v", names, err)
 	}
@@ -263,8 +235,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}
 }
 
-// TestExpiredRowsAreMovedFirst: where a task moves rows of the stream to the OFFLINE half,
-// retention waits for it, though not for ever.
+// Retention waits a limited time for RealtimeToOfflineSegmentsTask.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
 	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
 }
@@ -293,20 +264,20 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	}
 	f := func(want ...string) {
 		t.Helper()
-		got, err := l.coverExpired(t.Context(), l.State().Table(realtime.Id), names)
+		got, err := l.boundaries.CoverExpired(t.Context(), l.State().Table(realtime.Id), names)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("may go: %v, %v, want %v", got, err, want)
 		}
 	}
 	f(names[0])
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
-	if _, err := l.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
+	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
 		t.Fatal(err)
 	}
 	f(names[:2]...)
 }
 
-// TestLateRowsKeepNothingOpen: a stream with wrong times in each segment is moved all the same.
+// Late rows in every segment do not block RealtimeToOfflineSegmentsTask.
 func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
 
 func testLateRowsKeepNothingOpen(t *testing.T) {
@@ -326,14 +297,13 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: "CONSUMING", Rows: 5, HasTime: true}}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "rows from before the last segment are late", func() bool { return l.sealedBefore(realtime, now-4*day, now-2*day) })
-	if l.sealedBefore(realtime, now-2*day, now) {
+	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.SealedBefore(realtime, now-4*day, now-2*day) })
+	if l.boundaries.SealedBefore(realtime, now-2*day, now) {
 		t.Error("the partition has not come so far")
 	}
 }
 
-// TestWrongTimesHideNoStream: a row of files that lies ahead holds no boundary there when the
-// REALTIME half is made.
+// A future timestamp in the OFFLINE table does not keep the boundary in the future.
 func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
 
 func testWrongTimesHideNoStream(t *testing.T) {
@@ -352,14 +322,14 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	}
 	eventually(t, "the boundary lies before the stream", func() bool {
 		st := l.State()
-		if err := l.keepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.observed(t.Context())); err != nil {
+		if err := l.boundaries.UpdateBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.Observe(t.Context())); err != nil {
 			t.Log(err)
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1
 	})
 }
 
-// TestRenamedMetricsKeepTheirAggregation: under the old name they would be summed.
+// If the config kept the old name, the metric would default to SUM.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
 	got, err := schema.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {

@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +15,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
@@ -22,20 +28,15 @@ import (
 const (
 	repairPeriod    = time.Second
 	retentionPeriod = time.Minute
-	jobPeriod       = time.Second
-	// maxAssignments bounds one command.
-	maxAssignments = 1000
 )
 
-func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
-
-// leadership runs lead while this controller leads.
-func (c *Controller) leadership() {
+// watchLeadership starts and stops lead as leadership changes.
+func (c *Controller) watchLeadership() {
 	stop := func() {}
 	defer func() { stop() }()
 	for {
 		select {
-		case leading := <-c.node.Leadership():
+		case leading := <-c.cluster.Node.Leadership():
 			stop()
 			stop = func() {}
 			c.metrics.leadershipChanges.Inc()
@@ -50,12 +51,12 @@ func (c *Controller) leadership() {
 	}
 }
 
-// startLeading starts lead and returns what ends it.
+// startLeading starts lead and returns a function that stops it and waits.
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
-	c.leases.begin()
-	c.units.Begin(c.cfg.Now())
+	c.liveness.Leases.Reset()
+	c.subtasks.Leases.Begin(c.cfg.Now())
 	go func() {
 		defer close(done)
 		c.lead(ctx)
@@ -66,9 +67,9 @@ func (c *Controller) startLeading() (stop func()) {
 	}
 }
 
-// lead sets the cluster up if it is new and then keeps it in order.
+// lead takes over as leader and runs the leader's loops until ctx is done.
 func (c *Controller) lead(ctx context.Context) {
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
 		err := c.takeOver(ctx)
 		if err == nil {
 			break
@@ -77,35 +78,34 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !sleep(ctx, c.ctx, backoff) {
+		if !c.cluster.Sleep(ctx, backoff) {
 			return
 		}
 	}
 	c.log.Info("became leader", "index", c.State().Index)
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	beside.Go(func() { c.keepScaling(ctx) })
-	beside.Go(func() { c.keepActivity(ctx) })
-	beside.Go(func() { c.keepMembers(ctx) })
-	beside.Go(func() { c.keepArchive(ctx) })
-	beside.Go(func() { c.keepTasks(ctx) })
-	beside.Go(func() { c.keepCommits(ctx) })
-	beside.Go(func() { c.keepKeys(ctx) })
-	beside.Go(func() { c.keepUsage(ctx) })
-	beside.Go(func() { c.keepAudit(ctx) })
-	beside.Go(func() { c.keepBatches(ctx) })
-	c.keepOrder(ctx)
+	beside.Go(func() { c.advisor.Run(ctx) })
+	beside.Go(func() { c.reporter.RunActivitySampler(ctx) })
+	beside.Go(func() { c.members.Run(ctx) })
+	beside.Go(func() { c.archive.Run(ctx) })
+	beside.Go(func() { c.subtasks.Run(ctx) })
+	beside.Go(func() { c.gc.RunCommitArchiver(ctx) })
+	beside.Go(func() { c.encryption.Run(ctx) })
+	beside.Go(func() { c.usage.Run(ctx) })
+	beside.Go(func() { c.auditLog.Run(ctx) })
+	beside.Go(func() { c.loads.RunScheduler(ctx) })
+	c.runReconcileLoop(ctx)
 }
 
-// takeOver waits until all that was committed is applied, and makes the
-// cluster's first entries.
+// takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
 func (c *Controller) takeOver(ctx context.Context) error {
-	if err := c.node.Barrier(ctx); err != nil {
+	if err := c.cluster.Node.Barrier(ctx); err != nil {
 		return err
 	}
-	if err := c.node.Halted(); err != nil {
-		c.caughtUp.Store(len(c.node.Voters()) == 1) // nobody knows more
-		return errors.Join(err, c.node.StepAside())
+	if err := c.cluster.Node.Halted(); err != nil {
+		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1) // a single voter has the newest state
+		return errors.Join(err, c.cluster.Node.StepAside())
 	}
 	st := c.State()
 	if st.ClusterID == "" {
@@ -117,8 +117,8 @@ func (c *Controller) takeOver(ctx context.Context) error {
 			return err
 		}
 	}
-	c.caughtUp.Store(true)
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
+	c.cluster.CaughtUp.Store(true)
+	_, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
 	return err
 }
 
@@ -133,7 +133,7 @@ func (c *Controller) bootstrap(ctx context.Context) error {
 		}
 		b.Admin = admin
 	}
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
+	_, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
 	return err
 }
 
@@ -145,8 +145,7 @@ func (c *Controller) admin() (*pb.User, error) {
 	return &pb.User{Name: auth.LoopbackUser, ScramVerifier: v, Admin: true}, nil
 }
 
-// hasAdmin tells whether an administrator can log in. After an import without secrets
-// there are users, and none can.
+// hasAdmin reports whether an administrator can log in. After an import without secrets, none can.
 func hasAdmin(st *state.State) bool {
 	for u := range st.Users() {
 		if u.Admin && u.ScramVerifier != "" {
@@ -162,41 +161,41 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
+	_, err = c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
 	return err
 }
 
-// keepOrder repairs placements, drops expired segments and forgets deleted ones
-// until ctx ends.
-func (c *Controller) keepOrder(ctx context.Context) {
+// runReconcileLoop repairs placement, steps jobs and collects garbage until ctx is done. It runs them on
+// one goroutine, so their per-term state needs no locks.
+func (c *Controller) runReconcileLoop(ctx context.Context) {
 	repair := time.NewTicker(min(repairPeriod, c.cfg.Lease/4))
 	defer repair.Stop()
 	retention := time.NewTicker(retentionPeriod)
 	defer retention.Stop()
-	loads := time.NewTicker(loadsPeriod)
+	loads := time.NewTicker(loads.Period)
 	defer loads.Stop()
-	jobs := time.NewTicker(min(jobPeriod, c.cfg.Lease/4))
+	jobs := time.NewTicker(min(jobs.Period, c.cfg.Lease/4))
 	defer jobs.Stop()
-	c.keeper = balance.NewKeeper()
-	c.bounds = boundaryKeeper{}
+	c.placement.Reset()
+	c.boundaries.Reset()
 	var lastLook *state.State
 	for {
 		var err error
 		select {
 		case <-repair.C:
-			err = c.tend(ctx)
+			err = c.placement.Reconcile(ctx)
 		case <-c.wake:
-			err = c.tend(ctx)
+			err = c.placement.Reconcile(ctx)
 		case <-retention.C:
-			err = errors.Join(c.expire(ctx), c.keepQuotas(ctx), c.keepHorizons(ctx), c.forgetSilent(ctx))
+			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
 		case <-loads.C:
-			if err = errors.Join(c.keepLoads(ctx), c.dropPending(ctx), c.keepLenience(ctx)); err == nil {
-				lastLook, err = c.purge(ctx, lastLook)
+			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx), c.tables.ActivateContinueOnError(ctx)); err == nil {
+				lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
 			}
 		case <-jobs.C:
-			if err = errors.Join(c.runJobs(ctx), c.keepBoundaries(ctx)); err == nil && erases(c.State()) {
-				if err = c.dropRetired(ctx); err == nil {
-					lastLook, err = c.purge(ctx, lastLook)
+			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
+				if err = c.gc.DropRetired(ctx); err == nil {
+					lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
 				}
 			}
 		case <-ctx.Done():
@@ -208,73 +207,123 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	}
 }
 
-// decide fills in what only the leader knows: which servers are alive to take
-// new partitions.
-func (c *Controller) decide(cmd *pb.Command) {
-	st := c.State()
-	switch b := cmd.Body.(type) {
-	case *pb.Command_ProposePartitions:
-		p := b.ProposePartitions
-		if tab := st.Table(p.GetRequest().GetTableId()); tab != nil && len(p.Placements) == 0 {
-			p.Placements = c.place(st, tab, append(st.Waiting(tab.Id), p.Request.Partitions...))
-		}
-	case *pb.Command_StageSegment:
-		c.placeStaged(st, b.StageSegment)
-	case *pb.Command_StageSwap:
-		c.placeSwapped(st, b.StageSwap)
-	case *pb.Command_EndSegment:
-		e := b.EndSegment
-		seg := st.Segment(e.GetRequest().GetSegment())
-		if seg == nil || !e.Request.PartitionDone || len(e.Placements) > 0 {
-			return
-		}
-		if tab := st.Table(seg.TableId); tab != nil {
-			e.Placements = c.place(st, tab, st.Waiting(tab.Id))
-		}
-	}
-}
-
-// reportSelf keeps this controller registered and sends its own heartbeats,
-// to itself while it leads.
-func (c *Controller) reportSelf() {
+// runHeartbeatLoop registers this controller and sends its heartbeats until shutdown.
+func (c *Controller) runHeartbeatLoop() {
 	for {
 		if err := c.reportOnce(); err != nil && c.ctx.Err() == nil {
 			c.log.Debug("heartbeat failed", "err", err)
 		}
 		period := min(time.Second, c.cfg.Lease/4)
-		if !c.versionRegistered() {
+		if !c.cluster.VersionRegistered() {
 			period /= 10 // readiness depends on the registration
 		}
-		if !sleep(c.ctx, c.ctx, period) {
+		if !c.cluster.Sleep(c.ctx, period) {
 			return
 		}
 	}
 }
 
 func (c *Controller) reportOnce() error {
-	c.node.RetryDisk()
-	if err := c.node.Remember(); err != nil {
+	c.cluster.Node.RetryDisk()
+	if err := c.cluster.Node.Remember(); err != nil {
 		c.log.Warn("could not record the cluster id in the data directory", "err", err)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Lease)
 	defer cancel()
 	health, _ := c.Health()
 	res, err := c.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.wiped.log.Load(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.gc.LastLogWipe(),
 	})
 	if err != nil {
 		return err
 	}
-	if c.State().ClusterID != "" && (res.UnknownInstance || c.synced() && !c.registered()) {
+	if c.State().ClusterID != "" && (res.UnknownInstance || c.cluster.Synced() && !c.registered()) {
 		_, err = c.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: c.self()})
 	}
 	return err
 }
 
-// registered tells whether the cluster knows this controller as it is now: with
-// this program and the commands that it understands.
+// registered reports whether the cluster state has this controller's current addresses and version.
 func (c *Controller) registered() bool {
 	self, known := c.self(), c.State().Instance(c.cfg.ID)
 	self.JoinedMicros, self.Tags, self.TagsSet = known.GetJoinedMicros(), known.GetTags(), known.GetTagsSet()
 	return proto.Equal(self, known)
+}
+
+// beforeAppend rejects or completes a command on the leader.
+func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
+	if res := c.admit(cmd); res != nil {
+		return res
+	}
+	c.placement.AssignServers(cmd)
+	return nil
+}
+
+// afterApply records a command's metrics on the leader, and starts the lease of a new instance.
+func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
+	c.metrics.applied(state.Kind(cmd), code, took)
+	if in := cmd.GetPutInstance().GetInstance(); in != nil && code == 0 {
+		c.liveness.Leases.Touch(in.Id)
+		c.wakeReconciler()
+	}
+}
+
+// wakeReconciler requests an immediate placement pass. It does not block.
+func (c *Controller) wakeReconciler() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// admit rejects commands that enable a feature before all brokers and servers support it. An old
+// broker would, for example, ignore privileges or read partly expired history.
+func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
+	if tables.EnablesContinueOnError(cmd) {
+		if err := c.tables.RequireContinueOnError(); err != nil {
+			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		}
+	}
+	if err := c.auditLog.CheckEnable(cmd); err != nil {
+		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
+	}
+	if state.Restricts(cmd) {
+		if err := c.cluster.RequireSupport("privileges and would expose all data to every user", supportsPrivileges); err != nil {
+			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		}
+	}
+	forgets := slices.ContainsFunc(cmd.GetCommitWrites().GetTables(), func(w *pb.TableWrites) bool { return w.Horizon != nil })
+	if !forgets && cmd.GetArchiveCommits() == nil {
+		return nil
+	}
+	if err := c.liveness.RequireHorizons(); err != nil {
+		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+	}
+	return nil
+}
+
+func supportsPrivileges(in *pb.Instance) bool {
+	return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithPrivileges
+}
+
+// reconcileLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
+// behind.
+func (c *Controller) reconcileLoads(ctx context.Context) error {
+	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx), c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
+}
+
+// periodicTasks returns the leader's recurring tasks by Pinot name. Most can run on any controller.
+func (c *Controller) periodicTasks() map[string]func(context.Context) error {
+	return map[string]func(context.Context) error{
+		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.AdvanceHorizons(ctx)) },
+		"SegmentReplacementManager": c.reconcileLoads,
+		"StorageQuotaChecker":       c.usage.EnforceQuotas,
+		"RealtimeSegmentValidationManager": func(context.Context) error {
+			if !c.cluster.IsLeader() { // only the leader receives heartbeats
+				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.cluster.Node.Leader()).GetHttpAddr())
+			}
+			c.wakeReconciler()
+			return nil
+		},
+	}
 }

@@ -9,20 +9,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // typesOfUI is the file with the API's types that the web pages are compiled with.
 const typesOfUI = "ui/app/src/api/schema.ts"
 
-// The pages are compiled against the API as it is: a call that is gone, or a field
-// with another name, is an error of their build.
+// The console compiles against generated types, so a removed route or renamed field breaks its
+// build.
 func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
 
 func testUITypes(t *testing.T) {
 	n := one(t, nil)
 	var doc uiDocument
-	if err := json.Unmarshal(encodeJSON(openAPI(n.routes(), "")), &doc); err != nil {
+	if err := json.Unmarshal(jsondoc.Encode(httpapi.OpenAPI(n.routes(), "")), &doc); err != nil {
 		t.Fatal(err)
 	}
 	want := doc.typeScript()
@@ -96,7 +98,7 @@ func tsType(schema map[string]any, indent string) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return strings.TrimPrefix(ref, "#/components/schemas/")
 	}
-	if all, ok := schema["allOf"].([]any); ok { // what may be null
+	if all, ok := schema["allOf"].([]any); ok { // nullable
 		return tsType(all[0].(map[string]any), indent) + " | null"
 	}
 	if values, ok := schema["enum"].([]any); ok {

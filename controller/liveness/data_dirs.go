@@ -1,0 +1,63 @@
+package liveness
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// dataDirs detects two processes that run on copies of one data directory. The second is rejected
+// once the first sends another heartbeat, which distinguishes a copy from a restart.
+type dataDirs struct {
+	mu sync.Mutex
+	m  map[string]*dirClaim
+}
+
+const dirClaimExpiry = 3 * time.Second
+
+type dirClaim struct {
+	process, instance string
+	heard             time.Time
+	// rival is a second process, first seen at since.
+	rival string
+	since time.Time
+}
+
+// evict drops expired claims. The caller holds mu.
+func (f *dataDirs) evict(now time.Time) {
+	for name, u := range f.m {
+		if now.Sub(u.heard) > dirClaimExpiry {
+			delete(f.m, name)
+		}
+	}
+}
+
+// claim records the sender as the user of its directory, or rejects it as a copy.
+func (f *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
+	if r.Folder == "" {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.m == nil {
+		f.m = map[string]*dirClaim{}
+	}
+	u := f.m[r.Folder]
+	switch {
+	case u == nil || u.process == r.Incarnation || now.Sub(u.heard) > dirClaimExpiry:
+		if u == nil || u.process != r.Incarnation {
+			f.evict(now)
+			u = &dirClaim{process: r.Incarnation, instance: r.InstanceId}
+			f.m[r.Folder] = u
+		}
+		u.heard = now
+	case u.rival != r.Incarnation:
+		u.rival, u.since = r.Incarnation, now
+	case u.heard.After(u.since):
+		return api.Errorf(http.StatusPreconditionFailed, "the data directory of %s is a copy of the one in use by %s: restart with an empty data directory", r.InstanceId, u.instance)
+	}
+	return nil
+}

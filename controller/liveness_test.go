@@ -1,0 +1,54 @@
+package controller
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/streamapi"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// The status of an unresponsive server's partition is reported as unknown.
+func TestUnresponsiveServerStatus(t *testing.T) {
+	testutil.VirtualTime(t, testUnresponsiveServerStatus)
+}
+
+func testUnresponsiveServerStatus(t *testing.T) {
+	var passed atomic.Int64 // of a clock that the test moves
+	n := one(t, func(c *Config) {
+		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }
+		c.ReassignGrace = time.Hour
+	})
+	const id = "Server_127.0.0.1_8098"
+	tab := n.createTable(t)
+	register(t, n, serverInstance(id, 8098))
+	propose(t, n, tab.Id, 0)
+	f := func(when, state, problem string) {
+		t.Helper()
+		var o clusterapi.Overview
+		n.get(t, "/v1/overview", &o)
+		if o.Servers[0].State != state || !strings.Contains(o.Tables[0].Problem, problem) || (problem == "") != (o.Tables[0].Problem == "") {
+			t.Errorf("%s the server is %s and the problem %q", when, o.Servers[0].State, o.Tables[0].Problem)
+		}
+		if h, _ := n.Health(); (h["instance "+id] != "") != (state == "SILENT") {
+			t.Errorf("%s health says %v", when, h)
+		}
+		var c struct{ Partitions []streamapi.ConsumerInfoV1 }
+		n.get(t, "/v1/tables/events/consuming", &c)
+		if p := c.Partitions[0]; p.State != "UNKNOWN" || p.Server != id || p.LagRecords != -1 || !strings.Contains(p.Error, strings.TrimPrefix(problem, id+" ")) {
+			t.Errorf("%s the partition is %+v", when, p)
+		}
+	}
+	f("at first", "ALIVE", "")
+	passed.Add(int64(40 * time.Second))
+	f("after 40 s", "SILENT", id+" has sent no heartbeat for 40s")
+	n.liveness.Leases.Reset()
+	f("under a new leader", "UNKNOWN", "")
+	if o := n.liveness.Observe(context.Background())[id]; o.Alive {
+		t.Errorf("%+v", o)
+	}
+}

@@ -5,9 +5,8 @@ import (
 	"math/bits"
 )
 
-// The arithmetic of whole columns wraps and tells whether a row may have left
-// the type; the caller then looks at the rows one by one. An operand of one
-// value stands for all rows.
+// The arithmetic kernels wrap around on overflow and report whether any row may have overflowed, in
+// which case the caller rechecks each row. An operand of length 1 is broadcast to all rows.
 
 // WidenInt32 sets dst[i] to src[i].
 func WidenInt32(dst []int64, src []int32) {
@@ -17,7 +16,7 @@ func WidenInt32(dst []int64, src []int32) {
 	}
 }
 
-// stepOf is how far an operand moves with the row.
+// stepOf returns the stride of an operand: 0 for a scalar and 1 for a column.
 func stepOf(v []int64) int {
 	if len(v) == 1 {
 		return 0
@@ -34,7 +33,7 @@ func AddInt64(dst, a, b []int64) (suspect bool) {
 // addInt64 adds from row i on.
 func addInt64(dst, a, b []int64, i int) (suspect bool) {
 	sa, sb := stepOf(a), stepOf(b)
-	var over int64 // negative once a sign says overflow
+	var over int64 // negative if any row overflowed
 	for ; i < len(dst); i++ {
 		x, y := a[i*sa], b[i*sb]
 		s := x + y
@@ -62,8 +61,7 @@ func subInt64(dst, a, b []int64, i int) (suspect bool) {
 	return over < 0
 }
 
-// MulInt64 sets dst[i] to a[i]·b[i]. Factors of more than 32 bits are
-// suspicious.
+// MulInt64 sets dst[i] to a[i]·b[i]. It reports possible overflow if any factor exceeds 32 bits.
 func MulInt64(dst, a, b []int64) (suspect bool) {
 	n, suspect := mulInt64Wide(dst, a, b)
 	return mulInt64(dst, a, b, n) || suspect
@@ -80,8 +78,8 @@ func mulInt64(dst, a, b []int64, i int) (suspect bool) {
 	return wide >= 1<<32
 }
 
-// MulExact sets dst[i] to a[i]·b[i] and reports whether all products fit. Bounds of
-// the operands decide nearly always; dst may be one of them.
+// MulExact sets dst[i] to a[i]·b[i] and reports whether all products fit in an int64. It checks
+// individual rows only if the operands' magnitudes allow an overflow. dst may alias a or b.
 func MulExact(dst, a, b []int64) bool {
 	a, b = a[:min(len(a), len(dst))], b[:min(len(b), len(dst))]
 	if over, most := bits.Mul64(Magnitude(a), Magnitude(b)); over != 0 || most > math.MaxInt64 {

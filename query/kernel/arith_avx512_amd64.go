@@ -13,7 +13,7 @@ func widenInt32AVX512(dst []int64, src []int32) int {
 	return n
 }
 
-// operand reads a column of numbers or, again and again, one number.
+// operand is a column or a broadcast scalar.
 type operand struct {
 	v []int64
 	x archsimd.Int64x8
@@ -67,8 +67,7 @@ func subInt64AVX512(dst, a, b []int64) (n int, suspect bool) {
 	return n, suspect
 }
 
-// mulInt64AVX512 suspects factors that do not fit 32 bits: those whose distance
-// from -2^31 has a bit above.
+// mulInt64AVX512 detects factors outside the int32 range by testing the high bits of x + 2^31.
 func mulInt64AVX512(dst, a, b []int64) (n int, suspect bool) {
 	n = len(dst) &^ 7
 	l, r := operandOf(a), operandOf(b)

@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// MaxResultScale is the number of fraction digits that a function whose result
-// has no end chooses at most, as in PostgreSQL.
+// MaxResultScale is the maximum scale of a non-terminating result, as in PostgreSQL.
 const MaxResultScale = 1000
 
 // AddNumeric adds numerics of any length; the result has the larger scale.
@@ -19,7 +18,8 @@ func AddNumeric(a, b column.Numeric) column.Numeric {
 	return column.Numeric{Coef: new(big.Int).Add(a.Scaled(scale), b.Scaled(scale)), Scale: scale}
 }
 
-// MulNumeric multiplies numerics; the scales add up to the largest that there is.
+// MulNumeric multiplies numerics. The result's scale is the sum of the scales, capped at
+// column.MaxNumericScale.
 func MulNumeric(a, b column.Numeric) column.Numeric {
 	if a.IsSpecial() || b.IsSpecial() {
 		return column.Special(a.Sign() * b.Sign())
@@ -88,8 +88,7 @@ func weightOfDigits(s string, scale int) (w, first int) {
 	return w, first
 }
 
-// SqrtRatio returns the root of num / den, which is rounded first to the
-// digits that DivNumeric gives it, with as many digits.
+// SqrtRatio returns the square root of DivNumeric(num, den), at the scale of that quotient.
 func SqrtRatio(num column.Numeric, den *big.Int) column.Numeric {
 	ratio := DivNumeric(num, column.Numeric{Coef: den})
 	return SqrtNumeric(ratio, ratio.Scale)
@@ -97,7 +96,7 @@ func SqrtRatio(num column.Numeric, den *big.Int) column.Numeric {
 
 // SqrtNumeric is the root of a number that is not negative, rounded at a scale.
 func SqrtNumeric(n column.Numeric, scale int) column.Numeric {
-	// One digit more than asked, then rounded: the root of n × 10^(2(scale+1)).
+	// Compute one extra digit, as the root of n × 10^(2(scale+1)), and round.
 	root := sqrtInt(n.Scaled(2 * (scale + 1)))
 	return column.Numeric{Coef: root, Scale: scale + 1}.Rescale(scale)
 }

@@ -1,11 +1,9 @@
-// Package kernel holds the innermost loops of the query engine: typed loops
-// over blocks of values, ids and bitmaps. It knows column.Bitmap and plain
-// slices; it knows nothing of segments, plans, types or NULL rules beyond the
-// three-valued helpers of this file.
+// Package kernel implements the inner loops of the query engine: filters, arithmetic, aggregation,
+// hashing and sort keys over vectors, dictionary IDs and bitmaps. It does not depend on segments or
+// plans.
 //
-// Hot kernels are reached through function variables, so that a build with
-// vector instructions can put a faster twin in their place; the plain twin
-// stays as the reference.
+// Hot kernels have SIMD variants, which internal/simd selects at run time. The scalar variant is
+// the reference implementation.
 package kernel
 
 import (
@@ -93,8 +91,8 @@ func b2u(b bool) uint64 {
 	return 0
 }
 
-// CopyBits copies n bits of src from bit position from on to dst and clears
-// the rest of dst. Positions beyond src count as clear.
+// CopyBits copies bits [from, from+n) of src to dst and clears the rest of dst. Bits beyond src
+// read as zero.
 func CopyBits(dst, src column.Bitmap, from, n int) {
 	shift, w := uint(from)&63, from>>6
 	for i := range dst {

@@ -45,8 +45,8 @@ func andNotAVX2(dst, src []uint64) int {
 	return n
 }
 
-// setBits has the positions of the set bits of each byte, one per byte. A
-// register is loaded from two entries, of which the lower half counts.
+// setBits maps a byte to the positions of its set bits, one position per byte. The table has a
+// padding entry because each load reads two entries and uses the first.
 var setBits = func() (t [257]uint64) {
 	for b := range 256 {
 		for n, rest := 0, uint8(b); rest != 0; n, rest = n+1, rest&(rest-1) {
@@ -56,8 +56,8 @@ var setBits = func() (t [257]uint64) {
 	return t
 }()
 
-// eightPositions returns base plus the positions of the bits of m; what lies
-// beyond their number is of no use.
+// eightPositions returns base plus the positions of the set bits of m. The remaining lanes are
+// unspecified.
 func eightPositions(m uint8, base archsimd.Uint32x8) archsimd.Uint32x8 {
 	return archsimd.LoadUint64x2((*[2]uint64)(setBits[m:])).AsUint8x16().ExtendLo8ToUint32().Add(base)
 }

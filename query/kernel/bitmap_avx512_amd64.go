@@ -44,13 +44,11 @@ func andNotAVX512(dst, src []uint64) int {
 
 var iota16 = [16]uint32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 
-// compressBits is the number of bits in a word from which compressing beats
-// taking them one by one.
+// compressBits is the minimum population count at which SIMD compression beats a scalar loop.
 const compressBits = 12
 
-// positionsAVX512 compresses sixteen positions at a time. Each store writes a
-// whole register, of which what lies beyond the set bits is overwritten by the
-// next one.
+// positionsAVX512 compresses sixteen positions at a time. Each store writes a full register, and
+// the next store overwrites the unused lanes.
 func positionsAVX512(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 	dst = slices.Grow(dst, b.Count()+16)
 	out, n := dst[:cap(dst)], len(dst)

@@ -12,7 +12,7 @@ import (
 // least, as in PostgreSQL.
 const minSigDigits = 16
 
-// special computes with signs where one of two numbers is no finite one.
+// special converts the result of an operation with a NaN or infinite operand to a Decimal.
 func special(f float64) (column.Decimal, error) {
 	d, _ := column.Special(f).Decimal()
 	return d, nil
@@ -29,8 +29,8 @@ func ScaledBig(d column.Decimal, scale int) *big.Int {
 	return b
 }
 
-// AddDecimal adds numerics; the result has the larger scale. Like the others here it
-// fails with ErrNumericOverflow where the result is a column.Numeric.
+// AddDecimal adds numerics. The result has the larger scale. Like MulDecimal and DivDecimal, it
+// returns column.ErrNumericOverflow if the result needs an arbitrary-precision column.Numeric.
 func AddDecimal(a, b column.Decimal) (column.Decimal, error) {
 	switch {
 	case a.IsSpecial() || b.IsSpecial():
@@ -160,8 +160,8 @@ func floorDiv(a, b int) int {
 	return q
 }
 
-// Scaled returns numerics as whole numbers of one scale, in a vector of type
-// schema.ScaledNumeric, or v itself if they are none.
+// Scaled converts a numeric vector to fixed-point integers of type schema.ScaledNumeric. It returns
+// v unchanged unless all values have the same scale and fit in 64 bits.
 func Scaled(v *column.Vector) *column.Vector {
 	if v.Kind() != schema.KindDecimal {
 		return v

@@ -57,8 +57,8 @@ func gather[T any](v *column.Vector, src []T, pos []uint32, dst []T) []T {
 	return dst
 }
 
-// gatherSmall gathers from a table that vector registers hold, as small
-// dictionaries are, and returns the number of rows done.
+// gatherSmall is the fast path for a table that fits in SIMD registers, such as a small dictionary.
+// It returns the number of rows processed.
 func gatherSmall[T any](dst, src []T, pos []uint32) int {
 	switch s := any(src).(type) {
 	case []int32:
@@ -133,7 +133,7 @@ func appendRows[T any](dst, src []T, pos []uint32) []T {
 	return dst
 }
 
-// appendLists appends the elements and the ends of some lists; NoRow gives an empty one.
+// appendLists appends the lists at pos to dst. NoRow produces an empty list.
 func appendLists(dst, src *column.Vector, pos []uint32) {
 	elems := make([]uint32, 0, 256)
 	for _, p := range pos {
@@ -231,8 +231,7 @@ func concatLists(dst, src *column.Vector) {
 	}
 }
 
-// SetScaled sets dst[i] to ids[i]·stride + base: SetTable where the table is
-// such a line.
+// SetScaled sets dst[i] to ids[i]·stride + base. It replaces SetTable when the mapping is linear.
 func SetScaled(dst, ids []uint32, stride, base uint32) {
 	dst = dst[:len(ids)]
 	for i := setScaledWide(dst, ids, stride, base); i < len(ids); i++ {

@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// AppendGrowth bounds the bytes that appending more elements of a size to a
-// slice allocates: 0 while they fit, else the new array. The old one lives on
-// until the elements are copied.
+// AppendGrowth estimates the bytes allocated by appending more elements of the given size to a
+// slice. The result is 0 if they fit. Otherwise it is the full size of the new array, because both
+// arrays are live during the copy.
 func AppendGrowth(length, capacity, more int, size int64) int64 {
 	if length+more <= capacity {
 		return 0
@@ -19,8 +19,7 @@ func AppendGrowth(length, capacity, more int, size int64) int64 {
 	return size * int64(max(grown, length+more))
 }
 
-// VectorGrowth bounds the bytes that appending rows to a vector allocates, if
-// values of variable length are as long as those that it has.
+// VectorGrowth estimates the bytes allocated by appending rows of the current average length to v.
 func VectorGrowth(v *column.Vector, rows int) int64 {
 	n := AppendGrowth(len(v.Bools), cap(v.Bools), more(len(v.Bools), rows), 1) +
 		AppendGrowth(len(v.Int32s), cap(v.Int32s), more(len(v.Int32s), rows), 4) +
@@ -37,7 +36,7 @@ func VectorGrowth(v *column.Vector, rows int) int64 {
 	return n
 }
 
-// more is the number of rows for an array that is used, else 0.
+// more returns rows if the array is in use, and otherwise 0.
 func more(used, rows int) int {
 	if used == 0 {
 		return 0
@@ -45,7 +44,7 @@ func more(used, rows int) int {
 	return rows
 }
 
-// perRow is the part of rows more rows, when n rows have so much.
+// perRow extrapolates the size of rows rows, given that n rows have size have.
 func perRow(have, n, rows int) int {
 	if n == 0 {
 		return 0
@@ -53,8 +52,8 @@ func perRow(have, n, rows int) int {
 	return (have/n + 1) * rows
 }
 
-// tableGrowth bounds the bytes that a hash table of a size allocates for more
-// keys when three quarters of its places may be used.
+// tableGrowth returns the bytes allocated by adding more keys to a hash table that has size slots
+// of width bytes and a maximum load factor of 3/4.
 func tableGrowth(keys, size, more int, width int64) int64 {
 	grown := max(size, 16)
 	for (keys+more)*4 >= grown*3 {
@@ -66,8 +65,7 @@ func tableGrowth(keys, size, more int, width int64) int64 {
 	return int64(grown) * width
 }
 
-// Growth bounds the bytes that adding so many keys allocates, if they are as
-// long as those that it has.
+// Growth estimates the bytes allocated by adding keys of the current average length.
 func (t *KeyTable) Growth(keys int) int64 {
 	n := len(t.ends)
 	return tableGrowth(n, len(t.slots), keys, 4) +
@@ -76,7 +74,7 @@ func (t *KeyTable) Growth(keys int) int64 {
 		AppendGrowth(len(t.data), cap(t.data), perRow(len(t.data), n, keys), 1)
 }
 
-// Growth bounds the bytes that adding so many pairs allocates.
+// Growth estimates the bytes allocated by adding the given number of pairs.
 func (s *PairSet) Growth(pairs int) int64 {
 	if s.blocks != nil {
 		return tableGrowth(s.used, len(s.blocks), pairs, pairBlockBytes)
@@ -84,7 +82,7 @@ func (s *PairSet) Growth(pairs int) int64 {
 	return tableGrowth(s.n, len(s.groups), pairs, pairBytes)
 }
 
-// ValueBytes is what a value takes in a vector; of variable ones the least.
+// ValueBytes returns the size of one value in a vector, or the minimum for variable-length types.
 func ValueBytes(t schema.Type) int64 {
 	switch t.Kind() {
 	case schema.KindBool:

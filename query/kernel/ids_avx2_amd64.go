@@ -14,8 +14,8 @@ const sign32 = 1 << 31
 
 func load8x32(v []uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8((*[8]uint32)(v)) }
 
-// idRange finds ids in a range: AVX2 compares signed numbers only, so the lower
-// end falls on the smallest one.
+// idRange tests IDs against a range. AVX2 has only signed comparisons, so IDs are biased to map the
+// lower bound to math.MinInt32.
 type idRange struct {
 	least archsimd.Uint32x8
 	most  archsimd.Int32x8
@@ -127,8 +127,8 @@ func addTableAVX2(dst, ids, table []uint32) int {
 	return n
 }
 
-// matchIDBitsAVX2 looks ids up in registers and does nothing for larger sets. The
-// element of an id is moved until its bit is the sign.
+// matchIDBitsAVX2 tests membership by shifting each ID's bit into the sign position. It returns 0
+// if the set does not fit in registers.
 func matchIDBitsAVX2(ids []uint32, set, dst column.Bitmap) int {
 	if len(set) > setTableWords {
 		return 0

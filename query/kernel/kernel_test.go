@@ -183,7 +183,7 @@ func TestSums(t *testing.T) {
 	}
 }
 
-// values are vectors of every kind with values in ascending order, NULL last.
+// orderedVectors returns a vector of each kind, sorted ascending with NULL last.
 func orderedVectors() []*column.Vector {
 	dec := func(s string) column.Value {
 		d, _ := column.ParseDecimal(s)

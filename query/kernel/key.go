@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// WordKey returns a number that is equal exactly for equal values of a kind of
-// at most 64 bits; ok is false for wider kinds. Row i must not be NULL.
+// WordKey returns a 64-bit key that is equal if and only if the values are equal, or false if the
+// kind is wider than 64 bits. Row i must not be NULL.
 func WordKey(v *column.Vector, i int) (int64, bool) {
 	switch v.Kind() {
 	case schema.KindBool:
@@ -29,8 +29,7 @@ func WordKey(v *column.Vector, i int) (int64, bool) {
 	return 0, false
 }
 
-// FloatKey maps a float to bits that are equal for equal values: -0 is 0 and
-// all NaN are one.
+// FloatKey returns the bits of f after normalizing -0 to 0 and all NaNs to one NaN.
 func FloatKey(f float64) int64 {
 	switch {
 	case f == 0:

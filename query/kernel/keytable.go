@@ -5,12 +5,11 @@ import (
 	"hash/maphash"
 )
 
-// KeyTable numbers distinct byte strings 0, 1, 2, … in order of appearance: an
-// open-addressing hash table with the keys in one buffer. Make one with
-// NewKeyTable.
+// KeyTable assigns dense IDs to distinct byte strings in insertion order. It is an open-addressing
+// hash table that stores all keys in one buffer. Create one with NewKeyTable.
 type KeyTable struct {
 	seed   maphash.Seed
-	slots  []uint32 // 1 + number, 0 for a free place
+	slots  []uint32 // ID + 1, or 0 if empty
 	mask   uint32
 	hashes []uint32
 	ends   []int // end of each key in data
@@ -30,7 +29,7 @@ func (t *KeyTable) Bytes() int64 {
 	return int64(cap(t.data)) + int64(len(t.slots)+cap(t.hashes))*4 + int64(cap(t.ends))*8
 }
 
-// Key returns the key with that number; it shares the table's memory.
+// Key returns the key with ID i. The result aliases the table's memory.
 func (t *KeyTable) Key(i int) []byte {
 	from := 0
 	if i > 0 {
@@ -39,8 +38,7 @@ func (t *KeyTable) Key(i int) []byte {
 	return t.data[from:t.ends[i]:t.ends[i]]
 }
 
-// Find returns the number of a key, a new one at its first appearance. The key
-// is copied.
+// Find returns the ID of key, inserting a copy of the key if it is new.
 func (t *KeyTable) Find(key []byte) (n uint32, isNew bool) {
 	if len(t.ends)*4 >= len(t.slots)*3 {
 		t.grow()

@@ -4,9 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The range filters set bit i of dst where lo <= v[i] <= hi and clear the
-// other bits. For floats NaN lies above all numbers. They do what they can in
-// vector registers, whole words of dst, and the rest by the plain loops.
+// The range filters set bit i of dst if lo <= v[i] <= hi and clear the other bits. NaN is greater
+// than all numbers. SIMD code handles full words of dst and scalar code handles the tail.
 
 // MatchInt32 is the range filter of int32.
 func MatchInt32(v []int32, lo, hi int32, dst column.Bitmap) {

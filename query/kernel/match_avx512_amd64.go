@@ -45,8 +45,8 @@ func matchInt64AVX512(v []int64, lo, hi int64, dst column.Bitmap) int {
 	return n * 64
 }
 
-// matchFloat32AVX512 has a number as lo. Not being below lo takes in NaN, which
-// is above all; a number as hi leaves it out again.
+// matchFloat32AVX512 requires that lo is not NaN. NaN sorts highest, so a NaN value passes the test
+// !(x < lo) and matches only if hi is NaN too.
 func matchFloat32AVX512(v []float32, lo, hi float32, dst column.Bitmap) int {
 	least, most := archsimd.BroadcastFloat32x16(lo), archsimd.BroadcastFloat32x16(hi)
 	var all uint16

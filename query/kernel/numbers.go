@@ -2,8 +2,8 @@ package kernel
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// MatchNumbers sets bit i of dst where bit v[i]-least of set is set, and clears the others.
-// The last bit of set must not be set: it stands for all numbers that have none.
+// MatchNumbers sets bit i of dst if set contains v[i]-least, and clears the other bits. The last
+// bit of set must be clear, because out-of-range values are clamped to it.
 func MatchNumbers[T int32 | int64](v []T, least int64, set, dst column.Bitmap) {
 	last := uint64(len(set))*64 - 1
 	clear(dst)

@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// AppendOrderKey appends bytes whose order (bytes.Compare) is the SQL order of
-// the values: NULL before or after all others as asked, NaN above all numbers,
-// descending by inverting. Keys of several columns may follow each other.
+// AppendOrderKey appends a memcomparable encoding of row i: bytes.Compare on the keys gives the SQL
+// sort order. NaN sorts above all numbers. Keys of several columns can be concatenated.
 func AppendOrderKey(dst []byte, v *column.Vector, i int, desc, nullsFirst bool) []byte {
 	if v.Const {
 		i = 0
@@ -68,7 +67,7 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 	return dst
 }
 
-// orderedFloat maps floats to numbers in the same order; all NaN are one.
+// orderedFloat is an order-preserving mapping from floats to integers. All NaNs map to the maximum.
 func orderedFloat(f float64) uint64 {
 	switch {
 	case f != f:
@@ -83,8 +82,8 @@ func orderedFloat(f float64) uint64 {
 	return b | 1<<63
 }
 
-// appendOrderedBytes ends the bytes with 0 1 and writes a zero byte as 0 255,
-// so that a prefix comes before what it begins.
+// appendOrderedBytes escapes 0x00 as 0x00 0xFF and appends the terminator 0x00 0x01, so that a
+// prefix sorts first.
 func appendOrderedBytes(dst, b []byte) []byte {
 	for _, c := range b {
 		dst = append(dst, c)
@@ -97,9 +96,9 @@ func appendOrderedBytes(dst, b []byte) []byte {
 
 func appendOrderedDecimal(dst []byte, d column.Decimal) []byte {
 	switch {
-	case d.IsSpecial() && d.Coef.Hi < 0: // before all negative numbers
+	case d.IsSpecial() && d.Coef.Hi < 0: // -Infinity
 		return append(dst, 0, 0, 0, 0, 0, 0, 0)
-	case d.IsSpecial() && d.Coef.Lo > 0: // behind all positive ones
+	case d.IsSpecial() && d.Coef.Lo > 0: // +Infinity
 		return append(dst, 2, 255, 255, 255, 255, 255, 255)
 	case d.IsSpecial():
 		return append(dst, 3)
@@ -109,7 +108,7 @@ func appendOrderedDecimal(dst []byte, d column.Decimal) []byte {
 	return appendOrderedNumeric(dst, column.NumericOf(d))
 }
 
-// farPoint stands for places of the point that 16 bits do not hold.
+// farPoint is the escape code for a decimal exponent that needs more than 16 bits.
 const farPoint = math.MaxUint16
 
 // appendOrderedNumeric writes a class byte (negative, zero, positive, NaN),

@@ -7,9 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// OrderPrefixes appends, for each of the given rows of v, a number that tells
-// most of the order of AppendOrderKey: of two rows the one with the smaller
-// number comes first, rows with the same number in some order.
+// OrderPrefixes appends an abbreviated sort key for each of the given rows of v. A row with a
+// smaller key sorts first. Ties need a full comparison.
 func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFirst bool) []uint64 {
 	if v.Const {
 		return append(dst, make([]uint64, len(rows))...)
@@ -21,7 +20,7 @@ func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFir
 		keyPrefixes(out, v, rows, desc, nullsFirst)
 		return dst
 	}
-	// Two bits for the place of NULL, the rest for the number.
+	// The top two bits order NULLs, and the rest hold the value.
 	null := uint64(3) << 62
 	if nullsFirst {
 		null = 0
@@ -38,8 +37,8 @@ func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFir
 	return dst
 }
 
-// numberPrefixes fills out with numbers in the order of the values, NULL aside;
-// it returns false for kinds that are no numbers.
+// numberPrefixes computes order-preserving keys, ignoring NULLs. It returns false for non-numeric
+// kinds.
 func numberPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -66,9 +65,8 @@ func numberPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 	return true
 }
 
-// decimalPrefixes rounds to floats, which keeps the order of decimals of the
-// same scale; it returns false if there are several or wide
-// numbers.
+// decimalPrefixes converts coefficients to floats, which preserves order at a single scale. It
+// returns false for mixed scales or arbitrary-precision values.
 func decimalPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 	scale := -1
 	for i, r := range rows {
@@ -92,7 +90,7 @@ func decimalPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 	return true
 }
 
-// nearFloat rounds, perhaps twice, but never against the order.
+// nearFloat converts x to a float. It may round twice but is monotonic.
 func nearFloat(x column.Int128) float64 {
 	if x.IsInt64() {
 		return float64(int64(x.Lo))

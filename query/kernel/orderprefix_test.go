@@ -49,7 +49,7 @@ func orderVectors(r *rand.Rand, n int) []*column.Vector {
 	return out
 }
 
-// TestOrderPrefixes demands that numbers never contradict the order keys.
+// TestOrderPrefixes checks that abbreviated keys never contradict the full sort keys.
 func TestOrderPrefixes(t *testing.T) {
 	const n = 120
 	rows := make([]uint32, n)

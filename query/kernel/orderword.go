@@ -7,10 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// OrderWords appends a number for each of the given rows of v, for all if rows is nil, in
-// the order of the values. Unlike those of OrderPrefixes they compare with the numbers of
-// other vectors of the same kind. Values with the same number may differ, unless exact is
-// true. Those of NULLs are any.
+// OrderWords appends an order-preserving 64-bit key for each of the given rows of v, or for all
+// rows if rows is nil. Unlike OrderPrefixes, the keys are comparable across vectors of the same
+// kind. Equal keys imply equal values only if exact is true. Keys of NULLs are unspecified.
 func OrderWords(dst []uint64, v *column.Vector, rows []uint32) (words []uint64, exact bool) {
 	n := len(rows)
 	if rows == nil {

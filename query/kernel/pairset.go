@@ -4,28 +4,26 @@ import "math/bits"
 
 // PairSet is a set of (group, word) pairs. The zero value is an empty set.
 //
-// It is an open-addressing hash table with linear probing, of single pairs at
-// first. When it grows and the words turn out to lie close together, as keys
-// of dimensions and ids do, it changes to a table of bitmaps of 256 neighbouring
-// words, which is smaller and stays in the caches; should they turn out to be
-// scattered after all, it changes back for good.
+// It starts as a linear-probing hash table of pairs. If the words turn out to be clustered, as
+// dimension keys and IDs are, it switches to a hash table of 256-bit bitmaps, which is smaller and
+// more cache-friendly. If the bitmaps later become sparse, it switches back permanently.
 type PairSet struct {
 	n    int
 	mask uint32
-	// groups has 1 + the group of each place, 0 for a free one; it is apart from
-	// the words because it alone tells that a pair is new.
+	// groups holds group + 1 for each slot, or 0 if empty. It is separate from words so that
+	// finding an empty slot reads only this array.
 	groups []uint32
 	words  []uint64
 	// blocks is used instead when not nil.
 	blocks []pairBlock
 	used   int    // blocks in use
-	last   uint32 // the block of the last pair
-	retry  int    // pairs from which blocks are considered again
-	fixed  bool   // the form does not change any more
+	last   uint32 // most recently used block
+	retry  int    // size at which to reconsider blocks
+	fixed  bool   // the representation is final
 }
 
-// pairBlock is the words prefix·256 + i of a group for which bit i is set;
-// group is 1 + the group, 0 for a free place.
+// pairBlock contains the word prefix·256 + i if bit i is set. group is the group + 1, or 0 in an
+// empty slot.
 type pairBlock struct {
 	prefix uint64
 	bits   [4]uint64
@@ -35,9 +33,9 @@ type pairBlock struct {
 const (
 	pairBytes      = 12
 	pairBlockBytes = 48
-	// minPerBlock is the number of pairs per block from which blocks are used.
+	// minPerBlock is the average number of pairs per block required to switch to blocks.
 	minPerBlock = 4
-	// minBlocked is the number of pairs from which blocks are considered.
+	// minBlocked is the minimum set size for switching to blocks.
 	minBlocked = 512
 )
 
@@ -69,8 +67,7 @@ func (s *PairSet) Insert(g uint32, w uint64) bool {
 	return true
 }
 
-// grow makes room for more pairs; it reports whether the set has changed to
-// blocks.
+// grow enlarges the table and reports whether it switched to blocks.
 func (s *PairSet) grow() bool {
 	if s.n >= max(minBlocked, s.retry) && !s.fixed {
 		if s.gather() {
@@ -102,7 +99,7 @@ func (s *PairSet) put(group uint32, w uint64) {
 	s.groups[i], s.words[i] = group, w
 }
 
-// gather changes to blocks when a sample of them tells that it pays.
+// trySwitchToBlocks converts the set if first a sample and then the whole set is dense enough.
 func (s *PairSet) gather() bool {
 	if !s.blocksOf(uint32(s.n / minBlocked)).dense() {
 		return false
@@ -119,7 +116,7 @@ func (s *PairSet) gather() bool {
 // dense reports whether a set of blocks has enough pairs in each.
 func (s *PairSet) dense() bool { return s.n >= s.used*minPerBlock }
 
-// blocksOf returns about one of every fraction blocks of a set of pairs.
+// blocksOf converts a 1/fraction sample of the set to blocks.
 func (s *PairSet) blocksOf(fraction uint32) *PairSet {
 	b := &PairSet{blocks: make([]pairBlock, 64), mask: 63, fixed: true}
 	for i, g := range s.groups {
@@ -147,8 +144,7 @@ func (s *PairSet) insertBlock(g uint32, w uint64) bool {
 	return true
 }
 
-// block finds or makes a block. It returns nil when the set has changed to
-// pairs instead.
+// block finds or inserts a block. It returns nil if the set switched back to pairs.
 func (s *PairSet) block(group uint32, prefix uint64) *pairBlock {
 	if s.used*4 >= len(s.blocks)*3 && !s.growBlocks() {
 		return nil
@@ -165,7 +161,7 @@ func hashBlock(group uint32, prefix uint64) uint32 {
 	return uint32((prefix*mixA + uint64(group)*mixB) >> 32)
 }
 
-// place returns the place of a block, which is free if there is no such block.
+// findSlot returns the slot of a block, or the empty slot in which to insert it.
 func (s *PairSet) place(group uint32, prefix uint64) *pairBlock {
 	i := hashBlock(group, prefix) >> 8 & s.mask
 	for s.blocks[i].group != 0 && (s.blocks[i].group != group || s.blocks[i].prefix != prefix) {
@@ -175,8 +171,8 @@ func (s *PairSet) place(group uint32, prefix uint64) *pairBlock {
 	return &s.blocks[i]
 }
 
-// growBlocks makes room for more blocks, or changes to pairs when blocks have
-// few of them and returns false.
+// growBlocks doubles the block table. If the blocks are sparse, it switches to pairs instead and
+// returns false.
 func (s *PairSet) growBlocks() bool {
 	if !s.fixed && s.n < s.used*minPerBlock/2 {
 		s.scatter()
@@ -193,7 +189,7 @@ func (s *PairSet) growBlocks() bool {
 	return true
 }
 
-// scatter changes from blocks to pairs for good.
+// switchToPairs permanently converts the set from blocks to pairs.
 func (s *PairSet) scatter() {
 	p := PairSet{n: s.n, fixed: true}
 	p.reserve(1 << bits.Len(uint(s.n*2)))

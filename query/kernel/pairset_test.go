@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestPairSetShapes inserts words that lie close together, far apart, and
-// first the one and then the other.
+// TestPairSetShapes inserts clustered words, sparse words and both in sequence.
 func TestPairSetShapes(t *testing.T) {
 	r := rand.New(rand.NewPCG(31, 32))
 	f := func(name string, blocked bool, words ...func() uint64) {

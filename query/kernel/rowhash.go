@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// rowSeed is that of all HashRows of this process: hashes never leave it.
+// rowSeed seeds HashRows. It is random, so the hashes must not leave the process.
 var rowSeed = maphash.MakeSeed()
 
 // nullWord stands for NULL in hashes.
 const nullWord = 0x6E756C6C6E756C6C
 
-// HashRows mixes the values of rows from, from+1, … of v into h, so that the hash of
-// a row of several columns is made column by column. Values that are the same key
-// (see AppendKey) have the same hash, whole numbers of any width too.
+// HashRows mixes row from+i of v into h[i]. Call it once per column to hash a composite key. Equal
+// keys (see AppendKey) have equal hashes, even across integer widths.
 func HashRows(h []uint64, v *column.Vector, from int) {
 	if v.Const {
 		w := hashValue(v, 0)
@@ -33,8 +32,8 @@ func HashRows(h []uint64, v *column.Vector, from int) {
 	}
 }
 
-// anySet reports whether one of n bits from from on is set. Words at the edges count as a
-// whole: it may be wrong in saying yes.
+// anySet reports whether any bit in [from, from+n) may be set. It tests whole words, so false
+// positives are possible.
 func anySet(b column.Bitmap, from, n int) bool {
 	for w := from >> 6; w < min((from+n+63)>>6, len(b)); w++ {
 		if b[w] != 0 {
@@ -44,7 +43,8 @@ func anySet(b column.Bitmap, from, n int) bool {
 	return false
 }
 
-// hashPlain hashes the kinds that have loops of their own.
+// hashPlain is the fast path for integers and strings without NULLs. It returns false for other
+// kinds.
 func hashPlain(h []uint64, v *column.Vector, from int) bool {
 	switch v.Kind() {
 	case schema.KindInt32:

@@ -8,16 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// RowTable numbers distinct rows 0, 1, 2, … in order of appearance and keeps them as
-// vectors; NULLs equal each other. It is an open-addressing hash table that takes rows by
-// the batch: hashes are made column by column, and the rows that are known already, which
-// most are, are compared column by column too. Make one with NewRowTable.
+// RowTable assigns dense IDs to distinct rows in insertion order and stores the rows as vectors.
+// NULLs compare equal. It is a vectorized open-addressing hash table: it hashes a batch and
+// verifies the candidate matches one column at a time. Create one with NewRowTable.
 type RowTable struct {
-	keys []*column.Vector // a row per number
+	keys []*column.Vector // indexed by ID
 	n    int
-	// slots hold the lower half of a hash and, below it, 1 + the number; 0 is free.
+	// slots holds hash<<32 | (ID + 1), or 0 if empty.
 	slots  []uint64
-	hashes []uint64 // per number
+	hashes []uint64 // indexed by ID
 }
 
 // rowChunk is the number of rows that are looked up together.
@@ -35,7 +34,7 @@ func NewRowTable(types []schema.Type) *RowTable {
 // Len returns the number of rows.
 func (t *RowTable) Len() int { return t.n }
 
-// Rows returns the columns of the rows by number. They belong to the table.
+// Rows returns the key columns, indexed by ID. The table owns the vectors.
 func (t *RowTable) Rows() []*column.Vector { return t.keys }
 
 // Bytes returns the memory that the table holds.
@@ -47,8 +46,7 @@ func (t *RowTable) Bytes() int64 {
 	return n
 }
 
-// Growth bounds the bytes that adding so many rows allocates, if they are as long as
-// those that it has.
+// Growth estimates the bytes allocated by adding rows of the current average length.
 func (t *RowTable) Growth(rows int) int64 {
 	n := AppendGrowth(t.n, cap(t.hashes), rows, 8)
 	if size := t.sizeFor(t.n + rows); size > len(t.slots) {
@@ -69,12 +67,11 @@ func (t *RowTable) sizeFor(n int) int {
 	return size
 }
 
-// Number sets ids[i] to the number of row i of cols, which have the table's kinds and
-// len(ids) rows. New rows get numbers in their order, so that row i is new exactly if its
-// number is one more than the greatest before.
+// Number sets ids[i] to the ID of row i of cols, inserting new rows. cols must have the table's
+// kinds and len(ids) rows. New rows get consecutive IDs in input order.
 func (t *RowTable) Number(cols []*column.Vector, ids []uint32) { t.number(cols, ids, true) }
 
-// Find sets ids[i] to the number of row i of cols, NoRow if the table does not have it.
+// Find sets ids[i] to the ID of row i of cols, or to NoRow if the row is absent.
 func (t *RowTable) Find(cols []*column.Vector, ids []uint32) { t.number(cols, ids, false) }
 
 func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
@@ -105,20 +102,19 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 	}
 }
 
-// home returns where a hash belongs. Rows often come in the order of such hashes, from the
-// tables of leaves or from a part of the rows: taken as they are, these would fill one corner
-// of the table after the other, and looking for a free place would take ever longer.
+// home returns the first slot to probe. It rehashes because input from another hash table or from a
+// hash partition is ordered by hash, which would cause clustering and quadratic insertion time.
 func (t *RowTable) home(hash uint64) uint64 {
 	at, _ := bits.Mul64(HashWord(hash^homeSalt), uint64(len(t.slots)))
 	return at
 }
 
-// homeSalt keeps home apart from whatever else is made of a hash.
+// homeSalt decorrelates slot positions from other uses of the hash.
 const homeSalt = 0x3C79AC492BA7B653
 
 func (t *RowTable) after(at uint64) uint64 { return (at + 1) & uint64(len(t.slots)-1) }
 
-// grow makes room for more rows.
+// grow ensures capacity for the given number of additional rows.
 func (t *RowTable) grow(rows int) {
 	size := t.sizeFor(t.n + rows)
 	if size == len(t.slots) {
@@ -134,7 +130,8 @@ func (t *RowTable) grow(rows int) {
 	}
 }
 
-// candidates sets ids[i] to 1 + the first number whose hash is like h[i], 0 for none.
+// candidates sets ids[i] to ID + 1 of the first entry that matches the low 32 bits of h[i], or to
+// 0.
 func (t *RowTable) candidates(h []uint64, ids []uint32) {
 	for i, hash := range h {
 		at := t.home(hash)
@@ -147,7 +144,7 @@ func (t *RowTable) candidates(h []uint64, ids []uint32) {
 	}
 }
 
-// refute sets the candidates to 0 whose value differs from that of the row.
+// clearMismatches zeroes the candidates that differ from their probe row in column v.
 func refute(keys, v *column.Vector, from int, ids []uint32) {
 	plain := !v.Const && len(keys.Nulls) == 0 && !anySet(v.Nulls, from, len(ids))
 	switch {
@@ -178,7 +175,7 @@ func refuteNumbers[T int32 | int64](keys, v []T, ids []uint32) {
 	}
 }
 
-// search returns 1 + the number of a row, or 0 and the place where it belongs.
+// search returns the row's ID + 1, or 0 and the slot in which to insert the row.
 func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, at uint64) {
 	at = t.home(hash)
 	for ; t.slots[at] != 0; at = t.after(at) {
@@ -190,7 +187,7 @@ func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, 
 	return 0, at
 }
 
-// insert puts a new row at its place and returns 1 + its number.
+// insert stores a new row in slot at and returns its ID + 1.
 func (t *RowTable) insert(hash, at uint64, cols []*column.Vector, i int) uint32 {
 	for k, v := range cols {
 		AppendRow(t.keys[k], v, i)
@@ -233,8 +230,8 @@ func AppendRow(dst, src *column.Vector, i int) {
 	dst.N++
 }
 
-// Fresh appends the positions of the rows that were new to a table of so many rows when
-// Number gave them these numbers.
+// Fresh appends the positions of the rows that RowTable.Number inserted. ids is the output of
+// Number, and before is the table's length before that call.
 func Fresh(ids []uint32, before int, dst []uint32) []uint32 {
 	next := uint32(before)
 	for i, id := range ids {

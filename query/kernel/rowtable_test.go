@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// keyVector makes values of which many are equal, some in another form, and some NULL.
+// keyVector generates values with many duplicates, different representations of equal values, and
+// NULLs.
 func keyVector(r *rand.Rand, t schema.Type, n, distinct int) *column.Vector {
 	v := column.New(t, n)
 	for range n {
@@ -43,7 +44,7 @@ func keyVector(r *rand.Rand, t schema.Type, n, distinct int) *column.Vector {
 	return v
 }
 
-// TestRowTableEqualsKeys compares the numbers of rows with those of their keys' bytes.
+// TestRowTableEqualsKeys checks RowTable against a KeyTable of encoded keys.
 func TestRowTableEqualsKeys(t *testing.T) {
 	list := schema.Int32
 	list.List = true
@@ -93,7 +94,7 @@ func TestRowTableEqualsKeys(t *testing.T) {
 	}
 }
 
-// TestOrderWords: numbers of two vectors compare as their values do.
+// TestOrderWords checks that keys preserve order across vectors.
 func TestOrderWords(t *testing.T) {
 	r := rand.New(rand.NewPCG(10, 9))
 	for _, typ := range []schema.Type{schema.Int32, schema.Int64, schema.Bool, schema.Float64, schema.Text, schema.Numeric, schema.Interval} {
@@ -129,7 +130,7 @@ func TestGatherOuter(t *testing.T) {
 	}
 }
 
-// BenchmarkRowTable numbers rows of two columns, beside a table of their bytes.
+// BenchmarkRowTable compares RowTable with KeyTable on a two-column key.
 func BenchmarkRowTable(b *testing.B) {
 	r := rand.New(rand.NewPCG(1, 1))
 	const n = 1 << 16
@@ -160,8 +161,7 @@ func BenchmarkRowTable(b *testing.B) {
 	})
 }
 
-// Rows that come in the order of their hashes, as other tables give them, find their places
-// as fast as others.
+// Input sorted by hash must not cause long probe sequences.
 func TestRowTableTakesSortedHashes(t *testing.T) {
 	const rows = 1 << 17
 	v := column.New(schema.Int64, rows)

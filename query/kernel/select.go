@@ -8,11 +8,9 @@ import (
 // selectDigit is the number of bits that one pass of a radix selection looks at.
 const selectDigit = 11
 
-// SelectUint64 returns the k-th smallest of the values of all parts, counted from
-// 0, and leaves them as they are. It is a radix selection from the highest
-// differing bits down: each pass counts digits and goes on with a copy of the
-// values of the one digit that holds the k-th, so that it takes about two passes
-// over the values whatever their order.
+// SelectUint64 returns the k-th smallest value in parts, counting from 0, without modifying them.
+// It uses MSD radix selection: each round builds a histogram of the highest differing bits and
+// continues with a copy of the bucket that contains rank k.
 func SelectUint64(parts [][]uint64, k int) uint64 {
 	for {
 		lo, hi := minMaxUint64(parts)
@@ -34,8 +32,8 @@ func minMaxUint64(parts [][]uint64) (lo, hi uint64) {
 	return lo, hi
 }
 
-// selectDigitOf returns the values with the same digit (x-lo)>>shift as the k-th
-// smallest, and what k is among them.
+// selectDigitOf returns the bucket (x-lo)>>shift that contains rank k, and the rank within that
+// bucket.
 func selectDigitOf(parts [][]uint64, lo uint64, shift uint, k int) ([][]uint64, int) {
 	var counts [1 << selectDigit]int
 	for _, v := range parts {
@@ -48,7 +46,7 @@ func selectDigitOf(parts [][]uint64, lo uint64, shift uint, k int) ([][]uint64, 
 		k -= counts[digit]
 		digit++
 	}
-	out := make([]uint64, counts[digit]+1) // one more, for writing before asking
+	out := make([]uint64, counts[digit]+1) // one extra element for the unconditional store
 	n, from, span := 0, lo+uint64(digit)<<shift, uint64(1)<<shift
 	for _, v := range parts {
 		for _, x := range v {
@@ -61,8 +59,7 @@ func selectDigitOf(parts [][]uint64, lo uint64, shift uint, k int) ([][]uint64, 
 	return [][]uint64{out[:n]}, k
 }
 
-// NextUint64 returns the k-th smallest of the values of all parts where x is the
-// one before.
+// NextUint64 returns the k-th smallest value in parts, given that x is the (k-1)-th smallest.
 func NextUint64(parts [][]uint64, x uint64, k int) uint64 {
 	upTo, next := 0, uint64(math.MaxUint64)
 	for _, v := range parts {

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// level holds the levels of the kernels that are no variables: through one the
-// slices of all callers would escape.
+// level selects the SIMD variants of the kernels that dispatch with a switch. Calling them through
+// function variables would make the callers' slices escape to the heap.
 var level struct {
 	bits, scaled, table, gather64, widen, add, mul       simd.Level
 	matchInts, matchFloats, matchIDs, matchSet, selectID simd.Level
@@ -51,8 +51,7 @@ func init() {
 	)
 }
 
-// The wide functions do a multiple of what a register holds and return how
-// many elements that is.
+// The *Wide functions process a prefix of the input with SIMD instructions and return its length.
 
 func andWide(dst, src []uint64) int {
 	switch level.bits {

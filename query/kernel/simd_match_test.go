@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd/simdtest"
 )
 
-// twins runs f with the kernels of each level and compares what it leaves in the
-// words that it returns.
+// checkVariants runs f at each SIMD level and compares the result with the scalar one.
 func twins[T comparable](t *testing.T, name string, f func() []T) {
 	t.Helper()
 	var want []T
@@ -39,7 +38,7 @@ func dirty(n int) column.Bitmap {
 	return b
 }
 
-// checkMatchTwins compares the range filters over the bits of v.
+// checkMatchVariants checks the range filters, reinterpreting v as each numeric type.
 func checkMatchTwins(t *testing.T, v []int64, lo, hi int64) {
 	t.Helper()
 	n := len(v)
@@ -66,7 +65,7 @@ func checkMatchTwins(t *testing.T, v []int64, lo, hi int64) {
 	})
 }
 
-// checkIDTwins compares what is done with ids below limit.
+// checkIDVariants checks the dictionary ID kernels on IDs below limit.
 func checkIDTwins(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []uint32) {
 	t.Helper()
 	ids := make([]uint32, len(raw))
@@ -107,8 +106,7 @@ func checkIDTwins(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []
 	twins(t, "gather", func() []int64 { return gather(&v, wide64, ids, nil) })
 }
 
-// checkArithTwins compares sums, differences and products, also with one
-// operand for all rows.
+// checkArithVariants checks the arithmetic kernels with column and scalar operands.
 func checkArithTwins(t *testing.T, a, b []int64) {
 	t.Helper()
 	ops := map[string]func(dst, a, b []int64) bool{"add": AddInt64, "sub": SubInt64, "mul": MulInt64}

@@ -7,7 +7,7 @@ import "github.com/alluviumdb/alluvium/internal/column"
 // Wide reports whether kernels use vector instructions.
 func Wide() bool { return false }
 
-// Without vector instructions the plain loops do all of it.
+// Without SIMD, these stubs leave all input to the scalar loops.
 
 func andWide(_, _ []uint64) int                    { return 0 }
 func orWide(_, _ []uint64) int                     { return 0 }

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// sampleData is what kernels work on while they are timed.
+// sampleData is the input for timing kernel variants.
 type sampleData struct {
 	i32         []int32
 	i64, out64  []int64
@@ -19,13 +19,13 @@ type sampleData struct {
 	codes       []uint32      // below 30
 	out, ids    []uint32
 	table       []uint32
-	values      column.Vector // of the codes
+	values      column.Vector // dictionary for codes
 	decoded     column.Vector
 }
 
 const sampleRows = 1024
 
-// samples makes the data once, when the first kernel is timed.
+// samples builds the data on first use.
 var samples = sync.OnceValue(func() *sampleData {
 	r := rand.New(rand.NewPCG(1, 2))
 	s := &sampleData{

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd/simdtest"
 )
 
-// checkBitmapTwins compares the bitmap kernels.
 func checkBitmapTwins(t *testing.T, a, b column.Bitmap, base uint32) {
 	t.Helper()
 	for name, op := range map[string]func(dst, src column.Bitmap){"and": And, "or": Or, "and not": AndNot} {

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// SpreadRows is HashRows with hashes that are the same in all processes, and for ever: they
-// say which server a row belongs to.
+// StableHashRows is like HashRows, but its hashes are identical across processes. They assign rows
+// to servers, so the function must never change.
 func SpreadRows(h []uint64, v *column.Vector) {
 	if v.Const {
 		w := spreadValue(v, 0)

@@ -4,8 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// SumCount is the running sum and number of whole values of one group, side by
-// side so that a row touches one cache line.
+// SumCount holds a group's integer sum and count together, so that an update touches one cache
+// line.
 type SumCount struct{ Sum, Count int64 }
 
 // FloatSumCount is SumCount for floats.
@@ -21,7 +21,7 @@ var (
 	SumFloat64 = sumFloat64
 	// SumInt32Except adds the values whose bit in nulls is clear and counts them.
 	SumInt32Except = sumInt32Except
-	// SumInt64Except does what SumInt32Except does, exactly.
+	// SumInt64Except is like SumInt32Except, with an exact 128-bit sum.
 	SumInt64Except = sumInt64Except
 )
 
@@ -39,8 +39,7 @@ func sumInt32(v []int32) int64 {
 	return a + b + c + d
 }
 
-// sumInt64 adds the upper and the lower halves apart: neither sum can overflow
-// within 2^31 values.
+// sumInt64 sums the high and low 32 bits separately. Neither sum can overflow within 2^31 values.
 func sumInt64(v []int64) column.Int128 {
 	var total column.Int128
 	for len(v) > 0 {
@@ -96,9 +95,8 @@ func CountGroups(n []int64, groups []uint32) {
 	}
 }
 
-// SumGroupsInt32 adds vals[i] to group groups[i]. The caller sees to it that no
-// 64-bit sum can overflow. (Several sums per group, which rows use in turn, gain nothing
-// where there are few groups.)
+// SumGroupsInt32 adds vals[i] to group groups[i]. The caller must ensure that no sum overflows.
+// Interleaving several accumulators per group is no faster, even for few groups.
 func SumGroupsInt32(st []SumCount, groups []uint32, vals []int32) {
 	groups = groups[:len(vals)]
 	for i, v := range vals {
@@ -108,8 +106,7 @@ func SumGroupsInt32(st []SumCount, groups []uint32, vals []int32) {
 	}
 }
 
-// AddGroupsInt64 is SumGroupsInt64 for a caller that sees to it that no sum
-// can overflow.
+// AddGroupsInt64 is SumGroupsInt64 without overflow checks.
 func AddGroupsInt64(st []SumCount, groups []uint32, vals []int64) {
 	groups = groups[:len(vals)]
 	for i, v := range vals {
@@ -160,11 +157,10 @@ func minMax[T int32 | int64](v []T) (lo, hi T) {
 	return lo, hi
 }
 
-// Magnitude returns a number that the magnitude of no value exceeds, less than
-// twice the largest.
+// Magnitude returns an upper bound on the absolute values, within about a factor of two.
 var Magnitude = magnitude
 
-// magnitude joins the bits of all x, or of -x-1 below zero.
+// magnitude ORs the values together, using -x-1 for negative x.
 func magnitude(v []int64) uint64 {
 	var a, b uint64
 	for ; len(v) >= 2; v = v[2:] {

@@ -31,10 +31,9 @@ func sumInt32AVX2(v []int32) int64 {
 	return sum + sumInt32(v)
 }
 
-// halves adds up the upper and the lower halves of numbers apart. The upper ones
-// are moved by 2^31, since AVX2 has no arithmetic shift of 64 bits. Counts of
-// shifts are vectors: others reach the vector unit by an instruction of the old
-// SSE encoding, which is slow while upper halves of registers are in use.
+// halves sums the high and low 32 bits separately. The high halves are biased by 2^31 because AVX2
+// has no 64-bit arithmetic shift. Shift counts are vectors because a scalar count is loaded by a
+// legacy SSE instruction, which incurs the AVX-SSE transition penalty.
 type halves struct{ hi, lo archsimd.Int64x4 }
 
 // halving holds the constants of halves.
@@ -88,7 +87,7 @@ func sumFloat64AVX2(v []float64) float64 {
 	return sumFloat64(lanes[:]) + sumFloat64(v)
 }
 
-// fourMasks has for each four bits the elements that they keep.
+// fourMasks expands a 4-bit mask to four 64-bit lane masks.
 var fourMasks = func() (t [16][4]int64) {
 	for b := range t {
 		for i := range t[b] {

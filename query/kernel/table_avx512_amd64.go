@@ -4,16 +4,15 @@ package kernel
 
 import "simd/archsimd"
 
-// Tables of up to four registers are looked up by permuting these: two permute
-// instructions give an element of either half, and the next bit of the index
-// chooses between them.
+// A table that fits in four registers is indexed with two permute instructions, one per half. The
+// next index bit selects between their results.
 
 const (
 	// smallTable32 and smallTable64 are the largest tables of 32 and 64-bit
 	// elements that registers hold.
 	smallTable32 = 64
 	smallTable64 = 32
-	// smallTableRows is the number of rows from which loading the registers pays.
+	// smallTableRows is the minimum row count that amortizes loading the registers.
 	smallTableRows = 64
 )
 

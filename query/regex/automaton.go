@@ -6,15 +6,14 @@ import (
 	"unicode/utf8"
 )
 
-// automaton runs a part of an expression from a place in a text, to the right or to
-// the left, and tells where it can end. What stands around a place decides about
-// anchors whichever way it runs.
+// automaton simulates the NFA of a subexpression, forward or backward, to find every position at
+// which a match can end. Anchors have the same meaning in both directions.
 type automaton struct {
 	prog *syntax.Prog
 	left bool
 }
 
-// newAutomaton compiles Go's text of a part.
+// newAutomaton compiles a subexpression in Go's syntax. If left is true, it scans backward.
 func newAutomaton(text string, left bool) *automaton {
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil { // the whole expression was compiled before
@@ -27,10 +26,10 @@ func newAutomaton(text string, left bool) *automaton {
 	return &automaton{prog: prog, left: left}
 }
 
-// states is a set of instructions that keeps the order in which they came.
+// states is a sparse set of instructions in insertion order.
 type states struct {
 	list []uint32
-	in   []uint32 // per instruction: its place in list
+	in   []uint32 // instruction to index in list
 }
 
 // reset empties the set and sizes it for n instructions. Stale entries of in are harmless.
@@ -50,8 +49,8 @@ func (s *states) add(pc uint32) bool {
 	return true
 }
 
-// reach calls visit with each place, on the way from one place to another, at which
-// the part can end, until visit returns false.
+// reach scans from offset from toward offset to and calls visit at each accepting position, until
+// visit returns false.
 func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
 	src := in.src
 	if in.sets == nil {
@@ -92,7 +91,8 @@ func isRune(op syntax.InstOp) bool {
 	return false
 }
 
-// around returns which anchors hold at a place.
+// anchorsAt returns the zero-width assertions that hold at an offset, using Unicode word
+// boundaries.
 func around(src []byte, at int) syntax.EmptyOp {
 	before, after := rune(-1), rune(-1)
 	if at > 0 {
@@ -110,8 +110,7 @@ func around(src []byte, at int) syntax.EmptyOp {
 
 func isWord(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) }
 
-// follow adds an instruction and what it leads to without a character; it reports
-// whether that is the end.
+// follow adds the epsilon closure of pc to s and reports whether it reached the accepting state.
 func (a *automaton) follow(s *states, pc uint32, flags syntax.EmptyOp) bool {
 	stack := []uint32{pc}
 	matched := false

@@ -1,6 +1,6 @@
 package regex
 
-// part settles the groups in a part that matches from i to j.
+// dissect assigns the capture groups within n, which must match src[i:j].
 func (r *run) part(n *node, i, j int) {
 	if !n.hasGroup() {
 		return
@@ -23,8 +23,8 @@ func (r *run) part(n *node, i, j int) {
 	}
 }
 
-// sequence gives each part in turn as much or as little as it prefers and as leaves
-// the rest a match.
+// sequence gives each operand, from left to right, its preferred length that still lets the
+// remaining operands match.
 func (r *run) sequence(n *node, i, j int) {
 	for k, p := range n.parts {
 		if k == len(n.parts)-1 {
@@ -44,8 +44,8 @@ func (r *run) sequence(n *node, i, j int) {
 	}
 }
 
-// repeated does the same for each round; groups keep what they matched in the last one.
-// Where one round is needed at least, the others come first and take what they can.
+// repeated splits a match into iterations. Groups capture the last iteration. If at least one is
+// required, x{m,n} is treated as x{m-1,n-1} followed by x.
 func (r *run) repeated(n *node, i, j int) {
 	child := n.parts[0]
 	if n.min > 0 {
@@ -79,7 +79,7 @@ func (r *run) repeated(n *node, i, j int) {
 	}
 }
 
-// forget empties the groups of a part.
+// clearGroups marks all capture groups within n as unmatched.
 func (r *run) forget(n *node) {
 	if n.kind == group {
 		r.m[2*n.number], r.m[2*n.number+1] = -1, -1
@@ -98,8 +98,9 @@ func (r *run) matches(n *node, i, j int) bool {
 	return found
 }
 
-// cut returns the place between i and j where first can end and rest begin: the last
-// one, or the first one if first is lazy. With some set it lies after i.
+// splitPoint returns an offset in [i, j] at which first can end and rest can begin, or -1. It picks
+// the highest offset, or the lowest if first is lazy. If some is true, first must match a non-empty
+// string.
 func (r *run) cut(first, rest *node, i, j int, some bool) int {
 	reached := make([]bool, j-i+1)
 	first.forward(r.re).reach(r, i, j, func(at int) bool {

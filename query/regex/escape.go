@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// wordClass are the characters of words, wideClasses the classes that hold letters of
-// all languages, in Go's syntax.
+// wordClass lists the Unicode word characters in Go's syntax.
 const wordClass = `\p{L}\p{N}_`
 
 var wideClasses = map[string]string{

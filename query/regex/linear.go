@@ -5,12 +5,10 @@ import (
 	"regexp/syntax"
 )
 
-// linear matches patterns that begin at the beginning of the text and
-// whose repetitions need no second thought: sequences of literals, optional
-// literals, repeated classes that cannot run into what follows them, and groups
-// around these, as in ^https?://(?:www\.)?([^/]+)/.*$. There is one way
-// to match them, or the end decides, so that no preference matters. Classes hold all bytes of
-// non-ASCII characters or none, so bytes are looked at one by one.
+// linear is a fast matcher for start-anchored patterns whose repetitions never backtrack, such as
+// ^https?://(?:www\.)?([^/]+)/.*$. It supports literals, optional literals, groups, and repeated
+// classes that are disjoint from the next literal. A class must contain all non-ASCII characters or
+// none, so that matching can work on bytes.
 type linear struct {
 	steps  []linearStep
 	groups int
@@ -22,8 +20,8 @@ type linearStep struct {
 	literal []byte     // linearLiteral, linearOptional
 	class   *[256]bool // linearRun
 	least   int        // linearRun: 0 or 1
-	except  int        // linearRun: the only byte that is not of the class, -1 for another class
-	slot    int        // linearMark: the index that gets the position
+	except  int        // linearRun: the only byte outside the class, or -1
+	slot    int        // linearMark: the capture slot
 }
 
 type linearKind uint8
@@ -31,7 +29,7 @@ type linearKind uint8
 const (
 	linearLiteral  linearKind = iota
 	linearOptional            // literal or nothing, preferring the literal
-	linearRun                 // as many bytes of a class as there are
+	linearRun                 // greedy repetition of a class
 	linearMark                // begin or end of a group
 	linearEnd                 // the end of the text
 )
@@ -63,7 +61,7 @@ func newLinear(pattern string) *linear {
 	return l
 }
 
-// add appends the steps of a part; it returns false for parts that no step does.
+// add appends the steps for re, or returns false if re is unsupported.
 func (l *linear) add(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -100,7 +98,7 @@ func (l *linear) add(re *syntax.Regexp) bool {
 	return false
 }
 
-// onlyOther returns the byte that is not of a class where there is only one, else -1.
+// onlyOther returns the only byte outside class, or -1 if there is not exactly one.
 func onlyOther(class *[256]bool) int {
 	other := -1
 	for b, in := range class {
@@ -120,8 +118,8 @@ func (l *linear) addLiteral(re *syntax.Regexp, kind linearKind) bool {
 	return re.Flags&syntax.FoldCase == 0
 }
 
-// byteClass returns the bytes of a class of characters, nil where a byte does
-// not decide.
+// byteClass converts a character class to a byte set. It returns nil if membership cannot be
+// decided from a single byte.
 func byteClass(re *syntax.Regexp) *[256]bool {
 	ranges := re.Rune
 	switch re.Op {
@@ -160,8 +158,8 @@ func byteClass(re *syntax.Regexp) *[256]bool {
 	return class
 }
 
-// sound reports whether no run ever has to give back what it took: what follows
-// it is the end, or a literal that begins with a byte outside of its class.
+// sound reports whether no repetition needs backtracking: each must be followed by the end or by a
+// literal that starts outside its class. Optional literals also require an end anchor.
 func (l *linear) sound() bool {
 	optional := 0
 	for i := range l.steps {

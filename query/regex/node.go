@@ -7,18 +7,17 @@ import (
 	"sync"
 )
 
-// nodeKind is the kind of a part of an expression.
 type nodeKind uint8
 
 const (
-	atom     nodeKind = iota // a character, a class, an anchor: Go's text of it
-	group                    // (…) with a number
-	sequence                 // one after the other
-	either                   // separated by |
+	atom     nodeKind = iota // character, class or anchor
+	group                    // capture group
+	sequence                 // concatenation
+	either                   // alternation
 	repeated                 // with a quantifier
 )
 
-// preference says whether a part takes as much or as little as it can.
+// preference is the greediness of a subexpression.
 type preference uint8
 
 const (
@@ -27,25 +26,25 @@ const (
 	lazy
 )
 
-// node is a part of an expression.
+// node is a node of the syntax tree.
 type node struct {
 	kind     nodeKind
 	goText   string // atom
-	anchor   bool   // atom: it looks at what is around
+	anchor   bool   // atom: a zero-width assertion
 	number   int    // group
 	parts    []*node
 	min, max int // repeated; max -1 is no bound
-	// exact tells that the quantifier was {m}, which has no preference of its own.
+	// exact is true for {m}, which inherits the greediness of its operand.
 	exact, lazy bool
 
 	once struct{ forward, backward, rests sync.Once }
-	to   *automaton // to the right
-	back *automaton // to the left
+	to   *automaton // scans forward
+	back *automaton // scans backward
 	tail []*node    // sequence: tail[i] is parts[i:]
 }
 
-// preference follows PostgreSQL's rules: an atom has none, a sequence that of its first
-// quantified part which has one, alternatives are greedy.
+// preference follows PostgreSQL's rules: an atom has no preference, a concatenation takes the first
+// preference among its operands, and an alternation is greedy.
 func (n *node) preference() preference {
 	switch n.kind {
 	case group:
@@ -78,19 +77,19 @@ func (n *node) looksForWords() bool {
 	return n.anchor && len(n.goText) == 2 && n.goText[1]|0x20 == 'b' || slices.ContainsFunc(n.parts, (*node).looksForWords)
 }
 
-// hasGroup reports whether a part holds a group.
+// hasGroup reports whether n contains a capture group.
 func (n *node) hasGroup() bool {
 	return n.kind == group || slices.ContainsFunc(n.parts, (*node).hasGroup)
 }
 
-// text writes the part in Go's syntax, with its groups or without.
+// text formats n in Go's syntax, with or without capture groups.
 func (n *node) text(groups bool) string {
 	var b strings.Builder
 	n.write(&b, groups, false)
 	return b.String()
 }
 
-// write appends the part; mirrored, its sequences run backwards.
+// write appends n in Go's syntax. If mirrored is true, it reverses concatenations.
 func (n *node) write(b *strings.Builder, groups, mirrored bool) {
 	switch n.kind {
 	case atom:
@@ -136,13 +135,13 @@ func (n *node) quantifier() string {
 	return fmt.Sprintf("{%d,%d}", n.min, n.max)
 }
 
-// forward returns the automaton of the part that runs to the right.
+// forward returns the lazily compiled forward automaton of n.
 func (n *node) forward(re *Regexp) *automaton {
 	n.once.forward.Do(func() { n.to = newAutomaton(re.flags+n.text(false), false) })
 	return n.to
 }
 
-// backward returns the automaton of the part that runs to the left.
+// backward returns the lazily compiled reverse automaton of n.
 func (n *node) backward(re *Regexp) *automaton {
 	n.once.backward.Do(func() {
 		var b strings.Builder
@@ -152,7 +151,7 @@ func (n *node) backward(re *Regexp) *automaton {
 	return n.back
 }
 
-// rest is what follows the first parts of a sequence.
+// rest returns the concatenation of n.parts[from:].
 func (n *node) rest(from int) *node {
 	n.once.rests.Do(func() {
 		for i := range n.parts {
@@ -162,7 +161,7 @@ func (n *node) rest(from int) *node {
 	return n.tail[from]
 }
 
-// less is the same repetition with one time fewer.
+// less returns the repetition n with both bounds reduced by one.
 func (n *node) less() *node {
 	if n.max < 0 && n.min <= 1 {
 		if n.min == 0 {

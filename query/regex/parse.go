@@ -44,7 +44,7 @@ func parse(pattern, flags string) (*Regexp, error) {
 	return re, nil
 }
 
-// options reads flags and returns Go's.
+// options translates PostgreSQL's flags to Go's.
 func (p *parser) options(flags string) (goFlags string, quoted bool, err error) {
 	goFlags = "s"
 	for _, f := range flags {
@@ -75,7 +75,7 @@ func (p *parser) options(flags string) (goFlags string, quoted bool, err error) 
 type parser struct {
 	in       string
 	pos      int
-	out      strings.Builder // Go's text of the atom at hand
+	out      strings.Builder // the current atom in Go's syntax
 	expanded bool
 	groups   int
 }
@@ -90,7 +90,7 @@ func message(err error) string {
 	return strings.ReplaceAll(s, "`", "\"")
 }
 
-// maxDepth bounds parentheses in each other.
+// maxDepth limits the nesting of parentheses.
 const maxDepth = 500
 
 // alternatives reads branches up to the end or a closing parenthesis.
@@ -188,7 +188,7 @@ func decodeRune(s string) (string, int) {
 	return regexp.QuoteMeta(s[:n]), n
 }
 
-// group reads (…) and (?:…) and refuses lookaround.
+// group parses (…) and (?:…) and rejects lookaround.
 func (p *parser) group(depth int) (*node, error) {
 	out := &node{kind: group}
 	switch rest := p.in[p.pos:]; {

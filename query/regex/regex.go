@@ -1,11 +1,11 @@
-// Package regex finds texts by PostgreSQL's regular expressions. They differ from
-// Go's in what a match is: among the matches that begin first the longest one counts,
-// or the shortest where the expression prefers that, and what a part of it matches
-// follows from the greediness of the parts before it.
+// Package regex implements PostgreSQL's regular expressions on top of Go's regexp package. The
+// match semantics differ from Go's: PostgreSQL picks the leftmost-longest match, or the shortest if
+// the expression is non-greedy, and assigns submatches by the greediness of each subexpression from
+// left to right.
 //
-// An expression is parsed into a tree (parse.go) whose texts are in Go's syntax. Go's
-// automata tell whether and where it matches; the parts of a match are found by
-// cutting it at places that the parts on both sides can reach (dissect.go).
+// A pattern is parsed into a tree (parse.go) and translated to Go's syntax, and Go's engine locates
+// the overall match. Submatches are found by recursively splitting that match at offsets that both
+// a forward and a reverse NFA accept (dissect.go).
 package regex
 
 import (
@@ -19,19 +19,19 @@ import (
 
 // Regexp is a compiled expression. It is safe for concurrent use.
 type Regexp struct {
-	test    *regexp.Regexp // whether it matches
-	longest *regexp.Regexp // where, for expressions that prefer the longest match
+	test    *regexp.Regexp // leftmost-first
+	longest *regexp.Regexp // leftmost-longest
 	// resumed matches any character and then, as group 1, the expression. See run.firstFrom.
 	resumed func() (*regexp.Regexp, error)
 	root    *node
 	groups  int
 	cost    int    // the approximate number of steps for each character, at worst
-	flags   string // Go's, as a prefix of the text of each part
+	flags   string // Go flags, prepended to each subexpression
 	linear  *linear
-	// lazy tells that the shortest match counts, anchored that the text around a
-	// place decides what matches there.
+	// lazy is true if the shortest match wins. anchored is true if the pattern has zero-width
+	// assertions.
 	lazy, anchored bool
-	// words tells that it looks for the ends of words, which Go knows for ASCII only.
+	// words is true if the pattern has word boundaries, which Go supports only for ASCII.
 	words bool
 }
 
@@ -68,9 +68,9 @@ func treeSize(x *syntax.Regexp) int {
 // slow reports whether the search of n bytes can take so long that it must be stoppable.
 func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.cost >= maxUncheckedSteps }
 
-// Compile reads an advanced regular expression (ARE); flags are those of the regexp
-// functions: i, c, n, m, s, p, w, x, q. Back references, lookaround and collating
-// elements are refused by name.
+// Compile parses an advanced regular expression (ARE) with the flags of PostgreSQL's regexp
+// functions: i, c, n, m, s, p, w, x and q. It rejects back references, lookaround and collating
+// elements as unsupported.
 func Compile(pattern, flags string) (*Regexp, error) {
 	if len(pattern) > maxBytes {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: longer than %d bytes", maxBytes)
@@ -100,10 +100,10 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	return re, nil
 }
 
-// Go returns the expression as Go has it, which matches the same texts.
+// Go returns the expression translated for Go's regexp package.
 func (re *Regexp) Go() *regexp.Regexp { return re.test }
 
-// Groups is the number of groups in parentheses.
+// Groups returns the number of capture groups.
 func (re *Regexp) Groups() int { return re.groups }
 
 // MatchUntil reports whether a part of src matches. A long search calls stop, which may be nil,
@@ -122,10 +122,9 @@ func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	return ok, r.err
 }
 
-// Find looks for the first match at or after position from. It fills m, which has two
-// places for the match and two for each group, with where they begin and end, -1 for
-// groups without a part. A long search asks stop now and then and ends with its error;
-// it may be nil.
+// Find searches for the first match at or after byte offset from. It stores the start and end
+// offsets of the match and of each group in m, using -1 for unmatched groups. A long search
+// periodically calls stop, which may be nil, and returns its error.
 func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, error) {
 	for i := range m {
 		m[i] = -1
@@ -145,9 +144,8 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 	return r.err == nil, r.err
 }
 
-// All calls f with each match from position from on, one after the other, until f
-// returns false; m is valid during the call. After an empty match the search goes on
-// one character further.
+// All calls f for each match at or after byte offset from, until f returns false. m is valid only
+// during the call. After an empty match, the search advances by one character.
 func (re *Regexp) All(src []byte, from int, stop func() error, f func(m []int) (more bool, err error)) error {
 	m := make([]int, 2*(re.groups+1))
 	for from <= len(src) {

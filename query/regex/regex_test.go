@@ -25,7 +25,7 @@ func show(re *Regexp, src string) string {
 	return strings.Join(parts, "|")
 }
 
-// TestFind has the answers of PostgreSQL 15.
+// The expected results come from PostgreSQL 15.
 func TestFind(t *testing.T) {
 	f := func(pattern, src, want string) {
 		t.Helper()
@@ -62,7 +62,7 @@ func TestCompileRefuses(t *testing.T) {
 	}
 }
 
-// FuzzFind checks that a match is one, whole and within the text.
+// FuzzFind checks that submatches are within their match and that All agrees with MatchUntil.
 func FuzzFind(f *testing.F) {
 	f.Add("(a|ab)(c|bcd)*?", "abcd")
 	f.Add(`^(\w+?)(\d*)$`, "abc12")
@@ -90,7 +90,7 @@ func FuzzFind(f *testing.F) {
 	})
 }
 
-// TestStop ends searches that take long.
+// TestStop cancels long searches.
 func TestStop(t *testing.T) {
 	stopped := errors.New("stopped")
 	src := []byte(strings.Repeat("ab", largeText))

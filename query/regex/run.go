@@ -5,17 +5,16 @@ import (
 	"unicode/utf8"
 )
 
-// largeText is the size from which on a text is searched so that the search can be
-// stopped.
+// largeText is the input size in bytes at which a search must be cancelable.
 const largeText = 256 << 10
 
 // maxUncheckedSteps bounds the work of a search that cannot be stopped.
 const maxUncheckedSteps = 1 << 24
 
-// stepsPerLook is the number of steps between two questions whether to stop.
+// stepsPerCancelCheck is the number of steps between calls to run.stop.
 const stepsPerLook = 1 << 16
 
-// run is one search in a text.
+// run holds the state of one search.
 type run struct {
 	re    *Regexp
 	src   []byte
@@ -26,7 +25,7 @@ type run struct {
 	sets  *[2]states // reused by reach, which can run once for each position of src
 }
 
-// goOn counts steps and reports whether the search may go on.
+// tick counts steps, polls for cancellation and reports whether the search may continue.
 func (r *run) goOn(steps int) bool {
 	if r.steps += steps; r.steps >= stepsPerLook && r.stop != nil && r.err == nil {
 		r.steps = 0
@@ -56,7 +55,7 @@ func (r *run) span(from int) (start, end int) {
 	return start, end
 }
 
-// longest asks Go's automaton, in a large text through a reader that can end.
+// longest finds the leftmost-longest match with Go's engine. Slow searches use a cancelable reader.
 func (r *run) longest(from int) []int {
 	src := r.src[from:]
 	if r.stop == nil || !r.re.slow(len(src)) {
@@ -68,7 +67,7 @@ func (r *run) longest(from int) []int {
 	return r.re.longest.FindReaderIndex(&reader{run: r, pos: from})
 }
 
-// reader gives the characters of the text until the search is stopped.
+// reader is an io.RuneReader that returns io.EOF once the search is canceled.
 type reader struct {
 	run *run
 	pos int
@@ -83,7 +82,7 @@ func (r *reader) ReadRune() (rune, int, error) {
 	return c, n, nil
 }
 
-// search is span for places whose surroundings matter: it tries each.
+// search tries each start offset. It is the fallback for anchors that Go's engine cannot evaluate.
 func (r *run) search(from int) (start, end int) {
 	p := r.re.root.forward(r.re)
 	for start = from; r.goOn(1); {

@@ -63,7 +63,7 @@ func readCreateMask(s *source, toks []token, i int, c *Command) (int, error) {
 	return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK must end with AS NULL, AS HASH, AS TRUNCATE n or AS (expression)").At(s.place(toks, i))
 }
 
-// maskKind reads what follows AS, and returns the token behind it, 0 if it is no mask.
+// maskKind parses the mask after AS and returns the next token index, or 0 if the mask is invalid.
 func (s *source) maskKind(toks []token, i int, m *MaskClause) int {
 	switch end := closing(toks, i); {
 	case s.is(toks, i, "null"):
@@ -84,7 +84,7 @@ func (s *source) maskKind(toks []token, i int, m *MaskClause) int {
 	return i + 1
 }
 
-// namesBehind reads a word and names with commas between them, where that stands.
+// namesAfter parses an optional keyword followed by a comma-separated list of names.
 func (s *source) namesBehind(toks []token, i int, word string) (out []string, next int) {
 	for more := s.is(toks, i, word); more; more = i < len(toks) && toks[i].kind == ',' {
 		names, next := s.dotted(toks, i+1)
@@ -114,14 +114,14 @@ func closing(toks []token, i int) int {
 	return 0
 }
 
-// Balanced tells that a text stays within parentheses that are put around it.
+// Balanced reports whether text can be wrapped in parentheses without escaping from them.
 func Balanced(text string) bool {
 	toks := tokens("(" + text + "\n)")
 	return closing(toks, 0) == len(toks)-1
 }
 
-// Clause returns the text in the parentheses that follow a word of the statement which stands in none itself,
-// "" if there are no such: the conditions of CREATE POLICY.
+// Clause returns the parenthesized text after a top-level keyword, such as USING in CREATE POLICY,
+// or "" if there is none.
 func (s *Statement) Clause(word string) string {
 	text := s.Text[s.Offset:s.End]
 	toks := tokens(text)
@@ -136,14 +136,15 @@ func (s *Statement) Clause(word string) string {
 	return ""
 }
 
-// onTenant is ON TENANT in GRANT and REVOKE. The tree has ON SCHEMA, and Statement.OnTenants tells them apart.
+// onTenant rewrites ON TENANT in GRANT and REVOKE to ON SCHEMA and records it for
+// Statement.OnTenants.
 func onTenant(s *source, toks []token, i int) (int, error) {
 	first := i
 	for first > 0 && toks[first-1].kind != ';' {
 		first--
 	}
 	if !s.is(toks, first, "grant") && !s.is(toks, first, "revoke") || !s.is(toks, i-1, "on") ||
-		s.is(toks, i+1, "to") || s.is(toks, i+1, "from") || i+1 < len(toks) && (toks[i+1].kind == ',' || toks[i+1].kind == '.') { // a table or a schema of that name
+		s.is(toks, i+1, "to") || s.is(toks, i+1, "from") || i+1 < len(toks) && (toks[i+1].kind == ',' || toks[i+1].kind == '.') { // a table or schema named "tenant"
 		return 0, nil
 	}
 	s.extend(toks[first].start, Extension{Kind: ExtTenants, Start: toks[first].start, End: toks[first].start})
@@ -151,13 +152,14 @@ func onTenant(s *source, toks []token, i int) (int, error) {
 	return 1, nil
 }
 
-// OnTenants tells that the schemas of a GRANT or REVOKE are tenants.
+// OnTenants reports whether the schema names of a GRANT or REVOKE refer to tenants.
 func (s *Statement) OnTenants() bool {
 	_, ok := s.within(ExtTenants)
 	return ok
 }
 
-// markSecret notes in all statements of a text whether one of them has a password.
+// markSecret marks all statements as secret if any contains a password, because they share one
+// Text.
 func markSecret(list []Statement) []Statement {
 	secret := slices.ContainsFunc(list, func(s Statement) bool {
 		return slices.ContainsFunc(slices.Concat(s.Node.GetCreateRoleStmt().GetOptions(), s.Node.GetAlterRoleStmt().GetOptions()),

@@ -7,9 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// asOfSnapshot is AS OF SNAPSHOT 'name': behind a table or its alias it is about that table,
-// anywhere else about all tables of the statement. So it is at the end of a statement, unless that
-// combines several queries, of which the last may well be the only one that is meant.
+// asOfSnapshot parses AS OF SNAPSHOT 'name'. After a table or its alias, the clause applies to that
+// table. Elsewhere it applies to the whole statement. It also does so at the very end of a
+// statement, unless it follows a table in a set operation.
 func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 	if i > 0 && toks[i-1].kind == '.' || !s.follows(toks, i, "of", "snapshot") {
 		return 0, nil
@@ -30,8 +30,8 @@ func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 
 func (s *source) ends(toks []token, i int) bool { return i >= len(toks) || toks[i].kind == ';' }
 
-// combines reports whether UNION or the like stands before token i, in the same statement and
-// outside of parentheses.
+// afterSetOperator reports whether UNION, EXCEPT or INTERSECT precedes token i at the same nesting
+// level of the statement.
 func (s *source) combines(toks []token, i int) bool {
 	depth := 0
 	for i--; i >= 0 && toks[i].kind != ';'; i-- {
@@ -47,8 +47,8 @@ func (s *source) combines(toks []token, i int) bool {
 	return false
 }
 
-// SnapshotOf returns the snapshot that a statement reads the table at an offset as of; -1 stands
-// for all tables of which it says nothing else. "" means none.
+// SnapshotOf returns the snapshot name given for the table at a byte offset, or "" if there is
+// none. Offset -1 returns the statement-wide default.
 func (s *Statement) SnapshotOf(offset int) string {
 	if offset >= 0 {
 		if e := s.Extensions[offset]; e.Kind == ExtSnapshot && e.Start != offset {
@@ -64,8 +64,8 @@ func (s *Statement) SnapshotOf(offset int) string {
 	return ""
 }
 
-// tableBefore returns the first token of the name of a table that ends, with its alias, before
-// token i; -1 if something else does.
+// tableBefore returns the first token of the table reference, with optional alias, that directly
+// precedes token i, or -1.
 func (s *source) tableBefore(toks []token, i int) int {
 	name := s.nameBefore(toks, i)
 	if name <= 0 {

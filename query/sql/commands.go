@@ -9,21 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// CommitClause is what COMMIT says of the commit that it makes:
-// COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n, in any order.
+// CommitClause holds the options of COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n, which may
+// appear in any order.
 type CommitClause struct {
 	Message, Token string
 	HasHead        bool
 	Head           uint64
 }
 
-// CommitClause returns that of a COMMIT, nil without one.
+// CommitClause returns the options of a COMMIT statement, or nil.
 func (s *Statement) CommitClause() *CommitClause {
 	e, _ := s.within(ExtCommit)
 	return e.Commit
 }
 
-// commitClause reads what stands behind COMMIT [WORK | TRANSACTION].
+// commitClause parses the options after COMMIT [WORK | TRANSACTION].
 func commitClause(s *source, toks []token, i int) (int, error) {
 	if !s.begins(toks, i) {
 		return 0, nil
@@ -58,7 +58,7 @@ func commitClause(s *source, toks []token, i int) (int, error) {
 	}
 }
 
-// literal returns the value of a text.
+// literal unquotes a string literal.
 func (s *source) literal(t token) string {
 	v := s.text[t.start:t.end]
 	if len(v) >= 2 && v[0] == '\'' {
@@ -67,7 +67,7 @@ func (s *source) literal(t token) string {
 	return v
 }
 
-// count reads a whole number, with = before it or not.
+// count parses an unsigned integer, optionally preceded by =.
 func (s *source) count(toks []token, i int) (uint64, int, error) {
 	if i < len(toks) && s.text[toks[i].start:toks[i].end] == "=" {
 		i++
@@ -82,7 +82,7 @@ func (s *source) count(toks []token, i int) (uint64, int, error) {
 	return n, i + 1, nil
 }
 
-// place is where token i begins, or the end of the text.
+// offsetOf returns the byte offset of token i, or the text length if there is no such token.
 func (s *source) place(toks []token, i int) int {
 	if i < len(toks) {
 		return toks[i].start
@@ -90,22 +90,23 @@ func (s *source) place(toks []token, i int) int {
 	return len(s.text)
 }
 
-// Command is a statement about versions of temporal tables, or about masks, of which the grammar knows nothing.
+// Command is a statement outside PostgreSQL's grammar, such as one that manages tags, legal holds
+// or masks.
 type Command struct {
 	Name  string       // as it is written: CREATE TAG, ROLLBACK TABLE, VERIFY, …
 	Table *pg.RangeVar // nil without one
 	Tag   string       // the name of a tag or a hold
-	// At is the state that is tagged, or returned to; the present where Node is nil. Valid is the
-	// valid time that a tag has beside it, or the beginning of what a hold keeps, up to Until.
+	// At is the system time to tag or roll back to. A nil Node means now. Valid is the valid time
+	// of a tag. For a legal hold, Valid and Until bound the held range.
 	At, Valid, Until TimePoint
 	Message          string // also the REASON of a hold
-	From, To         uint64 // of VERIFY and CREATE HOLD: commits, 0 for all; From is the entry of REPEAT AUDIT
+	From, To         uint64 // commit range of VERIFY and CREATE HOLD, 0 if unbounded; From is also the entry of REPEAT AUDIT
 	// Where is the condition of CREATE HOLD and ERASE as text, "" for none.
 	Where string
-	// Hold tells that CREATE TAG makes a hold as well, DryRun that EXPIRE only tells what it would do.
+	// Hold is set by CREATE TAG … HOLD, and DryRun by EXPIRE … DRY RUN.
 	Hold, DryRun bool
 	Retain       Retention // of ALTER TABLE … RETAIN
-	// PartitionBy is that of ALTER TABLE … PARTITION BY, nil for other commands.
+	// PartitionBy is set only by ALTER TABLE … PARTITION BY.
 	PartitionBy []PartitionTerm
 	Mask        *MaskClause // of CREATE MASK and DROP MASK
 }
@@ -113,8 +114,8 @@ type Command struct {
 // Retention is RETAIN SYSTEM_TIME 'period' VALID_TIME 'period': nil where a time is not named, "" for FOREVER.
 type Retention struct{ System, Valid *string }
 
-// command makes a rule of a function that reads a command from the token behind its name on, and
-// returns the one behind it.
+// command returns the rule for a Command. read receives the index of the token after the command's
+// keywords and returns the index of the first token that it did not consume.
 func command(name string, words []string, read func(s *source, toks []token, i int, c *Command) (int, error)) rule {
 	return func(s *source, toks []token, i int) (int, error) {
 		if !s.begins(toks, i) || !s.follows(toks, i, words...) {
@@ -129,7 +130,7 @@ func command(name string, words []string, read func(s *source, toks []token, i i
 			return 0, sqlerr.New(sqlerr.SyntaxError, "syntax error at or near %q", s.text[toks[end].start:toks[end].end]).At(toks[end].start)
 		}
 		s.extend(toks[i].start, Extension{Kind: ExtCommand, Start: toks[i].start, End: toks[end-1].end, Command: c})
-		copy(s.parse[toks[i].start:], "show a") // a statement for the grammar; Parse puts another in its place
+		copy(s.parse[toks[i].start:], "show a") // a placeholder statement that Parse replaces
 		return end - i, nil
 	}
 }
@@ -156,7 +157,7 @@ func (s *source) tagName(toks []token, i int, c *Command) (int, error) {
 	return i + 1, nil
 }
 
-// message reads MESSAGE 'text' where it stands.
+// message parses an optional MESSAGE 'text'.
 func (s *source) message(toks []token, i int, c *Command) int {
 	if s.is(toks, i, "message") && i+1 < len(toks) && toks[i+1].kind == tokString {
 		c.Message = s.literal(toks[i+1])
@@ -222,8 +223,8 @@ func readRepeat(s *source, toks []token, i int, c *Command) (int, error) {
 	return next, nil
 }
 
-// setTime is SET [LOCAL | SESSION] SYSTEM_TIME or VALID_TIME to something that is more than a literal:
-// the tree has its first word, and Statement.TimeSetting all of it.
+// setTime parses SET [LOCAL | SESSION] SYSTEM_TIME or VALID_TIME with a multi-token value. The tree
+// gets only the first token. Statement.TimeSetting returns the full value.
 func setTime(s *source, toks []token, i int) (int, error) {
 	k := i + 1
 	if s.is(toks, k, "local") || s.is(toks, k, "session") {
@@ -244,13 +245,14 @@ func setTime(s *source, toks []token, i int) (int, error) {
 	return end - i, nil
 }
 
-// TimeSetting returns the value of SET SYSTEM_TIME or SET VALID_TIME, "" for one that the tree has.
+// TimeSetting returns the multi-token value of SET SYSTEM_TIME or SET VALID_TIME, or "" if the tree
+// holds the whole value.
 func (s *Statement) TimeSetting() string {
 	e, _ := s.within(ExtSetTime)
 	return e.Text
 }
 
-// readNothing is of commands that are their name alone.
+// readNothing parses a command without arguments.
 func readNothing(_ *source, _ []token, i int, _ *Command) (int, error) { return i, nil }
 
 // skipUnchanged is SKIP UNCHANGED at the end of a PUT INTO.
@@ -269,7 +271,7 @@ func skipUnchanged(s *source, toks []token, i int) (int, error) {
 	return 0, sqlerr.New(sqlerr.SyntaxError, "SKIP UNCHANGED is only allowed after the VALUES list or query of PUT INTO").At(toks[i].start)
 }
 
-// SkipsUnchanged reports whether a PUT INTO leaves out rows that say what is known already.
+// SkipsUnchanged reports whether a PUT INTO has the SKIP UNCHANGED option.
 func (s *Statement) SkipsUnchanged() bool {
 	e, _ := s.within(ExtPut)
 	return e.Text != ""

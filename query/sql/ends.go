@@ -1,7 +1,7 @@
 package sql
 
-// End returns the position behind the semicolon that ends the first statement of a text that
-// somebody is still typing, or -1 while there is none.
+// End returns the offset after the semicolon that terminates the first statement, or -1 if the
+// statement is incomplete. It is meant for interactive input.
 func End(text string) int {
 	s := scanner{text: text}
 	depth := 0
@@ -20,8 +20,7 @@ func End(text string) int {
 	return -1
 }
 
-// Open tells that what follows a text is neither part of a literal, nor of a quoted name,
-// nor of a comment.
+// EndsUnquoted reports whether text ends outside any string literal, quoted identifier or comment.
 func Open(text string) bool {
 	s := scanner{text: text + `\`}
 	for t := s.next(); t.kind != tokEnd; t = s.next() {

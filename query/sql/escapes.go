@@ -6,10 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// Unescape returns a text that was written for standard_conforming_strings = off, where
-// backslashes in plain literals begin escapes, in the form that Parse takes. All positions
-// stay: what an escape stands for is never longer than it, and spaces behind the literal
-// make up for the rest.
+// Unescape converts SQL written for standard_conforming_strings = off to the form that Parse
+// accepts, by decoding backslash escapes in plain literals. Shortened literals are followed by
+// spaces, so token offsets are preserved.
 func Unescape(text string) string {
 	if strings.IndexByte(text, '\\') < 0 {
 		return text
@@ -34,7 +33,7 @@ func Unescape(text string) string {
 // unescape rewrites a literal with its quotes in place.
 func unescape(lit []byte) {
 	if len(lit) < 2 || lit[len(lit)-1] != '\'' {
-		return // it has no end
+		return // unterminated
 	}
 	from := string(lit[1 : len(lit)-1])
 	to := lit[:1]
@@ -104,6 +103,6 @@ func digits(s string, base, least, most int) (r rune, n int) {
 	if n < least {
 		return 0, 0
 	}
-	x, _ := strconv.ParseUint(s[:n], base, 32) // digits of the base
+	x, _ := strconv.ParseUint(s[:n], base, 32) // validated above
 	return rune(x), n
 }

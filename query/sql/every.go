@@ -13,9 +13,9 @@ import (
 
 // everyClause is VALID_TIME EVERY 'interval' in GROUP BY.
 type everyClause struct {
-	at    int    // where VALID_TIME stands
+	at    int    // byte offset of VALID_TIME
 	width string // the literal
-	zone  string // that of AT TIME ZONE, "" for none
+	zone  string // the AT TIME ZONE literal, or ""
 }
 
 // invalidRange is the SQLSTATE of EVERY without a finite range of valid time.
@@ -37,8 +37,8 @@ func every(s *source, toks []token, i int) (int, error) {
 	return last - i + 1, nil
 }
 
-// expandEverys has SELECTs with EVERY read each row at each moment at which it is true: the moments are
-// one more relation, valid_time, joined to the temporal tables.
+// expandEverys rewrites each SELECT with VALID_TIME EVERY. It adds a relation valid_time of sample
+// times and joins each temporal row to the samples at which the row is valid.
 func (s *source) expandEverys(tree *pg.ParseResult) error {
 	for _, e := range s.everys {
 		sel := groupedAt(tree.ProtoReflect(), e.at)
@@ -180,9 +180,9 @@ func substituteParams(m protoreflect.Message, args []*pg.Node) {
 	eachChild(m, func(child protoreflect.Message) { substituteParams(child, args) })
 }
 
-// compare returns the comparison of a column of valid time with a moment of the series, as SQL. In a zone the series is
-// of the clocks there: days are the same, and points in time are those of UTC. Of the cases the planner keeps the one
-// that is about the type of the column.
+// compare returns SQL that compares a valid-time column with the sample time. With AT TIME ZONE the
+// samples are local times: date columns compare directly, and timestamp columns are treated as UTC.
+// The planner folds the CASE on the column's type.
 func (e *everyClause) compare(column, op string) string {
 	const at = "valid_time.valid_time"
 	if e.zone == "" {
@@ -193,11 +193,12 @@ func (e *everyClause) compare(column, op string) string {
 		" when 1114 then " + column + op + "(" + point + " at time zone 'UTC') else " + column + op + point + " end"
 }
 
-// shift returns a day before or behind a moment that is there in all zones.
+// shift moves a bound three days earlier or later and casts it to a date, to cover any time zone
+// offset.
 func shift(n *pg.Node, op string) *pg.Node {
 	x, err := pg.Parse("select ((1)::timestamp " + op + " interval '3 days')::date")
 	if err != nil {
-		panic(err) // the text is ours
+		panic(err) // the SQL is constant
 	}
 	unplaced(x.ProtoReflect())
 	out := x.Stmts[0].Stmt.GetSelectStmt().TargetList[0].GetResTarget().Val
@@ -205,7 +206,7 @@ func shift(n *pg.Node, op string) *pg.Node {
 	return out
 }
 
-// unplaced takes the locations out of a tree that is of another text.
+// clearLocations removes the locations from a tree that was parsed from generated SQL.
 func unplaced(m protoreflect.Message) {
 	if fd := m.Descriptor().Fields().ByName("location"); fd != nil && fd.Kind() == protoreflect.Int32Kind {
 		m.Set(fd, protoreflect.ValueOfInt32(-1))

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// rule recognises one extension at the token that its keyword is. It returns
-// the number of tokens that it took, 0 if there is none.
+// rule parses one syntax extension whose keyword is token i. It returns the number of tokens
+// consumed, or 0 if the rule does not match.
 type rule func(s *source, toks []token, i int) (int, error)
 
 // rules lists the rules by the keyword at which they begin.
@@ -55,8 +55,9 @@ var rules = map[string][]rule{
 	"match_condition": {matchCondition},
 }
 
-// isExtensionWord reports whether a word in lower case may begin an extension. "as", "for",
-// "create", "drop" and "set" do only together with others, so their partners stand for them.
+// isExtensionWord reports whether a lower-case word suggests a syntax extension. Common keywords
+// such as AS, FOR, CREATE, DROP and SET are omitted, because their extensions also contain a rarer
+// keyword.
 func isExtensionWord(w string) bool {
 	switch w {
 	case "system_time", "valid_time", "portion", "tag", "snapshot", "asof", "sequenced", "semi", "anti",
@@ -133,8 +134,8 @@ func (s *source) follows(toks []token, i int, words ...string) bool {
 	return true
 }
 
-// joinKind is ASOF, SEQUENCED, SEMI or ANTI before JOIN of any kind. After AS or a point
-// it is a name.
+// joinKind parses ASOF, SEQUENCED, SEMI or ANTI before a JOIN. After AS or a dot, the word is an
+// identifier.
 func joinKind(s *source, toks []token, i int) (int, error) {
 	if i > 0 && (toks[i-1].kind == '.' || isWord(s.text, toks[i-1], "as")) {
 		return 0, nil
@@ -163,7 +164,7 @@ func pinotLimit(s *source, toks []token, i int) (int, error) {
 	return 4, nil
 }
 
-// pinotExplain is EXPLAIN [IMPLEMENTATION] PLAN [words about its detail] FOR, of which EXPLAIN stays.
+// pinotExplain reduces EXPLAIN [IMPLEMENTATION] PLAN [options] FOR to EXPLAIN.
 func pinotExplain(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || !s.follows(toks, i, "plan") && !s.follows(toks, i, "implementation", "plan") {
 		return 0, nil
@@ -202,7 +203,7 @@ func nullTreatment(s *source, toks []token, i int) (int, error) {
 
 func isCount(t token) bool { return t.kind == tokNumber || t.kind == tokParam }
 
-// pinotOption is OPTION(key = value, …) behind a query.
+// pinotOption parses the query suffix OPTION(key = value, …).
 func pinotOption(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+1 >= len(toks) || toks[i+1].kind != '(' || i == 0 {
 		return 0, nil
@@ -229,8 +230,8 @@ func pinotOption(s *source, toks []token, i int) (int, error) {
 	return k - i + 1, nil
 }
 
-// optionValue reads a value up to the comma or parenthesis behind it and
-// returns the index of its last token.
+// optionValue parses a value up to the next comma or parenthesis and also returns the index of its
+// last token.
 func (s *source) optionValue(toks []token, k int) (string, int) {
 	last := k
 	for last+1 < len(toks) && toks[last+1].kind != ',' && toks[last+1].kind != ')' {

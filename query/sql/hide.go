@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Hidden stands for a value that Hide has taken out.
+// Redacted is the placeholder that Redact substitutes for a secret.
 const Hidden = "'********'"
 
-// fillers stand between a name and its value.
+// fillers are keywords that can appear between a name and its value.
 var fillers = []string{"to", "as", "is", "in", "not", "like", "ilike"}
 
-// Hide returns a statement without the constants and parameters that secret finds to be secrets. It is asked
-// with the name or text that stands last before each, as PASSWORD does in a CREATE ROLE. With bare, a word
-// behind = counts as a constant, as in the options of a definition.
+// Redact replaces the constants and parameters for which secret returns true. secret receives the
+// closest preceding identifier or string as name, for example PASSWORD in CREATE ROLE. If bare is
+// true, an identifier after = also counts as a constant, as in DDL options.
 func Hide(text string, bare bool, secret func(name, value string) bool) string {
 	var out strings.Builder
 	scan := scanner{text: text}
@@ -41,7 +41,7 @@ func Hide(text string, bare bool, secret func(name, value string) bool) string {
 	return out.String() + text[copied:]
 }
 
-// passedOver tells whether a word is not the name of what follows: a filler, or a function.
+// isFillerOrCall reports whether t is a filler keyword or a function name.
 func passedOver(scan *scanner, t token) bool {
 	return strings.HasPrefix(scan.text[t.end:], "(") || slices.ContainsFunc(fillers, func(w string) bool { return scan.is(t, w) })
 }

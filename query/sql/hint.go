@@ -14,7 +14,7 @@ var leadingWords = []string{
 	"declare", "fetch", "close", "prepare", "execute", "deallocate", "discard", "copy", "truncate",
 }
 
-// clauseWords stand within queries.
+// clauseWords are keywords that occur inside queries.
 var clauseWords = []string{
 	"select", "from", "where", "group", "having", "order", "limit", "offset", "union", "join", "left",
 	"inner", "distinct", "between", "like", "intersect", "except", "values", "desc", "nulls",

@@ -4,26 +4,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Diff is what DIFF says behind the name of its table:
+// Diff holds the arguments of DIFF after the table name:
 //
 //	DIFF(t, VERSION 1, VERSION 2, VALID_TIME FROM a TO b, KEYS WHERE k = 7)
 //
-// Its parts are texts, because they become parts of another query.
+// The fields are SQL text because they are spliced into another query.
 type Diff struct {
-	From, To string // moments of system time
-	// Valid says which changes are asked for: those at ValidFrom, or up to ValidTo. ValidFrom is "" for all.
+	From, To string // points in system time
+	// Valid is the kind of the valid-time filter, with bounds ValidFrom and ValidTo. ValidFrom is
+	// "" if there is no filter.
 	Valid              TimeKind
 	ValidFrom, ValidTo string
 	Keys               string // a condition on columns of the key, "" for none
 }
 
-// DiffOf returns that of the DIFF at an offset, nil for one that names a table alone.
+// DiffOf returns the arguments of the DIFF at a byte offset, or nil if it names only a table.
 func (s *Statement) DiffOf(offset int) *Diff { return s.Extensions[offset].Diff }
 
-// Shadowed reports whether the HISTORY at an offset also has what was never true.
+// Shadowed reports whether the HISTORY at a byte offset has WITH SHADOWED, which includes events
+// superseded within their own commit.
 func (s *Statement) Shadowed(offset int) bool { return s.Extensions[offset].Kind == ExtShadowed }
 
-// diffArgs reads what DIFF says behind its table.
+// diffArgs parses the arguments of DIFF after the table name.
 func diffArgs(s *source, toks []token, i int) (int, error) {
 	if i == 0 || i+2 >= len(toks) || toks[i+1].kind != '(' || !s.inFrom(toks, i) {
 		return 0, nil
@@ -49,7 +51,7 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 	return end - i, nil
 }
 
-// diffArg reads argument n behind the table, and returns the token behind it.
+// diffArg parses the n-th argument after the table and returns the next token index.
 func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 	text := func(from, to int) string { return s.text[toks[from].start:toks[to-1].end] }
 	switch {
@@ -89,7 +91,7 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 	return i, nil
 }
 
-// shadowed is WITH SHADOWED, which is about the HISTORY before it.
+// shadowed parses WITH SHADOWED and attaches it to the preceding HISTORY.
 func shadowed(s *source, toks []token, i int) (int, error) {
 	if !s.follows(toks, i, "shadowed") {
 		return 0, nil

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// holdName reads the name of a hold, which may be quoted in either way.
+// holdName parses the name of a legal hold, which is an identifier or a string literal.
 func (s *source) holdName(toks []token, i int, c *Command) (int, error) {
 	if i < len(toks) && toks[i].kind == tokString {
 		return s.tagName(toks, i, c)

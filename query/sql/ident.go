@@ -91,7 +91,7 @@ func (s *Statement) AliasSpelling(loc int, folded string) string {
 				continue
 			}
 			if ahead := sc; sc.is(t, "as") && ahead.next().kind == tokString {
-				return folded // Pinot's AS 'name', which nothing folds
+				return folded // Pinot's AS 'name' is not case-folded
 			}
 			if sc.is(t, "from") && depth == 0 && found != folded {
 				return found

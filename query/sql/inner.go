@@ -2,9 +2,9 @@ package sql
 
 import pg "github.com/sqlc-dev/oliphant"
 
-// Inner returns the statement n that is part of s, such as the query of a cursor. It begins
-// behind the first keyword of that name outside of parentheses, or within the first
-// parentheses for "(". Texts that hold the same query then have the same Text[Offset:End].
+// Inner returns the nested statement n, such as the query of a cursor. Its text starts after the
+// first top-level occurrence of keyword, or is the content of the first parentheses if keyword is
+// "(". Text[Offset:End] is therefore independent of the enclosing statement.
 func (s *Statement) Inner(n *pg.Node, behind string) *Statement {
 	out := *s
 	out.Node, out.Pattern, out.Constants, out.Shape = n, "", nil, ""

@@ -7,34 +7,32 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Limits of a text. Beyond them Parse fails with 54001. The parser recurses,
-// and a Go stack that overflows cannot be recovered from, so nesting is
-// bounded before parsing; what nests without a mark in the text (chains of
-// operators, of UNION) makes deep trees and is bounded after it, for the sake
-// of everything that walks the tree by recursion.
+// Limits on SQL text, beyond which Parse fails with SQLSTATE 54001. A stack overflow is fatal in
+// Go, so nesting is checked before the recursive parser runs. Chains of operators or UNIONs also
+// produce deep trees, so tree depth is checked after parsing to protect recursive tree walks.
 const (
 	MaxTextBytes = 16 << 20
 	MaxNesting   = 256
 	maxTreeDepth = 2000
-	// treeDepthPerToken bounds how many levels of the tree one token adds;
-	// texts with few tokens need no look at the tree.
+	// treeDepthPerToken is the most tree levels that one token can add. It lets short statements
+	// skip the depth check.
 	treeDepthPerToken = 4
 	// maxChainTokens bounds the parser's recursion even where the count of nesting levels, which
 	// only approximates the grammar, misses a construct. It allows ten tokens per tree level.
 	maxChainTokens = 10 * maxTreeDepth
 )
 
-// summary is what the pass before parsing finds out.
+// summary is the result of the token scan that precedes parsing.
 type summary struct {
 	extension bool // a keyword of an extension occurs
 	lists     []integerList
 	runs      []comparisonRun
-	deepest   int // the most tokens that can lie below each other in the tree
+	deepest   int // upper bound on the tokens along one tree path
 }
 
 // nesting counts what makes the parser recurse, in addition to chainCounter.open.
 type nesting struct {
-	prefix int // NOT and prefix operators without an end of their operand
+	prefix int // NOT and prefix operators whose operand is still open
 	signs  int // + and - in a row: they bind tighter than anything else
 	joins  int // JOIN without its ON or USING
 }
@@ -103,8 +101,7 @@ func checkLimits(text string) (summary, error) {
 // longestKeyword is the length of the longest word that the pass looks for.
 const longestKeyword = len("system_time")
 
-// lowerWord returns a word in lower case in b, which has the room; nothing for a
-// longer one and for what is no word.
+// lowerWord appends the lower-case form of t to b if t is a word of at most longestKeyword bytes.
 func lowerWord(b []byte, text string, t token) []byte {
 	if t.kind != tokWord || t.end-t.start > longestKeyword {
 		return b

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// What stands in the condition of an ASOF JOIN beside it: WITHIN VALID_TIME, FOR SYSTEM_TIME of the table
-// that is joined, and TOLERANCE.
+// This file handles the extra clauses in an ASOF JOIN condition: WITHIN VALID_TIME, FOR
+// SYSTEM_TIME, TOLERANCE and MATCH_CONDITION.
 
-// nearestJoin returns the token JOIN of the ASOF JOIN in whose condition token i stands, -1 if it is
-// in none.
+// enclosingAsOfJoin returns the JOIN token of the ASOF JOIN whose condition contains token i, or
+// -1.
 func (s *source) nearestJoin(toks []token, i int) int {
 	depth := 0
 	for i--; i >= 0 && toks[i].kind != ';'; i-- {
@@ -31,11 +31,11 @@ func (s *source) nearestJoin(toks []token, i int) int {
 	return -1
 }
 
-// behindFrom are words that no condition of a join has outside of parentheses.
+// joinTerminators are keywords that cannot occur unparenthesized in a join condition.
 var behindFrom = []string{"select", "where", "group", "order", "having", "limit", "union", "except", "intersect"}
 
-// nearestTable returns the first token of the table that the ASOF JOIN around token i joins, -1 if there
-// is none.
+// asOfJoinTable returns the first token of the right table of the ASOF JOIN that contains token i,
+// or -1.
 func (s *source) nearestTable(toks []token, i int) int {
 	join := s.nearestJoin(toks, i)
 	if join < 0 || toks[join+1].kind != tokWord && toks[join+1].kind != tokQuoted || s.is(toks, join+1, "lateral") {

@@ -8,12 +8,11 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 )
 
-// Pattern is the text of a query without the constants that its WHERE compares
-// with. Queries with the same pattern differ in nothing else: one tree with
-// parameters in the places of the constants serves them all.
+// Pattern is an auto-parameterized query: its text with the comparison constants of WHERE
+// extracted. Queries with the same pattern can share one parameterized syntax tree.
 type Pattern struct {
-	// Text has a mark for each constant, which tells its kind and cannot be part of
-	// a statement.
+	// Text has a placeholder for each constant: a NUL byte, which SQL cannot contain, and the
+	// ConstantKind.
 	Text      string
 	Constants []Constant
 }
@@ -23,25 +22,25 @@ type Constant struct {
 	Kind ConstantKind
 	Int  int64
 	Text string // without its quotes
-	at   int    // where it begins
+	at   int    // byte offset
 }
 
-// ConstantKind is the kind of a constant; its value is part of the mark.
+// ConstantKind is the type of a Constant, as encoded in its placeholder.
 type ConstantKind byte
 
-// The kinds. PostgreSQL gives a whole number the smallest of two types.
+// Constant kinds. PostgreSQL types an integer literal as int4 if it fits, and otherwise as int8.
 const (
 	Int32Constant ConstantKind = 'i'
 	Int64Constant ConstantKind = 'l'
 	TextConstant  ConstantKind = 't'
 )
 
-// maxConstants bounds the constants of a pattern: longer conditions are generated,
-// with another number of constants each time.
+// maxConstants limits the constants of a pattern. Longer predicates are usually generated and vary
+// in length, so their patterns rarely repeat.
 const maxConstants = 16
 
-// PatternOf returns the pattern of a text; ok is false if it has none: it is no
-// single SELECT, or compares with nothing that is known to be exchangeable.
+// PatternOf auto-parameterizes text. It returns false unless text is a single simple SELECT with
+// constants that are safe to replace.
 func PatternOf(text string) (p Pattern, ok bool) {
 	f := patternFinder{s: scanner{text: text}, out: make([]byte, 0, len(text)+8)}
 	var buf [longestKeyword]byte
@@ -72,16 +71,16 @@ type patternFinder struct {
 	ended  bool // a semicolon was seen
 	depth  int  // of parentheses
 	where  bool // the token is part of WHERE
-	// compares tells that the token before compares with the one that follows.
+	// compares is true if the previous token is a comparison operator.
 	compares bool
-	// last is a constant that counts if the next token ends the comparison.
+	// last is a pending constant, which is extracted if the next token ends the comparison.
 	last      Constant
-	lastEnd   int  // 0: there is none
+	lastEnd   int  // 0 if no constant is pending
 	betweens  bool // BETWEEN was the token before, or the one before last
 	betweened bool // the token before is the lower bound of a BETWEEN
 }
 
-// settle takes over the constant before a token, if the token ends its comparison.
+// flushConstant extracts the pending constant if t ends its comparison.
 func (f *patternFinder) settle(t token, word string) {
 	f.betweened = false
 	if f.lastEnd == 0 {
@@ -114,7 +113,7 @@ func endsWhere(word string) bool {
 	return false
 }
 
-// next looks at a token; false means that the text has no pattern.
+// next consumes a token. It returns false if the query cannot be parameterized.
 func (f *patternFinder) next(t token, word string) bool {
 	if !f.begun {
 		f.begun = true
@@ -146,12 +145,12 @@ func (f *patternFinder) next(t token, word string) bool {
 	return !f.ended
 }
 
-// word looks at a word; false means that the text has no pattern.
+// word consumes a word. It returns false if the query cannot be parameterized.
 func (f *patternFinder) word(word string) bool {
 	f.betweens = false
 	switch {
 	case word == "select", word == "join", word == "option":
-		return false // subqueries, joins and options are no small matter
+		return false // subqueries, joins and options are not supported
 	case word == "where" && f.depth == 0:
 		f.where = true
 	case endsWhere(word) && f.depth == 0:
@@ -172,7 +171,7 @@ func isComparison(op string) bool {
 	return false
 }
 
-// readConstant reads a whole number or a plain text.
+// readConstant parses an integer or a plain string literal.
 func readConstant(text string, t token) (c Constant, ok bool) {
 	c.at = t.start
 	word := text[t.start:t.end]
@@ -195,9 +194,9 @@ func readConstant(text string, t token) (c Constant, ok bool) {
 	return c, err == nil
 }
 
-// ParsePattern parses a text whose pattern is p into a statement that has
-// parameters in the places of the constants. With gives it those of other texts.
-// ok is false where the tree shows that they are not exchangeable after all.
+// ParsePattern parses text, whose pattern is p, and replaces the pattern's constants with
+// parameters. It returns false if the tree shows that a constant cannot be replaced. Use
+// Statement.With to reuse the tree for other queries.
 func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	stmts, err := Parse(text, pinot)
 	if err != nil || len(stmts) != 1 || stmts[0].Options != nil || stmts[0].Extensions != nil {
@@ -214,14 +213,14 @@ func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	return st.With(text, p), o.opened == len(p.Constants)
 }
 
-// With returns the statement of another text with the same pattern.
+// With returns a copy of s bound to another query with the same pattern.
 func (s *Statement) With(text string, p *Pattern) Statement {
 	out := *s
 	out.Text, out.End, out.Constants = text, s.End+len(text)-len(s.Text), p.Constants
 	return out
 }
 
-// opener puts parameters in the places of constants.
+// parameterizer replaces constants with parameters.
 type opener struct {
 	constants []Constant
 	opened    int

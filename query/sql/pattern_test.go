@@ -38,7 +38,7 @@ func TestPatternOf(t *testing.T) {
 	f("", "")
 }
 
-// FuzzPattern has texts with the same pattern that have the same words.
+// FuzzPattern checks auto-parameterization on arbitrary SQL.
 func FuzzPattern(f *testing.F) {
 	f.Add("select a from t where a between 1 and 'x' and (b = 7)")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Predicates of periods compare the valid time of a row, VALID_TIME, with that of another or with
-// PERIOD (a, b). The parser reads an operator in the place of their words, and the tree gets
-// comparisons of both ends.
+// Period predicates compare VALID_TIME with another VALID_TIME or with PERIOD (a, b). Their
+// keywords are replaced by an operator for parsing, and the resulting node is expanded to endpoint
+// comparisons.
 
-// end is one end of a period: of the left one, or of that behind the word.
+// end identifies an endpoint of the left or right operand.
 type end uint8
 
 const (
@@ -41,11 +41,11 @@ var periodPredicates = map[string][]endComparison{
 	"immediately succeeds": {{leftFrom, "=", rightTo}},
 	"within":               {{leftFrom, ">=", rightFrom}, {leftTo, "<=", rightTo}},
 	"a moment within":      {{leftFrom, ">=", rightFrom}, {leftFrom, "<", rightTo}},
-	// The plan of an ASOF JOIN adds where the time ends, which TOLERANCE may move.
+	// The ASOF JOIN planner adds the upper bound, which depends on TOLERANCE.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
-// period is a predicate behind VALID_TIME or PERIOD (a, b).
+// period parses a predicate keyword after VALID_TIME or PERIOD (a, b).
 func period(s *source, toks []token, i int) (int, error) {
 	next := i + 1
 	if s.is(toks, i, "period") {
@@ -80,7 +80,7 @@ func (s *source) operator(toks []token, i int) string {
 	return s.text[toks[i].start:toks[i].end]
 }
 
-// predicate has the grammar see an operator in the place of words.
+// predicate replaces the keyword tokens with && and records the predicate.
 func (s *source) predicate(toks []token, first, last int, word string) {
 	at := toks[first].start
 	s.blank(at, toks[last].end)
@@ -91,7 +91,7 @@ func (s *source) predicate(toks []token, first, last int, word string) {
 	s.periods[at] = word
 }
 
-// within is a moment, or a period, WITHIN that of a table or PERIOD (a, b).
+// within parses WITHIN followed by VALID_TIME or PERIOD (a, b).
 func within(s *source, toks []token, i int) (int, error) {
 	names, next := s.dotted(toks, i+1)
 	if len(names) == 0 || names[len(names)-1] != "valid_time" && !(len(names) == 1 && names[0] == "period" && next < len(toks) && toks[next].kind == '(') {
@@ -105,7 +105,7 @@ func within(s *source, toks []token, i int) (int, error) {
 	return 1, nil
 }
 
-// expandPeriods puts comparisons in the place of predicates.
+// expandPeriods rewrites period predicates and intersections in terms of endpoints.
 func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 	if len(s.periods) == 0 && !s.products {
 		return nil
@@ -178,8 +178,8 @@ func compared(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {
 	}}}
 }
 
-// endsOf returns the ends of VALID_TIME of a table, of PERIOD (a, b), or of what several of them, with *
-// between, have in common: NULL if that is nothing. They are nil if it is none of this.
+// endsOf returns the endpoint expressions of VALID_TIME, PERIOD (a, b) or an intersection p * q.
+// They evaluate to NULL for an empty intersection. It returns nil if n is not a period.
 func endsOf(n *pg.Node) (from, to *pg.Node) {
 	froms, tos := factors(n, nil, nil)
 	if len(froms) < 2 {
@@ -203,8 +203,8 @@ func first(list []*pg.Node) *pg.Node {
 	return list[0]
 }
 
-// factors appends the ends of the periods that are multiplied. It returns nothing if another value is
-// among them.
+// factors appends the endpoints of an intersection's operands. It returns nil if any operand is not
+// a period.
 func factors(n *pg.Node, froms, tos []*pg.Node) (_, _ []*pg.Node) {
 	if x := n.GetAExpr(); x != nil && x.Lexpr != nil && len(x.Name) == 1 && x.Name[0].GetString_().GetSval() == "*" {
 		if froms, tos = factors(x.Lexpr, froms, tos); froms == nil {
@@ -227,7 +227,7 @@ func factors(n *pg.Node, froms, tos []*pg.Node) (_, _ []*pg.Node) {
 	return append(froms, column("_valid_from")), append(tos, column("_valid_to"))
 }
 
-// periodTargets makes two columns of each output column that is what periods have in common.
+// periodTargets expands each period intersection in a select list to a _from and a _to column.
 func periodTargets(list []*pg.Node) (out []*pg.Node) {
 	for _, n := range list {
 		t := n.GetResTarget()

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// What Pinot's grammar takes beside PostgreSQL's, and programs write: Trino has AND(a, b), Grafana has AS 'name',
-// COUNT("*") and SET behind the query, Superset has "default".table.
+// This file handles Pinot syntax that PostgreSQL lacks and clients generate: AND(a, b) from Trino,
+// AS 'name', COUNT("*") and trailing SET from Grafana, and "default".table from Superset.
 
-// mayBePinots tells whether two tokens that follow each other may be part of such a form.
+// mayBePinotSyntax reports whether two adjacent tokens may belong to Pinot-specific syntax.
 func mayBePinots(text string, a, b token) bool {
 	switch b.kind {
 	case tokString:
@@ -28,12 +28,12 @@ func mayBePinots(text string, a, b token) bool {
 	return b.kind == '(' && b.start == a.end && (isWord(text, a, "and") || isWord(text, a, "or"))
 }
 
-// isDefault tells the name of Pinot's database for tables that name none.
+// isDefault reports whether t names Pinot's default database.
 func isDefault(text string, t token) bool {
 	return isWord(text, t, "default") || text[t.start:t.end] == `"default"`
 }
 
-// blankDatabase takes the database away from default.table and default.table.column: there is no other.
+// blankDatabase strips the database from default.table and default.table.column.
 func (s *source) blankDatabase(toks []token, i int) {
 	if i == 0 || i+2 >= len(toks) || toks[i+1].kind != '.' || !isDefault(s.text, toks[i]) {
 		return
@@ -45,7 +45,7 @@ func (s *source) blankDatabase(toks []token, i int) {
 
 const quotedStar = `"*"`
 
-// pinotCount is COUNT("*"), which loses its quotes.
+// pinotCount rewrites COUNT("*") to COUNT(*).
 func pinotCount(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+2 >= len(toks) || toks[i+1].kind != '(' || s.text[toks[i+2].start:toks[i+2].end] != quotedStar {
 		return 0, nil
@@ -59,7 +59,7 @@ func pinotTextAlias(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+2 >= len(toks) || toks[i+1].kind != tokString {
 		return 0, nil
 	}
-	if toks[i+2].kind != ',' && !s.follows(toks, i+1, "from") { // the body of a function stands behind AS too
+	if toks[i+2].kind != ',' && !s.follows(toks, i+1, "from") { // a function body also follows AS
 		return 0, nil
 	}
 	t := toks[i+1]
@@ -87,7 +87,7 @@ func pinotJunction(s *source, toks []token, i int) (int, error) {
 	return 1, nil
 }
 
-// precedesExpression tells whether a condition may begin behind a token, and none can end with it.
+// precedesExpression reports whether t can precede an expression but cannot end one.
 func (s *source) precedesExpression(t token) bool {
 	if t.kind != tokWord {
 		return t.kind == '(' || t.kind == ','
@@ -99,7 +99,7 @@ func (s *source) precedesExpression(t token) bool {
 	return false
 }
 
-// expandJunctions makes the calls that pinotJunction left what they mean.
+// expandJunctions converts the placeholder calls from pinotJunction to boolean expressions.
 func (s *source) expandJunctions(m protoreflect.Message) {
 	if len(s.junctions) == 0 {
 		return
@@ -108,20 +108,20 @@ func (s *source) expandJunctions(m protoreflect.Message) {
 	n, _ := m.Interface().(*pg.Node)
 	call := n.GetFuncCall()
 	if call == nil || len(call.Args) < 2 || call.AggDistinct || call.AggFilter != nil || call.Over != nil || len(call.AggOrder) > 0 {
-		return // it stays a function, which does not exist
+		return // fails later as an unknown function
 	}
 	if op, ok := s.junctions[int(call.Location)]; ok {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: call.Args, Location: call.Location}}
 	}
 }
 
-// pinotUser notes the word user, which to Pinot is a name like others.
+// pinotUser records an occurrence of USER, which is not reserved in Pinot.
 func pinotUser(s *source, _ []token, _ int) (int, error) {
 	s.users = s.pinot
 	return 0, nil
 }
 
-// expandUsers makes a column of each user that the grammar has read as current_user.
+// expandUsers converts USER from a function call to a column reference.
 func (s *source) expandUsers(m protoreflect.Message) {
 	if !s.users {
 		return
@@ -188,8 +188,8 @@ func locationRange(m protoreflect.Message) (first, last int) {
 	return first, last
 }
 
-// WithOptionsBehind returns statements of Pinot's dialect, in which SET behind the last query has become its options. That
-// is for sessions that end with the text, where such a SET would be about nothing.
+// WithTrailingOptions turns the SET statements after the last query into options of that query. It
+// is for Pinot sessions that last for one request, where a trailing SET would have no effect.
 func WithOptionsBehind(stmts []Statement) []Statement {
 	n := len(stmts)
 	if n < 2 || stmts[n-2].Node.GetSelectStmt() == nil && stmts[n-2].Node.GetExplainStmt() == nil {
@@ -202,7 +202,7 @@ func WithOptionsBehind(stmts []Statement) []Statement {
 	out := slices.Clone(stmts[:n-1])
 	query := &out[n-2]
 	query.Options = putOption(maps.Clone(query.Options), key, value)
-	for k, v := range stmts[n-1].Options { // of those between the query and the last one
+	for k, v := range stmts[n-1].Options { // earlier trailing SET statements
 		if k != key {
 			query.Options[k] = v
 		}

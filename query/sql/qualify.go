@@ -8,14 +8,14 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 )
 
-// qualifyClause is QUALIFY condition of a SELECT, found before the grammar sees the text.
+// qualifyClause locates a QUALIFY clause in the SQL text.
 type qualifyClause struct {
 	target     int // offset of the first item of the select list
 	at         int // of QUALIFY
 	start, end int // of the condition
 }
 
-// wordsAfterAlias follow a table or column that is called qualify.
+// wordsAfterAlias are keywords that show a preceding "qualify" to be an identifier.
 var wordsAfterAlias = []string{
 	"from", "where", "group", "having", "window", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except",
 	"join", "inner", "left", "right", "full", "cross", "natural", "on", "using", "as", "and", "or", "is", "in", "like", "ilike", "between", "tablesample",
@@ -27,10 +27,11 @@ var wordsBeforeName = []string{
 	"else", "in", "is", "like", "ilike", "between", "limit", "offset", "update", "into", "table", "set", "returning", "with",
 }
 
-// endsOfQualify begin the clauses behind it.
+// endsOfQualify are the keywords that can follow a QUALIFY condition.
 var endsOfQualify = []string{"window", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except", "option"}
 
-// qualify notes a QUALIFY; its condition is taken out once the extensions in it are.
+// qualify records a QUALIFY clause. Its condition is parsed later, after nested extensions are
+// handled.
 func qualify(s *source, toks []token, i int) (int, error) {
 	word := func(k int) string { return strings.ToLower(s.text[toks[k].start:toks[k].end]) }
 	if i == 0 || i+1 == len(toks) {
@@ -107,9 +108,8 @@ func (s *source) afterDistinct(toks []token, i int) int {
 	return i + 1
 }
 
-// parseQualifies parses the conditions, the last ones first since they may be part of
-// those before. Each becomes the WHERE of a SELECT at the same place of an empty text, so
-// that its locations are true.
+// parseQualifies parses the conditions in reverse order, because they can nest. Each is parsed as a
+// WHERE clause at its original offset in a blank string, which preserves locations.
 func (s *source) parseQualifies() error {
 	const before = "select where "
 	for _, q := range slices.Backward(s.qualifies) {

@@ -8,18 +8,18 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Reference is a name in a statement that means a relation or function outside of it.
+// Reference is a statement's reference to a catalog relation or function.
 type Reference struct {
 	Start, End int    // the name is Text[Start:End]
-	Schema     string // as it is written, "" without
+	Schema     string // as written, or ""
 	Name       string
 	Function   bool
-	// Aliased tells that the statement gives the relation another name.
+	// Aliased is true if the relation has an alias.
 	Aliased bool
 }
 
-// References returns the names of relations and functions in the order of the text. Queries of
-// WITH are none where they can be seen, nor are functions that have a syntax of their own.
+// References returns the referenced relations and functions in source order. It omits CTEs in scope
+// and functions with special syntax.
 func (s *Statement) References() []Reference {
 	w := referenceFinder{s: s}
 	w.visit(s.Node.ProtoReflect(), nil)
@@ -37,7 +37,7 @@ type referenceFinder struct {
 	found []Reference
 }
 
-// visit looks at a part of the tree; with are the queries of WITH that it sees.
+// visit walks a subtree. with lists the CTE names in scope.
 func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
 	switch x := m.Interface().(type) {
 	case *pg.RangeVar:
@@ -57,8 +57,8 @@ func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
 	eachChild(m, func(child protoreflect.Message) { w.visit(child, with) })
 }
 
-// queries visits those of a WITH and returns the names that the statement behind it sees. Each
-// sees those before it, and with RECURSIVE all.
+// queries visits the CTEs of a WITH clause and returns the names in scope for its body. A CTE sees
+// the preceding CTEs, or all of them with RECURSIVE.
 func (w *referenceFinder) queries(c *pg.WithClause, with []string) []string {
 	with = slices.Clone(with)
 	names := make([]string, len(c.Ctes))
@@ -75,7 +75,7 @@ func (w *referenceFinder) queries(c *pg.WithClause, with []string) []string {
 	return with
 }
 
-// add notes the name at loc; parts is how many it must have, 0 for any.
+// add records the name at loc. If parts is not 0, the name must have that many components.
 func (w *referenceFinder) add(loc, parts int, r Reference) {
 	ids := w.s.Idents(loc)
 	if len(ids) == 0 || parts > 0 && len(ids) != parts {
@@ -97,7 +97,7 @@ func (w *referenceFinder) add(loc, parts int, r Reference) {
 	}
 }
 
-// eachChild calls f for the messages right below one of a syntax tree.
+// eachChild calls f for each direct child of m.
 func eachChild(m protoreflect.Message, f func(protoreflect.Message)) {
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// tokenKind is the kind of a token of the scanner of this package. Other
-// tokens have their own byte as kind.
+// tokenKind classifies tokens. A punctuation token's kind is its own byte.
 type tokenKind byte
 
 const (
@@ -106,14 +105,14 @@ func (s *scanner) dollar(start int) token {
 	return token{tokString, start, s.pos}
 }
 
-// word reports whether t is the given keyword (lower case).
+// is reports whether t is the given lower-case keyword.
 func (s *scanner) is(t token, word string) bool { return isWord(s.text, t, word) }
 
 func isWord(text string, t token, word string) bool {
 	return t.kind == tokWord && t.end-t.start == len(word) && strings.EqualFold(text[t.start:t.end], word)
 }
 
-// skipSpace returns the position of the next token: behind spaces and comments.
+// skipSpace returns the offset of the next token, skipping whitespace and comments.
 func skipSpace(text string, i int) int {
 	for i < len(text) {
 		switch c := text[i]; {

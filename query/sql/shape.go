@@ -2,13 +2,11 @@ package sql
 
 import "strings"
 
-// Shape returns a statement without its constants, comments and extra space, so
-// that statements that differ only in these look the same:
+// Shape returns a statement fingerprint, with constants, comments and extra whitespace removed:
 //
 //	SELECT a FROM t WHERE b IN (1, 2) -- x   ->   SELECT a FROM t WHERE b IN (?…)
 //
-// It reads the text once and understands no grammar, so that it also shapes
-// statements that do not parse.
+// It is purely lexical, so it also works on statements that do not parse.
 func Shape(text string) string {
 	s := shaper{in: text}
 	s.out.Grow(len(text))
@@ -23,13 +21,13 @@ type shaper struct {
 	at   int
 	out  strings.Builder
 	last string // the token that was written last, "" for none
-	// constants counts those written with nothing but commas between.
+	// constants is the length of the current comma-separated list of constants.
 	constants int
 	commas    int // since the last constant
 	space     bool
 }
 
-// next takes over one token.
+// next consumes one token.
 func (s *shaper) next() {
 	rest := s.in[s.at:]
 	switch c := rest[0]; {
@@ -78,8 +76,7 @@ func (s *shaper) next() {
 	}
 }
 
-// upTo returns the length of s up to the end of its first stop, all of it
-// without one.
+// upTo returns the offset after the first occurrence of stop, or len(s).
 func upTo(s, stop string) int {
 	if i := strings.Index(s, stop); i >= 0 {
 		return i + len(stop)
@@ -91,8 +88,8 @@ func wordByte(c byte) bool {
 	return c == '_' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80
 }
 
-// quotedEnd returns the length of a quoted text with its quotes; doubled quotes
-// belong to it, and with escapes those behind a backslash.
+// quotedEnd returns the length of a quoted token. It skips doubled quotes and, if escapes is true,
+// backslash escapes.
 func quotedEnd(s string, quote byte, escapes bool) int {
 	for i := 1; i < len(s); i++ {
 		switch {
@@ -137,7 +134,7 @@ func numberEnd(s string) int {
 	return n
 }
 
-// constant writes a mark for a constant; a list of them has one mark.
+// constant writes a placeholder, collapsing lists of constants.
 func (s *shaper) constant() {
 	if s.constants > 0 && s.commas > 0 {
 		if s.constants == 1 {

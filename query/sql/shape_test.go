@@ -28,7 +28,7 @@ func TestShape(t *testing.T) {
 func FuzzShape(f *testing.F) {
 	f.Add("select 'a', $$b$$ -- c")
 	f.Fuzz(func(t *testing.T, text string) {
-		// A shape has no constants left, so it is its own shape but for marks.
+		// Placeholders can expand the text only by a bounded factor.
 		if once := Shape(text); len(once) > len(text)+3*len(text)+3 {
 			t.Errorf("%q grew to %q", text, once)
 		}

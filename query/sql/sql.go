@@ -1,11 +1,9 @@
-// Package sql turns text into statements: PostgreSQL's grammar (by oliphant)
-// behind limits that keep hostile text harmless, with the syntax that the
-// grammar lacks handled beside it. It knows text and syntax trees; it knows
-// nothing of names, types or plans.
+// Package sql parses SQL text into syntax trees for the planner. It wraps oliphant's PostgreSQL
+// parser, adding size and nesting limits and Alluvium's and Pinot's syntax extensions. It does not
+// resolve names or types.
 //
-// Extension syntax is blanked out with spaces of the same length before the
-// grammar sees the text, so that every location of the tree and every error
-// position stays true, and is kept in a side table keyed by byte offset.
+// Before parsing, extension syntax is overwritten with spaces and recorded in a side table keyed by
+// byte offset. Tree locations and error positions therefore match the original text.
 package sql
 
 import (
@@ -23,12 +21,12 @@ import (
 const (
 	// invalidByteSequence is the SQLSTATE of text that is not UTF-8.
 	invalidByteSequence = "22021"
-	// windowingError is that of a frame whose ends the grammar refuses.
+	// windowingError is the SQLSTATE of invalid window frame bounds.
 	windowingError = "42P20"
 )
 
-// Statement is one statement of a text. It is read-only after Parse and may be
-// shared by goroutines.
+// Statement is one parsed SQL statement. It is read-only after Parse and safe to share between
+// goroutines.
 type Statement struct {
 	Node *pg.Node
 	// Text is the whole text that was parsed, possibly of several statements;
@@ -36,30 +34,30 @@ type Statement struct {
 	// Text[Offset:End].
 	Text        string
 	Offset, End int
-	// Options holds what Pinot's SET statements before the statement and its
-	// OPTION(…) suffix say; nil when there is none.
+	// Options holds Pinot query options from preceding SET statements and the OPTION(…) suffix,
+	// or is nil.
 	Options map[string]string
 	// Extensions holds the blanked-out syntax, keyed by the byte offset that
 	// each extension's kind defines; nil when there is none.
 	Extensions map[int]Extension
-	// Command, when not nil, is what the statement is, of which Node knows nothing.
+	// Command is set for a statement outside PostgreSQL's grammar. Node is then a placeholder.
 	Command *Command
-	// Pattern, if not "", is that of the text: the tree is shared by all statements of
-	// the pattern, and has parameters in the places of Constants.
+	// Pattern is set for an auto-parameterized statement. The tree is then shared by all statements
+	// with that pattern, and Constants holds the parameter values.
 	Pattern   string
 	Constants []Constant
-	// Shape is for the caller to keep Shape(Text) in, which a pattern's statements share.
+	// Shape lets the caller cache Shape(Text), which is the same for all statements of a pattern.
 	Shape string
-	// Target is for the caller to note which name of the tree is that of the table that is written to, TargetFor with
-	// which privileges. Unguarded is its note that the statement is its own, and not the client's: to find out whether
-	// a key is taken, say.
+	// These fields are set by the caller. Target is the table being written, and TargetFor is the
+	// privileges that the write requires. Unguarded marks an internal statement, such as a
+	// uniqueness check, as opposed to one from the client.
 	Target    *pg.RangeVar
 	TargetFor uint32
 	Unguarded bool
 	// Built is true if a Builder made the tree. Text then does not identify the statement, and
 	// locations do not refer to it.
 	Built bool
-	// Secret tells that Text has the password of a role, in this statement or another.
+	// Secret is true if any statement in Text contains a role password.
 	Secret bool
 	// located is the text that the tree's locations refer to; "" means Text.
 	located string
@@ -81,11 +79,11 @@ const (
 	// ExtLimitOffset is the offset a of Pinot's LIMIT a, b, keyed by the
 	// offset of b.
 	ExtLimitOffset ExtensionKind = iota + 1
-	// ExtIntegers is a long list of whole numbers of which the tree has only the
-	// first, keyed by the offset of that.
+	// ExtIntegers is a long integer list, keyed by the offset of its first element, which alone is
+	// in the tree.
 	ExtIntegers
-	// ExtComparisons are the constants of comparisons of which the tree has only
-	// the first, keyed by the offset of its constant.
+	// ExtComparisons holds the constants of a comparison run, keyed by the offset of the first
+	// constant.
 	ExtComparisons
 	// ExtIgnoreNulls is IGNORE NULLS of a window function, keyed by the offset of what
 	// follows OVER.
@@ -95,24 +93,24 @@ const (
 	ExtJoin
 	// ExtQualify is QUALIFY of a SELECT, keyed by the offset of its first target.
 	ExtQualify
-	// ExtSnapshot is AS OF SNAPSHOT, keyed by the offset of the table before it, or its own if
-	// it is about all tables: see Statement.SnapshotOf.
+	// ExtSnapshot is AS OF SNAPSHOT, keyed by the offset of its table, or by its own offset if it
+	// applies to the whole statement. See Statement.SnapshotOf.
 	ExtSnapshot
-	// ExtTimes are clauses about the times of a temporal table, keyed by the offset of its name:
-	// see Statement.TimesOf.
+	// ExtTimes holds a table's temporal clauses, keyed by the offset of the table name. See
+	// Statement.TimesOf.
 	ExtTimes
-	// ExtPut is PUT INTO with the names behind it, ExtCommit what COMMIT says of its commit,
-	// ExtCommand a whole statement, ExtSetTime the value of a setting, ExtVersioning what makes a
-	// table temporal: each keyed by the offset of its statement.
+	// ExtPut is the target of PUT INTO, ExtCommit the options of COMMIT, ExtCommand a whole
+	// Command, ExtSetTime a time setting, and ExtVersioning the temporal clauses of CREATE TABLE.
+	// Each is keyed by its statement's offset.
 	ExtPut
 	ExtCommit
 	ExtCommand
 	ExtSetTime
 	ExtVersioning
-	// ExtTenants tells that a GRANT or REVOKE is ON TENANT; keyed by the offset of its statement.
+	// ExtTenants marks GRANT or REVOKE … ON TENANT, keyed by the statement's offset.
 	ExtTenants
-	// ExtDiff is what DIFF says behind its table, ExtShadowed WITH SHADOWED of HISTORY: keyed by the offset of
-	// the function.
+	// ExtDiff holds the arguments of DIFF, and ExtShadowed marks HISTORY … WITH SHADOWED. Both
+	// are keyed by the function's offset.
 	ExtDiff
 	ExtShadowed
 )
@@ -121,30 +119,30 @@ const (
 type Extension struct {
 	Kind       ExtensionKind
 	Start, End int    // the blanked bytes
-	Text       string // what matters of them
-	// Constants are those of an ExtComparisons.
+	Text       string // kind-specific payload
+	// Constants is set for ExtComparisons.
 	Constants *Constants
-	// Condition is that of an ExtQualify.
+	// Condition is set for ExtQualify.
 	Condition *pg.Node
-	// Of the kinds that they are named after; Insert is of an ExtPut.
+	// Payloads of the correspondingly named kinds. Insert is set for ExtPut.
 	Times      *Times
 	Commit     *CommitClause
 	Command    *Command
 	Versioning *Versioning
 	Insert     *pg.InsertStmt
 	Diff       *Diff
-	// Tolerance is that of an ASOF JOIN, nil without one.
+	// Tolerance is the TOLERANCE of an ASOF JOIN, or nil.
 	Tolerance *TimePoint
 	// Match is the MATCH_CONDITION of an ASOF JOIN, nil without one.
 	Match *TimePoint
 }
 
-// Parse splits a text into statements and parses them. With pinot set it also
-// takes Pinot's syntax: SET key = value; before a statement, OPTION(k=v) after
-// it, LIMIT a, b, AND(a, b), AS 'name', COUNT("*").
-// Text without a statement (empty, comments) gives none.
-// Errors are *sqlerr.Error with a position: 42601, and 54001 for text beyond
-// the limits of this package.
+// Parse parses the statements in text. If pinot is true, it also accepts Pinot syntax such as a
+// leading SET key = value, a trailing OPTION(k=v), LIMIT a, b, AND(a, b), AS 'name' and COUNT("*").
+// Empty input returns no statements.
+//
+// Errors are *sqlerr.Error, typically with SQLSTATE 42601 for syntax or 54001 for an exceeded
+// limit.
 func Parse(text string, pinot bool) ([]Statement, error) { return parseText(text, pinot, true) }
 
 // parseText implements Parse. With compact set, long lists of constants are kept outside the tree
@@ -199,7 +197,7 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 	return markSecret(src.statements(tree)), nil
 }
 
-// source is a text on its way through Parse.
+// source holds the state of one Parse call.
 type source struct {
 	text  string
 	parse []byte // text with the extensions blanked out
@@ -210,16 +208,16 @@ type source struct {
 	junctions map[int]pg.BoolExprType
 	// minuses are the offsets of Pinot's MINUS operators.
 	minuses []int
-	// users tells that the text is Pinot's and has the word user.
+	// users is true if Pinot SQL contains the word USER.
 	users bool
 	// qualifies are in the order of the text.
 	qualifies []qualifyClause
-	// points are expressions in clauses about time. timesOf is the first token of the table that
-	// the latest of them is about, and timesEnd the token behind it.
+	// points holds the unparsed expressions of temporal clauses. For the latest clause, timesOf is
+	// the first token of its table and timesEnd is the token after the clause.
 	points            []pointText
 	everys            []everyClause
 	periods           map[int]string // predicates of periods, by offset
-	products          bool           // periods are multiplied
+	products          bool           // a period intersection occurs
 	timesOf, timesEnd int
 }
 
@@ -258,7 +256,7 @@ func (s *source) statement(raw *pg.RawStmt) Statement {
 	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), Extensions: s.exts}
 	for _, e := range s.exts {
 		switch {
-		case e.Kind == ExtPut && skipSpace(s.text, e.End) == start: // the tree begins behind it
+		case e.Kind == ExtPut && skipSpace(s.text, e.End) == start: // the parsed statement starts after the blanked prefix
 			st.Node, st.Offset = wrapPut(raw.Stmt, e.Insert), e.Start
 		case e.Start < st.Offset || e.Start >= end:
 		case e.Kind == ExtPut:
@@ -319,7 +317,7 @@ func ConstText(c *pg.A_Const) string {
 	return ""
 }
 
-// syntaxError maps an error of the grammar.
+// syntaxError converts a parser error to a *sqlerr.Error with a position and hint.
 func syntaxError(text string, err error) error {
 	var pe *parser.Error
 	if !errors.As(err, &pe) {

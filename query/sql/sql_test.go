@@ -79,8 +79,7 @@ func TestParsePinotLimit(t *testing.T) {
 	}
 }
 
-// TestParseNullTreatment: IGNORE NULLS is found by what follows OVER, and is no keyword
-// elsewhere.
+// IGNORE NULLS is keyed by the token after OVER and is not reserved elsewhere.
 func TestParseNullTreatment(t *testing.T) {
 	f := func(text string, ignored ...string) {
 		t.Helper()
@@ -122,7 +121,7 @@ func TestParseJoinWords(t *testing.T) {
 	f("select t.asof from t join s on true", "join", "")
 }
 
-// TestParseQualify: the condition has true locations, and qualify is no keyword elsewhere.
+// A QUALIFY condition keeps its locations, and QUALIFY is not reserved elsewhere.
 func TestParseQualify(t *testing.T) {
 	f := func(text, target, condition string) {
 		t.Helper()
@@ -248,8 +247,8 @@ func TestParseWideStatements(t *testing.T) {
 	}
 }
 
-// TestParseLongRowsOfComparisons counts what the grammar sees of them, and the constants
-// that are kept beside the tree.
+// TestParseComparisonRuns counts the comparisons left in the tree and the constants in the side
+// table.
 func TestParseLongRowsOfComparisons(t *testing.T) {
 	const n = 100
 	row := func(format, by string) string {
@@ -375,7 +374,7 @@ func BenchmarkParse(b *testing.B) {
 	}
 }
 
-// TestPinotForms sees that what only Pinot's grammar has stays an error in PostgreSQL's dialect, and takes nothing from it.
+// Pinot-only syntax must fail in the PostgreSQL dialect and must not break standard syntax.
 func TestPinotForms(t *testing.T) {
 	for _, text := range []string{`SELECT 1 WHERE AND(a, b)`, `SELECT a AS 'b' FROM t`, `SELECT 1 FROM default.t`} {
 		if _, err := Parse(text, true); err != nil {

@@ -9,63 +9,63 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Times are the clauses that say which states of a temporal table are meant: FOR SYSTEM_TIME, FOR
-// VALID_TIME, FOR TAG, which is both, and FOR PORTION OF VALID_TIME of DELETE and UPDATE.
+// Times holds the temporal clauses of a table reference: FOR SYSTEM_TIME, FOR VALID_TIME, FOR TAG,
+// which sets both, and FOR PORTION OF VALID_TIME.
 type Times struct {
-	System, Valid *TimeClause // nil without one
-	Portion       bool        // Valid is that of FOR PORTION OF
-	At            int         // where the first of them begins
+	System, Valid *TimeClause // nil if absent
+	Portion       bool        // Valid comes from FOR PORTION OF
+	At            int         // byte offset of the first clause
 }
 
-// TimeClause is one of them.
+// TimeClause selects a point or range on one time axis.
 type TimeClause struct {
 	Kind TimeKind
 	From TimePoint
-	// To is that of a range. AS OF a UNLIKE b, which DIFF asks for, may leave out what the commits a and b
-	// both know.
+	// To is the end of a range. It is also b in AS OF a UNLIKE b, which DIFF uses to allow omitting
+	// rows common to both commits.
 	To TimePoint
-	// Current tells that the columns of today are read: WITH CURRENT SCHEMA.
+	// Current is set by WITH CURRENT SCHEMA.
 	Current bool
 }
 
-// TimeKind tells a moment from ranges of time.
+// TimeKind is the form of a TimeClause.
 type TimeKind uint8
 
 // The kinds of clauses.
 const (
 	TimeAsOf    TimeKind = iota // AS OF e, CONTAINS e
-	TimeFromTo                  // FROM a TO b: without b
-	TimeBetween                 // BETWEEN a AND b: with b
+	TimeFromTo                  // FROM a TO b, excluding b
+	TimeBetween                 // BETWEEN a AND b, including b
 	TimeAll
-	// TimeEvents is of system time: all rows as they were written, with the columns of From, for VERIFY.
+	// TimeEvents selects the raw events, with the schema as of From. VERIFY uses it.
 	TimeEvents
-	// TimeShadowed is TimeAll with what was never true, because the same commit said otherwise later on.
+	// TimeShadowed is TimeAll plus the events superseded within their own commit.
 	TimeShadowed
-	// TimeChanges are the states from one moment to another, whichever is earlier. Keys of which both know
-	// the same may be left out, and _sys_from is NULL of what was known before. DIFF asks for it.
+	// TimeChanges selects the row versions between two system times, in either order. Unchanged
+	// keys may be omitted, and _sys_from is NULL for preexisting rows. DIFF uses it.
 	TimeChanges
-	// TimeForgotten is of system time: the rows, as they were written, that EXPIRE would leave out if the table
-	// forgot what it was before From. A clause about valid time beside it says what is true from when on it keeps.
+	// TimeForgotten selects the raw events that EXPIRE would remove with the system-time horizon at
+	// From. A valid-time clause sets the valid-time horizon.
 	TimeForgotten
 )
 
-// TimePoint is a moment.
+// TimePoint is a point in system time or valid time.
 type TimePoint struct {
 	Kind PointKind
 	Node *pg.Node // an expression without columns
 }
 
-// PointKind says what names a moment.
+// PointKind is the way a TimePoint is specified.
 type PointKind uint8
 
-// The kinds of moments.
+// Kinds of TimePoint.
 const (
 	PointTime    PointKind = iota // a date or timestamp
 	PointVersion                  // VERSION n: the number of a commit
 	PointTag                      // TAG 'name'
 )
 
-// TimesOf returns what a statement says of the temporal table at an offset, nil for nothing.
+// TimesOf returns the temporal clauses of the table at a byte offset, or nil.
 func (s *Statement) TimesOf(offset int) *Times { return s.Extensions[offset].Times }
 
 // within returns the extension of a kind that begins in the statement.
@@ -84,8 +84,8 @@ type pointText struct {
 	into       *TimePoint
 }
 
-// parsePoints parses the expressions of clauses, each at its place in an empty text, so that its
-// locations are true.
+// parsePoints parses each pending expression at its original offset in a blank string, which
+// preserves locations.
 func (s *source) parsePoints() error {
 	const before = "select "
 	for _, p := range s.points {
@@ -100,7 +100,7 @@ func (s *source) parsePoints() error {
 			return err
 		}
 		list := tree.Stmts[0].Stmt.GetSelectStmt().GetTargetList()
-		if len(list) != 1 { // a word that goes on with SELECT, such as ALL
+		if len(list) != 1 { // a SELECT modifier, such as ALL
 			return sqlerr.New(sqlerr.SyntaxError, "%q is not a valid point in time", s.text[p.start:p.end]).At(p.start)
 		}
 		p.into.Node = list[0].GetResTarget().Val
@@ -108,7 +108,7 @@ func (s *source) parsePoints() error {
 	return nil
 }
 
-// forTime is FOR SYSTEM_TIME …, FOR VALID_TIME … or FOR TAG … behind a table or its alias.
+// forTime parses FOR SYSTEM_TIME, FOR VALID_TIME or FOR TAG after a table or its alias.
 func forTime(s *source, toks []token, i int) (int, error) {
 	if i == 0 || toks[i-1].kind == '.' || i+1 >= len(toks) {
 		return 0, nil
@@ -181,7 +181,7 @@ func (s *source) is(toks []token, i int, word string) bool {
 	return i < len(toks) && isWord(s.text, toks[i], word)
 }
 
-// timeClause reads what follows SYSTEM_TIME or VALID_TIME, and returns the token behind it.
+// timeClause parses the clause after SYSTEM_TIME or VALID_TIME and returns the next token index.
 func (s *source) timeClause(toks []token, i int, c *TimeClause, valid bool) (int, error) {
 	between := func(kind TimeKind, word string) (int, error) {
 		c.Kind = kind
@@ -237,7 +237,7 @@ func (s *source) badTime(toks []token, i int) error {
 		WithHint("Use AS OF a, FROM a TO b, BETWEEN a AND b, or ALL, where a and b are each a date, a timestamp, VERSION n or TAG 'name'.")
 }
 
-// timePoint reads a moment and returns the token behind it.
+// timePoint parses a point in time and returns the next token index.
 func (s *source) timePoint(toks []token, i int, p *TimePoint) (int, error) {
 	named := func(kind tokenKind) bool {
 		return i+1 < len(toks) && (toks[i+1].kind == tokParam || toks[i+1].kind == kind || toks[i+1].kind == '(')
@@ -258,7 +258,7 @@ func (s *source) timePoint(toks []token, i int, p *TimePoint) (int, error) {
 	return end, nil
 }
 
-// expression returns the token behind an expression: operands with + or - between them.
+// expression skips operands joined by + or - and returns the next token index.
 func (s *source) expression(toks []token, i int) int {
 	end := s.operand(toks, i)
 	for end > i && end < len(toks) && toks[end].kind == tokOp && strings.Trim(s.text[toks[end].start:toks[end].end], "+-") == "" {
@@ -271,8 +271,8 @@ func (s *source) expression(toks []token, i int) int {
 	return end
 }
 
-// operand returns the token behind a literal, also with its type before it, a parameter, a name, a
-// call, or what stands in parentheses, with casts; i if there is none.
+// operand skips a possibly typed literal, parameter, name, call or parenthesized expression, with
+// any casts. It returns the next token index, or i if there is no operand.
 func (s *source) operand(toks []token, i int) int {
 	at := i
 	if at < len(toks) && toks[at].kind == tokOp {
@@ -309,7 +309,7 @@ func (s *source) operand(toks []token, i int) int {
 	return at
 }
 
-// closed returns the token behind the parenthesis that closes the one at i.
+// closed returns the index after the parenthesis that matches token i.
 func (s *source) closed(toks []token, i int) int {
 	depth := 0
 	for ; i < len(toks); i++ {
@@ -325,7 +325,7 @@ func (s *source) closed(toks []token, i int) int {
 	return i
 }
 
-// forPortion is FOR PORTION OF VALID_TIME FROM a TO b behind the table of a DELETE or UPDATE.
+// forPortion parses FOR PORTION OF VALID_TIME FROM a TO b after the target of DELETE or UPDATE.
 func forPortion(s *source, toks []token, i int) (int, error) {
 	if i == 0 || toks[i-1].kind == '.' || !s.follows(toks, i, "portion", "of") {
 		return 0, nil
@@ -348,8 +348,8 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 	return next - i, s.addTimes(toks[table].start, toks[next-1].end, &Times{Valid: c, Portion: true, At: toks[i].start})
 }
 
-// changedTable returns the first token of the table of a DELETE or UPDATE that ends, with its alias,
-// before token i; -1 if something else does.
+// changedTable returns the first token of the DELETE or UPDATE target that directly precedes token
+// i, or -1.
 func (s *source) changedTable(toks []token, i int) int {
 	for range 2 { // perhaps there is an alias
 		name := s.nameBefore(toks, i)
@@ -373,8 +373,8 @@ func (s *source) changedTable(toks []token, i int) int {
 // begins reports whether a statement begins at a token.
 func (s *source) begins(toks []token, i int) bool { return i == 0 || toks[i-1].kind == ';' }
 
-// put is PUT INTO table [(columns)] query. The tree has the query; Parse makes an INSERT of it, which
-// Statement.Puts tells from others.
+// put parses the prefix of PUT INTO table [(columns)] query. Parse wraps the query in an INSERT,
+// for which Statement.Puts returns true.
 func put(s *source, toks []token, i int) (int, error) {
 	begins := s.begins(toks, i) || s.is(toks, i-1, "as") || s.is(toks, i-1, "explain") || s.is(toks, i-1, "analyze")
 	if !begins || !s.follows(toks, i, "into") || i+2 >= len(toks) {
@@ -406,7 +406,7 @@ func put(s *source, toks []token, i int) (int, error) {
 	return next - i, nil
 }
 
-// folded is a name as the tree has it.
+// folded applies PostgreSQL's case folding to an identifier.
 func folded(id Ident) string {
 	if id.Quoted {
 		return id.Name
@@ -414,7 +414,7 @@ func folded(id Ident) string {
 	return strings.ToLower(id.Name)
 }
 
-// dotted reads a name such as a.b and returns the token behind it.
+// dotted parses a qualified name such as a.b and returns the next token index.
 func (s *source) dotted(toks []token, i int) (names []string, next int) {
 	for i < len(toks) {
 		id, ok := readIdent(s.text[toks[i].start:toks[i].end], toks[i].kind)
@@ -430,7 +430,7 @@ func (s *source) dotted(toks []token, i int) (names []string, next int) {
 	return names, i
 }
 
-// wrapPut makes the INSERT that PUT INTO is of the query that the tree has.
+// wrapPut wraps the parsed query of a PUT INTO in its INSERT node.
 func wrapPut(n *pg.Node, ins *pg.InsertStmt) *pg.Node {
 	switch v := n.GetNode().(type) {
 	case *pg.Node_PrepareStmt:

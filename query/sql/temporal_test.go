@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// showTimes writes clauses with the places of their expressions.
+// showTimes formats temporal clauses with the locations of their expressions.
 func showTimes(t *Times) string {
 	if t == nil {
 		return "none"
@@ -136,7 +136,7 @@ func TestParseVersioning(t *testing.T) {
 	f("create table px (id int, key text, valid_time int)", "id key valid_time false <nil>")
 }
 
-// TestParseHold: a hold has a condition, a valid time and commits, in this order; the condition is a text.
+// TestParseHold covers CREATE HOLD, ERASE and ALTER TABLE … RETAIN.
 func TestParseHold(t *testing.T) {
 	list, err := Parse("create hold \"Case\" on a.px where (k = 1 or f in (select 'from version')) and x valid_time from '2024-01-01' to $1 from version 3 to 5 reason 'it''s'; erase from px where k = 2 ;select 1", false)
 	if err != nil || len(list) != 3 {
@@ -234,7 +234,7 @@ func TestParseCommands(t *testing.T) {
 	}
 }
 
-// TestParseNearest: what stands in the condition of an ASOF JOIN is about the table that it joins.
+// Temporal clauses in an ASOF JOIN condition apply to the right table.
 func TestParseNearest(t *testing.T) {
 	f := func(text, table, times string, tolerance int) {
 		t.Helper()

@@ -7,8 +7,8 @@ import (
 
 var truncatedName = regexp.MustCompile(`^\$\w+\$(?i:millisecond|second|minute|hour|day|week|month|quarter|year)\b`)
 
-// maskTruncated puts an underscore in the place of the first $ of names such as $ts$DAY, which are Pinot's
-// for the columns of a timestamp index. PostgreSQL's grammar would see a quoted text begin there.
+// maskTruncated replaces the first $ in Pinot's timestamp index columns, such as $ts$DAY, with an
+// underscore. PostgreSQL would otherwise read a dollar-quoted string.
 func maskTruncated(text string) string {
 	if !strings.Contains(text, "$") {
 		return text

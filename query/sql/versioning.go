@@ -4,12 +4,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Versioning is what CREATE TABLE says of a temporal table.
+// Versioning holds the temporal clauses of CREATE TABLE.
 type Versioning struct {
 	Key      []string
 	Forward  bool // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
 	From, To string
-	At       int // where the first part of it stands
+	At       int // byte offset of the first clause
 	Retain   Retention
 	// PartitionBy is nil where the statement has no such clause.
 	PartitionBy []PartitionTerm
@@ -21,14 +21,14 @@ type PartitionTerm struct {
 	At           int
 }
 
-// Versioning returns that of a CREATE TABLE, nil for a table that is not temporal.
+// Versioning returns the temporal clauses of a CREATE TABLE, or nil.
 func (s *Statement) Versioning() *Versioning {
 	e, _ := s.within(ExtVersioning)
 	return e.Versioning
 }
 
-// versioning takes out of CREATE TABLE what makes a table temporal: KEY (…), PERIOD FOR VALID_TIME (…),
-// VALID_TIME FORWARD (…), WITH SYSTEM VERSIONING, PARTITION BY (…) and RETAIN ….
+// versioning extracts KEY, PERIOD FOR VALID_TIME, VALID_TIME FORWARD, WITH SYSTEM VERSIONING,
+// PARTITION BY and RETAIN from CREATE TABLE.
 func versioning(s *source, toks []token, i int) (int, error) {
 	open := i + 1
 	for ; open < len(toks) && toks[open].kind != '(' && toks[open].kind != ';'; open++ {
@@ -77,10 +77,11 @@ func versioning(s *source, toks []token, i int) (int, error) {
 	return end - i, nil
 }
 
-// versionedColumns looks through the parentheses that open at a token, and returns the one behind them.
+// versionedColumns extracts temporal elements from the column list at token open and returns the
+// next token index.
 func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, error) {
 	last := s.closed(toks, open) - 1
-	kept := false // something stands before that the grammar sees
+	kept := false // an earlier element remains for the parser
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {
@@ -105,7 +106,7 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	return last + 1, nil
 }
 
-// versionedPart reads a part of the list of columns, if it is about versions.
+// versionedPart parses one table element and reports whether it is a temporal clause.
 func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error) {
 	at, dst := i, []*string{&v.From, &v.To}
 	switch {
@@ -155,8 +156,8 @@ func (s *source) nameList(toks []token, i int) (names []string, err error) {
 	return names, nil
 }
 
-// retain reads RETAIN SYSTEM_TIME 'period' VALID_TIME FOREVER, of which one may be missing, and returns the
-// token behind it.
+// retain parses RETAIN with a SYSTEM_TIME period, a VALID_TIME period or both, and returns the next
+// token index.
 func (s *source) retain(toks []token, i int, r *Retention) (int, error) {
 	start := i
 	for i++; ; i += 2 {
@@ -181,8 +182,8 @@ func (s *source) retain(toks []token, i int, r *Retention) (int, error) {
 	}
 }
 
-// partitionBy reads PARTITION BY (column, unit(column), …), and returns the token behind it. Without terms the list
-// is empty, but not nil.
+// partitionBy parses PARTITION BY (column, unit(column), …) and returns the next token index. An
+// empty list yields a non-nil slice.
 func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, error) {
 	kind := func(at int) int {
 		if at >= len(toks) {

@@ -7,18 +7,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// nextWords is the number of words of a filter whose documents are listed at a time.
+// nextWords is the number of bitmap words that docFilter.next decodes per call.
 const nextWords = 256
 
-// among says which documents may be found.
+// docFilter selects the documents that a search may return.
 type among struct {
-	docs uint32        // only those below
-	bits column.Bitmap // nil for all of them
+	docs uint32        // exclusive upper bound
+	bits column.Bitmap // nil selects all
 }
 
 func (a *among) has(doc uint32) bool { return doc < a.docs && (a.bits == nil || a.bits.Get(int(doc))) }
 
-// first returns the first of a document and its later twins that may be found, or none.
+// first returns the first document in doc's duplicate chain that passes the filter, or none.
 func (a *among) first(g *Graph, doc uint32) uint32 {
 	for doc != none && !a.has(doc) {
 		doc = g.row(doc)[rowTwin]
@@ -39,10 +39,11 @@ func (a *among) count() int {
 	return n
 }
 
-// next appends the documents of some words, in no order, beginning at a multiple of 64, and returns where to go on.
+// next appends the next chunk of matching documents, unordered, and returns the position to resume
+// at. from must be a multiple of 64.
 //
-// Whether a word of a sparse filter has a bit cannot be predicted. So nothing branches on that: each pass takes one
-// bit of every word that has any, and keeps those that have more.
+// Branches on the words of a sparse filter are unpredictable, so the loop is branch-free: each pass
+// extracts one bit from every nonzero word and keeps the words that remain nonzero.
 func (a *among) next(from uint32, dst []uint32) ([]uint32, uint32) {
 	to := uint32(min(uint64(from)+64*nextWords, uint64(a.docs)))
 	whole := from
@@ -79,10 +80,11 @@ func (a *among) next(from uint32, dst []uint32) ([]uint32, uint32) {
 	return dst, to
 }
 
-// anyBit is 1 for a word with a bit, else 0.
+// anyBit returns 1 if word is nonzero, and otherwise 0.
 func anyBit(word uint64) int { return int((word | -word) >> 63) }
 
-// lowest is bits.TrailingZeros64 of a word with a bit, whose instruction is slow on AMD's processors.
+// lowest computes bits.TrailingZeros64 of a nonzero word, avoiding an instruction that is slow on
+// AMD CPUs.
 func lowest(word uint64) uint32 {
 	return uint32(math.Float64bits(float64(int64(word&-word)))>>52&0x7ff - 1023)
 }

@@ -3,7 +3,7 @@
 #include "go_asm.h"
 #include "textflag.h"
 
-// The number of documents by which a sketch is asked for ahead of its use.
+// Prefetch distance, in documents.
 #define AHEAD 24
 
 // func boundsAVX2(p *probe, sketches []uint64, docs []uint32, dst []float32)
@@ -19,7 +19,7 @@ TEXT ·boundsAVX2(SB), NOSPLIT, $0-80
 	VMOVSS probe_offset(AX), X7
 	MOVQ   probe_planes(AX), R10
 	MOVQ   probe_planes+8(AX), R11
-	LEAQ   8(R11*8), R11           // the bytes of a sketch
+	LEAQ   8(R11*8), R11           // sketch size in bytes
 	TESTQ  R8, R8
 	JZ     done
 
@@ -37,8 +37,8 @@ fetched:
 	IMULQ R11, BX
 	ADDQ  SI, BX   // the sketch
 	MOVQ  R10, R12 // the planes of a word
-	MOVQ  $8, R13  // its place in the sketch
-	XORL  DX, DX   // the bits that differ, by their weights
+	MOVQ  $8, R13  // byte offset of the word in the sketch
+	XORL  DX, DX   // weighted Hamming distance
 
 word:
 	MOVQ    (BX)(R13*1), CX
@@ -60,7 +60,7 @@ word:
 
 	VCVTSI2SSL DX, X4, X0
 	VMULSS     X5, X0, X0
-	VSUBSS     X0, X4, X0    // the most that the product is
+	VSUBSS     X0, X4, X0    // upper bound of the dot product
 	VMULSS     4(BX), X0, X0
 	VMULSS     (BX), X6, X1
 	VADDSS     X7, X1, X1

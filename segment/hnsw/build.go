@@ -14,24 +14,23 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// maxHeight is the highest layer that there can be.
 const maxHeight = 24
 
-// Every document takes the room of a code, also one without a vector. Beyond freeElements, codes may have
-// sparsest times the elements that the lists have.
+// Documents without a vector still occupy a code. The index may therefore hold at most freeElements
+// plus sparsest times the number of input elements.
 const freeElements, sparsest = 32 << 20, 8
 
-// ErrSparse is returned when so few documents have vectors that their index would be many times the column,
-// which is then quickly read anyway.
+// ErrSparse is returned if so few documents have vectors that the index would be many times larger
+// than the column. Scanning such a column is cheap.
 var ErrSparse = errors.New("too few documents have vectors for an index")
 
-// Builder makes a graph. The same vectors in the same calls give the same one. Its Graph can be
-// searched between calls of Add.
+// Builder builds a Graph incrementally. The same sequence of Add calls produces the same graph, and
+// the graph can be searched between calls.
 type Builder struct {
 	Graph
 	breadth int
-	given   int // elements of all lists
-	// last has for the hash of a code the last document with it.
+	given   int // total input elements
+	// last maps a code's hash to the latest document with that hash, to detect duplicates.
 	last map[uint64]uint32
 	w    walker
 
@@ -39,7 +38,8 @@ type Builder struct {
 	chosen, kept []uint32
 }
 
-// NewBuilder returns the builder of an empty graph for vectors like those of a column of lists.
+// NewBuilder returns an empty builder. It derives the quantization center, and the dimensions if c
+// has none, from the sample column like.
 func NewBuilder(c schema.VectorIndexConfig, like *column.Vector) *Builder {
 	return &Builder{
 		Graph:   Graph{space: newSpace(c, like), links: cmp.Or(c.Links, schema.DefaultVectorLinks), entry: none},
@@ -49,14 +49,14 @@ func NewBuilder(c schema.VectorIndexConfig, like *column.Vector) *Builder {
 	}
 }
 
-// Bytes returns about the memory that the builder holds.
+// Bytes estimates the builder's memory usage.
 func (b *Builder) Bytes() int64 {
 	const mapEntry = 24
 	return int64(4*(cap(b.rows)+cap(b.base)+cap(b.upper)+cap(b.odd)) + 2*cap(b.codes) + 8*cap(b.sketches) + mapEntry*len(b.last))
 }
 
-// Add makes the lists of v the next documents. With ErrSparse it has changed nothing. Else it fails only when
-// ctx ends, and the builder is of no use then.
+// Add indexes the rows of v as the next documents. After ErrSparse the builder is unchanged. After
+// cancellation of ctx it is unusable.
 func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	if (int(b.Docs())+v.N)*len(b.centre) > freeElements+sparsest*(b.given+v.Elems.N) {
 		return ErrSparse
@@ -79,8 +79,8 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	}
 	b.addSketches(first)
 	b.w.start(&b.Graph)
-	// The upper layers come first, and in no order of the rows: they are a sample of all vectors, so that
-	// links between regions exist before these fill up.
+	// Insert upper-layer nodes first, in pseudorandom order. They sample the whole space, so
+	// long-range links form before the regions fill up.
 	slices.SortFunc(high, func(x, y uint32) int {
 		return cmp.Or(cmp.Compare(b.height(y), b.height(x)), cmp.Compare(mix(x), mix(y)))
 	})
@@ -103,8 +103,8 @@ func each(ctx context.Context, docs []uint32, f func(uint32)) error {
 	return nil
 }
 
-// byRegion orders documents by the nearest node of layer 2. Those that are inserted one after the other
-// then read much the same part of the graph, which stays in the processor's caches.
+// byRegion sorts documents by their nearest layer 2 node, so that consecutive insertions have good
+// cache locality.
 func (b *Builder) byRegion(ctx context.Context, docs []uint32) error {
 	const layer = 2
 	if b.entry == none || b.height(b.entry) < layer || len(docs) < 1<<14 {
@@ -123,7 +123,8 @@ func (b *Builder) byRegion(ctx context.Context, docs []uint32) error {
 	return err
 }
 
-// addDocument gives the next document its code and empty lists. It tells whether that is a new node.
+// addDocument quantizes the next document and allocates its neighbor lists. It returns false for
+// NULL, unindexable and duplicate vectors.
 func (b *Builder) addDocument(x []float32, null bool) bool {
 	doc, at := b.Docs(), len(b.codes)
 	b.codes = append(b.codes, make([]int16, b.stride())...)
@@ -159,7 +160,7 @@ func appendNone(dst []uint32, n int) []uint32 {
 	return dst
 }
 
-// drawHeight returns the highest layer of a node, by a chance that its number fixes.
+// drawHeight returns a geometrically distributed top layer, seeded by the document number.
 func (b *Builder) drawHeight(doc uint32) (h int) {
 	links := uint64(b.links)
 	for x := mix(doc); x%links == 0 && h < maxHeight; x /= links {
@@ -199,7 +200,7 @@ func (b *Builder) insert(doc uint32) {
 	}
 }
 
-// link adds a neighbour to the list of a node. A full list is chosen anew.
+// link adds an edge. If the neighbor list is full, it reselects the neighbors.
 func (b *Builder) link(from, to uint32, layer int) {
 	list := b.list(from, layer)
 	if free := slices.Index(list, none); free >= 0 {
@@ -214,8 +215,9 @@ func (b *Builder) link(from, to uint32, layer int) {
 	appendNone(list[:copy(list, b.kept)], len(list)-len(b.kept))
 }
 
-// choose appends up to n neighbours of a node to dst: the nearest candidates first, but none that is nearer to
-// a chosen one than to the node. So links lead in many directions, also out of a cluster.
+// choose appends up to n neighbors to dst, using the HNSW selection heuristic: take candidates
+// nearest first, but skip any that is closer to a chosen neighbor than to the node. This keeps
+// edges diverse and clusters connected.
 func (b *Builder) choose(candidates []hit, n int, dst []uint32) []uint32 {
 	slices.Sort(candidates)
 	for _, c := range candidates {
@@ -230,7 +232,7 @@ func (b *Builder) choose(candidates []hit, n int, dst []uint32) []uint32 {
 }
 
 func (b *Builder) shadowed(candidate hit, chosen []uint32) bool {
-	const step = 4 // most are shadowed by one of the first
+	const step = 4 // small batches, because most candidates are rejected early
 	c := b.code(candidate.doc())
 	for i := 0; i < len(chosen); i += step {
 		for _, h := range b.w.measure(&c, chosen[i:min(i+step, len(chosen))]) {

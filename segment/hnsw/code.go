@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// code is a vector as the index has it: centre + scale · values, to about a ten-thousandth of its
-// distance from the centre. For the cosine it is that of the vector's direction.
+// code is a scalar-quantized vector: centre + scale·values. The error is about 1/10,000 of the
+// distance from the center. For cosine distance, the vector is normalized first.
 //
-// Products of floats are converted before they are added, here and in all of the package: that forbids
-// the compiler to fuse the two, which it does on some processors only.
+// Throughout this package, float products are explicitly converted before they are added. That
+// prevents fused multiply-add, which would make results depend on the CPU.
 type code struct {
 	values []int16
 	scale  float32
@@ -20,31 +20,32 @@ type code struct {
 }
 
 const (
-	// codeLength is the length of all codes. No element can be larger, and no product of two codes,
-	// or of parts of them, leaves 32 bits.
+	// codeLength is the Euclidean norm of a code. It keeps elements within int16 and all partial
+	// dot products within int32.
 	codeLength = 32000
-	// lanes is what the number of a code's elements is a multiple of; those beyond the vector's are 0.
+	// Codes are zero-padded to a multiple of lanes elements.
 	lanes = 16
-	// longest bounds vectors so that the squares of their distances fit a float32.
+	// longest is the maximum vector norm, chosen so that squared distances fit in a float32.
 	longest = 1e18
-	// sampled is the number of rows that tell the centre.
+	// sampled is the sample size for estimating the center.
 	sampled = 255
 )
 
-// space turns vectors into codes, and their products into distances.
+// space quantizes vectors and converts dot products to distances.
 type space struct {
 	distance schema.Distance
-	// centre is where most vectors are around, so that codes spend their bits on how these differ.
+	// centre is subtracted before quantization, so that precision goes to the differences between
+	// vectors.
 	centre []float32
 }
 
-// newSpace returns the space for vectors like those of a column of lists.
+// newSpace fits a space to the sample column v.
 func newSpace(c schema.VectorIndexConfig, v *column.Vector) space {
 	if c.Dimensions == 0 {
 		c.Dimensions = usualLength(v)
 	}
 	s := space{c.Distance, make([]float32, c.Dimensions)}
-	if c.Distance == schema.DistanceInnerProduct { // a shift would change the order of products
+	if c.Distance == schema.DistanceInnerProduct { // centering would change the ranking
 		return s
 	}
 	var sample [][]float32
@@ -59,7 +60,7 @@ func newSpace(c schema.VectorIndexConfig, v *column.Vector) space {
 	return s
 }
 
-// centreAt takes the medians of some vectors, which a few wild ones do not move.
+// centreAt sets the center to the per-dimension median, which is robust to outliers.
 func (s *space) centreAt(sample [][]float32) {
 	factors, values := make([]float64, len(sample)), make([]float64, len(sample))
 	for i, x := range sample {
@@ -74,7 +75,7 @@ func (s *space) centreAt(sample [][]float32) {
 	}
 }
 
-// usualLength returns the length that most lists have, of those that a vector can have.
+// usualLength returns the most common valid dimension count in v.
 func usualLength(v *column.Vector) int {
 	counts, best := map[int]int{}, 1
 	for i := range v.N {
@@ -103,7 +104,7 @@ func vectorAt(v *column.Vector, i int) []float32 {
 
 func (s *space) stride() int { return (len(s.centre) + lanes - 1) / lanes * lanes }
 
-// factor returns what a vector is multiplied by before it is encoded, 0 if it can have no code.
+// factor returns the normalization factor of x, or 0 if x cannot be quantized.
 func (s *space) factor(x []float32) float64 {
 	var square float64
 	for _, e := range x {
@@ -145,10 +146,12 @@ func (s *space) encode(x []float32, dst []int16) (c code, ok bool) {
 	return c, true
 }
 
-// between returns a number that rises with the distance of a code from a row, given their product.
+// between returns a value that increases with the distance between a and row b, given the dot
+// product of their codes.
 //
-// The inner product is no distance: long vectors are nearest to all others, and nothing would lead to short ones.
-// Links are therefore made by the distances of x/|x|² (Zhou and others, 2019), along which the product can be climbed.
+// The inner product is not a metric: long vectors would attract all edges and leave short ones
+// unreachable. Edges are therefore chosen by the L2 distance after the Möbius transformation
+// x/|x|² (Zhou et al., 2019).
 func (s *space) between(a *code, b *[rowWords]uint32, product int32, linking bool) float32 {
 	sa, sb := float64(a.scale), float64(math.Float32frombits(b[rowScale]))
 	ab, inner := float64(sa*sb*float64(product)), s.distance == schema.DistanceInnerProduct

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// The words of the head (segment/FORMAT.md §4.21).
+// Header fields, as 32-bit word indexes (segment/FORMAT.md §4.21).
 const (
 	headVersion = iota
 	headDistance
@@ -23,8 +23,8 @@ const (
 // Version 1 has no sketches.
 const version = 2
 
-// Open returns the graph over docs documents in buf, which it goes on using. It checks all that
-// searches rely on.
+// Open returns the graph over docs documents that buf encodes. The graph may alias buf. Open
+// validates everything that searches rely on.
 func Open(buf []byte, docs uint32) (*Graph, error) {
 	if len(buf) < headBytes {
 		return nil, segment.Corruptf("invalid vector index size of %d bytes", len(buf))
@@ -76,7 +76,8 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 
 func padded(bytes int) int { return (bytes + 63) &^ 63 }
 
-// openRows finds the odd documents, and checks that chains of twins end and upper lists exist.
+// openRows collects the unindexable documents and validates duplicate chains and upper-layer
+// offsets.
 func (g *Graph) openRows() error {
 	next := 0
 	for doc := range g.Docs() {
@@ -119,8 +120,8 @@ func (g *Graph) checkLinks() error {
 	return nil
 }
 
-// Check verifies what Open leaves out because of its cost: that codes have their lengths and their sketches, and that only
-// documents with codes are linked.
+// Check performs the validation that is too expensive for Open: code norms, sketches, and that
+// edges lead only to documents with codes.
 func (g *Graph) Check() error {
 	var product [1]int32
 	lacks := func(doc uint32) bool { return doc != none && !g.hasCode(doc) }
@@ -148,7 +149,8 @@ func (g *Graph) checkSketches() error {
 	return nil
 }
 
-// Append appends the bytes of the graph to dst. Without sketches they are of version 1, which all readers know.
+// Append serializes the graph to dst. Without sketches it writes version 1, which older readers
+// support.
 func (g *Graph) Append(dst []byte, sketches bool) []byte {
 	written, sketched := 1, []byte(nil)
 	if sketches {

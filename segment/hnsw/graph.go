@@ -1,9 +1,9 @@
-// Package hnsw is the vector index: a hierarchical navigable small world (Malkov and Yashunin, 2016)
-// over the documents of a segment. It knows vectors and distances; it does not know where its
-// bytes lie, or what a query does with the documents that it finds.
+// Package hnsw implements the per-segment approximate nearest neighbor index: a hierarchical
+// navigable small world graph (Malkov and Yashunin, 2016), with a scan fallback for selective
+// filters.
 //
-// The index has the vectors once more, as 16-bit whole numbers (code.go). All decisions follow from
-// their exact products, so that every processor builds the same bytes and finds the same documents.
+// The index stores its own copy of the vectors, quantized to int16 (quantize.go). Their dot
+// products are exact, so index bytes and search results are identical on all CPUs.
 package hnsw
 
 import (
@@ -13,41 +13,41 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Graph is a vector index. Once it is built it is safe for concurrent use.
+// Graph is an HNSW index. Once built, it is safe for concurrent use.
 //
-// Every document with a vector is a node of layer 0, and one in links of those of a layer is also in the next.
-// Documents with the same code are one node: else they would fill each other's lists, and a walk that
-// reached them would never leave. The first of them is in the graph, and its twins are chained to it.
+// Layer 0 contains every distinct vector, and each higher layer contains 1/links of the layer
+// below. Documents with identical codes share one node and are chained to the first of them.
+// Otherwise duplicates would fill each other's neighbor lists and trap searches.
 type Graph struct {
 	space
-	links int    // of a node in an upper layer; twice as many in layer 0
-	entry uint32 // a node of the highest layer, none without any
+	links int    // M: maximum neighbors in upper layers; 2M in layer 0
+	entry uint32 // entry point in the top layer, or none
 
 	rows  []uint32 // rowWords for each document
 	codes []int16  // stride for each document
-	base  []uint32 // the lists of layer 0, one for each document
-	upper []uint32 // for each node of an upper layer: the number of these, and a list for each
+	base  []uint32 // layer 0 neighbor list of each document
+	upper []uint32 // per upper-layer node: its height, then one list per layer
 
 	sketches []uint64 // sketchWords for each document
 
-	odd []uint32 // see segment.VectorMatches
+	odd []uint32 // unindexable documents; see segment.VectorMatches
 }
 
 var _ segment.VectorIndex = (*Graph)(nil)
 
-// none ends a list that is not full, and stands for no document.
+// none is the null document. It also pads neighbor lists.
 const none = math.MaxUint32
 
-// The words of a document.
+// Fields of a document's entry in Graph.rows.
 const (
-	rowScale  = iota // the bits of a float32 by which its code is multiplied
-	rowSquare        // the product of its code with itself, or one of the marks below
+	rowScale  = iota // float32 bits of the code's scale
+	rowSquare        // squared norm of the code, or a sentinel below
 	rowTwin          // the next document with the same code, or none
-	rowUpper         // its place in upper, or none
+	rowUpper         // offset in upper, or none
 	rowWords
 )
 
-// Marks of documents that have no code.
+// Sentinels for NULL and unindexable vectors.
 const (
 	markNull = none
 	markOdd  = none - 1
@@ -60,7 +60,7 @@ func (g *Graph) Docs() uint32 { return uint32(len(g.rows) / rowWords) }
 type Summary struct {
 	Distance                  schema.Distance
 	Dimensions, Links, Layers int
-	// Odd is the number of documents that are not NULL and have no place in it.
+	// Odd is the number of non-NULL vectors that could not be indexed.
 	Odd int
 }
 
@@ -92,7 +92,7 @@ func (g *Graph) height(doc uint32) int {
 	return 0
 }
 
-// list returns the places for the neighbours of a node in a layer.
+// list returns a node's fixed-size neighbor list in a layer.
 func (g *Graph) list(doc uint32, layer int) []uint32 {
 	if layer == 0 {
 		return g.base[int(doc)*2*g.links:][:2*g.links]

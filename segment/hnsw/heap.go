@@ -2,7 +2,7 @@ package hnsw
 
 import "math"
 
-// hit is a document with its distance. Hits are ordered as numbers: by distance, then by document.
+// hit packs a distance and a document so that integer order is by distance, then document.
 type hit uint64
 
 func newHit(distance float32, doc uint32) hit {
@@ -18,10 +18,10 @@ func (h hit) distance() float32 {
 	return math.Float32frombits(bits ^ (uint32(int32(^bits)>>31) | 1<<31))
 }
 
-// rank rises with the distance alone.
+// rank returns the order-preserving encoding of the distance.
 func (h hit) rank() uint32 { return uint32(h >> 32) }
 
-// heap has its largest hit first. One of complements has the smallest first.
+// heap is a max-heap. Storing bitwise complements makes it a min-heap.
 type heap []hit
 
 func (h *heap) push(x hit) {
@@ -42,7 +42,7 @@ func (h *heap) pop() hit {
 	return top
 }
 
-// replace puts x in the place of the largest.
+// replace replaces the maximum with x.
 func (h heap) replace(x hit) {
 	i := 0
 	for child := 1; child < len(h); child = 2*i + 1 {
@@ -57,10 +57,10 @@ func (h heap) replace(x hit) {
 	h[i] = x
 }
 
-// wants tells whether x would be among the n smallest.
+// wants reports whether x would be among the n smallest hits.
 func (h heap) wants(x hit, n int) bool { return len(h) < n || x < h[0] }
 
-// keep adds a hit that is wanted among the n smallest.
+// keep adds x, evicting the maximum if the heap has n hits. The caller must check wants first.
 func (h *heap) keep(x hit, n int) {
 	if len(*h) < n {
 		h.push(x)

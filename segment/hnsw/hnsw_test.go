@@ -93,7 +93,7 @@ func TestRecall(t *testing.T) {
 	}
 }
 
-// TestFilteredWalksStayShort counts distances where a clock would be unreliable.
+// TestFilteredWalksStayShort counts distance computations because timing is unreliable.
 func TestFilteredWalksStayShort(t *testing.T) {
 	const n, k = 12_000, 3
 	clusters := hnswtest.NewClusters(12, 12, 0.3)
@@ -139,7 +139,7 @@ func TestNextListsAll(t *testing.T) {
 	}
 }
 
-// TestScales finds the nearest of vectors that differ little for their size, beside one that is wild.
+// TestScales uses tightly clustered vectors far from the origin, plus one outlier.
 func TestScales(t *testing.T) {
 	vectors := hnswtest.NewClusters(1, 2, 0.001).Draw(2000, 1)
 	for _, x := range vectors {
@@ -154,7 +154,7 @@ func TestScales(t *testing.T) {
 	}
 }
 
-// TestTwins has so many equal vectors that they would be all of each other's neighbours.
+// Duplicate vectors must not crowd other nodes out of the neighbor lists.
 func TestTwins(t *testing.T) {
 	vectors := hnswtest.NewClusters(5, 8, 0.5).Draw(4000, 1)
 	for i := 2; i < len(vectors); i += 2 {
@@ -198,11 +198,11 @@ func TestOddVectors(t *testing.T) {
 	}
 }
 
-// TestSameBytes holds what replicas rely on: the bytes depend on neither the processor nor the release.
+// Replicas rely on index bytes that are identical across CPUs and releases.
 func TestSameBytes(t *testing.T) {
 	vectors := make([][]float32, 150)
 	for i := range vectors {
-		for d := range 83 { // whole registers and a rest
+		for d := range 83 { // full SIMD registers plus a tail
 			vectors[i] = append(vectors[i], float32(mix(uint32(i*83+d))%2001)/7-100)
 		}
 	}
@@ -242,14 +242,14 @@ func TestBuildEnds(t *testing.T) {
 	}
 }
 
-// seed is a graph with several layers, twins, and documents without codes.
+// seed returns a graph with several layers, duplicates and unindexable documents.
 func seed(tb testing.TB) (buf []byte, docs uint32) {
 	vectors := hnswtest.NewClusters(2, 3, 1).Draw(100, 1)
 	vectors = append(vectors, vectors[3], nil, []float32{1})
 	return encoded(tb, schema.VectorIndexConfig{Distance: schema.DistanceL2, Links: 2, Breadth: 4}, vectors), uint32(len(vectors))
 }
 
-// useAll searches whatever opens.
+// useAll checks that any graph accepted by Open can be searched safely.
 func useAll(t *testing.T, buf []byte, docs uint32) {
 	g, err := Open(buf, docs)
 	if err != nil {

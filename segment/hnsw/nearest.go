@@ -8,16 +8,15 @@ import (
 )
 
 const (
-	// defaultBreadth is the least number of candidates of a search that does not say how many it wants.
+	// defaultBreadth is the default candidate list size (efSearch) of an unfiltered search.
 	defaultBreadth = 256
-	// stepCost is the number of documents that a scan compares in the time that a walk takes for one
-	// of its candidates.
+	// stepCost is the cost of one graph search candidate, in scanned documents.
 	stepCost = 13
 )
 
-// Nearest implements segment.VectorIndex. It goes through all documents that may be found where they are few,
-// and else walks the graph. A walk that takes longer than that would have is given up:
-// the documents that may be found can all lie far from the vector.
+// Nearest implements segment.VectorIndex. It chooses between a graph search and a scan of the
+// filtered documents by estimated cost. The graph search falls back to the scan if it exceeds the
+// scan's comparison count, which can happen when all matching documents are far from the query.
 func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok bool) {
 	w := walkers.Get().(*walker)
 	defer func() {
@@ -31,7 +30,7 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 	w.start(g)
 	some := &among{min(s.Docs, g.Docs()), s.Among}
 	count := some.count()
-	// Some more than were asked for make up for the rounding of codes.
+	// Oversample to compensate for quantization error.
 	k := min(s.K, count)
 	if k = min(k+2+k/16, count); k > 0 {
 		share := float64(count) / float64(g.Docs())
@@ -54,13 +53,14 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 	return out, true
 }
 
-// breadth returns the number of candidates of a walk. Where only a share of the nodes counts, it sees
-// many others on its way to each, and does with fewer: so many that it sees somewhat more nodes than without a filter.
+// breadth returns efSearch for a filter with selectivity share. A filtered search visits many
+// non-matching nodes per candidate, so the default shrinks to visit only slightly more nodes than
+// an unfiltered search.
 func breadth(asked, k int, share float64) int {
 	if asked > 0 {
 		return max(asked, k)
 	}
-	least := float64(k) * min(1.25+float64(5*share), 2) // under a narrow filter each further one is far away
+	least := float64(k) * min(1.25+float64(5*share), 2) // extra candidates are costly under a selective filter
 	return int(max(defaultBreadth*math.Sqrt(share*math.Sqrt(share)), least))
 }
 

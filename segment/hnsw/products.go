@@ -1,7 +1,7 @@
 package hnsw
 
-// products sets dst[i] to the product of q and the code of docs[i]. Codes are as long as q, a
-// multiple of lanes. Sums wrap around, so that their order does not matter.
+// products sets dst[i] to the dot product of q and the code of docs[i]. len(q) must be the code
+// stride. Sums wrap around, so the order of summation does not matter.
 var products = productsPlain
 
 func productsPlain(q, codes []int16, docs []uint32, dst []int32) {

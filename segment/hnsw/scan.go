@@ -8,18 +8,18 @@ import (
 const (
 	// scanBatch is the number of documents that a scan compares at a time.
 	scanBatch = 32
-	// leastSifted is the fewest documents of a scan that are sifted by their sketches. Fewer are all compared, which misses none.
+	// minPrunedScan is the minimum scan size for sketch pruning. Smaller scans compare every code.
 	leastSifted = 2048
-	// siftBatch is the number of documents that are sifted at a time.
+	// pruneBatch is the number of documents pruned at a time.
 	siftBatch = 1 << 15
-	// siftGain is the number of sketches that are read in the time of one code.
+	// pruneSpeedup is the cost of reading a code relative to a sketch.
 	siftGain = 3
 )
 
-// sifts tells whether a scan of so many documents asks their sketches.
+// usesSketches reports whether a scan of count documents is pruned with sketches.
 func (g *Graph) sifts(count int) bool { return count >= leastSifted && len(g.sketches) > 0 }
 
-// scanCost returns the number of codes that are compared in the time that a scan of so many documents takes.
+// scanCost estimates the cost of scanning count documents, in code comparisons.
 func (g *Graph) scanCost(count int) int {
 	if g.sifts(count) {
 		return count / siftGain
@@ -27,7 +27,7 @@ func (g *Graph) scanCost(count int) int {
 	return count
 }
 
-// scan returns the k nearest of all documents that may be found, which are count.
+// scan returns the k nearest of the count documents that pass the filter.
 func (w *walker) scan(k int, some *among, count int) []uint32 {
 	w.found = w.found[:0]
 	sifts := w.g.sifts(count)
@@ -52,7 +52,7 @@ func (w *walker) scan(k int, some *among, count int) []uint32 {
 	return out
 }
 
-// compare keeps those of some documents that are among the k nearest.
+// compare merges docs into the current top k.
 func (w *walker) compare(docs []uint32, k int) {
 	w.touch(docs)
 	for _, h := range w.measure(&w.q, docs) {
@@ -62,7 +62,8 @@ func (w *walker) compare(docs []uint32, k int) {
 	}
 }
 
-// bound lists about siftBatch documents with the least distances that their sketches allow, and returns where to go on.
+// bound computes distance lower bounds for the next batch of documents and returns the position to
+// resume at.
 func (w *walker) bound(some *among, from uint32) uint32 {
 	for w.listed = w.listed[:0]; from < some.docs && len(w.listed) < siftBatch; {
 		w.listed, from = some.next(from, w.listed)
@@ -72,8 +73,8 @@ func (w *walker) bound(some *among, from uint32) uint32 {
 	return from
 }
 
-// sift compares those of the listed documents that may be nearer than the k that were found. The most promising
-// come first, so that these are near ones from the beginning.
+// rerank compares the listed documents whose lower bound could reach the top k. It starts with the
+// 2k best bounds to tighten the threshold early.
 func (w *walker) sift(k int) {
 	w.open = w.open[:0]
 	worst := float32(math.MaxFloat32)
@@ -93,7 +94,8 @@ func (w *walker) sift(k int) {
 	}
 }
 
-// doubtful puts up to scanBatch of the listed documents from one on, which may be among the k nearest, into docs. It returns where to go on.
+// nextCandidates fills w.docs with up to scanBatch unpruned documents from w.listed[from:] and
+// returns the index to resume at.
 func (w *walker) doubtful(from, k int) int {
 	limit := float32(math.MaxFloat32)
 	if len(w.found) == k {

@@ -16,8 +16,8 @@ func init() {
 	)
 }
 
-// boundsAVX2 is in assembly for the instruction that prefetches, which Go lacks: the next sketches are on their way while
-// it counts. It checks nothing: all of docs must have sketches, and dst room for them.
+// boundsAVX2 is written in assembly because Go has no prefetch intrinsic. It has no bounds checks:
+// every document must have a sketch, and dst must be as long as docs.
 //
 //go:noescape
 func boundsAVX2(p *probe, sketches []uint64, docs []uint32, dst []float32)

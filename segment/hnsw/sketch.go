@@ -8,32 +8,34 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A sketch is a code in one bit an element: the signs that it has after a rotation which spreads every direction over
-// all elements (RaBitQ; Gao and Long, 2024). It tells a distance too roughly to order documents, but how roughly is known,
-// and so it rules most of them out for a tenth of the memory that their codes would have to be fetched from.
+// A sketch quantizes a code to one bit per dimension: the signs after a random rotation (RaBitQ;
+// Gao and Long, 2024). Its distance estimate is too coarse for ranking, but has a known error
+// bound, so it prunes most documents with about a tenth of the memory traffic.
 //
-// Its first word has two float32: in the low half the square of the code's length, in the high one that square divided
-// by the sum of the absolute values of the rotated elements. The signs follow, 1 for those above 0.
+// The first word holds two float32 values: the squared norm in the low half, and the squared norm
+// divided by the rotated vector's L1 norm in the high half. The sign bits follow, with 1 for
+// positive.
 
 const (
-	// leastSketched is the fewest dimensions that have sketches. Shorter codes are fetched as quickly.
+	// minSketchDimensions is the dimension count below which reading codes is as fast as reading
+	// sketches.
 	leastSketched = 48
-	// planes is the number of bits that a query keeps of each rotated element.
+	// planes is the number of bits per dimension of a quantized query.
 	planes = 3
-	// planeStep is the distance of the values that planes tell apart, in standard deviations: the best for eight
-	// levels of a normal distribution (Max, 1960).
+	// planeStep is the optimal step of an 8-level uniform quantizer for a normal distribution, in
+	// standard deviations (Max, 1960).
 	planeStep = 0.586
-	// doubt is by how many standard deviations of an estimate a document may be nearer than its sketch says. A
-	// document that is just among the nearest is missed once in seventy times then, nearer ones far more rarely.
+	// errorSigmas is the margin of the lower bound, in standard deviations. A borderline neighbor
+	// is missed with probability 1/70, and closer ones far less often.
 	doubt = 2.2
-	// signLoss is the share of the square of a length that signs leave out.
+	// signLoss is the fraction of the squared norm lost to sign quantization.
 	signLoss = 1 - 2/math.Pi
 )
 
 // signWords returns the number of words that the signs of a sketch take.
 func (s *space) signWords() int { return (len(s.centre) + 63) / 64 }
 
-// sketchWords returns the size of a sketch, 0 where there are none.
+// sketchWords returns the size of a sketch in words, or 0 if the space has no sketches.
 func (s *space) sketchWords() int {
 	if len(s.centre) < leastSketched {
 		return 0
@@ -41,7 +43,7 @@ func (s *space) sketchWords() int {
 	return 1 + s.signWords()
 }
 
-// rotate returns the vector that a code stands for, rotated, in the memory of dst. It has 64 elements for each word of signs.
+// rotate scales and rotates a code, padded to a multiple of 64 dimensions. It reuses dst.
 func (s *space) rotate(c *code, dst []float32) []float32 {
 	n := 64 * s.signWords()
 	dst = slices.Grow(dst[:0], n)[:n]
@@ -49,7 +51,8 @@ func (s *space) rotate(c *code, dst []float32) []float32 {
 	for i, e := range c.values {
 		dst[i] = float32(e) * c.scale
 	}
-	// The transform takes a power of two. So it is applied to both ends, which overlap, and twice to each.
+	// The transform needs a power-of-two length, so apply it alternately to an overlapping prefix
+	// and suffix.
 	block := 1 << (bits.Len(uint(n)) - 1)
 	for round, from := range [...]int{0, n - block, 0, n - block} {
 		scramble(dst[from:from+block], uint32(round))
@@ -57,7 +60,7 @@ func (s *space) rotate(c *code, dst []float32) []float32 {
 	return dst
 }
 
-// scramble flips the signs that a seed chooses, and applies the transform of Walsh and Hadamard. Both keep all distances.
+// scramble applies seeded sign flips and a Walsh-Hadamard transform, which preserve distances.
 func scramble(x []float32, seed uint32) {
 	norm := math.Float32bits(float32(1 / math.Sqrt(float64(len(x)))))
 	for at := 0; at < len(x); at += 64 {
@@ -76,7 +79,7 @@ func scramble(x []float32, seed uint32) {
 	}
 }
 
-// addSketches gives the documents from one on their sketches.
+// addSketches computes the sketches of the documents starting at from.
 func (g *Graph) addSketches(from uint32) {
 	var room []float32
 	for doc, size := from, g.sketchWords(); doc < g.Docs() && size > 0; doc++ {
@@ -85,8 +88,8 @@ func (g *Graph) addSketches(from uint32) {
 	}
 }
 
-// sketch writes that of a document to dst. One without a code is infinitely far from everything. room is memory for the
-// work, which it returns.
+// sketch writes doc's sketch to dst. A document without a code gets an infinite norm. It returns
+// scratch for reuse.
 func (g *Graph) sketch(doc uint32, dst []uint64, room []float32) []float32 {
 	clear(dst)
 	if !g.hasCode(doc) {
@@ -107,20 +110,20 @@ func (g *Graph) sketch(doc uint32, dst []uint64, room []float32) []float32 {
 	return room
 }
 
-// probe is a query in the form in which it meets sketches: each rotated element as step · (±1 ± 2 ± 4), with a plane
-// of bits for each of these signs.
+// probe is a query quantized for comparison with sketches. Each rotated element is step·(±1 ± 2
+// ± 4), with one bit plane per term.
 type probe struct {
 	planes  [][planes]uint64 // for each word of signs
 	rotated []float32
-	// Unless a sketch is unusually wrong, the product of the query with its signs, as ±1, is at most
-	// best − cost · (the bits in which they differ from the planes, by their weights).
-	// Both are multiplied by what the product counts for in a distance.
+	// With high probability, the dot product of the query and a sketch's signs is at most best −
+	// cost·h, where h is the weighted Hamming distance to the planes. Both fields include the dot
+	// product's coefficient in the distance.
 	best, cost float32
-	// Distances are weight · (the square of the document's length) + offset, less that product.
+	// The distance is weight·(squared document norm) + offset − that dot product.
 	weight, offset float32
 }
 
-// aim makes the probe that of a code.
+// setQuery initializes the probe from q.
 func (p *probe) aim(s *space, q *code) {
 	const top = 1<<planes - 1
 	p.rotated = s.rotate(q, p.rotated)
@@ -148,8 +151,8 @@ func (p *probe) aim(s *space, q *code) {
 	p.best, p.cost = float32(times*(float64(step*top*n)+slack)), float32(times*2*step)
 }
 
-// bounds sets dst[i] to the least distance that docs[i] is likely to have, in the units of space.between.
-// It is NaN or infinite for documents without a code.
+// bounds sets dst[i] to a probabilistic lower bound on the distance of docs[i], in the units of
+// space.between. It is NaN or infinite for documents without a code.
 var bounds = boundsPlain
 
 func boundsPlain(p *probe, sketches []uint64, docs []uint32, dst []float32) {

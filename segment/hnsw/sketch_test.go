@@ -25,7 +25,7 @@ func unlinked(by schema.Distance, vectors [][]float32) *Graph {
 	return &b.Graph
 }
 
-// changed returns clustered vectors after f has had each.
+// changed returns clustered vectors modified by f.
 func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
 	vectors := hnswtest.NewClusters(clusters, dimensions, 0.3).Draw(leastSifted+520, 1)
 	for i, x := range vectors {
@@ -34,7 +34,7 @@ func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
 	return vectors
 }
 
-// TestSifting has vectors of which signs tell much, and some of which they tell little: these take longer, and are found all the same.
+// Pruning must preserve recall even for distributions where sketches are uninformative.
 func TestSifting(t *testing.T) {
 	testutil.Slow(t)
 	const k, queries = 10, 20
@@ -42,7 +42,7 @@ func TestSifting(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		vectors  [][]float32
-		compares float64 // at most this share of them
+		compares float64 // maximum fraction of codes compared
 	}{
 		{"clusters", changed(50, 128, same), 0.1},
 		{"no power of two", changed(50, 150, same), 0.1},
@@ -80,7 +80,7 @@ func TestSifting(t *testing.T) {
 	}
 }
 
-// TestSiftingFindsAsManyAsAsked has more documents than are sifted at a time, equal ones, and a query at the centre.
+// TestPrunedScanReturnsK covers multiple batches, duplicates and a query at the center.
 func TestSiftingFindsAsManyAsAsked(t *testing.T) {
 	vectors := slices.Repeat(hnswtest.NewClusters(3, leastSketched, 1).Draw(7, 1), siftBatch/6)
 	g := unlinked(schema.DistanceL2, vectors)

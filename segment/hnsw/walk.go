@@ -8,23 +8,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// upperBreadth is the number of candidates in the layers above those that are searched. The paper has one,
-// which loses its way between clusters that are all about as far from each other.
+// upperBreadth is the beam width for descending the upper layers. The paper uses 1, which gets
+// stuck among nearly equidistant clusters.
 const upperBreadth = 8
 
-// together is the most nodes whose neighbours a query looks at in one step.
+// expandBatch is the maximum number of nodes that a query expands per step.
 const together = 8
 
-// walker is the memory of one search at a time.
+// walker holds the reusable state of one search.
 type walker struct {
 	g *Graph
 	q code
-	// linking tells that it looks for the neighbours of a new node.
+	// linking is true for searches that insert a node.
 	linking bool
-	// found are the nearest nodes so far, open the complements of those whose neighbours are yet to be seen.
+	// found holds the nearest nodes so far. open is the min-heap of unexpanded nodes, stored as
+	// complements.
 	found, open heap
 	seen        column.Bitmap
-	marked      []uint32 // the bits of seen
+	marked      []uint32 // set bits of seen, for clearing
 	compared    int
 
 	values   []int16
@@ -33,8 +34,8 @@ type walker struct {
 	hits     []hit
 	probe    probe
 	listed   []uint32  // the documents of a scan
-	bounds   []float32 // of these
-	touched  uint32    // keeps loads whose values nobody needs
+	bounds   []float32 // lower bounds of listed
+	touched  uint32    // sink that keeps prefetch loads alive
 }
 
 var walkers = sync.Pool{New: func() any { return new(walker) }}
@@ -59,16 +60,16 @@ func (w *walker) measure(q *code, docs []uint32) []hit {
 	return w.hits
 }
 
-// touch asks memory for what measure is going to read. These loads wait for nothing, so that the
-// processor has many of them on their way at once: Go has no instruction to prefetch.
+// prefetch loads the memory that measure will read. Go has no prefetch intrinsic, but these
+// independent loads overlap their cache misses.
 func (w *walker) touch(docs []uint32) {
-	const line, lines = 32, 4 // elements of a cache line; the processor follows longer runs by itself
+	const line, lines = 32, 4 // elements per cache line; the hardware prefetches further lines
 	g, sum := w.g, uint32(0)
 	stride := g.stride()
 	for _, doc := range docs {
 		sum += g.rows[int(doc)*rowWords]
 		values := g.codes[int(doc)*stride:][:stride]
-		if len(values) > line*(lines-1) { // without a loop the processor sees further ahead
+		if len(values) > line*(lines-1) { // unrolled to keep more loads in flight
 			sum += uint32(values[0] + values[line] + values[2*line] + values[3*line])
 			continue
 		}
@@ -79,7 +80,7 @@ func (w *walker) touch(docs []uint32) {
 	w.touched += sum
 }
 
-// descend leaves in found where a search in a layer begins.
+// descend searches the layers above layer and leaves its entry points in found.
 func (w *walker) descend(layer int) {
 	w.docs = append(w.docs[:0], w.g.entry)
 	w.found = append(w.found[:0], w.measure(&w.q, w.docs)...)
@@ -88,9 +89,9 @@ func (w *walker) descend(layer int) {
 	}
 }
 
-// search goes from the nodes in found to the n nearest of a layer, which it leaves there. It passes
-// through all nodes, but finds only those of some, unless that is nil. It returns false when it has
-// given up after limit comparisons.
+// search runs a beam search of width n in one layer, starting from found and leaving the result
+// there. It traverses any node but returns only those that pass the optional filter some. It
+// returns false after more than limit comparisons.
 func (w *walker) search(layer, n int, some *among, limit int) bool {
 	defer w.forget()
 	w.hits = append(w.hits[:0], w.found...)
@@ -110,9 +111,8 @@ func (w *walker) search(layer, n int, some *among, limit int) bool {
 	return w.compared <= limit
 }
 
-// takeOpen puts the nodes whose neighbours are to be seen next into docs, and tells whether there are any. A query
-// takes several, since it mostly waits for memory, and waits for several as long as for one. A build has what it
-// reads at hand.
+// takeOpen pops the next nodes to expand into docs and reports whether there are any. Queries pop
+// several to overlap cache misses. Builds pop one, because their working set is already cached.
 func (w *walker) takeOpen(layer, n int) bool {
 	most := 1
 	if !w.linking && layer == 0 {

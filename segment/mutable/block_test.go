@@ -47,8 +47,8 @@ func onlyColumn(t testing.TB, v segment.Segment) segment.Column {
 	return c
 }
 
-// TestBlocksWithRisingIDs covers closed blocks whose ids are stored less a
-// base: values that come in rising order and repeat, as times do.
+// TestBlocksWithRisingIDs covers rebased IDs, which result from increasing, repeated values such as
+// timestamps.
 func TestBlocksWithRisingIDs(t *testing.T) {
 	f := func(typ schema.Type, value func(i int) column.Value) {
 		t.Helper()
@@ -71,7 +71,7 @@ func TestBlocksWithRisingIDs(t *testing.T) {
 func TestViewDoesNotSeeLaterValues(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Text}, schema.IndexingConfig{Dictionary: []string{"c"}})
 	text := func(i int) column.Value { return column.TextValue(fmt.Sprint("v", i)) }
-	fill(t, s, schema.Text, 10, text) // the table has room for more: it is shared with later views
+	fill(t, s, schema.Text, 10, text) // the hash table has spare capacity, so later views share it
 	early := onlyColumn(t, s.Snapshot())
 	v := column.New(schema.Text, 0)
 	v.AppendString("late")
@@ -94,7 +94,7 @@ func TestViewDoesNotSeeLaterValues(t *testing.T) {
 	}
 }
 
-// TestNullsBeyondTheView has NULLs come in the open block after a view was taken.
+// A view must not see NULLs appended after it was taken.
 func TestNullsBeyondTheView(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Float64}, schema.IndexingConfig{})
 	value := func(i int) column.Value {
@@ -109,8 +109,7 @@ func TestNullsBeyondTheView(t *testing.T) {
 	checkColumn(t, rand.New(rand.NewPCG(1, 1)), early, want, 101)
 }
 
-// TestDictionaryOfOneBigBlock keeps its dictionary: only the first block is
-// full of new values, and not by half.
+// A column keeps its dictionary as long as no single block is more than half new values.
 func TestDictionaryOfOneBigBlock(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, schema.IndexingConfig{})
 	const distinct = 32_000
@@ -173,8 +172,7 @@ func TestPostingsOfDenseAndSparseIDs(t *testing.T) {
 	checkColumn(t, rand.New(rand.NewPCG(1, 1)), col, want, want.N)
 }
 
-// TestLookupBesideInsertions has readers probe the very slots that the writer
-// fills; under the race detector it guards the atomic access to them.
+// TestConcurrentDictionaryLookup checks the atomic slot accesses under the race detector.
 func TestLookupBesideInsertions(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, schema.IndexingConfig{Dictionary: []string{"c"}})
 	var done atomic.Bool

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// bounds are the least and greatest number so far. NaN is counted apart.
+// bounds tracks the minimum and maximum value, and separately whether NaN occurred.
 type bounds[T encoding.Number] struct {
 	min, max T
 	any, nan bool
@@ -25,8 +25,8 @@ func (b *bounds[T]) add(x T) {
 	}
 }
 
-// zone holds the bounds of a block of numbers as segment.Zones words them:
-// Min above Max when all rows are NULL, NaN above all.
+// zone is a block's zone map entry, following segment.Zones: min > max if all rows are NULL, and
+// NaN is the highest value.
 type zone struct {
 	minInt, maxInt     int64
 	minFloat, maxFloat float64

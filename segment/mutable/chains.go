@@ -7,28 +7,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// chains link the rows of each dictionary id, from the newest to older ones:
-// the inverted index of rows whose blocks have too many ids for postings. An
-// id's rows are found in time that grows with their number, not with the
-// segment's, and in the open block too.
+// chains is the inverted index of blocks whose cardinality is too high for posting lists. It keeps
+// a linked list of rows per dictionary ID, newest first, so a lookup takes time proportional to its
+// matches and also covers the open block.
 //
-// The writer links a row before a state publishes it, so readers walk past
-// rows newer than their view. A link is stored before the head that leads to
-// it, and the block of a link before the link; heads are read and written
-// atomically, links never change once a head leads to them.
+// Rows are linked before they are published, so readers must skip rows beyond their view. The
+// writer stores the link block, then the link, and finally the head, atomically. A reachable link
+// never changes.
 type chains struct {
 	from  uint32                       // the first row with a link
-	heads atomic.Pointer[[]uint32]     // by id: the newest row + 1, 0 without one
+	heads atomic.Pointer[[]uint32]     // per ID: newest row + 1, or 0
 	links atomic.Pointer[[]*linkBlock] // of blocks from from/BlockRows on
-	open  *linkBlock                   // the writer's
+	open  *linkBlock                   // writer only
 	// count is the number of links in open.
 	count int
 }
 
-// linkBlock holds for each row of a block the next older row with its id, + 1.
+// linkBlock holds, per row, the previous row with the same ID plus 1, or 0.
 type linkBlock [segment.BlockRows]uint32
 
-// newChains returns chains of the rows from from on, which begins a block.
+// newChains returns chains starting at row from, which must be block-aligned.
 func newChains(from uint32) *chains {
 	c := &chains{from: from, count: segment.BlockRows}
 	heads, links := []uint32{}, []*linkBlock{}
@@ -37,8 +35,8 @@ func newChains(from uint32) *chains {
 	return c
 }
 
-// add links rows first, first+1, … with their ids, which are less than size.
-// NULL rows, given by p, get no link that anything leads to.
+// add links consecutive rows starting at first, skipping the rows that are NULL in p. All IDs must
+// be less than size.
 func (c *chains) add(first uint32, ids []uint32, p *part, size int) {
 	heads := c.headsFor(size)
 	for i, id := range ids {
@@ -55,8 +53,7 @@ func (c *chains) add(first uint32, ids []uint32, p *part, size int) {
 	}
 }
 
-// headsFor returns heads for size ids. Readers of the old ones miss new rows
-// only.
+// headsFor grows the heads array to size. Readers of the old array miss only unpublished rows.
 func (c *chains) headsFor(size int) []uint32 {
 	heads := *c.heads.Load()
 	if len(heads) >= size {
@@ -81,7 +78,7 @@ func (c *chains) appendRows(id, end uint32, limit int, dst []uint32) ([]uint32, 
 	if heads := *c.heads.Load(); int(id) < len(heads) {
 		head = atomic.LoadUint32(&heads[id])
 	}
-	links := *c.links.Load() // after the head: it covers all that follows from it
+	links := *c.links.Load() // loaded after the head, so it covers the whole chain
 	for head != 0 {
 		row := head - 1
 		if row < end {
@@ -116,8 +113,7 @@ func (c *chains) countRows(id, end uint32, limit int) (int, bool) {
 	return n, true
 }
 
-// walkLimit is the number of rows beyond which a scan of rows ids is quicker
-// than to follow links.
+// walkLimit returns the chain length beyond which scanning all rows is faster.
 func walkLimit(rows uint32) int { return 64 + int(rows/256) }
 
 // bytes is the memory that the chains hold.

@@ -16,8 +16,7 @@ import (
 
 func inverting() schema.IndexingConfig { return schema.IndexingConfig{Inverted: []string{"c"}} }
 
-// TestChains covers rows before the chains, in closed and open blocks with
-// them, NULLs, and an id with too many rows to follow.
+// TestChains covers posting lists followed by chains, NULLs, and a chain that exceeds walkLimit.
 func TestChains(t *testing.T) {
 	testutil.Slow(t)
 	f := func(name string, value func(i int) column.Value) {
@@ -80,8 +79,7 @@ func checkLists(t *testing.T, col *Column, want *column.Vector) {
 	}
 }
 
-// TestChainsBesideInsertions has readers follow links that the writer adds to;
-// under the race detector it guards the order of its stores.
+// TestConcurrentChainReads checks the writer's store order under the race detector.
 func TestChainsBesideInsertions(t *testing.T) {
 	const keys = 3001
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, inverting())
@@ -109,7 +107,7 @@ func TestChainsBesideInsertions(t *testing.T) {
 	wg.Wait()
 }
 
-// TestListAllocatesNothing guards the way of a point query.
+// The point query path must not allocate.
 func TestListAllocatesNothing(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, inverting())
 	fill(t, s, schema.Int64, 2*segment.BlockRows, func(i int) column.Value { return column.IntValue(schema.Int64, int64(i%9001)) })

@@ -11,12 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Column reads one column of a view: the blocks that were closed by then and
-// the published rows of the open one.
+// Column reads one column of a View: its closed blocks and the published rows of the open block.
 type Column struct {
 	st      *columnState
 	rows    uint32
-	dict    *dictView       // nil unless every block has ids
+	dict    *dictView       // nil unless all blocks are dictionary-encoded
 	vectors *growingVectors // nil without a vector index
 
 	onceMeta, onceNulls, onceZones sync.Once
@@ -52,8 +51,7 @@ func (c *Column) rowsOf(k int) int {
 	return min(segment.BlockRows, int(c.rows)-k*segment.BlockRows)
 }
 
-// span is a range of rows within one block; at is the distance of its first
-// row from the beginning of the range that was asked for.
+// span is the part of a requested row range within one block. at is its offset in that range.
 type span struct {
 	part *part
 	from int
@@ -92,10 +90,10 @@ func (c *Column) GatherIDs(docs []uint32, dst []uint32) {
 	})
 }
 
-// gatherRows is the number of rows that gather hands on at once.
+// gatherRows is the batch size of gather.
 const gatherRows = 512
 
-// gatherRoom has the memory for them, which cannot lie on the stack: it is handed to interfaces.
+// gatherPool holds row buffers, which would otherwise escape to the heap through interface calls.
 var gatherRoom = sync.Pool{New: func() any { return new([gatherRows]uint32) }}
 
 // gather calls f for runs of documents within one block, given as rows of the
@@ -128,9 +126,8 @@ func (c *Column) MatchIDs(from uint32, n int, set segment.IDSet, dst column.Bitm
 	})
 }
 
-// eachSpan lets f fill the bits of every span of a range. A span that does not
-// begin at a word of dst is filled elsewhere and moved. It stops when f
-// returns false.
+// eachSpan calls f to fill dst for each span of a range, until f returns false. Spans that are not
+// word-aligned use a temporary bitmap.
 func (c *Column) eachSpan(from uint32, n int, dst column.Bitmap, f func(s span, out column.Bitmap) bool) bool {
 	for at := 0; at < n; {
 		s := c.next(from, at, n)
@@ -171,7 +168,7 @@ func (c *Column) MatchRange(from uint32, n int, r segment.ValueRange, dst column
 	default:
 		return false, nil
 	}
-	var set segment.IDSet // made when a block needs it
+	var set segment.IDSet // computed lazily
 	return c.eachSpan(from, n, dst, func(s span, out column.Bitmap) bool {
 		if s.part.ids != nil {
 			if set.Bits == nil {
@@ -184,8 +181,8 @@ func (c *Column) MatchRange(from uint32, n int, r segment.ValueRange, dst column
 	}), nil
 }
 
-// idsInRange returns the ids whose value lies in r, for blocks with ids of a
-// column of integers that also has raw ones.
+// idsInRange returns the IDs of the values in r. It serves the dictionary-encoded blocks of an
+// integer column that later switched to raw encoding.
 func (c *Column) idsInRange(r segment.ValueRange) segment.IDSet {
 	v := c.st.dict.values
 	set := segment.IDSet{Bits: column.NewBitmap(v.N + 1)}
@@ -225,7 +222,7 @@ func (c *Column) Read(from uint32, n int, dst *column.Vector) error {
 	return nil
 }
 
-// padNulls lets a null bitmap cover all rows.
+// padNulls extends a non-empty null bitmap to cover all rows.
 func padNulls(v *column.Vector) {
 	for len(v.Nulls) > 0 && len(v.Nulls) < column.Words(v.N) {
 		v.Nulls = append(v.Nulls, 0)
@@ -282,7 +279,7 @@ func (c *Column) collectNulls() *roaring.Bitmap {
 	}
 	bm := roaring.New()
 	if _, err := bm.FromBuffer(b.bytes()); err != nil {
-		panic("mutable: could not decode null bitmap: " + err.Error()) // our own bytes
+		panic("mutable: could not decode null bitmap: " + err.Error()) // unreachable: just encoded
 	}
 	return bm
 }
@@ -375,7 +372,7 @@ func (c *Column) describeRange(m *segment.ColumnMeta) {
 	}
 }
 
-// widenByZone widens the bounds by those of a block; one of NULLs has none.
+// widenByZone extends the column's min and max to include a zone, unless the zone is all NULL.
 func widenByZone(m *segment.ColumnMeta, z *zone) {
 	switch m.Type.Kind() {
 	case schema.KindInt32, schema.KindInt64:
@@ -391,7 +388,7 @@ func widenByZone(m *segment.ColumnMeta, z *zone) {
 	}
 }
 
-// widen lets the bounds include a value.
+// widen extends the column's min and max to include v.
 func widen(m *segment.ColumnMeta, v column.Value) {
 	if !m.HasRange {
 		m.HasRange, m.Min, m.Max = true, v, v

@@ -12,26 +12,26 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// columnWriter takes the values of one column. Every block is encoded in one
-// way, decided when it begins: dictionary ids as long as values repeat, raw
-// values where they do not. It belongs to the segment's writer.
+// columnWriter appends to one column. It chooses each block's encoding when the block starts:
+// dictionary IDs while values repeat, and raw values from then on. Only the segment's writer may
+// use it.
 type columnWriter struct {
 	columnInfo
 	storage storage
 
 	dict     dictWriter // nil when the column never had one
-	raw      rawWriter  // of the current block if it is raw
-	sizeThen int        // of the dictionary when the block began
+	raw      rawWriter  // non-nil if the open block is raw
+	sizeThen int        // dictionary size at the start of the block
 
-	ids16 []uint16 // the open block's ids, in one of the two
+	ids16 []uint16 // IDs of the open block; only one of ids16 and ids32 is in use
 	ids32 []uint32
 
 	// chains index the rows of blocks that have too many ids for postings, nil
 	// until there is such a block.
 	chains *chains
 
-	known []uint32  // id + 1 of each value of the run at hand that has one; see translate
-	one   [1]uint32 // of translate
+	known []uint32  // maps input IDs to dictionary ID + 1; see translate
+	one   [1]uint32 // scratch for translate
 
 	nulls     []uint64 // of the open block, nil until a row is NULL
 	nullsOpen int
@@ -40,10 +40,10 @@ type columnWriter struct {
 	closed       []*part
 	closedBytes  int64 // held by closed blocks
 	closedPacked int64 // their size in a sealed segment
-	open         *part // reader of the open block, nil when it must be made anew
+	open         *part // cached reader of the open block; nil if stale
 }
 
-// columnInfo is what a column is, for writer and readers.
+// columnInfo is the column description shared by the writer and readers.
 type columnInfo struct {
 	id       uint32
 	name     string
@@ -57,8 +57,8 @@ type columnState struct {
 	*columnInfo
 	closed []*part
 	open   *part
-	// dict is the dictionary of ids in any block; only if pure do all blocks
-	// have ids.
+	// dict decodes the dictionary-encoded blocks. pure is true if all blocks are
+	// dictionary-encoded.
 	dict   *dictView
 	pure   bool
 	nulls  uint32
@@ -66,10 +66,9 @@ type columnState struct {
 	chains *chains // nil while all closed blocks have postings
 }
 
-// newColumnWriter refuses what the build of the sealed segment would refuse,
-// so that no segment consumes rows that can never be sealed. An inverted index
-// of floats, decimals or lists is accepted but exists only in the sealed segment:
-// consuming ones keep these kinds raw and are scanned.
+// newColumnWriter rejects the same configurations as the segment builder, so that consumed rows can
+// always be sealed. An inverted index on floats, decimals or lists is accepted but is built only at
+// seal time.
 func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	kind := f.Type.Kind()
 	noDictionary := st.noDictionary || f.Type.Elem().Kind() == schema.KindInterval
@@ -102,8 +101,8 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	return w, nil
 }
 
-// wantsDictionary tells whether the first block gets ids. Numbers of high
-// cardinality turn out by themselves; JSON documents and bytes hardly repeat.
+// wantsDictionary reports whether the first block is dictionary-encoded. JSON and bytea rarely
+// repeat. Other high-cardinality columns are detected by chooseEncoding.
 func (w *columnWriter) wantsDictionary() bool {
 	switch {
 	case w.storage.dictionary || w.storage.inverted:
@@ -160,7 +159,7 @@ func (w *columnWriter) newRaw() rawWriter {
 	return nil
 }
 
-// check refuses a run that append could not take.
+// check validates e so that append cannot fail.
 func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	v := e.Values
 	switch {
@@ -193,8 +192,8 @@ func (w *columnWriter) take(e *column.Encoded, from, n, at int, scratch []uint32
 	}
 }
 
-// append adds rows [from, from+n) of e as rows at, at+1, … of the open block.
-// scratch has room for n ids.
+// append copies rows [from, from+n) of e to the open block, starting at row at. scratch must hold n
+// IDs.
 func (w *columnWriter) append(e *column.Encoded, from, n, at int, scratch []uint32) {
 	nulls := e.Nulls
 	if e.IDs == nil {
@@ -223,8 +222,8 @@ func (w *columnWriter) append(e *column.Encoded, from, n, at int, scratch []uint
 	}
 }
 
-// translate fills ids with the ids of rows of a run that has a dictionary. Values get theirs when
-// a row has them, in the order of the rows.
+// translate maps dictionary-encoded input to this column's IDs. It adds values on first use, so
+// that IDs are assigned in row order as for plain input.
 func (w *columnWriter) translate(e *column.Encoded, from int, ids []uint32) {
 	if from == 0 {
 		w.known = append(w.known[:0], make([]uint32, e.Values.N)...)
@@ -280,15 +279,13 @@ func (w *columnWriter) appendIDs(ids []uint32) {
 	w.ids32 = append(w.ids32, ids...)
 }
 
-// chain adds the ids of rows at, at+1, … of the block behind the closed ones to
-// the chains.
+// chain adds rows of the open block, starting at row at, to the chains.
 func (w *columnWriter) chain(ids []uint32, at int, nulls []uint64) {
 	first := uint32(len(w.closed)*segment.BlockRows + at)
 	w.chains.add(first, ids, &part{nulls: nulls}, w.dict.size())
 }
 
-// growWide makes room for n more ids of four bytes, to which it moves those of
-// two bytes.
+// growWide reserves capacity for n more 32-bit IDs, widening any existing 16-bit IDs.
 func (w *columnWriter) growWide(n int) {
 	if w.ids32 == nil {
 		w.ids32 = make([]uint32, len(w.ids16), max(cap(w.ids16), initialRows))
@@ -299,8 +296,7 @@ func (w *columnWriter) growWide(n int) {
 	w.open = nil
 }
 
-// closeBlock packs the full block and begins the next. scratch has room for
-// the ids of a block.
+// closeBlock packs the full block and starts the next one. scratch must hold a block of IDs.
 func (w *columnWriter) closeBlock(scratch []uint32) {
 	p := &part{nulls: w.nulls, closed: true}
 	var held, packed int64
@@ -327,7 +323,7 @@ func (w *columnWriter) closeBlock(scratch []uint32) {
 	w.chooseEncoding(p)
 }
 
-// keep adds a closed part with its number of NULLs.
+// keep appends a closed block and updates the totals.
 func (w *columnWriter) keep(p *part, nulls int) {
 	w.closedBytes += p.held
 	w.closedPacked += p.packed
@@ -358,8 +354,8 @@ func (w *columnWriter) closeIDs(p *part, ids []uint32) (held, packed int64) {
 	return held + size, held + size
 }
 
-// index makes the postings of the block that closes and returns their memory.
-// Where it has too many ids its rows are chained, and all that follow.
+// index builds the posting lists of a closing block and returns their size in bytes. If the
+// cardinality is too high, this and all later blocks use chains instead.
 func (w *columnWriter) index(p *part, ids []uint32) int64 {
 	if p.post = buildPostings(ids, p.nulls, p.lo, p.hi); p.post != nil {
 		return p.post.bytes()
@@ -377,13 +373,11 @@ func idBounds(ids []uint32) (lo, hi uint32) {
 	return lo, hi
 }
 
-// maxDictBytes is the size of a dictionary of bytes beyond which it is not
-// worth having.
+// maxDictBytes is the dictionary size beyond which a column switches to raw encoding.
 const maxDictBytes = 256 << 20
 
-// chooseEncoding decides how the next block is kept: raw as soon as more than
-// half of the values of a block were new to the dictionary. Columns with an
-// inverted index or a forced dictionary keep it.
+// chooseEncoding switches to raw encoding if more than half of the last block's values were new, or
+// the dictionary is too large. Columns with an inverted index or a forced dictionary never switch.
 func (w *columnWriter) chooseEncoding(last *part) {
 	if w.raw != nil {
 		return
@@ -401,8 +395,8 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	w.ids16, w.ids32 = nil, nil
 }
 
-// state returns the column as of now. The part of the open block is made anew
-// only when an array was replaced since.
+// state returns a snapshot of the column. It reuses the open block's reader unless an array was
+// reallocated.
 func (w *columnWriter) state() columnState {
 	if w.open == nil || w.raw != nil && w.open.vals != w.raw.values() {
 		w.open = &part{nulls: w.nulls}
@@ -428,7 +422,7 @@ func (w *columnWriter) state() columnState {
 	return st
 }
 
-// partBytes is about the memory of a closed part's headers.
+// partBytes is the approximate overhead of a closed part.
 const partBytes = 256
 
 // heldBytes is the memory of the column.

@@ -72,7 +72,7 @@ func digestIndexes(write writeFunc, col segment.Column, rows uint32) {
 	write([]byte{byte(n), byte(n >> 8), byte(n >> 16)})
 }
 
-// TestViewsNeverChange reads views again and again beside a running writer.
+// TestViewsNeverChange rereads views concurrently with the writer.
 func TestViewsNeverChange(t *testing.T) {
 	s := newDemo(t)
 	var done atomic.Bool
@@ -98,8 +98,7 @@ func TestViewsNeverChange(t *testing.T) {
 	wg.Wait()
 }
 
-// readTwice takes a view and checks that a later read gives the same, and that
-// its rows are those that the writer made.
+// readTwice checks that a view is stable and contains the expected rows.
 func readTwice(t *testing.T, r *rand.Rand, s *Segment) {
 	v := s.Snapshot()
 	defer v.Release()

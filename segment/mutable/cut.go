@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ErrCut is returned for a position that cannot be one of the segment's.
+// ErrCut is returned by Cut for a position beyond the view.
 var ErrCut = errors.New("the position is outside the segment")
 
-// Cut returns a segment that has the first rows of the view and stands at an earlier
-// position, as if it had been given no more: same dictionaries, same marks, same
-// refused records. It shares the closed blocks. The caller names the position by its
-// rows, records and offset; marks and errors follow from the view.
+// Cut returns a new segment that is the view truncated to an earlier position, with the
+// dictionaries, marks and rejected records that it had at that point. Closed blocks are shared.
+// at.Marks and at.Errors are ignored and derived from the view.
 func (v *View) Cut(at Position) (*Segment, error) {
 	st := v.st
 	if at.Rows > st.rows || at.Records > st.records || at.Rejected > st.rejected || at.NextOffset > st.next {
@@ -44,7 +43,7 @@ func (v *View) Cut(at Position) (*Segment, error) {
 	return s, s.Restore(blocks, open, at)
 }
 
-// block returns a closed block for another segment.
+// block returns closed block k in a form that another segment can restore.
 func (v *View) block(k int) *Block {
 	b := &Block{parts: make([]*part, len(v.st.cols)), fresh: make([]*column.Vector, len(v.st.cols))}
 	for i := range v.st.cols {

@@ -16,8 +16,8 @@ import (
 
 var seeds = flag.Uint64("seeds", 2, "random tables that are cut and restored")
 
-// A segment that is cut at an earlier position, and one that goes on from there with
-// the rows behind it, are those that were never given more.
+// A cut segment must seal to the same bytes as the original did at that position, and again after
+// the remaining rows are appended.
 func TestCutEqualsEarlier(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

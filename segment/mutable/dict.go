@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// dictWriter gives values ids in order of arrival.
+// dictWriter assigns dictionary IDs in insertion order.
 type dictWriter interface {
 	// encode fills ids[i] with the id of row from+i of v, 0 where it is NULL.
 	encode(v *column.Vector, from int, ids []uint32)
@@ -24,13 +24,13 @@ type dictWriter interface {
 	packedBytes() int64
 }
 
-// dictView is an unsorted dictionary as of one moment.
+// dictView is a snapshot of an unsorted dictionary.
 type dictView struct {
 	values *column.Vector
 	all    *segment.Values
 	table  *hashTable
 	seed   dictSeed
-	// identity is that of all views of a dictionary.
+	// identity is shared by all snapshots of the dictionary.
 	identity *segment.Identity
 	// min and max are the ids of the least and greatest value.
 	min, max uint32
@@ -38,7 +38,7 @@ type dictView struct {
 
 var _ segment.Dictionary = (*dictView)(nil)
 
-// dictSeed makes the hashes of a dictionary unpredictable.
+// dictSeed randomizes hashes to prevent hash flooding.
 type dictSeed struct {
 	ints  uint64
 	bytes maphash.Seed
@@ -92,8 +92,7 @@ func (d *dictView) Lookup(v column.Value) (uint32, bool) {
 	return 0, false
 }
 
-// probe walks the slots from a hash's home. Entries beyond Len were added
-// after the view was made.
+// probe searches the hash table, ignoring entries added after the snapshot.
 func (d *dictView) probe(hash uint32, equal func(id uint32) bool) (uint32, bool) {
 	for at := hash & d.table.mask; ; at = (at + 1) & d.table.mask {
 		s := d.table.load(at)
@@ -139,7 +138,7 @@ func appendLookup[T any](dst, table []T, ids []uint32) []T {
 	return dst
 }
 
-// extend lengthens s by n elements of any content.
+// extend lengthens s by n elements without clearing them.
 func extend[T any](s []T, n int) []T {
 	if cap(s)-len(s) >= n {
 		return s[:len(s)+n]

@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// bytesDict is the dictionary of a column of text or bytes. Its values lie one
-// after the other in data.
+// bytesDict is a string dictionary whose values are concatenated in data.
 type bytesDict struct {
 	typ      schema.Type
 	offsets  []uint32
@@ -95,5 +94,5 @@ func (d *bytesDict) heldBytes() int64 {
 
 func (d *bytesDict) packedBytes() int64 { return int64(len(d.offsets))*4 + int64(len(d.data)) }
 
-// fits tells that n more bytes can be addressed by the dictionary's offsets.
+// fits reports whether n more bytes fit within 32-bit offsets.
 func (d *bytesDict) fits(n int) bool { return uint64(len(d.data))+uint64(n) <= math.MaxUint32 }

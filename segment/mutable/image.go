@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// Block is one closed block of all columns whose memory is that of a file. The
-// segment that takes it up keeps its file alive for as long as a view reads it.
+// Block is one closed block of all columns, usually backed by a mapped file. The file stays alive
+// as long as a segment or view references the block.
 type Block struct {
 	parts []*part
-	fresh []*column.Vector // what the block added to each dictionary, nil for nothing
+	fresh []*column.Vector // per column: the values that the block added to the dictionary, or nil
 }
 
-// Holds tells whether an address lies in a file that the view reads.
+// Holds reports whether addr is within one of the view's mapped files.
 func (v *View) Holds(addr uintptr) bool {
 	if len(v.st.cols) == 0 {
 		return false
@@ -30,8 +30,7 @@ func (v *View) Holds(addr uintptr) bool {
 	return false
 }
 
-// closedValues are raw values of a closed block, which go into a file as they
-// are.
+// closedValues is the serializable raw data of a closed block.
 type closedValues interface {
 	values
 	put(w *frame.Writer)
@@ -117,8 +116,8 @@ func (z *zone) put(w *frame.Writer) {
 	w.Uint(math.Float64bits(z.maxFloat))
 }
 
-// ReadBlock reads what PutBlock wrote. file, which the block keeps alive, owns
-// the memory of the frame. Ids are checked unless the bytes were made just now.
+// ReadBlock decodes the output of PutBlock. file owns the frame's memory and is kept alive by the
+// block. If fresh is true, the data was just written and validation of IDs and pages is skipped.
 func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block, error) {
 	fields := s.Fields
 	b := &Block{parts: make([]*part, len(fields)), fresh: make([]*column.Vector, len(fields))}
@@ -224,8 +223,7 @@ func (f *numberValues[T]) put(w *frame.Writer) {
 	putVector(w, v)
 }
 
-// typeOf returns the type of floats; integers are packed before they go into a
-// file.
+// typeOf returns the schema type of the float type T. Closed integer blocks use forValues instead.
 func typeOf[T encoding.Number]() schema.Type {
 	var x T
 	if _, ok := any(x).(float32); ok {

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// images returns the closed blocks of a view as a file would give them back.
+// images round-trips the closed blocks of a view through serialization.
 func images(t testing.TB, s *Segment, v *View) []*Block {
 	t.Helper()
 	var out []*Block
@@ -38,7 +38,7 @@ func images(t testing.TB, s *Segment, v *View) []*Block {
 	return out
 }
 
-// openRows reads the rows behind the closed blocks.
+// openRows round-trips the rows of the open block.
 func openRows(t testing.TB, s *Segment, v *View) []*column.Batch {
 	t.Helper()
 	from := uint32(v.Blocks() * segment.BlockRows)
@@ -71,9 +71,8 @@ func sealedBytes(t testing.TB, v segment.Segment, cfg build.Config) []byte {
 	return raw
 }
 
-// TestRestoredEqualsKept restores segments from the images of their blocks at
-// random moments and goes on with both: they answer alike, hold the rows that
-// came, and give the same sealed file.
+// A segment restored at random points must have the same rows and sealed file as one that stayed in
+// memory.
 func TestRestoredEqualsKept(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

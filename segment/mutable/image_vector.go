@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// putVector adds a vector to a frame: its rows, its NULLs, its values. The
-// vector must stay as it is until the frame was written.
+// putVector adds a vector's row count, null bitmap and values to a frame. v must not change until
+// the frame is written.
 func putVector(w *frame.Writer, v *column.Vector) {
 	w.Uint(uint64(v.N))
 	w.Array(encoding.Bytes([]uint64(v.Nulls)))
@@ -37,8 +37,7 @@ func putVector(w *frame.Writer, v *column.Vector) {
 	}
 }
 
-// readVector reads what putVector wrote. Where memory and file have the same
-// form the vector points into the frame.
+// readVector decodes the output of putVector. The result aliases the frame where possible.
 func readVector(r *frame.Reader, t schema.Type) (*column.Vector, error) {
 	v := &column.Vector{Type: t, N: int(min(r.Uint(), maxRows))}
 	v.Nulls = encoding.View[uint64](r.Array())
@@ -82,8 +81,8 @@ func readVector(r *frame.Reader, t schema.Type) (*column.Vector, error) {
 	return v, r.Err()
 }
 
-// checkOffsets lets the offsets of v begin at 0 and returns the number of values
-// that they hold, -1 when they do not ascend to end.
+// checkOffsets rebases v.Offsets to 0 and returns the value count, or -1 if the offsets are not
+// sorted or do not finish at end.
 func checkOffsets(v *column.Vector, end int) int {
 	if len(v.Offsets) == 0 {
 		return -1

@@ -10,10 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// inverted is the inverted index of a view: postings of closed blocks where
-// they exist, chains of the rows after them, a scan of what has neither: the
-// open block before there are chains, and ids with so many rows that
-// following links would take longer.
+// inverted is the inverted index of a view. It uses posting lists for the closed blocks that have
+// them and chains for later rows. It scans the open block if there are no chains, and also scans
+// instead of following a long chain.
 type inverted struct{ col *Column }
 
 var (
@@ -54,8 +53,8 @@ func (x inverted) unchained() int {
 	return n
 }
 
-// chained returns the rows of an id from the chains, ascending, and the number
-// of blocks that must be looked through otherwise.
+// chained appends an ID's rows from the chains in ascending order. It also returns the number of
+// leading blocks that the result does not cover.
 func (x inverted) chained(id uint32, dst []uint32) (rows []uint32, blocks int) {
 	c, before := x.col.st.chains, len(dst)
 	if c == nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// eventTable is the schema of the web-transactions demo with a unique key and
-// a float beside.
+// eventTable is the table of the web-transactions demo.
 func eventTable() *schema.Table {
 	return &schema.Table{ID: 1, Name: "events", Type: schema.Realtime,
 		Schema: &schema.Schema{Name: "events", Fields: []schema.Field{
@@ -30,7 +29,7 @@ func eventTable() *schema.Table {
 	}
 }
 
-// eventBatches returns batches of n events, to be appended round and round.
+// eventBatches returns count batches of n events each.
 func eventBatches(count, n int) []*column.Batch {
 	r := rand.New(rand.NewPCG(1, 2))
 	var out []*column.Batch
@@ -54,8 +53,8 @@ func eventBatches(count, n int) []*column.Batch {
 	return out
 }
 
-// TestMemoryBound holds the segment to twice its packed size plus 64 MiB, and
-// what it says of its memory to what the runtime says.
+// Memory usage must stay below twice the packed size plus 64 MiB, and Bytes must match the measured
+// heap.
 func TestMemoryBound(t *testing.T) {
 	testutil.Slow(t)
 	f := func(name string, table *schema.Table, batches []*column.Batch, rounds int) {
@@ -98,8 +97,7 @@ func heapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestAppendAllocations guards the steady state: between two closings of a
-// block nothing is allocated for a row whose values are known.
+// Appending existing dictionary values within a block must not allocate.
 func TestAppendAllocations(t *testing.T) {
 	s, err := New(Config{Table: eventTable()})
 	if err != nil {

@@ -1,21 +1,17 @@
-// Package mutable holds the consuming segment: rows are appended by one writer
-// and read at once by any number of readers. It knows columns, blocks and
-// dictionaries; it knows nothing of streams, decoders, files or queries.
+// Package mutable implements the consuming segment: an in-memory columnar segment with one writer
+// and any number of lock-free readers.
 //
-// # How one writer and many readers share memory
+// Rows fill blocks of segment.BlockRows. A full block is closed: it is packed, indexed and
+// immutable from then on. The writer touches only the unpublished rows of the open block. Commit
+// atomically swaps in a state with the published row count and arrays, and readers never access
+// rows beyond that count. Three rules make this safe:
 //
-// Rows fill blocks of segment.BlockRows. A full block is closed: it is packed,
-// gets its postings and bounds, and never changes again. Only the open block
-// is written, and only at rows that no reader can see: Commit stores one
-// pointer to a state that says how many rows are published and where they lie.
-// A reader loads the pointer and touches no row at or beyond that count, so
-// that readers take no lock and writers never wait. Three rules make it safe:
+//   - Arrays are append-only. Growth allocates a new array, and existing readers keep the old one.
+//   - Words shared with unpublished rows, such as null bitmaps and dictionary hash slots, are
+//     accessed atomically.
+//   - A part, dictView or state is immutable once published.
 //
-//   - Arrays are append-only. When one is too small a larger one takes its
-//     place; readers of the old one keep it (the garbage collector frees it).
-//   - What shares a word with unpublished rows (null bitmaps, hash slots of
-//     dictionaries) is read and written atomically.
-//   - A part, dictionary view or state is immutable once a state points to it.
+// The only mutex guards the lazily built vector index, and the writer never takes it.
 package mutable
 
 import (
@@ -38,17 +34,15 @@ import (
 var (
 	// ErrSealed is returned when rows are added or published after Seal.
 	ErrSealed = errors.New("consuming segment is sealed")
-	// ErrFull is returned when a batch would exceed what document ids or
-	// offsets can address: seal the segment and go on in the next one. Nothing
-	// of the batch was appended.
+	// ErrFull is returned if a batch would overflow document IDs or offsets. No rows are appended,
+	// and the caller should continue in a new segment.
 	ErrFull = errors.New("consuming segment is full")
 	// ErrBatch is returned for a batch that does not fit the schema. Nothing
 	// of it was appended.
 	ErrBatch = errors.New("batch does not match the segment's schema")
 )
 
-// MaxErrors is the number of refused records that a segment keeps; beyond it
-// they are only counted.
+// MaxErrors is the number of rejected records that a segment stores. Further ones are only counted.
 const MaxErrors = 1000
 
 // maxRows bounds the document ids of a segment.
@@ -58,7 +52,7 @@ const maxRows = 1 << 31
 type Config struct {
 	Name  string
 	Table *schema.Table
-	// Partition, FirstSeq and StartOffset are the row identity of the segment.
+	// Partition, FirstSeq and StartOffset locate the segment's first row in the stream.
 	Partition   uint32
 	FirstSeq    uint64
 	StartOffset string
@@ -67,21 +61,21 @@ type Config struct {
 	// TimeColumn is the id of the table's time column. Zero means the one that
 	// the table's config names, if any.
 	TimeColumn uint32
-	// Format is the newest form that all servers know (segment.FormatVersion), so that one which goes back to its
-	// earlier release can read its blocks; zero means the newest that there is.
+	// Format is the newest segment format that all servers support, so that a downgraded server can
+	// still read its blocks. Zero means segment.FormatVersion.
 	Format uint32
 }
 
-// Commit says what a publication covers. All counts are of this commit alone.
+// Commit describes the records behind newly published rows. Counts are deltas, not totals.
 type Commit struct {
-	// NextOffset follows the last record that the rows were made from.
+	// NextOffset is the stream offset after the last consumed record.
 	NextOffset string
-	// Mark tells the last record from others at its offset, for streams without an
-	// identity; "" leaves the one before.
+	// Mark fingerprints the last record, to detect replacement of a stream that has no identity. ""
+	// keeps the previous mark.
 	Mark string
-	// Records counts consumed stream records, Rejected those refused.
+	// Records counts consumed stream records, and Rejected counts rejected ones.
 	Records, Rejected uint64
-	// Errors describes refused records; the first MaxErrors of a segment are kept.
+	// Errors describes rejected records. A segment stores the first MaxErrors.
 	Errors []segment.RowError
 	// Marks maps stream positions to rows; see MarkDue.
 	Marks []segment.SeqMark
@@ -108,11 +102,11 @@ type Segment struct {
 	cfg     Config
 	growth  *segment.Identity
 	cols    []*columnWriter
-	vectors map[int]*growingVectors // by column; it does not change
+	vectors map[int]*growingVectors // by column index; the map is immutable
 	rows    uint32                  // appended, published or not
 	marks   []segment.SeqMark
 	errors  []segment.RowError
-	// scratch holds the ids of one block of the column at work, runs a batch as runs.
+	// Reusable buffers: scratch for one block of IDs, and runs for Append's input.
 	scratch []uint32
 	runs    []column.Encoded
 
@@ -122,8 +116,8 @@ type Segment struct {
 	packedBytes atomic.Int64
 }
 
-// New returns an empty consuming segment. It refuses a table whose sealed
-// segments could not be built (segment.ErrUnsupported, naming the column).
+// New returns an empty consuming segment. It returns segment.ErrUnsupported if the table's segments
+// could not be sealed.
 func New(cfg Config) (*Segment, error) {
 	if cfg.Table == nil || cfg.Table.Schema == nil {
 		return nil, errors.New("consuming segment needs a table with a schema")
@@ -162,14 +156,14 @@ func timeColumn(t *schema.Table) uint32 {
 	return 0
 }
 
-// storage says how a column is to be kept.
+// storage holds a column's encoding and index options.
 type storage struct {
-	dictionary   bool // always, whatever its cardinality
+	dictionary   bool // forced, regardless of cardinality
 	noDictionary bool
 	inverted     bool
 	sorted       bool   // only sealed segments are sorted
-	codec        string // and compressed
-	pages        bool   // but for documents: they are large, and slower to parse than to decompress
+	codec        string // applies only to sealed segments
+	pages        bool   // compress pages in memory; for JSON, which is large and slower to parse than to decompress
 }
 
 func storageOf(t *schema.Table, f *schema.Field) storage {
@@ -200,8 +194,8 @@ func (s *Segment) Append(rows *column.Batch) error {
 	return s.AppendRuns(rows.N, s.runs)
 }
 
-// AppendRuns is Append for n rows whose columns may have dictionaries: each of their values is
-// looked up once. The segment becomes the same as by Append.
+// AppendRuns is like Append but accepts dictionary-encoded columns, whose distinct values are
+// looked up only once. The resulting segment is the same.
 func (s *Segment) AppendRuns(rows int, cols []column.Encoded) error {
 	if s.sealed.Load() {
 		return ErrSealed
@@ -227,14 +221,14 @@ func (s *Segment) AppendRuns(rows int, cols []column.Encoded) error {
 	return nil
 }
 
-// apartRows is the number of rows from which on the columns of a batch are appended side by
-// side. Streams come in smaller batches and have partitions for that.
+// parallelAppendRows is the batch size at which columns are appended in parallel. Stream batches
+// are smaller and get parallelism from partitions.
 const apartRows = 32 << 10
 
-// scratches are those of columns that are appended beside the first.
+// scratches holds the ID buffers of parallel append workers.
 var scratches = sync.Pool{New: func() any { return new([segment.BlockRows]uint32) }}
 
-// takeApart is columnWriter.take for all columns, on as many processors as there are.
+// appendParallel runs columnWriter.take for all columns on up to GOMAXPROCS goroutines.
 func (s *Segment) takeApart(cols []column.Encoded, from, n, at int) {
 	var next atomic.Int64
 	work := func(scratch []uint32) {
@@ -258,8 +252,8 @@ func (s *Segment) takeApart(cols []column.Encoded, from, n, at int) {
 	}
 }
 
-// growScratch gives the scratch room for a batch and, once a block may close,
-// for a block. Small segments get along with little.
+// growScratch sizes scratch for n rows, or for a full block if they close one, which keeps small
+// segments small.
 func (s *Segment) growScratch(n int) {
 	if uint64(s.rows%segment.BlockRows)+uint64(n) >= segment.BlockRows {
 		n = segment.BlockRows
@@ -269,7 +263,7 @@ func (s *Segment) growScratch(n int) {
 	}
 }
 
-// check refuses a batch that would fail half way.
+// check validates a batch up front so that appending is atomic.
 func (s *Segment) check(rows int, cols []column.Encoded) error {
 	if len(cols) != len(s.cols) {
 		return fmt.Errorf("%w: %d columns instead of %d", ErrBatch, len(cols), len(s.cols))
@@ -297,7 +291,7 @@ func (s *Segment) account() {
 	s.packedBytes.Store(packed)
 }
 
-// Commit publishes all appended rows together with what it says about them.
+// Commit atomically publishes all appended rows and the stream position in c.
 func (s *Segment) Commit(c Commit) error {
 	if s.sealed.Load() {
 		return ErrSealed
@@ -310,10 +304,9 @@ func (s *Segment) Commit(c Commit) error {
 	return nil
 }
 
-// MarkDue returns the sequence number behind seq from which on the next record
-// gets a mark in a segment that begins at first: one per block of rows. It
-// depends on the rows and not on the batches that they came in, so that a segment
-// which is read again is the same.
+// MarkDue returns the first block boundary after seq in a segment that starts at first. The next
+// record from there on gets a SeqMark. Marks thus do not depend on batch sizes, and consuming the
+// same records again yields the same segment.
 func MarkDue(first, seq uint64) uint64 {
 	return seq + segment.BlockRows - (seq-first)%segment.BlockRows
 }
@@ -321,7 +314,7 @@ func MarkDue(first, seq uint64) uint64 {
 // LastMark returns the latest mark.
 func (s *Segment) LastMark() segment.SeqMark { return s.marks[len(s.marks)-1] }
 
-// publish makes the state that follows prev.
+// publish builds the successor of prev.
 func (s *Segment) publish(prev *state, c Commit) *state {
 	st := &state{
 		seg:        s,
@@ -343,13 +336,11 @@ func (s *Segment) publish(prev *state, c Commit) *state {
 	return st
 }
 
-// Snapshot returns a view of the published rows. It takes no lock, never
-// delays the writer, and stays as it is however long it is held.
+// Snapshot returns an immutable view of the published rows. It is lock-free and never blocks the
+// writer.
 func (s *Segment) Snapshot() *View { return newView(s.state.Load()) }
 
-// Seal ends the segment: no rows can be appended or published any more. Rows
-// that were appended but not published are dropped from what readers, and so
-// the sealed file, will ever see.
+// Seal makes the segment read-only. Rows that were appended but not committed are discarded.
 func (s *Segment) Seal() {
 	if s.sealed.Load() {
 		invariants.Violated("segment %s sealed twice", s.cfg.Name)
@@ -397,5 +388,5 @@ func (s *Segment) Stats() Stats {
 	}
 }
 
-// Metadata describes the published rows. It is that of a fresh Snapshot.
+// Metadata describes the currently published rows.
 func (s *Segment) Metadata() *segment.Metadata { return s.state.Load().metadata() }

@@ -34,7 +34,7 @@ type heldView struct {
 	rows int
 }
 
-// randomRuns gives some columns of a batch a dictionary, which has values twice.
+// randomRuns dictionary-encodes random columns, with duplicate dictionary entries.
 func randomRuns(r *rand.Rand, b *column.Batch) []column.Encoded {
 	out := make([]column.Encoded, len(b.Cols))
 	for k, v := range b.Cols {
@@ -57,7 +57,7 @@ func randomRuns(r *rand.Rand, b *column.Batch) []column.Encoded {
 	return out
 }
 
-// textOf tells values apart.
+// textOf returns a comparable encoding of v.
 func textOf(v column.Value) string { return string(column.AppendValue(nil, v)) }
 
 func runMetamorphic(t *testing.T, r *rand.Rand, table *schema.Table, gens []*generator, target int) {
@@ -71,7 +71,7 @@ func runMetamorphic(t *testing.T, r *rand.Rand, table *schema.Table, gens []*gen
 	for rows := 0; rows < target; {
 		n := r.IntN(1 + min(target/3, 5000))
 		if rows == 0 && target > 2*apartRows {
-			n = apartRows // its columns are appended side by side
+			n = apartRows // exercises parallel append
 		}
 		b := randomBatch(r, gens, n)
 		if r.IntN(2) == 0 {

@@ -164,8 +164,7 @@ func same(a, b column.Value) bool {
 	return a.I == b.I
 }
 
-// checkColumn compares everything that a column answers with the first n rows
-// of want.
+// checkColumn checks all of a column's read methods against the first n rows of want.
 func checkColumn(t *testing.T, r *rand.Rand, col segment.Column, want *column.Vector, n int) {
 	t.Helper()
 	checkRead(t, r, col, want, n)

@@ -9,11 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// part is one block of one column as readers see it: dictionary ids or raw
-// values, and NULLs. A closed part is complete. The part of an open block
-// covers the whole capacity of the writer's arrays; its reader knows how many
-// rows count. Parts are immutable: when the writer replaces an array it makes
-// a new part.
+// part is the immutable reader of one block of one column. For an open block it spans the full
+// capacity of the writer's arrays, and the view's row count limits access. The writer creates a new
+// part whenever it reallocates an array.
 type part struct {
 	ids  idReader // dictionary-encoded if not nil
 	vals values   // otherwise
@@ -26,22 +24,20 @@ type part struct {
 	post   *postings // nil when there are none
 	zone   *zone     // of a closed block of raw numbers
 
-	// What follows is of closed parts. known is the number of values that the
-	// dictionary had when the block was closed, held the memory of the part,
-	// packed its size in a sealed segment.
+	// For closed parts only: known is the dictionary size at close, held is the memory usage, and
+	// packed is the size in a sealed segment.
 	known        int
 	held, packed int64
-	// file keeps the memory of a part that lies in a file; see Block.
+	// file keeps the backing file mapping alive. See Block.
 	file any
 }
 
 // idReader reads the dictionary ids of one block.
 type idReader = encoding.IDs
 
-// values reads the raw values of one block. Methods append or set values of
-// NULL rows too, whatever they are.
+// values reads the raw values of one block. The values of NULL rows are unspecified.
 type values interface {
-	// read appends n values from row from on to dst.
+	// read appends the values of rows [from, from+n) to dst.
 	read(from, n int, dst *column.Vector)
 	// gather appends the values of rows docs[i]-base to dst.
 	gather(docs []uint32, base uint32, dst *column.Vector)
@@ -96,8 +92,8 @@ func prefixMask(n int) uint64 {
 	return 1<<uint(n) - 1
 }
 
-// openIDs16 and openIDs32 read the ids of an open block, which lie as they
-// came. A dictionary of up to 65,536 values needs two bytes an id.
+// openIDs16 and openIDs32 read the unpacked IDs of an open block. 16 bits are used for dictionaries
+// of up to 65,536 values.
 type (
 	openIDs16 []uint16
 	openIDs32 []uint32
@@ -178,9 +174,8 @@ func setWord[T uint16 | uint32](ids []T, set column.Bitmap) (word uint64) {
 	return word
 }
 
-// packedIDs reads the packed ids of a closed block. They are stored less
-// base, a multiple of 64, because the ids of a block lie close together where
-// values come in rising order, as times do.
+// packedIDs reads the bit-packed IDs of a closed block. They are stored relative to base, a
+// multiple of 64, because increasing values such as timestamps give each block a narrow ID range.
 type packedIDs struct {
 	ids  *encoding.Packed
 	base uint32
@@ -200,8 +195,7 @@ func packIDs(ids []uint32, lo, hi uint32) (packedIDs, int64) {
 	return packed, int64(cap(buf))
 }
 
-// openIDs reads the packed ids of a full block, which lie in [base, hi]. Those of
-// bytes that were not made here are checked.
+// openIDs opens a full block of packed IDs in [base, hi], validating them unless trusted is true.
 func openIDs(buf []byte, base, hi uint32, trusted bool) (packedIDs, error) {
 	cardinality := int(hi-base) + 1
 	width := encoding.Width(cardinality)
@@ -233,7 +227,7 @@ func (p packedIDs) rebase(ids []uint32) {
 	}
 }
 
-// Match implements encoding.IDs: the set is moved, not the ids.
+// Match implements encoding.IDs. It rebases the set instead of each ID.
 func (p packedIDs) Match(from uint32, n int, set segment.IDSet, dst column.Bitmap) {
 	switch {
 	case p.base == 0:

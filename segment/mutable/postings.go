@@ -9,14 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// postings are the rows of each dictionary id in one closed block, in the two
-// forms of a roaring container: up to 4,096 rows are listed, more are a bitmap.
-// So the answer for an id is put together from blocks by copying bytes.
+// postings holds the posting lists of one closed block as Roaring containers: an array for up to
+// maxListed rows and a bitmap otherwise. A segment-wide bitmap can thus be assembled by copying.
 //
-// Entry i is id ids[i]: its counts[i] rows begin at rows[starts[i]], or at
-// words[starts[i]] when they are more than maxListed.
+// ID ids[i] has counts[i] rows, stored from rows[starts[i]] for an array or from words[starts[i]]
+// for a bitmap.
 type postings struct {
-	ids, counts, starts []uint32 // by rising id
+	ids, counts, starts []uint32 // sorted by ID
 	rows                []uint16
 	words               []uint64
 }
@@ -53,7 +52,7 @@ func buildPostings(ids []uint32, nulls []uint64, lo, hi uint32) *postings {
 	if post == nil {
 		return nil
 	}
-	// counts becomes the index of each id's entry, next the place of its next row.
+	// Reuse counts to map IDs to entries. next holds each entry's write position.
 	next := slices.Clone(post.starts)
 	for i, id := range post.ids {
 		counts[id-lo] = uint32(i)
@@ -73,7 +72,7 @@ func buildPostings(ids []uint32, nulls []uint64, lo, hi uint32) *postings {
 	return post
 }
 
-// layOut gives every id with rows its place, nil if there are too many ids.
+// layOut allocates a container for each ID that has rows. It returns nil if there are too many.
 func layOut(counts []uint32, lo uint32) *postings {
 	used, rows, words := 0, uint32(0), uint32(0)
 	for _, c := range counts {

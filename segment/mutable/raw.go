@@ -8,15 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// rawWriter keeps the values of the open block of a column without dictionary.
+// rawWriter buffers the open block of a column without a dictionary.
 type rawWriter interface {
 	// append adds rows [from, from+n) of v.
 	append(v *column.Vector, from, n int)
-	// values returns a reader that covers all rows so far. It is the same
-	// object as long as that one serves.
+	// values returns a reader of all rows so far, reusing the previous reader if it is still valid.
 	values() values
-	// close returns a reader of the full block in its final form with its
-	// memory, and begins the next block.
+	// close finalizes the full block, returns its reader and size in bytes, and starts the next
+	// block.
 	close() (values, int64)
 	// zone returns the bounds of the open block, nil when the kind has none.
 	zone() *zone
@@ -29,8 +28,7 @@ type rawWriter interface {
 // when it is full, so that small tables stay small.
 const initialRows = 1024
 
-// grow makes room for n more elements in an array of at most limit: like
-// append, but doubling from initialRows.
+// grow ensures capacity for n more elements, doubling from initialRows up to limit.
 func grow[T any](s []T, n, limit int) []T {
 	if cap(s)-len(s) >= n {
 		return s
@@ -44,7 +42,7 @@ func grow[T any](s []T, n, limit int) []T {
 	return next
 }
 
-// fixedValues are values of a fixed width as they lie in memory.
+// fixedValues reads fixed-width values from a plain slice.
 type fixedValues[T any] struct {
 	vals []T
 	slot func(*column.Vector) *[]T
@@ -66,7 +64,7 @@ func (f *fixedValues[T]) gather(docs []uint32, base uint32, dst *column.Vector) 
 
 func (f *fixedValues[T]) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }
 
-// numberValues are fixedValues with an order.
+// numberValues adds range matching to fixedValues.
 type numberValues[T encoding.Number] struct{ fixedValues[T] }
 
 func (f *numberValues[T]) match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool {
@@ -87,8 +85,7 @@ func clearPrefix(dst column.Bitmap, n int) {
 	}
 }
 
-// rangeOf returns the bounds of a range in the column's kind; some is false
-// when no value of the kind lies in it.
+// rangeOf converts r to bounds of type T. some is false if r is entirely outside the range of T.
 func rangeOf[T encoding.Number](r segment.ValueRange) (lo, hi T, some bool) {
 	switch any(lo).(type) {
 	case int32:
@@ -105,8 +102,7 @@ func rangeOf[T encoding.Number](r segment.ValueRange) (lo, hi T, some bool) {
 	return T(r.LoFloat), T(r.HiFloat), true
 }
 
-// narrow rounds bounds inwards to float32, so that a float32 lies between them
-// exactly if it lies between the wider ones.
+// narrow rounds bounds inward to float32, so that they select the same float32 values.
 func narrow(lo, hi float64) (float32, float32) {
 	l, h := float32(lo), float32(hi)
 	if float64(l) < lo {

@@ -5,8 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// bytesValues are the values of a block of text or bytes, one after the other:
-// value i is data[offsets[i]:offsets[i+1]].
+// bytesValues reads a block of strings. Value i is data[offsets[i]:offsets[i+1]].
 type bytesValues struct {
 	offsets []uint32
 	data    []byte
@@ -17,7 +16,7 @@ func (b *bytesValues) read(from, n int, dst *column.Vector) {
 	dst.Data = append(dst.Data, b.data[b.offsets[from]:b.offsets[from+n]]...)
 }
 
-// appendOffsets gives dst the values between some offsets, whose bytes the caller appends next.
+// appendOffsets appends rebased offsets to dst. The caller must append the matching data next.
 func appendOffsets(dst *column.Vector, offsets []uint32) {
 	shift := uint32(len(dst.Data)) - offsets[0]
 	for _, end := range offsets[1:] {

@@ -7,14 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// codedValues are the values of a closed block in the bytes of a file: of kinds
-// whose memory has gaps or a form of Go's own.
+// codedValues reads a closed block in its serialized form. It is for types whose Go memory layout,
+// for example with padding, differs from the file format.
 type codedValues[T any] struct {
 	buf  []byte
 	code *code[T]
 }
 
-// code is how values of a kind lie in bytes.
+// fixedCodec serializes a fixed-width type.
 type code[T any] struct {
 	size   int // bytes of a value
 	append func(dst []byte, v []T) []byte

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// fixedWriter keeps the open block of a fixed-width kind without order.
+// fixedWriter buffers the open block of a fixed-width type, without a zone map.
 type fixedWriter[T any] struct {
 	slot   func(*column.Vector) *[]T
 	size   int64 // bytes of a value
@@ -34,7 +34,7 @@ func (w *fixedWriter[T]) values() values {
 	return w.reader
 }
 
-// take hands the full array over and begins the next block.
+// take returns the full array and starts the next block.
 func (w *fixedWriter[T]) take() *fixedValues[T] {
 	full := &fixedValues[T]{vals: w.vals, slot: w.slot}
 	w.vals, w.reader = make([]T, 0, segment.BlockRows), nil
@@ -51,8 +51,7 @@ func (w *fixedWriter[T]) zone() *zone        { return nil }
 func (w *fixedWriter[T]) heldBytes() int64   { return int64(cap(w.vals)) * w.size }
 func (w *fixedWriter[T]) packedBytes() int64 { return int64(len(w.vals)) * w.size }
 
-// numberWriter is a fixedWriter for numbers: it keeps bounds, and packs whole
-// numbers when a block closes.
+// numberWriter is a fixedWriter that tracks bounds and bit-packs integers when a block closes.
 type numberWriter[T encoding.Number] struct {
 	fixedWriter[T]
 	bounds bounds[T]

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// forValues are integers of a closed block in frame of reference.
+// forValues reads a closed block of frame-of-reference encoded integers.
 type forValues[T encoding.Integer] struct {
 	packed *encoding.FOR[T]
 	buf    []byte
@@ -18,7 +18,7 @@ func packInts[T encoding.Integer](f *fixedValues[T]) (values, int64) {
 	buf := encoding.AppendFOR(nil, f.vals)
 	packed, err := openInts(buf, f.slot)
 	if err != nil {
-		panic("mutable: could not decode packed integers: " + err.Error()) // our own bytes
+		panic("mutable: could not decode packed integers: " + err.Error()) // unreachable: just encoded
 	}
 	return packed, int64(cap(buf))
 }

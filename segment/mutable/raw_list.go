@@ -8,10 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// listValues are the lists of a block as runs of rows. A run is never written
-// again, so that elements need no care beside a running writer.
+// listValues reads a block of lists stored as runs of rows. Runs are immutable, so reads need no
+// synchronization with the writer.
 type listValues struct {
-	runs []listRun // by rising first row
+	runs []listRun // sorted by first row
 }
 
 // listRun holds the rows [first, first+vec.N).
@@ -90,9 +90,8 @@ func appendRows(dst, src *column.Vector, from, n int) {
 	}
 }
 
-// listWriter keeps the open block of a column of lists. A new run swallows the
-// runs before it that are not longer, so that their number stays logarithmic
-// and a row is copied a logarithmic number of times.
+// listWriter buffers the open block of a list column. Each new run absorbs the preceding runs that
+// are no longer than it, to limit both the run count and how often a row is copied.
 type listWriter struct {
 	typ   schema.Type
 	runs  []listRun

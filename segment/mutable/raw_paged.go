@@ -13,20 +13,21 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// pageBytes is the size of the pieces that the bytes of a block are kept in. A block of documents has tens of megabytes: as
-// one array that doubles it would take up to three times that, and all partitions would stop at once to copy it.
+// pageBytes is the page size of string data. A block of JSON documents can reach tens of megabytes.
+// A single doubling array would need up to three times that, and all partitions would stall at once
+// to copy it.
 const pageBytes = 32 << 10
 
-// pagedValues are bytesValues whose data lies in pages. A value may lie in several.
+// pagedValues is like bytesValues with paged data. A value can span pages.
 type pagedValues struct {
 	offsets []uint32
-	full    [][]byte // those that are shorter than pageBytes are blocks of LZ4
-	last    []byte   // what follows them, which is never compressed
+	full    [][]byte // LZ4-compressed if shorter than pageBytes
+	last    []byte   // partial last page, never compressed
 }
 
-// unpacked is the memory for a compressed page, which its reader keeps while it needs further parts of it.
+// pageBuffer caches one decompressed page.
 type unpacked struct {
-	page  uint32 // + 1, 0 for none
+	page  uint32 // page index + 1, or 0
 	bytes [pageBytes]byte
 }
 
@@ -38,13 +39,13 @@ func newUnpacked() *unpacked {
 	return u
 }
 
-// unpack tells whether a compressed page was whole.
+// unpack decompresses a page and reports whether it is valid.
 func (u *unpacked) unpack(page []byte) bool {
 	n, err := lz4.UncompressBlock(page, u.bytes[:])
 	return err == nil && n == pageBytes
 }
 
-// page returns the bytes of page k, which may lie in u.
+// page returns page k, which may alias u.
 func (p *pagedValues) page(k uint32, u *unpacked) []byte {
 	switch {
 	case int(k) == len(p.full):
@@ -89,12 +90,12 @@ func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
 
 func (p *pagedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }
 
-// put implements closedValues. Unless a page is compressed it writes the bytes of putVector, and else a vector
-// without rows in their place, and the pages.
+// put implements closedValues. It uses putVector's format if no page is compressed. Otherwise it
+// writes an empty vector as a marker, followed by the pages.
 func (p *pagedValues) put(w *frame.Writer) {
 	if !slices.ContainsFunc(p.full, func(page []byte) bool { return len(page) < pageBytes }) {
 		w.Uint(uint64(len(p.offsets) - 1))
-		w.Array(nil) // the NULLs are the part's
+		w.Array(nil) // the part stores the null bitmap
 		w.Array(encoding.Bytes(p.offsets))
 		w.Array(append(slices.Clip(p.full), p.last)...)
 		return
@@ -112,7 +113,7 @@ func (p *pagedValues) putPages(w *frame.Writer) {
 	w.Array(p.last)
 }
 
-// readPages reads the pages of some rows. They are decompressed on trial unless they were made just now.
+// readPages decodes paged values. Unless fresh is true, it validates each page by decompressing it.
 func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	u := newUnpacked()
 	defer unpackeds.Put(u)
@@ -144,7 +145,7 @@ func putDocuments(w *frame.Writer, v *column.Vector) {
 	w.Array(encoding.Bytes([]uint64(v.Nulls)))
 }
 
-// readDocuments gives v, which was read without rows, those that putDocuments wrote behind it.
+// readDocuments fills the empty marker vector v from the pages that putDocuments wrote after it.
 func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
 	pages, err := readPages(r, rows, false)
 	if err != nil {
@@ -156,7 +157,8 @@ func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
 	return r.Err()
 }
 
-// bytesWriter keeps the open block of raw text or bytes. Its last page has its whole length, whatever is filled.
+// bytesWriter buffers the open block of raw strings. The last page's length is its capacity, and
+// the offsets determine how much is used.
 type bytesWriter struct {
 	pagedValues
 	compresses bool
@@ -173,7 +175,7 @@ func newBytesWriter(compresses bool) *bytesWriter {
 // size returns the bytes of all values.
 func (w *bytesWriter) size() int { return int(w.offsets[len(w.offsets)-1]) }
 
-// fits tells that n more bytes can be addressed by the block's offsets.
+// fits reports whether n more bytes fit within 32-bit offsets.
 func (w *bytesWriter) fits(n int) bool { return uint64(w.size())+uint64(n) <= math.MaxUint32 }
 
 func (w *bytesWriter) append(v *column.Vector, from, n int) {
@@ -194,7 +196,8 @@ func (w *bytesWriter) append(v *column.Vector, from, n int) {
 	}
 }
 
-// reserve gives the last page at least a size. The first one grows, so that small tables stay small.
+// reserve grows the last page to at least size bytes. Only the first page grows gradually, to keep
+// small tables small.
 func (w *bytesWriter) reserve(size int) {
 	if size <= len(w.last) {
 		return
@@ -206,7 +209,8 @@ func (w *bytesWriter) reserve(size int) {
 	w.last = w.last[:cap(w.last)]
 }
 
-// turn puts the last page, which is full, to the others: compressed if that saves half. Readers keep the old one.
+// closePage moves the last page to full, compressed if that halves its size. Existing readers keep
+// the uncompressed page.
 func (w *bytesWriter) turn() {
 	page := w.last
 	if w.compresses {
@@ -227,7 +231,7 @@ func (w *bytesWriter) values() values {
 	return w.reader
 }
 
-// close keeps the arrays as they are, but for the part of the last page that is not filled.
+// close trims the last page and passes the arrays to the closed block.
 func (w *bytesWriter) close() (values, int64) {
 	w.last = slices.Clone(w.last[:w.size()%pageBytes])
 	closed, held := w.pagedValues, w.heldBytes()
@@ -243,5 +247,6 @@ func (w *bytesWriter) heldBytes() int64 {
 	return int64(4*cap(w.offsets)+sliceBytes*cap(w.full)+cap(w.last)) + w.fullBytes
 }
 
-// packedBytes counts values as they are: a build has all of a column in memory like that.
+// packedBytes returns the uncompressed size, because a segment build holds the whole column
+// uncompressed.
 func (w *bytesWriter) packedBytes() int64 { return int64(len(w.offsets))*4 + int64(w.size()) }

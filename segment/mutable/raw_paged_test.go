@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// TestPages has values that end with a page, lie in several, and are empty; every other one can be compressed.
+// TestPages covers empty, page-aligned and multi-page values, half of them compressible.
 func TestPages(t *testing.T) {
 	for _, sizes := range [][]int{{0, 0}, {3, 2000, 0, 70_000}, {pageBytes, 0, pageBytes, pageBytes}, {1, pageBytes - 1, 5, 3*pageBytes + 7, 0, 9}} {
 		for _, compresses := range []bool{false, true} {
@@ -73,7 +73,7 @@ func readImage(image []byte) (values, error) {
 	return readValues(r, schema.JSON, false)
 }
 
-// TestDamagedPages changes each byte of the directory and of the pages: what is not refused can be read.
+// A corrupted block must be either rejected or readable without a panic.
 func TestDamagedPages(t *testing.T) {
 	all, w := column.New(schema.JSON, 0), newBytesWriter(true)
 	for i := range segment.BlockRows {

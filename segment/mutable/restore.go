@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// Position is what a segment holds as of one commit, beside its rows.
+// Position is a segment's stream position and counters as of one commit.
 type Position struct {
 	Rows                             uint32
 	NextOffset, Mark                 string
@@ -28,10 +28,8 @@ func (v *View) Position() Position {
 	}
 }
 
-// Restore gives a new segment the rows that another one had: closed blocks from
-// the first on and the rows of the open block after them. It then goes on as that
-// one would have, whatever it had in memory. After an error the segment is of no
-// use.
+// Restore loads a new segment from the closed blocks, open-block rows and position of another. It
+// then behaves exactly like the original. After an error the segment is unusable.
 func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) error {
 	s.growScratch(segment.BlockRows)
 	for _, b := range blocks {
@@ -58,9 +56,8 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 	return nil
 }
 
-// restore takes up a closed part with the values that it added to the dictionary.
-// The choices that the writer made when the block was closed are made again; the
-// table's indexes may have changed since, so what is missing is built.
+// restore adds a closed part and its new dictionary values, and replays the writer's encoding
+// decision. It builds missing indexes, because the table config may have changed.
 func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) error {
 	if err := w.learn(p, fresh, scratch); err != nil {
 		return err
@@ -76,8 +73,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 	return nil
 }
 
-// learn adds the values that a block brought to the dictionary. They get the ids
-// that they had.
+// restoreDictionary adds a block's new values in order, which reproduces their IDs.
 func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) error {
 	if w.dict == nil && (p.ids != nil || fresh != nil) {
 		if w.dict = newDict(w.typ); w.dict == nil {
@@ -99,8 +95,7 @@ func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) er
 	return nil
 }
 
-// reindex gives a restored part the index that it would have if it had been
-// closed here.
+// reindex builds the posting lists or chains of a restored part if needed.
 func (w *columnWriter) reindex(p *part, ids []uint32) {
 	if w.chains == nil && p.post != nil {
 		return
@@ -113,12 +108,11 @@ func (w *columnWriter) reindex(p *part, ids []uint32) {
 	p.held += w.index(p, ids)
 }
 
-// Adopt puts blocks, by number, which have the same rows as those here, in their
-// place, so that the memory of those is free once no view reads it. It
-// belongs to the goroutine that appends.
+// Adopt replaces closed blocks, by block number, with equivalent file-backed ones. The heap copies
+// are freed once no view uses them. Only the writer goroutine may call it.
 func (s *Segment) Adopt(blocks map[int]*Block) {
 	for i, w := range s.cols {
-		w.closed = slices.Clone(w.closed) // states hold the old one
+		w.closed = slices.Clone(w.closed) // published states share the old slice
 		for k, b := range blocks {
 			old, p := w.closed[k], b.parts[i]
 			p.known = old.known
@@ -132,8 +126,8 @@ func (s *Segment) Adopt(blocks map[int]*Block) {
 	}
 }
 
-// PutRows adds the rows from from on, which lie in the open block, to a frame.
-// buf is memory for them, which must stay as it is until the frame was written.
+// PutRows adds the open-block rows starting at from to a frame. It uses buf as storage, which must
+// not change until the frame is written.
 func (v *View) PutRows(w *frame.Writer, from uint32, buf *column.Batch) error {
 	if err := v.ReadRows(from, int(v.st.rows-from), buf); err != nil {
 		return err
@@ -149,8 +143,7 @@ func (v *View) PutRows(w *frame.Writer, from uint32, buf *column.Batch) error {
 	return nil
 }
 
-// ReadRows reads n rows from from on, columns in the order of the schema's fields,
-// into buf.
+// ReadRows reads rows [from, from+n) into buf, with columns in schema order.
 func (v *View) ReadRows(from uint32, n int, buf *column.Batch) error {
 	for len(buf.Cols) < len(v.st.cols) {
 		buf.Cols = append(buf.Cols, new(column.Vector))

@@ -69,9 +69,7 @@ func compareSealed(t *testing.T, view segment.Segment, ref *naive, cfg build.Con
 	}
 }
 
-// TestNewAgreesWithBuild goes through all types and storage options: a table
-// whose sealed segments cannot be built must not begin to consume, and no other
-// may be refused.
+// New must accept exactly the types and storage options that the segment builder accepts.
 func TestNewAgreesWithBuild(t *testing.T) {
 	c := []string{"c"}
 	options := []schema.IndexingConfig{

@@ -5,16 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// hashTable finds dictionary ids by hash: open addressing over slots of
+// hashTable maps hashes to dictionary IDs with linear probing. A slot holds hash<<32 | (ID + 1), or
+// 0 if empty, so growing does not need the keys.
 //
-//	upper 32 bits: the hash   lower 32 bits: id + 1 (a slot of 0 is free)
-//
-// The home of an entry is the low bits of its hash, so a larger table is
-// filled from the slots alone, without the keys.
-//
-// The writer inserts while readers probe. A slot is stored atomically after
-// the value of its id is in place, and is never changed again; a table that is
-// too small is replaced, never resized.
+// One writer inserts while readers probe. A slot is stored atomically after its value is in the
+// dictionary, and never changes. A full table is replaced instead of resized.
 type hashTable struct {
 	slots []uint64
 	mask  uint32
@@ -27,8 +22,7 @@ func newHashTable(slots int) *hashTable {
 	return &hashTable{slots: make([]uint64, slots), mask: uint32(slots - 1)}
 }
 
-// full tells that the next insertion would fill the table beyond 5/8, where
-// probe sequences get long.
+// full reports whether the table has reached its maximum load factor of 5/8.
 func (t *hashTable) full() bool { return t.used*8 >= len(t.slots)*5 }
 
 // grown returns a table of twice the size with the same entries.
@@ -59,13 +53,12 @@ func (t *hashTable) insert(hash, id uint32) {
 	t.used++
 }
 
-// load reads a slot beside a running writer.
+// load reads a slot concurrently with the writer.
 func (t *hashTable) load(at uint32) uint64 { return atomic.LoadUint64(&t.slots[at]) }
 
 func (t *hashTable) bytes() int64 { return int64(len(t.slots)) * 8 }
 
-// hashInt spreads an integer over 32 bits. seed is odd and differs from
-// segment to segment, so that nobody can prepare keys that collide.
+// hashInt hashes an integer to 32 bits. seed must be odd, and is random to prevent hash flooding.
 func hashInt(x, seed uint64) uint32 {
 	hi, lo := bits.Mul64(x^seed, 0x9E3779B97F4A7C15^seed<<1)
 	return uint32((hi ^ lo) >> 16)

@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// vectorStart is the number of rows that a vector index begins with, and that tell what vectors are like.
+	// vectorStart is the size of the index's first batch, which is also the quantization sample.
 	vectorStart = 1024
-	// vectorLag is the number of rows that a vector index may lack before it is extended. Queries
-	// compare these with their vector one by one.
+	// vectorLag is the number of unindexed rows that triggers a catch-up. Queries scan unindexed
+	// rows.
 	vectorLag = 32
-	// vectorStep is the number of rows that are inserted while searches wait.
+	// vectorStep is the number of rows inserted per acquisition of the write lock.
 	vectorStep = 8
 )
 
-// growingVectors is the vector index of a consuming column. Inserting a row takes a thousand times as long as
-// appending it, so the writer knows nothing of it: a query that finds it behind starts a goroutine, which
-// inserts the rows of that query's view and ends. A column that nobody searches costs nothing.
+// growingVectors is the lazily built vector index of a consuming column. Indexing a row is about a
+// thousand times slower than appending it, so the writer does not do it. Instead, a query that
+// finds the index lagging starts a goroutine to index the rows of its view.
 type growingVectors struct {
 	seg    *Segment
 	config schema.VectorIndexConfig
 
-	busy  atomic.Bool // there is such a goroutine, or one has failed
+	busy  atomic.Bool // a catch-up is running or has failed
 	docs  atomic.Uint32
 	bytes atomic.Int64
 
 	mu    sync.RWMutex
-	graph *hnsw.Builder // nil until there are rows to tell what vectors are like
+	graph *hnsw.Builder // nil until the first batch
 }
 
 func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
@@ -57,7 +57,8 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 	}
 	docs := x.docs.Load()
 	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
-		// Rows that cannot be read are left to queries, which report why. So are those of a sparse column.
+		// A read error or a sparse column stops indexing. Queries then scan the rows and report any
+		// error.
 		extend := func() error { return segment.Guard(func() error { return x.extend(c) }) }
 		safego.Go(nil, extend, func(err error) { x.busy.Store(err != nil) })
 	}
@@ -81,7 +82,7 @@ func (x *growingVectors) extend(c *Column) error {
 	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
 		n := vectorStep
 		if from == 0 {
-			n = vectorStart // no search waits for these
+			n = vectorStart // searches do not use the index yet
 		}
 		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
 			return err

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// state is what one commit published. It is immutable but for what it derives
-// on demand, and shared by all snapshots taken of it.
+// state is the snapshot published by one commit and shared by its views. It is immutable except for
+// lazily computed fields.
 type state struct {
 	seg                  *Segment
 	rows                 uint32
@@ -75,7 +75,7 @@ func (st *state) describe() *segment.Metadata {
 	return m
 }
 
-// timesOf returns the range of a time column as sealed segments have it.
+// timesOf returns a time column's range in the units of segment.Metadata.
 func timesOf(c *segment.ColumnMeta) (oldest, newest int64, ok bool) {
 	k := c.Type.Kind()
 	if !c.HasRange || k != schema.KindInt32 && k != schema.KindInt64 {
@@ -88,9 +88,8 @@ func timesOf(c *segment.ColumnMeta) (oldest, newest int64, ok bool) {
 	return c.Min.I, c.Max.I, true
 }
 
-// View is a fixed set of published rows of a consuming segment. Its memory is
-// freed by the garbage collector when no view, and not the segment, refers to
-// it; Release only guards against use after it.
+// View is an immutable snapshot of a consuming segment. Its memory is garbage-collected, and the
+// reference count only detects use after Release.
 type View struct {
 	st   *state
 	refs atomic.Int32

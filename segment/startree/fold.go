@@ -5,11 +5,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// foldRows is the number of rows that are folded at a time.
+// foldRows is the aggregation batch size.
 const foldRows = 4096
 
-// Fold returns the states of a metric in all records, one vector per state
-// column. rows gives the metric's columns of rows from..to-1.
+// Fold computes a metric's aggregate state for every record and returns one vector per state
+// column. rows must return the metric's input columns for rows [from, to).
 func (s *Shape) Fold(m segment.StarTreeMetric, rows func(from, to int) ([]*column.Vector, error)) ([]*column.Vector, error) {
 	acc := m.New()
 	acc.Grow(len(s.keys))
@@ -33,7 +33,7 @@ func (s *Shape) Fold(m segment.StarTreeMetric, rows func(from, to int) ([]*colum
 	return statesOf(m, acc, 0, len(s.keys))
 }
 
-// foldSteps makes the records after the base.
+// foldSteps merges the base records into the aggregated records.
 func (s *Shape) foldSteps(m segment.StarTreeMetric, acc segment.StarTreeAccumulator) error {
 	single := make([]uint32, foldRows)
 	for i := range s.Steps {

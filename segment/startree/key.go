@@ -8,8 +8,8 @@ import (
 // maxKeyBits is the most bits that the ids of all dimensions may take together.
 const maxKeyBits = 128
 
-// key is the ids of a record's dimensions, the first one in the highest bits,
-// so that keys sort as the tree splits.
+// key packs a record's dimension IDs with the first dimension in the highest bits, so that keys
+// sort in split order.
 type key struct{ hi, lo uint64 }
 
 func (a key) compare(b key) int {
@@ -22,7 +22,7 @@ func (a key) compare(b key) int {
 	return 1
 }
 
-// field is the place of one dimension in keys.
+// field is the bit range of one dimension in a key.
 type field struct{ shift, width uint }
 
 // layout places dimensions in keys.
@@ -44,7 +44,7 @@ func newLayout(dims []Dimension) (layout, bool) {
 
 // get returns the id of a dimension.
 func (f field) get(k key) uint32 {
-	x := k.lo >> f.shift // 0 from 64 on
+	x := k.lo >> f.shift // 0 if shift >= 64
 	if f.shift >= 64 {
 		x = k.hi >> (f.shift - 64)
 	} else if f.shift > 0 {
@@ -89,11 +89,11 @@ type entry struct {
 	at  uint32
 }
 
-// radixFrom is the number of entries from which they are sorted by digits.
+// radixFrom is the minimum input size for radix sort.
 const radixFrom = 512
 
-// sortEntries sorts by key, equal keys by position, where only the lowest bits
-// of keys differ. It returns the sorted slice, which is entries or scratch.
+// sortEntries sorts by key, then position. Only the low bits bits of the keys may differ. The
+// result is either entries or scratch.
 func sortEntries(entries, scratch []entry, bits uint) []entry {
 	if len(entries) < radixFrom {
 		slices.SortFunc(entries, func(a, b entry) int {

@@ -12,17 +12,16 @@ import (
 // starValue is the value of a star child; no dictionary id is as large.
 const starValue = math.MaxUint32
 
-// node is a node as it lies in the file: value, the range of its records, the
-// record that aggregates them, and its children, which follow it and are sorted
-// by value.
+// node is a tree node. Its children are contiguous, stored after it and sorted by value. The file
+// layout is (offset, size, content):
 //
-//	0  4  value: the dictionary id of the dimension that the parent splits by,
-//	      its cardinality for NULL, 2^32-1 for the star child; 0 in the root
-//	4  4  first record
-//	8  4  end of the records
-//	12 4  the record that aggregates all of them
-//	16 4  first child, 0 for a leaf
-//	20 4  number of children
+//	 0  4  dictionary ID in the parent's split dimension: the cardinality
+//	       for NULL, 2^32-1 for the star child, 0 for the root
+//	 4  4  first record
+//	 8  4  end of the records
+//	12  4  the record that aggregates them
+//	16  4  first child, or 0 for a leaf
+//	20  4  number of children
 type node struct{ value, start, end, total, child, children uint32 }
 
 // NodeBytes is the size of a node.
@@ -54,7 +53,7 @@ type Reader struct {
 	Cardinality uint32
 }
 
-// value returns the id of a record, Cardinality for NULL.
+// values reads the IDs of consecutive records, using Cardinality for NULL.
 func (r *Reader) values(from uint32, dst []uint32) {
 	r.IDs.Read(from, dst)
 	if r.Null == nil {
@@ -67,15 +66,15 @@ func (r *Reader) values(from uint32, dst []uint32) {
 	}
 }
 
-// OpenNodes returns a reader of nodes over records records. It checks what
-// Select relies on: children lie behind their parent and above the last
-// dimension, their records tile the parent's, values ascend.
+// OpenNodes opens the nodes of a tree with the given record count. It validates what Select relies
+// on: children follow their parent, partition its records and are sorted by value, and the depth
+// does not exceed the dimension count.
 func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 	if len(raw) == 0 || len(raw)%NodeBytes != 0 {
 		return nil, segment.Corruptf("invalid star-tree node data size of %d bytes", len(raw))
 	}
 	t := &Nodes{words: encoding.View[uint32](raw), dims: dims}
-	// Depths are handed from parents to children, which come later.
+	// Parents precede their children, so one pass computes all depths.
 	depth := make([]uint8, len(raw)/NodeBytes)
 	for i := range depth {
 		n := t.node(uint32(i))
@@ -150,20 +149,19 @@ func (t *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) (
 	return s.finish(), true
 }
 
-// selection is a Select on its way.
+// selection holds the state of one Select call.
 type selection struct {
 	t     *Nodes
 	dims  []segment.StarTreeDimension
-	last  int // dimensions from it on do not matter
-	limit int // records that may still be looked at
+	last  int // one past the last filtered or grouped dimension
+	limit int // remaining record budget
 	out   []segment.DocRange
-	first int // ranges before it are the caller's
+	first int // initial length of out
 	ids   []uint32
 	keep  []bool
 }
 
-// visit selects from node i, at which the first depth dimensions are decided.
-// It returns false when the limit is exceeded.
+// visit selects records from node i at the given depth. It returns false if the budget is exceeded.
 func (s *selection) visit(i uint32, depth int) bool {
 	n := s.t.node(i)
 	switch {
@@ -191,7 +189,7 @@ func (s *selection) visit(i uint32, depth int) bool {
 	return true
 }
 
-// filtered visits those of kids children whose value passes the filter.
+// filtered visits the nodes in [child, child+kids) that pass the filter.
 func (s *selection) filtered(child, kids uint32, depth int) bool {
 	d, null := &s.dims[depth], s.t.dims[depth].Cardinality
 	c, end := uint32(0), kids
@@ -238,8 +236,7 @@ func (s *selection) take(from, to uint32) bool {
 	return s.limit >= 0
 }
 
-// scan selects the records of a leaf that pass the filters on the dimensions
-// that no path has decided.
+// scan selects the records of a leaf that pass the filters on the remaining dimensions.
 func (s *selection) scan(n node, depth int) bool {
 	size := int(n.end - n.start)
 	filtered := false
@@ -259,7 +256,7 @@ func (s *selection) scan(n node, depth int) bool {
 	if !filtered {
 		return s.take(n.start, n.end)
 	}
-	s.limit -= size / 4 // they were looked at, but cost less
+	s.limit -= size / 4 // filtering a record costs less than selecting it
 	for i := 0; i < size; {
 		if !s.keep[i] {
 			i++
@@ -288,7 +285,7 @@ func (s *selection) filterLeaf(start uint32, d int) {
 	}
 }
 
-// finish sorts the ranges and joins neighbours.
+// finish sorts the ranges and merges adjacent ones.
 func (s *selection) finish() []segment.DocRange {
 	part := s.out[s.first:]
 	slices.SortFunc(part, func(a, b segment.DocRange) int { return int(int64(a.From) - int64(b.From)) })

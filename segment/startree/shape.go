@@ -1,16 +1,13 @@
-// Package startree makes and reads the structure of star-trees: which records
-// a tree has, which rows and records each of them stands for, and the nodes by
-// which they are found. It knows dictionary ids and positions; it knows neither
-// values, aggregations, files nor queries.
+// Package startree builds and traverses the structure of star-trees, Pinot's pre-aggregation index.
+// It works on dictionary IDs and record positions. Callers supply the aggregation functions and the
+// storage.
 //
-// A record is a combination of ids, one per dimension. The base records are the
-// distinct combinations of the rows, sorted by the dimensions in their order. A
-// node of depth d stands for records that agree in the first d dimensions; its
-// children split them by dimension d. Where a node has more than one such child
-// it also has a star child: the same records aggregated over dimension d. Each
-// node has one record that aggregates all of it. So a query follows the
-// children that its filter lets through where it filters, all children where it
-// groups, and the star child elsewhere, and ends with few records.
+// A record is a tuple of IDs, one per dimension. The base records are the distinct tuples of the
+// rows, in sorted order. A node at depth d covers records that agree on the first d dimensions, and
+// its children split them by dimension d. A node with several children also gets a star child,
+// which holds the same records aggregated over dimension d. Every node has one record that
+// aggregates all of its rows. A query follows the matching children for a filtered dimension, all
+// children for a grouped dimension, and the star child otherwise.
 package startree
 
 import (
@@ -26,7 +23,7 @@ type Dimension struct {
 	Nulls column.Bitmap
 	// Cardinality is the number of ids.
 	Cardinality int
-	// NoStar tells to make no records that are aggregated over the dimension.
+	// NoStar disables star nodes for the dimension.
 	NoStar bool
 }
 
@@ -50,7 +47,7 @@ func (d *Dimension) id(row int) uint32 {
 type Shape struct {
 	// RowRecord is the base record of each row.
 	RowRecord []uint32
-	// Steps say how the records after the base are made of earlier ones.
+	// Steps describe how to compute the aggregated records from earlier records.
 	Steps []Step
 	// Base is the number of base records, which are the first.
 	Base int
@@ -94,9 +91,8 @@ func (s *Shape) IDs(d int) (ids []uint32, nulls column.Bitmap) {
 	return ids, nulls
 }
 
-// New returns the tree over rows rows that splits nodes of more than maxLeaf
-// records. It returns nil when the dimensions have too many values together.
-// The same rows in the same order give the same tree.
+// New builds a tree over rows rows, splitting nodes with more than maxLeaf records. It returns nil
+// if there are no rows or the combined key exceeds 128 bits. The result is deterministic.
 func New(dims []Dimension, rows, maxLeaf int) *Shape {
 	l, ok := newLayout(dims)
 	if !ok || rows == 0 {
@@ -111,15 +107,14 @@ func New(dims []Dimension, rows, maxLeaf int) *Shape {
 	return s
 }
 
-// minRoom is the number of records that a tree over few rows may have.
+// minRecordBudget is the part of the record budget that does not depend on the row count.
 const minRoom = 1 << 14
 
-// builder makes a Shape.
 type builder struct {
 	*Shape
 	maxLeaf int
-	// room bounds the records: beyond it nodes get no star child. Such a tree
-	// is as right, and answers from more records.
+	// budget is the record count beyond which nodes get no star child. The tree stays correct, but
+	// queries read more records.
 	room    int
 	scratch [2][]entry
 }

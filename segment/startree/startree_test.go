@@ -102,7 +102,6 @@ func counts(s *Shape) []int {
 	return n
 }
 
-// randomSelection asks for random dimensions.
 func randomSelection(rng *rand.Rand, dims []Dimension) segment.StarTreeSelection {
 	sel := segment.StarTreeSelection{Dimensions: make([]segment.StarTreeDimension, len(dims))}
 	for d := range sel.Dimensions {
@@ -271,8 +270,7 @@ func sampleShape() *Shape {
 	return New(dims, 60, 2)
 }
 
-// FuzzOpenNodes opens damaged nodes: they are refused, or every selection ends
-// within the records.
+// FuzzOpenNodes checks that corrupt nodes are either rejected or select only existing records.
 func FuzzOpenNodes(f *testing.F) {
 	s := sampleShape()
 	f.Add(s.AppendNodes(nil), uint16(0))

@@ -6,12 +6,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// advanceShare is the part of the rows by which an earlier answer may differ for it to be
-// worth beginning with.
+// A cached result is updated incrementally if at most 1/advanceShare of its input rows changed.
 const advanceShare = 32
 
-// nearest returns the latest answer to what is true at any time that was about nearly the same
-// rows, nil for none: some may have come since, or have not been there yet.
+// findBase returns the most recently used cached result for all valid time whose input is nearly
+// the same as of, or nil. The result may be for an earlier or a later commit.
 func (t *Table) nearest(of []asked) *kept {
 	if of == nil {
 		return nil
@@ -30,8 +29,8 @@ func (t *Table) nearest(of []asked) *kept {
 	return nil
 }
 
-// difference counts the rows that only one of two answers is about. One whose rows were seen
-// behind another mask, or after another rollback, has nothing in common.
+// difference counts the rows that are in only one of two inputs. Sources with different masks or
+// visible ranges count as entirely different.
 func difference(a, b []asked) int {
 	n := 0
 	for _, x := range a {
@@ -50,8 +49,7 @@ func difference(a, b []asked) int {
 	return n
 }
 
-// advance makes an answer of one about nearly the same rows: only the keys of those by which they
-// differ are looked at anew.
+// advance derives a result from base by re-resolving only the keys whose input rows differ.
 func (r *resolver) advance(base *kept, of []asked) (*answer, error) {
 	keys, ok := r.changed(base, of)
 	if !ok {
@@ -79,15 +77,15 @@ func (r *resolver) advance(base *kept, of []asked) (*answer, error) {
 	var c cover
 	for i, e := range slices.Backward(events) {
 		if i == len(events)-1 || events[i+1].key != e.key {
-			c = cover{more: c.more[:0]} // the memory of the key before
+			c = cover{more: c.more[:0]} // reuse the previous key's buffer
 		}
 		walks[e.source].event(&c, e.doc, Span{e.from, e.to}, int64(e.op))
 	}
 	return found(walks), nil
 }
 
-// forget keeps of what was found before, with some cuts, what is about other keys than those of a
-// set, and about documents that are seen now.
+// invalidate removes the given keys, and documents beyond the visible range, from the base result.
+// keys and list hold the same keys, and cuts are the base result's fragments.
 func (w *walk) forget(keys column.Bitmap, list []uint32, cuts []cut) {
 	w.known = make([]cut, 0, len(cuts))
 	for _, c := range cuts {
@@ -109,15 +107,15 @@ func (w *walk) forget(keys column.Bitmap, list []uint32, cuts []cut) {
 	}
 }
 
-// trim clears the bits behind the first n.
+// trim clears the bits at and after n in the last word.
 func trim(b column.Bitmap, n int) {
 	if n&63 != 0 && len(b) > 0 {
 		b[len(b)-1] &= 1<<(n&63) - 1
 	}
 }
 
-// changed returns the keys of the rows that only one of two answers is about; ok is false if they
-// are not known any more.
+// changed returns the keys of the rows that are in only one of the two inputs. It returns false if
+// a required index has been evicted.
 func (r *resolver) changed(base *kept, of []asked) (keys column.Bitmap, ok bool) {
 	keys, ok = column.NewBitmap(r.t.keys.Len()), true
 	add := func(p place, lo, hi uint32) {

@@ -7,28 +7,29 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// answer says which parts of which events are shown: a shown per source, in their order. It
-// is read-only and refers to no segment, so that it may outlive them.
+// result lists the visible events and fragments of each source, in source order. It references no
+// segment, so it can be cached beyond the segments' lifetime.
 type answer struct{ of []shown }
 
-// shown is what is shown of one source.
+// sourceResult is the part of a result that comes from one source.
 type shown struct {
-	// whole are the documents that are shown as they are; nil for none.
+	// whole holds the documents that are visible with their full interval, or is nil.
 	whole *roaring.Bitmap
-	// closed are, in FORWARD tables, the events that end what was true; see state.
+	// closed holds the effective Close events of a FORWARD table.
 	closed *roaring.Bitmap
-	// cuts are the parts of others, by document and interval.
+	// cuts holds the fragments of partly visible events, sorted by document and start time.
 	cuts []cut
-	// wholeID and cutsID are what both are known by in the segment of: another one with the same
-	// rows may have other dictionaries. Table.mu guards the three.
+	// wholeID and cutsID are the cache identities of the two outputs for the segment identified by
+	// of. Another segment with the same rows can have different dictionaries and needs new
+	// identities. Table.mu guards all three fields.
 	of, wholeID, cutsID *segment.Identity
 }
 
-// cut is a part of an event.
+// fragment is a visible subinterval of an event.
 type cut struct {
 	doc      uint32
 	from, to int64
-	// since and until are the commits that show it. until is 0 where none took it away.
+	// The fragment is visible in commits [since, until). until is 0 if it is still current.
 	since, until uint64
 }
 

@@ -8,10 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// What is true of a key in some time depends on the events that have a part in it, and the interval of
-// such an event on those that overlap it. So of a key with many events few are read, unless all are asked for.
+// The state of a key during a span depends only on the events that overlap the span, and their
+// visible intervals depend only on the events that overlap them. This file uses that to avoid
+// reading the full history of a key.
 
-// around returns, for each of the wanted keys, the time whose events decide; nil for all events.
+// relevantSpans returns the valid-time spans to read for each queried key, or nil to read all
+// events.
 func (r *resolver) around() [][]Span {
 	q := r.q
 	switch {
@@ -29,15 +31,15 @@ func (r *resolver) around() [][]Span {
 	return out
 }
 
-// eventsAsked reads the events that decide about the wanted keys.
+// queriedEvents reads the events needed to resolve Query.Keys.
 func (r *resolver) eventsAsked() ([]event, error) {
 	parts := r.around()
 	events, err := r.eventsOf(r.q.Keys, parts)
-	changes := r.q.System != nil && r.q.System.Changes // show what changed, and not for how long the rest was true
+	changes := r.q.System != nil && r.q.System.Changes // change queries do not need the full intervals
 	if err != nil || parts == nil || changes || r.q.Unlike == nil && !r.q.clips() {
 		return events, err
 	}
-	// Others may cut what is shown of these.
+	// Also read the events that can clip the ones just found.
 	wider := newParts(r.q.Keys, len(events))
 	for i := range events {
 		e := &events[i]
@@ -57,7 +59,7 @@ func meets(parts []Span, from, to int64) bool {
 	return false
 }
 
-// appendNear appends the documents of a key that may have a part in some time.
+// appendNear appends the documents of key whose zones overlap any of the spans in parts.
 func (s *source) appendNear(dst []uint32, key uint32, parts []Span) []uint32 {
 	at := len(dst)
 	dst = s.ix.appendDocs(dst, key, s.docs)
@@ -78,16 +80,17 @@ func (s *source) appendNear(dst []uint32, key uint32, parts []Span) []uint32 {
 	return near
 }
 
-// parts gather, for each of some keys, the time that matters.
+// keySpans collects valid-time spans per key.
 type parts struct {
 	keys []uint32
-	// places are those of the keys from keys[0] on, plus one, where these lie close together; nil: they are searched.
+	// places maps key - keys[0] to the key's index. It is nil for sparse keys, which use binary
+	// search.
 	places []uint32
-	of     []uint32 // the place of the key of each span
+	of     []uint32 // key index of each span
 	spans  []Span
 }
 
-// newParts makes room for n spans of keys, which ascend.
+// newKeySpans returns a collector for sorted keys, with capacity for n spans.
 func newParts(keys []uint32, n int) *parts {
 	p := &parts{keys: keys, of: make([]uint32, 0, n), spans: make([]Span, 0, n)}
 	if n := len(keys); n > 0 && int(keys[n-1]-keys[0]) < sparse*n {
@@ -99,7 +102,7 @@ func newParts(keys []uint32, n int) *parts {
 	return p
 }
 
-// place returns the place of a key, which is one of the keys.
+// indexOf returns the index of key, which must be in p.keys.
 func (p *parts) place(key uint32) int {
 	if p.places != nil {
 		return int(p.places[key-p.keys[0]])
@@ -112,7 +115,8 @@ func (p *parts) add(key uint32, s Span) {
 	p.of, p.spans = append(p.of, uint32(p.place(key))), append(p.spans, s)
 }
 
-// mostParts is how many spans of a key are told apart. More are taken for all the time from the first to the last.
+// maxSpansPerKey is the number of spans beyond which a key's spans are replaced by their bounding
+// span.
 const mostParts = 16
 
 // list returns the spans of each key.
@@ -145,8 +149,8 @@ func (p *parts) list() [][]Span {
 	return out
 }
 
-// partsOf returns the time in which each of some keys, which ascend, has events among documents of the
-// sources; nil if that is not worth its cost.
+// partsOf groups the intervals of docs, which is indexed by source, by the sorted keys. It returns
+// nil for FORWARD tables and for too many documents.
 func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
 	n := 0
 	for _, list := range docs {
@@ -171,12 +175,12 @@ func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
 	return out.list(), nil
 }
 
-// maxParted is the number of changed rows up to which partsOf looks at their times.
+// maxSpanRows limits the number of rows that partsOf reads.
 const maxParted = 100_000
 
-// Moments returns the keys that have the values of cols in some of n rows, ascending, and for each the moments that at
-// has there. Rows with a NULL, and those whose key the table does not have, give nothing. The columns have the types of the
-// key, but for the width of whole numbers, and of valid time.
+// ProbeSpans converts n probe rows to values for Query.Keys and Query.Parts: the sorted key IDs and
+// the instants probed for each. It skips rows with a NULL or an unknown key. cols must have the
+// key's types, except for integer width, and at must have the valid-time type.
 func (t *Table) Moments(cols []*column.Vector, at *column.Vector, n int) ([]uint32, [][]Span, error) {
 	numbers, err := t.keys.find(cols, n)
 	if err != nil {
@@ -199,10 +203,10 @@ func (t *Table) Moments(cols []*column.Vector, at *column.Vector, n int) ([]uint
 	return out.keys, out.list(), nil
 }
 
-// noKey stands for a key that the table does not have.
+// noKey is the ID of an unknown key.
 const noKey = ^uint32(0)
 
-// find returns the number of the key of each of n rows.
+// find returns the key ID of each of n rows, or noKey.
 func (k *Keys) find(cols []*column.Vector, n int) ([]uint32, error) {
 	if len(cols) != len(k.cols) {
 		return nil, fmt.Errorf("key has %d columns, but the table's key has %d", len(cols), len(k.cols))

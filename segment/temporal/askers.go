@@ -10,26 +10,28 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Looks are rows of another table, each of which asks what was true of a key at a moment.
+// Probes are the probe rows of an ASOF JOIN. Each looks up one key at one instant of valid time.
 type Looks struct {
 	N int
-	// Key has the columns of the key, of the types that the table has for them but for the width of whole numbers, and At
-	// the moments, of the type of valid time.
+	// Key holds the key columns, in the table's types except for integer width. At holds the
+	// instants, in the valid-time type.
 	Key []*column.Vector
 	At  *column.Vector
-	// Seen are, if each row asks as of a commit of its own, what these commits show, and Of says by number which of them is
-	// that of a row. Query.Seen has the rows of all of them then. nil: all rows ask for Query.Seen.
+	// If each row has its own system time, Seen[Of[i]] lists the rows visible to probe i, and
+	// Query.Seen must include all of them. If Seen is nil, all probes use Query.Seen.
 	Seen [][]Rows
 	Of   []uint32
 }
 
-// LookUp returns segments with a row for each of those in looks at whose moment something is true of their key, and in the
-// column Asker its number. Other columns are as Resolve shows them; SystemFrom and SystemTo are not known. ok is
-// false where only Resolve can answer: for FORWARD tables, for what is true at one instant besides, and where so many
-// rows ask for keys with so many events that to compare each with each takes too long.
+// LookUp executes an ASOF JOIN. It returns segments with one row per matched probe, whose index is
+// in the ProbeIndex column. Other columns are as in Resolve, but system-time intervals are not
+// computed.
 //
-// The events are read once, from the newest on. The rows that still wait lie by key: the first event that covers the
-// moment of one is its answer.
+// It groups the probes by key and scans the events once, newest first. The first event that covers
+// a probe's instant resolves that probe.
+//
+// If ok is false, the caller must use Resolve. That happens for FORWARD tables, single-instant
+// queries, segments with interleaved sequence numbers, and when the comparison budget runs out.
 func (t *Table) LookUp(segs []segment.Segment, q *Query, looks *Looks) (out []segment.Segment, ok bool, err error) {
 	if t.cols.Forward() || q.asksMoment() {
 		return nil, false, nil
@@ -63,39 +65,40 @@ type lookup struct {
 	r      *resolver
 	seen   [][]Rows
 	groups []waiting // by key
-	// near has, by key, a bit for each of 64 stretches of time: set if a moment may lie in it.
+	// near has, per key, one bit for each of 64 time buckets, set if a probe may fall in that
+	// bucket.
 	near    []uint64
-	askers  []asker // those of a key together
-	moments []int64 // of the askers, by place: most are looked at for nothing but that
-	// rooms are, by place among askers, what newer events leave of the time around the moment; nil if nobody asks.
+	askers  []asker // grouped by key
+	moments []int64 // parallel to probes; separate for cache locality
+	// gaps holds, per probe, the span around its instant that no newer event covers. It is nil if
+	// the query needs no intervals.
 	rooms []Span
-	// least and last are the first and the last moment, and shift tells how long the stretches are that near
-	// has bits for.
+	// least and last are the earliest and latest probed instants. A bucket of near is 1<<shift
+	// wide.
 	least, last int64
 	shift       int
-	wait        int // rows that wait
-	tests       int // how many comparisons are left until it is given up
+	wait        int // number of unresolved probes
+	tests       int // remaining comparison budget
 	answers     *answers
-	// the events that were read last
+	// Buffers for the current batch of events.
 	docs                [lookRows]uint32
 	from, to, ops, seqs []int64
 }
 
-// waiting are the rows that ask for a key.
+// probeGroup locates the unresolved probes of one key.
 type waiting struct {
-	at, n uint32 // their place among askers
+	at, n uint32 // offset and length in lookup.probes
 }
 
-// asker is a row that waits for its answer.
+// probe is an unresolved probe row.
 type asker struct {
-	end uint64 // rows from here on are not seen
+	end uint64 // exclusive upper bound of visible sequence numbers
 	row uint32
-	// seen is, plus one, the number of what the row sees, if that is not all up to end.
+	// seen is 1 + an index into lookup.seen, or 0 if all rows before end are visible.
 	seen uint32
 }
 
-// answers are documents of a source with the rows that they are the answers for, and, if anybody asks, the intervals
-// in which they are true.
+// joinMatches pairs documents of a source with probe rows and, if needed, their visible intervals.
 type answers struct {
 	docs     []uint32
 	rows     []int64
@@ -103,12 +106,12 @@ type answers struct {
 }
 
 const (
-	askerBytes = 24 + 16 + 8 // with its room and its key's number
-	// testsPerRow bounds how often events are compared with rows that ask, and testsAtLeast what is never too much.
+	askerBytes = 24 + 16 + 8 // including the gap and the key ID
+	// The comparison budget is testsAtLeast plus testsPerRow for each event.
 	testsPerRow, testsAtLeast = 16, 1 << 24
 )
 
-// lookup puts the rows that ask into the order of their keys.
+// lookup groups the probes by key with a counting sort.
 func (r *resolver) lookup(looks *Looks) (*lookup, error) {
 	l := &lookup{r: r, seen: looks.Seen, least: math.MaxInt64, last: math.MinInt64, tests: testsAtLeast}
 	for _, s := range r.sources {
@@ -162,7 +165,7 @@ func (r *resolver) lookup(looks *Looks) (*lookup, error) {
 	return l, nil
 }
 
-// see notes what a row sees.
+// setVisibility restricts the probe to the rows in seen[of].
 func (a *asker) see(seen [][]Rows, of uint32) {
 	switch rows := seen[of]; {
 	case len(rows) == 0:
@@ -175,7 +178,7 @@ func (a *asker) see(seen [][]Rows, of uint32) {
 	}
 }
 
-// bits returns those of the stretches of time that a span has a part in.
+// bits returns the mask of the time buckets that overlap [from, to).
 func (l *lookup) bits(from, to int64) uint64 {
 	if from > l.last || to <= l.least {
 		return 0
@@ -185,7 +188,7 @@ func (l *lookup) bits(from, to int64) uint64 {
 	return math.MaxUint64 << (lo & 63) & (math.MaxUint64 >> (63 - hi&63))
 }
 
-// source looks through the events of a source.
+// source matches the events of s against the unresolved probes.
 func (l *lookup) source(s *source) (*answers, error) {
 	l.answers = &answers{}
 	if s.reordered() {
@@ -212,7 +215,7 @@ func (l *lookup) source(s *source) (*answers, error) {
 	return l.answers, nil
 }
 
-// reordered looks through the events of a source in which the newest lie anywhere.
+// reordered scans a source whose documents are not in sequence order.
 func (l *lookup) reordered(s *source) error {
 	if l.wait == 0 {
 		return nil
@@ -238,7 +241,7 @@ func (l *lookup) reordered(s *source) error {
 	return nil
 }
 
-// sort puts answers in the order of their documents.
+// sort orders the matches by document.
 func (a *answers) sort() {
 	places := make([]uint64, len(a.docs))
 	for i, doc := range a.docs {
@@ -256,13 +259,13 @@ func (a *answers) sort() {
 	}
 }
 
-// lookRows is how many events are read at once.
+// probeBatchRows is the number of events read at once.
 const lookRows = 4096
 
-// read looks at n events of a block from a document on. Only those are decoded for whose keys rows wait at
-// about their time, which most often are few.
+// read processes n events of one block, starting at document first. It decodes only events whose
+// key has an unresolved probe in a nearby time bucket.
 func (l *lookup) read(s *source, first uint32, n int) error {
-	near := uint64(math.MaxUint64) // what newer events leave of the time around a moment also depends on those that are elsewhere
+	near := uint64(math.MaxUint64) // gaps also depend on events in other buckets
 	if l.rooms == nil {
 		z := s.times[first/segment.BlockRows].around(int(first%segment.BlockRows), n)
 		near = l.bits(z.first, z.end)
@@ -294,8 +297,8 @@ func (l *lookup) read(s *source, first uint32, n int) error {
 // sized returns a buffer for n values.
 func sized(buf []int64, n int) []int64 { return slices.Grow(buf[:0], n)[:n] }
 
-// event gives the rows that an event covers the moment of their answer: itself, or nothing if it is no Put.
-// read is its place among those that were read.
+// event resolves the probes whose instant the event covers. A Put matches them, and a Delete leaves
+// them unmatched. read is the event's index in the current batch.
 func (l *lookup) event(s *source, doc uint32, read int) {
 	key, span := s.keys[doc], Span{l.from[read], l.to[read]}
 	if l.rooms == nil && l.near[key]&l.bits(span.From, span.To) == 0 || s.live != nil && !s.live.Get(int(doc)) || s.hidden(l.seqs[read]) {
@@ -315,12 +318,12 @@ func (l *lookup) event(s *source, doc uint32, read int) {
 				l.answer(doc, a.row, i, span)
 			}
 			l.drop(key, i)
-			i-- // another one is there now
+			i-- // drop moved another probe to index i
 		}
 	}
 }
 
-// drop takes an asker away, whose place the last one of its key gets.
+// drop removes probe i by overwriting it with the last probe of its key.
 func (l *lookup) drop(key uint32, i int) {
 	g := &l.groups[key]
 	last := int(g.at+g.n) - 1
@@ -338,10 +341,11 @@ func (l *lookup) sees(a *asker, seq uint64) bool {
 	return seq < a.end && (a.seen == 0 || within(l.seen[a.seen-1], seq))
 }
 
-// leave cuts a span, which has a moment, to what an event elsewhere leaves of it.
+// exclude shrinks s around the instant at so that it does not overlap event, which must not contain
+// at.
 func (s *Span) leave(event Span, at int64) {
 	switch {
-	case event.From >= event.To: // nothing writes such an event
+	case event.From >= event.To: // empty intervals are never written
 	case event.From > at:
 		s.To = min(s.To, event.From)
 	default:
@@ -349,7 +353,7 @@ func (s *Span) leave(event Span, at int64) {
 	}
 }
 
-// answer notes a document as the answer for a row, whose room has a place.
+// addMatch records that doc matches a probe row. place is the probe's index in gaps.
 func (l *lookup) answer(doc, row uint32, place int, span Span) {
 	if l.rooms != nil {
 		span.From, span.To = l.rooms[place].clip(span.From, span.To)
@@ -361,7 +365,7 @@ func (l *lookup) answer(doc, row uint32, place int, span Span) {
 	l.answers.docs, l.answers.rows = append(l.answers.docs, doc), append(l.answers.rows, int64(row))
 }
 
-// answersView returns answers as a segment.
+// matchesView exposes join matches as a segment.
 func (r *resolver) answersView(s *source, a *answers) (*view, error) {
 	if err := r.reserve(int64(len(a.docs)) * (viewBytes + 8)); err != nil {
 		return nil, err
@@ -375,7 +379,7 @@ func (r *resolver) answersView(s *source, a *answers) (*view, error) {
 		case Asker:
 			meta := metaOf(x.ID(), x.Type)
 			v.add(meta.ID, newNumbers(&meta, a.rows))
-		case SystemTo: // of all rows NULL, as is a column that is not there
+		case SystemTo: // a missing column reads as NULL
 		default:
 			v.add(x.ID(), r.extra(s, x, a.docs, a.from, a.to))
 		}

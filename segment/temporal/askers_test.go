@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// look is a row of a Looks with the answer of the model.
+// probeCase is a probe row with the model's expected match.
 type look struct {
 	key    int
 	day    int64
@@ -19,7 +19,7 @@ type look struct {
 	want   row
 }
 
-// looks returns rows that ask about random keys and days, as of one commit or of one each.
+// randomProbes generates probes at commit or, if each is true, at a random commit per row.
 func (h *history) looks(r *rand.Rand, commit uint64, each bool) ([]look, *Looks) {
 	date := h.def.Schema.Fields[2].Type
 	out, list := &Looks{N: 1 + r.IntN(20), At: column.New(date, 0), Key: []*column.Vector{column.New(schema.Int64, 0)}}, []look(nil)
@@ -76,7 +76,7 @@ func (h *history) checkLookUp(t *testing.T, r *rand.Rand, commit uint64) {
 	}
 }
 
-// lookUp returns the answer for each row, nil if there can be none.
+// lookUp returns the match of each probe, or nil if LookUp declines the query.
 func (h *history) lookUp(t *testing.T, q *Query, looks *Looks, clip bool) []row {
 	t.Helper()
 	segs, ok, err := h.table.LookUp(h.segs, q, looks)

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// asOf finds what is true at one instant of valid time.
+// asOf resolves all keys at one instant of valid time.
 func (r *resolver) asOf(at int64) (*answer, error) {
 	a := &answer{of: make([]shown, len(r.sources))}
 	won, err := r.winners(At(at))
@@ -33,10 +33,12 @@ func (r *resolver) asOf(at int64) (*answer, error) {
 	return a, nil
 }
 
-// winners returns, by source, the documents that are the newest of their key among those in a span; nil for none.
-// Rows are read from the newest on, and a bit per key tells that it was met. So nothing is sorted or hashed, and blocks whose
-// intervals are elsewhere are not read. When most keys were met, the others are looked up one by one: a few that have not
-// changed for long, or are not there yet, would have all older rows read that reach far.
+// winners returns, per source, the newest document of each key that overlaps span. An entry may be
+// nil.
+//
+// It scans newest first, tracks resolved keys in a bitmap and prunes blocks with zone maps. Once
+// few keys remain, it switches to index lookups, because a single stale or absent key would
+// otherwise force a scan of all older open-ended events.
 func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 	won, seen, left, ahead := make([]column.Bitmap, len(r.sources)), column.NewBitmap(r.keys), r.keys, -1
 	wanted, rivals := touching(span), contest{}
@@ -80,7 +82,8 @@ func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 	return won, nil
 }
 
-// newest goes through the documents of sel from the last one on, which is their order, and returns how many keys are new.
+// newest scans sel backward, adds the first document of each unseen key to won, and returns how
+// many it added.
 func (s *source) newest(from uint32, sel, seen, won column.Bitmap) (met int) {
 	for wi := len(sel) - 1; wi >= 0; wi-- {
 		base := from + uint32(wi)<<6
@@ -98,7 +101,7 @@ func (s *source) newest(from uint32, sel, seen, won column.Bitmap) (met int) {
 	return met
 }
 
-// dropOthers clears the documents whose operation is another one.
+// dropOthers clears the documents whose operation is not op.
 func dropOthers(s *source, docs column.Bitmap, op int64) error {
 	list := docs.Positions(0, nil)
 	ops := make([]int64, len(list))

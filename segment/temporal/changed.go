@@ -7,9 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Changed returns the keys of the rows that only one of two commits shows, ascending: of no other key
-// something else was true then. With each comes the valid time that its rows are about, nil for all time. Only these rows
-// are looked at.
+// Changed returns the sorted IDs of the keys that have rows in exactly one of a and b. All other
+// keys have the same state in both. It also returns the affected valid-time spans of each key, or
+// nil for all time.
 func (t *Table) Changed(segs []segment.Segment, own uint64, a, b []Rows) ([]uint32, [][]Span, error) {
 	rows := differing(a, b)
 	if len(rows) == 0 {
@@ -36,12 +36,12 @@ func (t *Table) Changed(segs []segment.Segment, own uint64, a, b []Rows) ([]uint
 	return keys, parts, err
 }
 
-// differing returns the rows that are in one of two sets only, ascending.
+// differing returns the symmetric difference of a and b as sorted ranges.
 func differing(a, b []Rows) []Rows {
 	return combined(a, b, func(x, y bool) bool { return x != y })
 }
 
-// combined returns the rows for which keep is true of being in one set and in the other, ascending.
+// combined applies the set operation keep to a and b and returns sorted ranges.
 func combined(a, b []Rows, keep func(inA, inB bool) bool) (out []Rows) {
 	var at []uint64
 	for _, r := range slices.Concat(a, b) {
@@ -61,7 +61,7 @@ func combined(a, b []Rows, keep func(inA, inB bool) bool) (out []Rows) {
 	return out
 }
 
-// reads returns the rows that a query looks at.
+// reads returns the union of Seen and Unlike.
 func (q *Query) reads() []Rows {
 	if q.Unlike == nil {
 		return q.Seen

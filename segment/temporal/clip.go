@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// held is an event that is shown, with the interval in which it is true.
+// winner is the event in effect for a key, with its visible interval.
 type held struct {
 	Span
 	seq      int64
@@ -15,25 +15,26 @@ type held struct {
 	cut      bool
 }
 
-// clipping finds where later events end what is true at an instant.
+// clipper computes the visible intervals of the events in effect at one instant.
 type clipping struct {
 	r  *resolver
 	at int64
-	// list has the events that are true, the newest sources first, and of their places by key, plus one.
+	// list holds the winners, newest source first. of maps a key to 1 + its index in list.
 	list []held
 	of   []uint32
-	// known is from where the first event ends up to where the last one begins: nothing else is ended by others.
+	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
+	// outside it.
 	known Span
 	// buffers
 	docs, all          []uint32
 	starts, ends, seqs []int64
 }
 
-// clip finds where later events end what is true at an instant. It moves what is shown in
-// part from won to the cuts of a.
+// clip shortens the intervals of the winners at an instant where newer events overlap them. It
+// moves the shortened events from won to the fragments of a.
 //
-// Most events end soon, by themselves or by others. So those around the instant are read first, and then wider and wider
-// ones, until few are left of which nothing is known yet: their keys are looked up.
+// Most visible intervals are short, so clip scans exponentially growing windows around the instant.
+// When few winners extend beyond the window, it finishes them with index lookups.
 func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
 	c := &clipping{r: r, at: at, of: make([]uint32, r.keys), known: Span{at, at}}
 	if err := c.open(won); err != nil {
@@ -41,7 +42,7 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
 	}
 	for reach := c.reach(); ; reach *= 8 {
 		span := Always
-		if at-reach < at && at+reach > at { // else there is no such time
+		if at-reach < at && at+reach > at { // no overflow
 			span = Span{at - reach, at + reach}
 		}
 		if err := c.within(span); err != nil {
@@ -68,10 +69,10 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
 	return nil
 }
 
-// fewHeld is the part of the events that are looked up one by one when the others are done.
+// clip switches to index lookups when at most 1/clipLookupShare of the winners remain.
 const fewHeld = 8
 
-// open reads the events that are true.
+// open loads the winners.
 func (c *clipping) open(won []column.Bitmap) error {
 	n := 0
 	for _, w := range won {
@@ -98,16 +99,16 @@ func (c *clipping) open(won []column.Bitmap) error {
 	return nil
 }
 
-// read reads the intervals and numbers of docs.
+// read loads the intervals and sequence numbers of c.docs.
 func (c *clipping) read(s *source) error {
 	n := len(c.docs)
 	c.starts, c.ends, c.seqs = sized(c.starts, n), sized(c.ends, n), sized(c.seqs, n)
 	return s.interval(c.docs, c.starts, c.ends, c.seqs)
 }
 
-// reach returns how far from the instant most events begin, and end if they have an end.
+// reach returns the initial window radius, which covers the finite endpoints of most winners.
 func (c *clipping) reach() int64 {
-	var far [65]int // by the number of bits
+	var far [65]int // histogram by bit length
 	forever := c.r.t.cols.forever()
 	for i := range c.list {
 		h := &c.list[i]
@@ -126,9 +127,9 @@ func (c *clipping) reach() int64 {
 	return 1
 }
 
-// within reads the events in a span.
+// within clips the winners against the events in span.
 func (c *clipping) within(span Span) error {
-	// Events of a source can only end those of the same one and of older ones.
+	// An event can clip only winners in its own source or an older one.
 	unions, at := make([]Span, len(c.r.sources)), len(c.list)
 	union := Span{c.at, c.at + 1}
 	for i := len(unions) - 1; i >= 0; i-- {
@@ -143,7 +144,7 @@ func (c *clipping) within(span Span) error {
 			break
 		}
 		part := Span{max(span.From, unions[i].From), min(span.To, unions[i].To)}
-		// Nothing newer covers the instant: what ends these events is over before it, or begins behind it.
+		// No newer event covers the instant, so a clipping event ends before it or starts after it.
 		before := window{begin: anytime, end: [2]int64{part.From + 1, c.at}}
 		behind := window{begin: [2]int64{c.at + 1, part.To - 1}, end: anytime}
 		for b := range s.blocks() {
@@ -158,7 +159,7 @@ func (c *clipping) within(span Span) error {
 	return nil
 }
 
-// block lets the events of a block that lie in a window end the intervals of older ones.
+// block clips the winners against the events in block b of source i that match w.
 func (c *clipping) block(i, b int, w *window) error {
 	if w.begin[0] > w.begin[1] || w.end[0] > w.end[1] {
 		return nil
@@ -178,7 +179,7 @@ func (c *clipping) block(i, b int, w *window) error {
 	return c.end(i)
 }
 
-// end lets docs of source i end the intervals of older events.
+// end clips older winners against c.docs, which belong to source i.
 func (c *clipping) end(i int) error {
 	s := c.r.sources[i]
 	if err := c.read(s); err != nil {
@@ -199,7 +200,7 @@ func (c *clipping) end(i int) error {
 	return nil
 }
 
-// beyond returns the events that reach out of a span, to where others may end them.
+// beyond returns the winners that events outside span could still clip.
 func (c *clipping) beyond(span Span) (out []held) {
 	before, behind := c.known.From <= span.From, c.known.To >= span.To
 	for _, h := range c.list {
@@ -210,7 +211,7 @@ func (c *clipping) beyond(span Span) (out []held) {
 	return out
 }
 
-// lookUp reads the events around some that are true, which come in the order of their sources.
+// lookUp clips the given winners using the key index. They must be ordered by source.
 func (c *clipping) lookUp(of []held) error {
 	for i, s := range c.r.sources {
 		for len(of) > 0 && int(of[0].source) < i {

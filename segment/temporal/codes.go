@@ -8,27 +8,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// codes numbers the values of one key column from 0 on. NULL is a value like others. Numbers
-// and booleans are words; texts, and numerics without trailing zeros, are texts.
+// codes is a dictionary that assigns dense codes to the values of one key column, including NULL.
+// Integers, floats and booleans are keyed by a 64-bit word. Strings and normalized numerics are
+// keyed by a string.
 type codes struct {
 	n     int
 	words words
 	texts map[string]uint32
-	null  uint32 // plus one, 0 if there is none
+	null  uint32 // code of NULL + 1, or 0
 	// byWord and byText have the values by code; only one of them is used.
 	byWord []uint64
 	byText []string
-	size   int64 // of all texts
+	size   int64 // total string bytes
 }
 
-// wordOf returns the word of a value that is not NULL; ok is false if it has a text.
+// wordOf returns the 64-bit key of a non-NULL value, or false if the value is keyed by a string.
 func wordOf(v *column.Value) (w uint64, ok bool) {
 	switch v.Type.Kind() {
 	case schema.KindFloat32, schema.KindFloat64:
 		switch {
 		case v.F != v.F:
 			return math.MaxUint64, true
-		case v.F == 0: // also the negative one
+		case v.F == 0: // includes -0
 			return 0, true
 		}
 		return math.Float64bits(v.F), true
@@ -38,7 +39,7 @@ func wordOf(v *column.Value) (w uint64, ok bool) {
 	return uint64(v.I), true
 }
 
-// add returns the code of a value.
+// add returns the code of v, assigning one if v is new.
 func (c *codes) add(v *column.Value) uint32 {
 	if v.Null {
 		if c.null == 0 {
@@ -78,7 +79,7 @@ func (c *codes) text(b []byte) uint32 {
 	return n
 }
 
-// keep notes the value of the next code.
+// keep records the value of the next code.
 func (c *codes) keep(w uint64, s string) {
 	if c.texts == nil {
 		c.byWord = append(c.byWord, w)
@@ -137,7 +138,7 @@ func (c *codes) find(v *column.Value) (uint32, bool) {
 	return n, ok
 }
 
-// findEach sets dst to the codes of the values of v, which is flat: noKey for NULL, and for those that are not known.
+// findEach stores the codes of the flat vector v in dst, using noKey for NULL and unknown values.
 func (c *codes) findEach(v *column.Vector, dst []uint32) {
 	note := func(i int, code uint32, ok bool) {
 		if dst[i] = code; !ok {
@@ -193,6 +194,6 @@ func (c *codes) values(t schema.Type) (*column.Vector, error) {
 }
 
 func (c *codes) bytes() int64 {
-	const entry = 48 // of a text in the map and in the list, without its bytes
+	const entry = 48 // overhead per string, in bytes
 	return c.words.bytes() + 8*int64(cap(c.byWord)) + entry*int64(len(c.texts)) + c.size
 }

@@ -2,13 +2,13 @@ package temporal
 
 import "slices"
 
-// cover is what the newer events of a key say something about: disjoint spans, ascending.
-// The first lies in the struct, since most keys need no more: their events follow each
-// other without gaps, and meet.
+// cover is the interval set covered by the newer events of a key, as sorted disjoint spans. A
+// single span is stored inline because the events of most keys are contiguous.
 type cover struct {
 	one  Span // empty if more is used, or nothing is covered
 	more []Span
-	// last is where more was changed last. Events mostly come in the order of their time.
+	// last is the most recently changed index of more. It is a search hint, since events tend to
+	// arrive in time order.
 	last int
 }
 
@@ -58,8 +58,8 @@ func (c *cover) takeMore(s Span, dst []Span) []Span {
 	return dst
 }
 
-// find returns the first span that does not end before a moment. It looks around the last place
-// first, which spares most of the memory that a search touches.
+// find returns the index of the first span with To >= from. It tries the hint before binary search
+// to avoid cache misses.
 func (c *cover) find(from int64) int {
 	const near = 3
 	if i := c.last; i < len(c.more) && c.more[i].To >= from {

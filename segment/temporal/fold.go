@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// event is a row as it counts for its key.
+// event holds the temporal fields of one row.
 type event struct {
 	key      uint32
 	source   uint32
@@ -14,20 +14,19 @@ type event struct {
 	op       uint8
 	seq      int64
 	from, to int64
-	commit   uint64 // 0 if nobody asked for it
+	commit   uint64 // set only for system-time queries
 }
 
-// cell is an interval of valid time in which one event of a key is true, since a commit.
+// cell is a valid-time interval in which one event has been in effect since a commit.
 type cell struct {
 	from, to int64
 	event    int
 	since    uint64
 }
 
-// fold replays the events of a key in their order. cells are what is true at the moment:
-// disjoint and ascending. An event takes the place of what its interval covers; what sticks
-// out on both sides stays with the old event. The place is found by binary search, so that
-// writing the same years over and over costs no more than writing them once.
+// fold applies the events of one key in sequence order. cells is the current timeline, sorted and
+// disjoint. An event overwrites its interval, and the remainders on either side stay with the older
+// events. Binary search keeps repeated rewrites of the same periods from taking quadratic time.
 type fold struct {
 	forward bool
 	forever int64
@@ -35,14 +34,14 @@ type fold struct {
 	perCommit bool
 	events    []event
 	cells     []cell
-	// facts are, in FORWARD tables, what begins when, whether it is still true or not.
+	// facts lists the observations of a FORWARD table, sorted by start time.
 	facts []fact
-	// ended is told of cells that an event took away, and of the commit.
+	// ended is called with each superseded cell and the commit that superseded it.
 	ended func(c cell, until uint64)
 	buf   []cell
 }
 
-// fact is the event that decides from a moment on; -1 ends what was true.
+// fact is the event in effect from a start time. Event -1 represents a Close.
 type fact struct {
 	from  int64
 	event int
@@ -52,7 +51,7 @@ func (f *fold) reset(events []event) {
 	f.events, f.cells, f.facts = events, f.cells[:0], f.facts[:0]
 }
 
-// apply lets event i happen.
+// apply applies event i to the timeline.
 func (f *fold) apply(i int) {
 	e := &f.events[i]
 	owner := i
@@ -76,7 +75,7 @@ func (f *fold) apply(i int) {
 	case e.op != Delete:
 		f.facts = slices.Insert(f.facts, at, fact{e.from, owner})
 	case !found:
-		return // there is nothing to take back
+		return // nothing to delete
 	default:
 		f.facts = slices.Delete(f.facts, at, at+1)
 		if at > 0 {
@@ -93,7 +92,7 @@ func b2i(b bool) int {
 	return 0
 }
 
-// assign gives an interval to an event, -1 for none.
+// assign sets the event in effect during [from, to). An owner of -1 clears the interval.
 func (f *fold) assign(from, to int64, owner int, commit uint64) {
 	if f.perCommit && owner >= 0 {
 		from = f.extendBack(from, owner)
@@ -137,8 +136,8 @@ func (f *fold) extendBack(from int64, event int) int64 {
 	return from
 }
 
-// back takes the key to what other events say, which were folded by old: cells that stay as
-// they are go on, all others end, or begin, with the commit.
+// rollBack replaces the timeline with that of to. Unchanged cells keep their system-time start. All
+// others end or begin at commit.
 func (f *fold) back(to *fold, commit uint64) {
 	was := slices.Clone(f.cells)
 	f.cells, f.facts = append(f.cells[:0], to.cells...), append(f.facts[:0], to.facts...)
@@ -164,7 +163,7 @@ func (f *fold) keepIfUnchanged(c cell, commit uint64) {
 	f.ended(c, commit)
 }
 
-// goOn ends a cell with a commit, but for the parts that the same event has after it.
+// keepUnchangedParts ends c at commit, except where the same event is in effect after the rollback.
 func (f *fold) goOn(c cell, commit uint64) {
 	at := c.from
 	first := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > c.from })

@@ -10,25 +10,27 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Kept is a stretch of system time whose states people may still ask for.
+// RetainedRange is a range of commits that must remain queryable.
 type Kept struct {
-	// States are what its first commit shows, and what the commits show that rollbacks within it went back
-	// to. Every other state of it consists of rows of these and of Written, those that it wrote.
+	// States holds the visible rows of the range's first commit and of each rollback target within
+	// the range. Written holds the rows written during the range. Every state in the range consists
+	// of these rows.
 	States  [][]Rows
 	Written Rows
 	Valid   Span
-	// Of has, by segment, rows of the keys that it is about; nil for all keys.
+	// Of restricts the range to the keys of these documents, indexed by segment. Nil means all
+	// keys.
 	Of []*roaring.Bitmap
-	// Whole tells that Deletes stay although they have nothing left to take back.
+	// Whole retains Deletes even if they no longer hide any event.
 	Whole bool
 }
 
-// Forgotten returns, by segment, the rows that no question about the kept states needs: those that decide
-// about no moment of any of them. The segments hold all rows of the table up to some number, so that
-// nothing older can show in the place of a Delete that goes.
+// Expired returns, per segment, the documents that affect no state in the retained ranges. segs
+// must hold a complete prefix of the table, so that dropping a Delete cannot resurrect an older
+// row. reserve is as in Query.
 //
-// This is the only place that decides which rows of a temporal table may go. What it leaves gives the same
-// answers, and asked again it finds nothing more. reserve is asked for memory, as in a Query.
+// Expired alone decides which rows of a temporal table can be garbage-collected. Removing them
+// preserves all query results in the retained ranges, and a second call finds nothing more.
 func (t *Table) Forgotten(ctx context.Context, segs []segment.Segment, kept []Kept, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	r, err := t.resolver(segs, &Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
 	if err != nil {
@@ -83,14 +85,14 @@ func (r *resolver) keysOf(rows []*roaring.Bitmap, at []int) column.Bitmap {
 	return keys
 }
 
-// forgetting goes through the events of one key after the other.
+// collector finds expired events, one key at a time.
 type forgetting struct {
 	r    *resolver
 	kept []Kept
-	keys []column.Bitmap   // by kept stretch, nil for all
+	keys []column.Bitmap   // per retained range; nil for all keys
 	gone []*roaring.Bitmap // by source
 
-	stays, firm []bool // by event of the key at hand: it stays; it does whatever is below it
+	stays, firm []bool // per event of the current key: retained; retained even as a redundant Delete
 	parts       []Span
 }
 
@@ -105,7 +107,7 @@ func (f *forgetting) look(events []event) {
 	}
 }
 
-// key notes which events of a key go. They come from the oldest on.
+// key records the expired events of one key. events must be in sequence order.
 func (f *forgetting) key(events []event) {
 	f.stays, f.firm = slices.Grow(f.stays[:0], len(events))[:len(events)], slices.Grow(f.firm[:0], len(events))[:len(events)]
 	clear(f.stays)
@@ -137,7 +139,7 @@ func (f *forgetting) stay(event int, k *Kept) {
 	f.firm[event] = f.firm[event] || k.Whole
 }
 
-// span is the time that an event says something about: of a FORWARD table, the moment at which it begins.
+// span returns the interval of an event. In a FORWARD table, that is only its start instant.
 func (f *forgetting) span(e *event) Span {
 	if f.r.t.cols.Forward() {
 		return Span{e.from, e.from + 1}
@@ -145,7 +147,7 @@ func (f *forgetting) span(e *event) Span {
 	return Span{e.from, e.to}
 }
 
-// decide notes the events that decide about some moment of a state: the newest that cover it.
+// decide retains each event that is the newest in state for some instant of k.Valid.
 func (f *forgetting) decide(events []event, state []Rows, k *Kept) {
 	var c cover
 	for i, e := range slices.Backward(events) {
@@ -154,7 +156,7 @@ func (f *forgetting) decide(events []event, state []Rows, k *Kept) {
 		}
 		s := f.span(&e)
 		if s.From >= s.To {
-			continue // nothing writes such an event
+			continue // empty intervals are never written
 		}
 		f.parts = c.take(s, f.parts[:0])
 		if slices.ContainsFunc(f.parts, k.Valid.meets) {
@@ -163,7 +165,7 @@ func (f *forgetting) decide(events []event, state []Rows, k *Kept) {
 	}
 }
 
-// dropDeletes lets Deletes go that have nothing below them any more which they take back.
+// dropDeletes expires the Deletes that overlap no older retained event.
 func (f *forgetting) dropDeletes(events []event) {
 	var below cover
 	for i := range events {
@@ -178,10 +180,10 @@ func (f *forgetting) dropDeletes(events []event) {
 	}
 }
 
-// meets tells whether two spans have a moment in common.
+// intersects reports whether two spans overlap.
 func (s Span) meets(o Span) bool { return s.overlaps(o.From, o.To) }
 
-// meets tells whether a part of a span is covered.
+// intersects reports whether any part of s is covered.
 func (c *cover) meets(s Span) bool {
 	if len(c.more) == 0 {
 		return c.one.From < c.one.To && c.one.meets(s)

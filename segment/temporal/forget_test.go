@@ -14,18 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// retention is what a test keeps of a history.
+// retention is the retention policy under test.
 type retention struct {
 	*history
 	horizon uint64
 	since   int64 // valid time
 	pins    []uint64
-	// held is a key of which all states of the commits from and to stay, -1 for none.
+	// held is a key under legal hold for commits from through to, or -1.
 	held     int
 	from, to uint64
 }
 
-// stretch is what the states of some commits consist of.
+// stretch returns the retained range for commits from through to.
 func (x *retention) stretch(from, to uint64) Kept {
 	k := Kept{States: [][]Rows{x.seen(from)}, Valid: Always, Written: Rows{uint64(x.EndAt(from)), uint64(x.EndAt(to))}}
 	for i, c := range x.Commits[from:to] {
@@ -73,7 +73,7 @@ func (x *retention) kept() []Kept {
 	return all
 }
 
-// answers are those to all questions that may still be asked.
+// results returns the results of queries across the retained history.
 func (x *retention) answers(t *testing.T) (out []string) {
 	t.Helper()
 	note := func(what string, q *Query, of func([]row) []row) {
@@ -109,7 +109,7 @@ func (x *retention) answers(t *testing.T) (out []string) {
 	return append(out, fmt.Sprint("history: ", x.ask(t, q, true)))
 }
 
-// needed tells whether an event decides about a moment that may still be asked for.
+// needed reports whether an event is in effect anywhere in the retained history.
 func (x *retention) needed(event int) bool {
 	e := x.Events[event]
 	wins := func(commit uint64, since int64) bool {
@@ -128,12 +128,12 @@ func (x *retention) needed(event int) bool {
 	return slices.ContainsFunc(x.pins, func(c uint64) bool { return wins(c, 0) })
 }
 
-// TestForgotten: rows that go change no answer that may still be asked for, and all that nobody needs do go.
+// TestForgotten checks that expiry preserves retained results and removes every unneeded row.
 func TestForgotten(t *testing.T) {
 	gone := 0
 	for seed := range uint64(programmeCount()) + 1 {
 		if seed == uint64(programmeCount()) {
-			seed = 226 // a rollback to what a Delete in a FORWARD table had made whole again
+			seed = 226 // regression: rollback to an interval that a FORWARD Delete extended
 		}
 		r := rand.New(rand.NewPCG(seed, 23))
 		h := newHistory(r)
@@ -157,7 +157,7 @@ func TestForgotten(t *testing.T) {
 			x.held, x.from = r.IntN(h.keys), r.Uint64N(last+1)
 			x.to = x.from + r.Uint64N(last+1-x.from)
 		}
-		for _, since := range []uint64{x.horizon, last} { // the second time more is forgotten
+		for _, since := range []uint64{x.horizon, last} { // the second pass advances the horizon
 			x.horizon = since
 			want, kept := x.answers(t), x.kept()
 			found, err := NewTable(h.table.cols).Forgotten(t.Context(), h.segs, kept, nil)

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// latest is, of a key, the event that began last before some moment.
+// latest is the event of a key with the greatest start time up to the queried instant.
 type latest struct {
 	at     int64
 	source int // -1: none is known
@@ -16,8 +16,8 @@ type latest struct {
 	closed bool
 }
 
-// forwardWithin is within for FORWARD tables: what begins in the span is true there, and of each
-// key what began last before it, if nothing ended it.
+// forwardWithin restricts a FORWARD table's result to Query.Valid: the events in effect at the
+// start of the span, plus those that start within it.
 func (r *resolver) forwardWithin(all *answer) (*answer, error) {
 	out, err := r.begunBefore(all, r.q.Valid.From)
 	if err != nil {
@@ -26,7 +26,7 @@ func (r *resolver) forwardWithin(all *answer) (*answer, error) {
 	a := &answer{of: make([]shown, len(r.sources))}
 	for i, s := range r.sources {
 		if all.of[i].whole != nil && !r.q.Valid.instant() {
-			in, err := r.inSpan(s, all.of[i].whole) // what begins before its end
+			in, err := r.inSpan(s, all.of[i].whole) // events that start before the span ends
 			if err != nil {
 				return nil, err
 			}
@@ -46,18 +46,18 @@ func (r *resolver) forwardWithin(all *answer) (*answer, error) {
 	return a, nil
 }
 
-// begun is a block of a source with the latest moment at which an event of it begins.
+// blockStart identifies a block and the latest relevant start time of its events.
 type begun struct {
 	source, block int
 	last          int64
 }
 
-// fewLeft is the part of the keys that are looked up one by one when those of all others are known.
+// A scan can switch to index lookups when at most 1/fewLeft of the keys are unresolved.
 const fewLeft = 64
 
-// begunBefore returns, by source, the events that are true at a moment. Blocks whose events begin
-// last are read first, until nothing earlier can matter to most keys. The rest have not changed for
-// long: their events are found by the index, so that they cost nothing to all others.
+// begunBefore returns, per source, the events in effect at an instant. It scans blocks by
+// descending start time until most keys are resolved, and looks up the remaining stale keys in the
+// index.
 func (r *resolver) begunBefore(all *answer, at int64) ([]column.Bitmap, error) {
 	best := make([]latest, r.keys)
 	for i := range best {
@@ -103,7 +103,7 @@ func (r *resolver) begunBefore(all *answer, at int64) ([]column.Bitmap, error) {
 	return out, nil
 }
 
-// deciding returns, by source, the events that decide from a moment on: Puts, and Closes.
+// deciding returns the effective Puts and Closes of each source.
 func (r *resolver) deciding(all *answer) [][2]column.Bitmap {
 	out := make([][2]column.Bitmap, len(r.sources))
 	for i, s := range r.sources {
@@ -114,7 +114,7 @@ func (r *resolver) deciding(all *answer) [][2]column.Bitmap {
 	return out
 }
 
-// blocksBefore returns the blocks in which events may begin up to a moment, the latest first.
+// blocksBefore returns the blocks with events that start no later than at, latest first.
 func (r *resolver) blocksBefore(at int64) (out []begun) {
 	for i, s := range r.sources {
 		for b := range s.blocks() {
@@ -127,7 +127,7 @@ func (r *resolver) blocksBefore(at int64) (out []begun) {
 	return out
 }
 
-// undecided appends the keys of which an event may matter that begins at a moment or before.
+// undecided appends the keys that have no candidate or one that starts before last.
 func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	for k := range best {
 		if best[k].source < 0 || best[k].at < last {
@@ -137,7 +137,7 @@ func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	return dst
 }
 
-// begin notes events, whose documents ascend, where they begin later than what is known.
+// begin updates best with the sorted docs that start later than their key's current candidate.
 func (r *resolver) begin(best []latest, source int, docs []uint32, closed column.Bitmap) error {
 	s, starts := r.sources[source], make([]int64, len(docs))
 	if err := s.from.gather(docs, starts); err != nil {

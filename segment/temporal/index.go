@@ -9,29 +9,27 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// index knows the key of each row of a segment, four bytes a row, and once somebody asks for them the rows
-// of each key. That of a consuming segment grows with it.
-//
-// What is written for a document never changes, so that readers of the first documents see
-// nothing of those that come behind them.
+// index maps each row of a segment to its key ID, at four bytes per row, and lazily builds the
+// inverse posting lists. It grows with a consuming segment. Existing entries never change, so
+// readers of a prefix are unaffected by appends.
 type index struct {
 	mu sync.RWMutex
-	// keys has the number of the key of each document.
+	// keys holds the key ID of each document.
 	keys []uint32
 	// byKey has the documents of each key.
 	byKey postings
-	// times say where in valid time the events of each block of documents are. The slice is never
-	// written to once it is here. It is about the first timed documents, which may be more than have keys: what
-	// failed on the way is tried again.
+	// times holds the valid-time zone map of each block and is copy-on-write. It covers the first
+	// timed documents, which can exceed len(keys) after a failed extend.
 	times []*times
 	timed uint32
-	// dicts are the codes of the ids of the key columns' dictionaries, in the segment of.
+	// dicts maps each key column's dictionary IDs to codes. It is valid for the segment identified
+	// by of.
 	dicts [][]uint32
 	of    *segment.Identity
 }
 
-// extend adds documents up to n. of is the segment's identity, or nil. reserve is asked for the memory that the
-// index and the keys take beyond what they had.
+// extend indexes the first n documents. of is the segment's identity, or nil. Growth of the index
+// and of k is charged to reserve.
 func (x *index) extend(seg segment.Segment, of *segment.Identity, c *Columns, k *Keys, n uint32, reserve func(int64) error) error {
 	x.mu.RLock()
 	done := uint32(len(x.keys)) >= n
@@ -49,7 +47,7 @@ func (x *index) extend(seg segment.Segment, of *segment.Identity, c *Columns, k 
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if uint32(len(x.keys)) >= n {
-		return nil // somebody else did it
+		return nil // extended concurrently
 	}
 	if x.dicts == nil || of == nil || x.of != of {
 		x.dicts, x.of = make([][]uint32, len(cols)), of
@@ -83,7 +81,7 @@ func (x *index) extend(seg segment.Segment, of *segment.Identity, c *Columns, k 
 	return nil
 }
 
-// indexBytes is what a row takes in an index whose postings were asked for.
+// indexBytes is the index size per row, including posting lists.
 const indexBytes = 8
 
 // codes appends the codes of a key column in some documents.
@@ -125,14 +123,14 @@ func (x *index) codes(dst []uint32, col segment.Column, i int, c *codes, from ui
 // first returns the keys of the first n documents.
 func (x *index) first(n uint32) []uint32 { return x.between(0, n) }
 
-// where returns the times of the first documents.
+// zoneMaps returns the current zone maps.
 func (x *index) where() []*times {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.times
 }
 
-// between returns the keys of documents from lo to before hi, as far as they are known.
+// between returns the key IDs of the indexed documents in [lo, hi).
 func (x *index) between(lo, hi uint32) []uint32 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -140,7 +138,7 @@ func (x *index) between(lo, hi uint32) []uint32 {
 	return x.keys[min(lo, n):min(hi, n)]
 }
 
-// appendDocs appends those of the first n documents that have a key, in any order.
+// appendDocs appends the documents below n that have the given key, in no particular order.
 func (x *index) appendDocs(dst []uint32, key, n uint32) []uint32 {
 	x.mu.RLock()
 	if x.byKey.ready(x.keys) {

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// kept is an answer that may be asked for again.
+// cacheEntry is a cached result with its cache key.
 type kept struct {
 	of     []asked
 	valid  Span
@@ -15,7 +15,7 @@ type kept struct {
 	bytes  int64
 }
 
-// asked is a source as an answer depends on it.
+// sourceKey identifies the visible rows of a source in a cache key.
 type asked struct {
 	place
 	mask *segment.Identity
@@ -27,13 +27,13 @@ func (a *asked) alike(b *asked) bool {
 	return a.place == b.place && a.mask == b.mask && slices.Equal(a.seen, b.seen)
 }
 
-// The answers that a Table keeps, and the memory that they may take.
+// Limits of each Table's LRU result cache.
 const (
 	maxKept      = 32
 	maxKeptBytes = 64 << 20
 )
 
-// asked returns what tells the sources from others; nil if nothing may be kept of one.
+// cacheKey identifies the query's input. It returns nil if any source is not cacheable.
 func (r *resolver) asked() []asked {
 	out := make([]asked, len(r.sources))
 	for i, s := range r.sources {
@@ -45,7 +45,7 @@ func (r *resolver) asked() []asked {
 	return out
 }
 
-// find returns the answer to the same question about the same rows, if it is kept.
+// find returns the cached result for the same query and input, or nil.
 func (t *Table) find(of []asked, q *Query) *answer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -61,7 +61,7 @@ func (t *Table) find(of []asked, q *Query) *answer {
 	return k.answer
 }
 
-// clips tells whether the answer depends on the columns of valid time being read.
+// clips reports whether clipping changes the cached result, which is true only for instant queries.
 func clips(q *Query) bool { return q.clips() && q.Valid.instant() }
 
 func (t *Table) keep(of []asked, q *Query, a *answer) {

@@ -8,26 +8,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Keys numbers the keys of a table from 0 on, in the order in which they are met. The
-// numbers are dense, so that what is noted per key lies in arrays.
+// Keys assigns dense IDs to the keys of a table in order of first appearance, so that per-key state
+// fits in arrays. IDs are never removed. It is safe for concurrent use.
 //
-// Each key column has codes of its values. With one column they are the numbers; with more,
-// pairs of the number that the columns before have and of the next column's code are
-// numbered again. Numbers are only added. It is safe for concurrent use.
+// Each key column is dictionary-encoded. For a single column, the code is the key ID. For a
+// composite key, each further column maps the pair (ID of the prefix, code) to a new ID.
 type Keys struct {
 	mu    sync.RWMutex
 	cols  []*codes
 	pairs []pairs // pairs[i] is for columns 0 to i+1
 }
 
-// pairs numbers the combinations of some columns.
+// pairs assigns IDs to (prefix ID, code) pairs.
 type pairs struct {
 	words words
-	// before and code are, by number, what it is made of.
+	// before and code hold the components of each ID.
 	before, code []uint32
 }
 
-// NewKeys returns an empty numbering for keys of some columns.
+// NewKeys returns an empty dictionary for keys with the given number of columns.
 func NewKeys(columns int) *Keys {
 	k := &Keys{pairs: make([]pairs, columns-1)}
 	for range columns {
@@ -50,8 +49,8 @@ func (k *Keys) len() int {
 	return k.cols[0].n
 }
 
-// number replaces codes[0], which has a code of the first column for each row, by the
-// numbers of the keys. The caller holds mu.
+// number overwrites codes[0] with each row's key ID, given the codes of all key columns. The caller
+// must hold mu.
 func (k *Keys) number(codes [][]uint32) {
 	keys := codes[0]
 	for l := range k.pairs {
@@ -114,7 +113,7 @@ func (k *Keys) Select(sets []column.Bitmap) []uint32 {
 	return out
 }
 
-// tryAll looks up each combination of the codes, if these are few.
+// tryAll enumerates the cross product of sets if it has at most maxTried elements.
 func (k *Keys) tryAll(sets []column.Bitmap) ([]uint32, bool) {
 	n := 1
 	for _, s := range sets {
@@ -150,7 +149,7 @@ func (k *Keys) bytes() int64 {
 	return k.size()
 }
 
-// size is bytes for who holds mu.
+// size returns the memory usage in bytes. The caller must hold mu.
 func (k *Keys) size() int64 {
 	n := int64(0)
 	for _, c := range k.cols {

@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// asKnown cuts what an answer shows to the valid time that the table still knows. What its rows say of the
-// time around it depends on others that may be gone.
+// clipToHorizon clips a result to Query.Known. Intervals outside that span are unreliable because
+// the events that superseded them may have expired.
 func (r *resolver) asKnown(a *answer) (*answer, error) {
 	if r.t.cols.Forward() {
-		return a, nil // whose rows say no more than when they begin
+		return a, nil // FORWARD events have no interval to clip
 	}
 	out := &answer{of: make([]shown, len(r.sources))}
 	for i, s := range r.sources {
@@ -35,8 +35,8 @@ func (r *resolver) asKnown(a *answer) (*answer, error) {
 // clip returns the part of an interval that lies in the span.
 func (s Span) clip(from, to int64) (int64, int64) { return max(from, s.From), min(to, s.To) }
 
-// reachingOut takes from documents, which are shown as they are, those whose interval begins before the known
-// time or ends after it, and returns their parts in it.
+// splitAtHorizon returns the docs that are entirely within Query.Known, and clipped fragments of
+// the others.
 func (r *resolver) reachingOut(s *source, docs *roaring.Bitmap) (*roaring.Bitmap, []cut, error) {
 	if docs == nil {
 		return nil, nil, nil

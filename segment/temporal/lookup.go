@@ -6,13 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Rows that reach far into the future, and keys that have not changed for long, would each have a question about a moment
-// read all of the past. So what few keys need beyond what the others do, the index tells.
+// Open-ended events and stale keys would force an instant query to scan the whole history. Once
+// most keys are resolved, the rest are therefore looked up in the key index.
 
-// lookUpCost is how many rows are read in their order while the index finds one.
+// lookUpCost is the cost of fetching a row through the index, relative to scanning one.
 const lookUpCost = 4
 
-// worthLookingUp tells whether all rows of some keys are found sooner than others are read.
+// worthLookingUp reports whether looking up keys keys is cheaper than scanning rows rows.
 func (r *resolver) worthLookingUp(keys, rows int) bool {
 	docs := 0
 	for _, s := range r.sources {
@@ -21,7 +21,7 @@ func (r *resolver) worthLookingUp(keys, rows int) bool {
 	return keys*(docs/max(r.keys, 1)+1)*lookUpCost < rows
 }
 
-// ahead counts the rows that are still to be read for a window, from a block of a source on.
+// ahead estimates the rows left to scan for w, starting at the given source and block.
 func (r *resolver) ahead(source, block int, w *window) (rows int) {
 	for i, s := range r.sources[source:] {
 		if i > 0 {
@@ -34,7 +34,7 @@ func (r *resolver) ahead(source, block int, w *window) (rows int) {
 	return rows
 }
 
-// near counts the rows of a block that may lie in a window by their zones.
+// near estimates from the zone map how many rows of block b can match w.
 func (s *source) near(b int, w *window) (rows int) {
 	t := s.times[b]
 	if !s.meets(&t.zone, w) {
@@ -78,7 +78,8 @@ func (r *resolver) lookUpNewest(span Span, seen column.Bitmap, won []column.Bitm
 	return nil
 }
 
-// nearKeys returns the documents of some keys that may have a part in the intervals of these, as far as they are seen.
+// nearKeys returns the live documents that share a key with a winner and may overlap its interval,
+// in order.
 func (s *source) nearKeys(dst []uint32, of []held) []uint32 {
 	dst = dst[:0]
 	one := make([]Span, 1)

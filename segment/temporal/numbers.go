@@ -9,19 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// numbers reads a column of whole numbers as int64, however it is stored. It belongs to one
-// goroutine.
+// intReader reads an integer column of any encoding as int64. It is not safe for concurrent use.
 type numbers struct {
 	col  segment.Column
 	meta *segment.ColumnMeta
-	null int64 // what NULL stands for
+	null int64 // substitute for NULL
 	buf  column.Vector
-	// lo, hi and set are the last range of an unsorted dictionary that was asked for.
+	// set caches the IDs of an unsorted dictionary whose values are in [lo, hi].
 	lo, hi int64
 	set    column.Bitmap
 }
 
-// openNumbers returns nil for a column that the segment lacks.
+// openIntReader returns nil if the segment lacks the column.
 func openNumbers(seg segment.Segment, id uint32, null int64) (*numbers, error) {
 	col, err := seg.Column(id)
 	if err != nil {
@@ -55,7 +54,7 @@ func (x *numbers) gather(docs []uint32, dst []int64) error {
 	return nil
 }
 
-// take copies what was read.
+// take converts the buffered values to dst.
 func (x *numbers) take(dst []int64) {
 	v := &x.buf
 	switch {
@@ -84,7 +83,7 @@ func (x *numbers) take(dst []int64) {
 	}
 }
 
-// bounds returns numbers that no value of the column is outside of.
+// bounds returns inclusive bounds on the column's values.
 func (x *numbers) bounds() (lo, hi int64) {
 	if !x.meta.HasRange {
 		if x.meta.Nulls > 0 {
@@ -102,7 +101,7 @@ func (x *numbers) bounds() (lo, hi int64) {
 // match sets the bits of the documents from+i (i < n) whose value is between lo and hi, and
 // clears the others. from is a multiple of 64.
 func (x *numbers) match(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
-	clear(dst) // also behind the last document
+	clear(dst) // including bits past n
 	if err := x.matchValues(from, n, lo, hi, dst); err != nil {
 		return err
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// reordered tells that a later document of the source may be an older row: its table has a PARTITION BY. Where
-// rows were only left out, their numbers are stored as well, but ascend.
+// reordered reports whether documents are out of sequence order, as with PARTITION BY. A segment
+// that only had rows removed also stores sequence numbers, but they are sorted.
 func (s *source) reordered() bool { return s.seqs != nil && !s.seqs.meta.Sorted }
 
-// orderBytes is the memory for each row of a reordered source while it is read from the newest on: its place
-// in that order, its number, its interval and its operation.
+// orderBytes is the memory per row for scanning a reordered source: position, sequence number,
+// interval and operation.
 const orderBytes = 4 + 4*8
 
 // mostReordered returns the rows of the largest reordered source.
@@ -25,14 +25,14 @@ func (r *resolver) mostReordered() (rows int64) {
 	return rows
 }
 
-// newestFirst returns the documents of a reordered source from the newest row on, and the numbers of the
-// rows by document.
+// newestFirst returns the documents by descending sequence number, and the sequence number of each
+// document.
 func (s *source) newestFirst() (order []uint32, seqs []int64, err error) {
 	seqs = make([]int64, s.docs)
 	if err := s.seqs.read(0, seqs); err != nil {
 		return nil, nil, err
 	}
-	if span := s.hi - s.lo; span < 4*uint64(s.docs) { // few were left out: each number has its place
+	if span := s.hi - s.lo; span < 4*uint64(s.docs) { // dense enough for a pigeonhole sort
 		order = make([]uint32, span+1)
 		for d, seq := range seqs {
 			if at := s.hi - uint64(seq); at <= span {
@@ -58,15 +58,15 @@ func (s *source) newestFirst() (order []uint32, seqs []int64, err error) {
 	return order, seqs, nil
 }
 
-// contest finds, among documents of a reordered source, the newest one of each key.
+// newestTracker finds the newest document of each key in a reordered source.
 type contest struct {
 	best []contender // by key
-	keys []uint32    // those that have one
+	keys []uint32    // keys that have a candidate
 	docs []uint32
 	seqs []int64
 }
 
-// contender is the newest row of a key so far; doc is its document plus one, 0 for none.
+// candidate is the newest row of a key so far. doc is the document + 1, or 0 for none.
 type contender struct {
 	seq int64
 	doc uint32
@@ -74,7 +74,7 @@ type contender struct {
 
 const contenderBytes = 16
 
-// enter lets the documents of sel, which are those of a block, compete, but for keys that newer sources have settled.
+// enter considers the selected documents of a block, skipping keys that newer sources resolved.
 func (c *contest) enter(s *source, from uint32, sel, settled column.Bitmap) error {
 	c.docs = slices.DeleteFunc(sel.Positions(from, c.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })
 	if len(c.docs) == 0 {
@@ -99,7 +99,7 @@ func (c *contest) enter(s *source, from uint32, sel, settled column.Bitmap) erro
 	return nil
 }
 
-// end notes the winners of a source and their keys, and returns how many they are.
+// end adds the source's winners to won and their keys to settled, and returns their count.
 func (c *contest) end(settled, won column.Bitmap) int {
 	for _, k := range c.keys {
 		settled.Set(int(k))

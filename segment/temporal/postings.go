@@ -6,26 +6,27 @@ import (
 	"sync/atomic"
 )
 
-// postings are the documents of each key of a segment. Keys lie in buckets by the low bits of their numbers, and there
-// are about as many buckets as the segment has keys at most: a small segment of a table with very many keys takes
-// what its rows take. The index guards them.
+// postings maps key IDs to the documents of a segment. Keys are bucketed by their low bits, and the
+// bucket count is bounded by the row count, so memory does not grow with the table's key count.
+// index.mu guards it.
 type postings struct {
-	// sorted has the first documents by bucket, those of bucket b from starts[b] on. Of the others, before has the
-	// one before it in its bucket, and last, by bucket, the last document: plus one, 0 for none.
+	// sorted holds a prefix of the documents grouped by bucket, with bucket b at starts[b]. Later
+	// documents form a linked list per bucket: last holds the heads and before the links, as
+	// document + 1 or 0.
 	sorted, starts, before, last []uint32
 	mask                         uint32
-	// greatest is the greatest key. Up to mask no bucket has two.
+	// greatest is the largest key. If it does not exceed mask, each bucket has only one key.
 	greatest uint32
-	// walked counts steps from document to document, each of which waits for memory.
+	// walked counts linked-list steps, which are likely cache misses, to decide when to re-sort.
 	walked atomic.Int64
 }
 
-// ready tells whether the postings are about all documents, whose keys these are, and cost less than to sort them anew.
+// ready reports whether the postings cover all of keys and are not due for re-sorting.
 func (p *postings) ready(keys []uint32) bool {
 	return len(p.sorted)+len(p.before) == len(keys) && (len(p.before) == 0 || p.walked.Load() <= int64(len(keys)/4))
 }
 
-// update takes up the documents that have come. Few are linked, and sorted once they are many or often asked for.
+// update adds new documents to the linked lists, or re-sorts if the lists are long or heavily used.
 func (p *postings) update(keys []uint32) {
 	if p.ready(keys) {
 		return
@@ -52,7 +53,7 @@ func (p *postings) maskFor(keys []uint32) uint32 {
 	return 1<<bits.Len32(min(p.greatest, uint32(len(keys)/2))) - 1
 }
 
-// sort makes a list of each bucket. Its documents then lie side by side, and take no more memory than links do.
+// sort rebuilds contiguous posting lists with a counting sort.
 func (p *postings) sort(keys []uint32) {
 	mask := p.maskFor(keys)
 	starts, sorted := make([]uint32, int(mask)+2), make([]uint32, len(keys))
@@ -62,7 +63,7 @@ func (p *postings) sort(keys []uint32) {
 	at := uint32(0)
 	for b, n := range starts {
 		at += n
-		starts[b] = at // its end; the documents are put before it, from the last one on
+		starts[b] = at // the bucket's end; it is filled backward
 	}
 	for d, k := range slices.Backward(keys) {
 		starts[k&mask]--
@@ -72,7 +73,7 @@ func (p *postings) sort(keys []uint32) {
 	p.walked.Store(0)
 }
 
-// append appends those of the first n documents that have a key, in any order.
+// append appends the documents below n that have the given key, in no particular order.
 func (p *postings) append(dst, keys []uint32, key, n uint32) []uint32 {
 	if key > p.greatest || len(keys) == 0 {
 		return dst
@@ -103,5 +104,5 @@ func (p *postings) append(dst, keys []uint32, key, n uint32) []uint32 {
 	return dst
 }
 
-// words returns the memory, in numbers of four bytes.
+// words returns the memory usage in 4-byte words.
 func (p *postings) words() int { return cap(p.sorted) + cap(p.starts) + cap(p.before) + cap(p.last) }

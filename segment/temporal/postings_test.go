@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestPostings lets segments grow, with few keys and with some of very many, and compares the documents of keys with
-// those that a search finds. Their memory follows the rows alone.
+// TestPostings checks growing posting lists against a linear search, and that memory depends only
+// on the row count.
 func TestPostings(t *testing.T) {
 	for seed := range uint64(40) {
 		r, p := rand.New(rand.NewPCG(seed, 1)), &postings{}

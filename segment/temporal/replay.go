@@ -13,8 +13,8 @@ const (
 	eventBytes  = 64
 )
 
-// replay finds what is shown by going through the events of each key from the oldest on: of
-// few keys, whose rows the indexes tell, or in the form that needs all that was ever true.
+// replay resolves a query by applying each key's events in sequence order. It is the general
+// strategy, used for key lookups and system-time ranges.
 func (r *resolver) replay() (*answer, error) {
 	a := &answer{of: make([]shown, len(r.sources))}
 	p := replay{r: r, cuts: make([][]cut, len(r.sources))}
@@ -47,12 +47,12 @@ func (r *resolver) replay() (*answer, error) {
 	return a, nil
 }
 
-// replay is the work on one key after the other.
+// replay holds the state of resolver.replay.
 type replay struct {
 	r           *resolver
 	now, before fold
 	cuts        [][]cut // by source
-	// shown counts the cuts, reserved those for which there is memory.
+	// shown counts the emitted fragments, and reserved those whose memory is reserved.
 	shown, reserved int
 }
 
@@ -91,7 +91,7 @@ func (p *replay) key(events []event) {
 	}
 }
 
-// whole puts cells together that follow each other and are of one event.
+// coalesce merges adjacent cells of the same event in place.
 func whole(cells []cell) []cell {
 	out := cells[:0]
 	for _, c := range cells {
@@ -122,7 +122,7 @@ func (p *replay) history(events []event) {
 					p.before.apply(i)
 				}
 			}
-			p.before.cells = whole(p.before.cells) // how it came to be does not matter, and may not be known any more
+			p.before.cells = whole(p.before.cells) // earlier splits may come from expired events
 			p.now.back(&p.before, epoch.Commit)
 		}
 		for i := range events {
@@ -140,7 +140,7 @@ func within(rows []Rows, seq uint64) bool {
 	return slices.ContainsFunc(rows, func(r Rows) bool { return r.From <= seq && seq < r.To })
 }
 
-// show notes a cell that was true until a commit, 0 for one that still is.
+// emit outputs a cell that commit until superseded, or that is current if until is 0.
 func (p *replay) show(c cell, until uint64) {
 	q, e := p.r.q, &p.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {
@@ -152,11 +152,11 @@ func (p *replay) show(c cell, until uint64) {
 		case until <= sys.From:
 			return
 		case until <= c.since && !(sys.Shadowed && (!p.now.forward || c.from == e.from)):
-			return // in a FORWARD table, what a later moment ends was not said of that one
+			return // in a FORWARD table, a later observation does not shadow an earlier one
 		}
 		if sys.Changes && c.since <= sys.From {
 			if c.since = 0; until == 0 {
-				return // nothing happened to it
+				return // unchanged within the range
 			}
 		}
 	}
@@ -164,8 +164,8 @@ func (p *replay) show(c cell, until uint64) {
 	p.shown++
 }
 
-// eachBatch calls f with the events of the wanted keys, all of a key at once: by key, and
-// from the oldest on.
+// eachBatch calls f with batches of events sorted by key and sequence number. A key never spans
+// batches.
 func (r *resolver) eachBatch(f func([]event) error) error {
 	if r.q.Keys != nil {
 		events, err := r.eventsAsked()
@@ -204,12 +204,12 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 	return nil
 }
 
-// sparse is how many numbers there may be for each that is met, so that an array of all of them costs less than to sort
-// those.
+// sparse is the largest ratio of key range to element count at which a direct-indexed array beats
+// sorting or searching.
 const sparse = 64
 
-// sortEvents returns events by key, and those of a key by their numbers. They mostly come in the order of these, so
-// that it is enough to divide them by key.
+// sortEvents sorts by key and sequence number. The input is usually in sequence order, so a
+// counting sort by key does most of the work.
 func sortEvents(events []event) []event {
 	if len(events) == 0 {
 		return events
@@ -247,11 +247,12 @@ func sortEvents(events []event) []event {
 
 func bySeq(a, b event) int { return cmp.Compare(a.seq, b.seq) }
 
-// eventsOf reads the events of some keys, at least those that have a part in some time of each; nil for all.
+// eventsOf reads at least the events of keys[i] that overlap parts[i], or all of them if parts is
+// nil.
 func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err error) {
 	var list []uint32
 	var wanted func(key uint32, from, to int64) bool
-	if parts != nil && !r.t.cols.Forward() { // zones tell little of corrections, which are all over the past
+	if parts != nil && !r.t.cols.Forward() { // zone maps prune scattered corrections poorly
 		places := newParts(keys, 0)
 		wanted = func(key uint32, from, to int64) bool { return meets(parts[places.place(key)], from, to) }
 	}
@@ -276,7 +277,7 @@ func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err 
 	return events, nil
 }
 
-// ascending sorts some of the first n documents, none of which is there twice. Many are sorted as bits.
+// ascending sorts distinct documents below n, using a bitmap if they are dense.
 func ascending(docs []uint32, n uint32) []uint32 {
 	if len(docs) < int(n/64/16) {
 		slices.Sort(docs)
@@ -289,8 +290,7 @@ func ascending(docs []uint32, n uint32) []uint32 {
 	return set.Positions(0, docs[:0])
 }
 
-// load appends the events of some documents of a source, which ascend, as far as they are
-// seen and wanted; nil wants all.
+// load appends the events of the sorted docs that are visible and pass the optional filter wanted.
 func (r *resolver) load(events []event, source int, docs []uint32, wanted func(key uint32, from, to int64) bool) ([]event, error) {
 	s := r.sources[source]
 	if s.live != nil {

@@ -17,28 +17,28 @@ import (
 )
 
 const (
-	shapeDays  = 7 // of a period
-	shapeFiles = 4 // of periods
+	shapeDays  = 7 // days per period
+	shapeFiles = 4 // segments of regular periods
 )
 
-// prices are periods of all instruments, one after the other, and then corrections of a tenth as many: parts of
-// periods, scattered over all of them.
+// prices generates consecutive periods for all instruments, followed by 10% randomly scattered
+// corrections.
 type prices struct {
 	keys, periods int
-	// files is the number of those with corrections; 0 means one.
+	// files is the number of correction segments. Zero means one.
 	files int
-	// end changes where an event ends, which is row i; nil for nothing.
+	// end, if set, overrides the end time of row i.
 	end func(i, key int, corrects bool, to int32) int32
-	// byKey tells that all periods of an instrument come together.
+	// byKey groups the periods by instrument.
 	byKey bool
-	// stale tells that a hundredth of the instruments have their first period alone.
+	// stale gives 1% of the instruments only their first period.
 	stale bool
-	// merged tells that all files become one, which has a layout.
+	// merged merges all segments into one, ordered by layout.
 	merged bool
 	layout []schema.PartitionTerm
 }
 
-// shapes are ways in which the same prices may come.
+// shapes lists the data distributions under test.
 var shapes = []struct {
 	name string
 	with func(p *prices)
@@ -60,7 +60,7 @@ var shapes = []struct {
 	}},
 }
 
-// endless takes the ends of some events away.
+// endless makes the selected events open-ended.
 func endless(is func(i, key int, corrects bool) bool) func(i, key int, corrects bool, to int32) int32 {
 	return func(i, key int, corrects bool, to int32) int32 {
 		if is(i, key, corrects) {
@@ -190,8 +190,7 @@ func (c countingColumn) MatchRange(from uint32, n int, r segment.ValueRange, dst
 	return c.Column.MatchRange(from, n, r, dst)
 }
 
-// TestFarEventsCostLittle: events without an end, and keys that change seldom, do not have a question about a moment read
-// all of the past.
+// Open-ended events and stale keys must not make an instant query scan the whole history.
 func TestFarEventsCostLittle(t *testing.T) {
 	for _, shape := range shapes[2:testutil.Scale(3, 6)] {
 		p, values, asked := &prices{keys: 5000, periods: 50}, 0, 0
@@ -232,7 +231,7 @@ func shownRows(segs []segment.Segment) (n int) {
 	return n
 }
 
-// TestFilesElsewhereAreNotRead: a moment needs no index of files whose events are all at another time.
+// An instant query must not index segments whose valid time excludes the instant.
 func TestFilesElsewhereAreNotRead(t *testing.T) {
 	p := &prices{keys: 100, periods: 40}
 	segs, rows, _ := p.segments(t)

@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// show makes segments of an answer. Documents that are shown as they are stay in their
-// segment, which gets a mask, so that its indexes and statistics serve; parts of events
-// become a view.
+// outputSegments converts a result to segments. Fully visible events are exposed by masking their
+// segment, which keeps its indexes and statistics usable. Fragments become a view.
 func (r *resolver) show(a *answer) ([]segment.Segment, error) {
 	var out []segment.Segment
 	for i, s := range r.sources {
@@ -42,15 +41,16 @@ func (r *resolver) show(a *answer) ([]segment.Segment, error) {
 	return out, nil
 }
 
-// maskedView returns a view with a mask that shows all of it: its dictionaries and bounds are those of more rows.
+// maskedView wraps v in a full mask, to signal that its dictionaries and bounds include values of
+// other rows.
 func maskedView(v *view, id *segment.Identity) segment.Segment {
 	all := roaring.New()
 	all.AddRange(0, uint64(v.NumDocs()))
 	return segment.Mask(v, all, id)
 }
 
-// known returns what the parts of an answer are known by: nothing where the segment below is not
-// known, or will have more rows, or where the answer does not tell all that is shown.
+// identities returns the cache identities of a source's two outputs. They are nil if the segment is
+// growing or has no identity, or if the query adds columns.
 func (r *resolver) known(s *source, x *shown) (whole, cuts *segment.Identity) {
 	if _, grows := s.seg.(segment.Growing); grows || s.id == nil || len(r.q.Extra) > 0 {
 		return nil, nil
@@ -63,7 +63,7 @@ func (r *resolver) known(s *source, x *shown) (whole, cuts *segment.Identity) {
 	return x.wholeID, x.cutsID
 }
 
-// extended returns a source with the extra columns, for rows that are shown as they are.
+// extended returns the source's segment with the Query.Extra columns for fully visible events.
 func (r *resolver) extended(s *source) (segment.Segment, error) {
 	v := newView(s.seg, nil)
 	for _, x := range r.q.Extra {
@@ -79,7 +79,7 @@ func (r *resolver) extended(s *source) (segment.Segment, error) {
 			v.add(x.ID(), col)
 		case SystemFrom, AssertedAt, Commit:
 			v.add(x.ID(), r.commits(s, x, nil))
-		case SystemTo: // of all rows NULL, as is a column that is not there
+		case SystemTo: // a missing column reads as NULL
 		default:
 			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
 		}
@@ -105,10 +105,10 @@ func metaOf(id uint32, t schema.Type) segment.ColumnMeta {
 	return segment.ColumnMeta{ID: id, Type: t, Encoding: segment.EncodingRaw}
 }
 
-// viewBytes is what a part of an event takes in a view: its document and its interval.
+// viewBytes is the size of a fragment in a view: its document and interval.
 const viewBytes = 20
 
-// cutView returns parts of events as a segment.
+// fragmentView exposes fragments as a segment.
 func (r *resolver) cutView(s *source, cuts []cut) (*view, error) {
 	if err := r.reserve(int64(len(cuts)) * viewBytes); err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (r *resolver) partsView(s *source, docs []uint32, from, to []int64) *view {
 	return v
 }
 
-// extra returns an extra column of documents that follows from these and their intervals.
+// extra computes a system column from documents and their intervals.
 func (r *resolver) extra(s *source, x Extra, docs []uint32, from, to []int64) segment.Column {
 	meta := metaOf(x.ID(), x.Type)
 	switch x.Kind {
@@ -156,7 +156,7 @@ func (r *resolver) extra(s *source, x Extra, docs []uint32, from, to []int64) se
 	return r.commits(s, x, docs)
 }
 
-// moments returns a column of commits, or of their times, with NULL for commit 0.
+// systemTimeColumn returns a column of commit numbers or timestamps, with NULL for commit 0.
 func (r *resolver) moments(x Extra, cuts []cut, of func(*cut) uint64) *inMemory {
 	out, none := make([]int64, len(cuts)), (*roaring.Bitmap)(nil)
 	for i := range cuts {

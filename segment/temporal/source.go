@@ -12,28 +12,27 @@ import (
 // source is a segment as one query reads it.
 type source struct {
 	seg segment.Segment // without a mask
-	// id tells the segment from others, nil if nothing does. place tells what its rows are, if
-	// known is set.
+	// id is the segment's identity, or nil. indexKey is valid only if cacheable is true.
 	id    *segment.Identity
 	place place
 	known bool
-	// docs is how many of its documents may be seen, live which of them are; nil for all.
+	// Only the first docs documents can be visible. live marks the visible ones, and nil means all.
 	docs uint32
 	live column.Bitmap
-	// masked tells that the segment has a mask, which is known by mask.
+	// masked is true if the input had a mask, and mask is that mask's identity.
 	masked bool
 	mask   *segment.Identity
-	// seen are the rows that are seen, nil for all of docs.
+	// seen lists the visible sequence ranges. Nil means all of docs.
 	seen []Rows
-	// unmarked tells that live was not made of seen: to read the numbers of all rows would cost a question about
-	// few keys, or one instant, more than all else. Whoever reads the number of a row asks hidden.
+	// lazyVisibility is true if live does not reflect seen, because reading every sequence number
+	// would dominate a key or instant query. Readers must then check each row with hidden.
 	unmarked bool
 	keys     []uint32
-	// times are those of the blocks, which may have more documents by now.
+	// times holds the zone map of each block. It may cover more than docs documents.
 	times []*times
 	ix    *index
-	// first is the number of the first row, seqs has those of all rows where they were
-	// reordered. lo and hi are the least and the greatest.
+	// first is the first sequence number. seqs reads the stored sequence numbers, and is nil if
+	// they are consecutive. lo and hi are their inclusive bounds.
 	first  uint64
 	seqs   *numbers
 	lo, hi uint64
@@ -42,15 +41,15 @@ type source struct {
 	op       *numbers // nil: all are Puts
 }
 
-// place says what the rows of a segment are. The number of a row says that alone, and documents
-// are in the order of numbers; so what was found for a segment that grows holds for the file that
-// it becomes. Where rows were reordered, and for those that have no number yet, it is the segment.
+// indexKey identifies the rows of a segment for caching. The first sequence number normally
+// suffices, so cached state survives sealing. Segments with stored sequence numbers or uncommitted
+// rows also need the segment's identity.
 type place struct {
 	first uint64
 	of    *segment.Identity
 }
 
-// placeOf returns the place of a segment; ok is false if nothing may be kept of it.
+// indexKeyOf returns the cache key of a segment, or false if it is not cacheable.
 func placeOf(seg segment.Segment, id *segment.Identity, reordered bool, own uint64) (p place, ok bool) {
 	first := seg.Metadata().FirstSeq
 	if !reordered && (own == 0 || first < own) {
@@ -59,7 +58,7 @@ func placeOf(seg segment.Segment, id *segment.Identity, reordered bool, own uint
 	return place{first, id}, id != nil
 }
 
-// identityOf returns what tells a segment, with all that is added to it, from others.
+// identityOf returns an identity that is stable across appends to seg, or nil.
 func identityOf(seg segment.Segment) *segment.Identity {
 	switch x := seg.(type) {
 	case segment.Growing:
@@ -70,7 +69,7 @@ func identityOf(seg segment.Segment) *segment.Identity {
 	return nil
 }
 
-// open prepares a segment; it returns nil if no row of it is seen.
+// open prepares seg for q. It returns nil if the segment has no relevant rows.
 func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 	s := &source{seg: seg}
 	var visible *roaring.Bitmap
@@ -117,21 +116,21 @@ func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 	return s, s.see(visible)
 }
 
-// hidden tells that a row is not seen although live does not say so.
+// hidden reports whether the deferred visibility check rejects a row. See lazyVisibility.
 func (s *source) hidden(seq int64) bool { return s.unmarked && !within(s.seen, uint64(seq)) }
 
-// reaches tells whether an event of the segment may have a part in a span.
+// reaches reports whether any event of the segment may overlap span.
 func (s *source) reaches(span Span) bool {
 	if s.to == nil {
-		return true // until the next one of its key
+		return true // FORWARD events are open-ended
 	}
 	first, _ := s.from.bounds()
 	_, end := s.to.bounds()
 	return first < span.To && end > span.From
 }
 
-// bound notes which rows are seen, and leaves out the last documents if they are not. It returns
-// false if none is.
+// bound intersects seen with the segment and trims invisible trailing documents. It reports whether
+// any range remains.
 func (s *source) bound(seen []Rows) bool {
 	if s.seqs != nil {
 		lo, hi := s.seqs.bounds()
@@ -153,7 +152,7 @@ func (s *source) bound(seen []Rows) bool {
 	return len(s.seen) > 0
 }
 
-// see finds the documents that are seen.
+// computeLive derives live from seen and the optional mask visible.
 func (s *source) see(visible *roaring.Bitmap) error {
 	if len(s.seen) == 1 && s.seen[0] == (Rows{s.lo, s.hi + 1}) {
 		if s.seen = nil; visible == nil {
@@ -187,7 +186,7 @@ func (s *source) see(visible *roaring.Bitmap) error {
 	return nil
 }
 
-// setRange sets the bits from lo to before hi.
+// setRange sets the bits in [lo, hi).
 func setRange(b column.Bitmap, lo, hi int) {
 	for ; lo < hi && lo&63 != 0; lo++ {
 		b.Set(lo)
@@ -209,7 +208,7 @@ func (s *source) block(b int) (from uint32, n int) {
 	return from, int(min(segment.BlockRows, s.docs-from))
 }
 
-// liveIn takes the documents from sel, which are those of a block, that are not seen.
+// liveIn clears the invisible documents in sel, whose first bit is document from.
 func (s *source) liveIn(from uint32, sel column.Bitmap) {
 	if s.live == nil {
 		return
@@ -220,7 +219,7 @@ func (s *source) liveIn(from uint32, sel column.Bitmap) {
 	}
 }
 
-// numbersOf fills dst with the numbers of the rows of docs, which ascend.
+// numbersOf fills dst with the sequence numbers of the sorted docs.
 func (s *source) numbersOf(docs []uint32, dst []int64) error {
 	if s.seqs != nil {
 		return s.seqs.gather(docs, dst)
@@ -231,7 +230,7 @@ func (s *source) numbersOf(docs []uint32, dst []int64) error {
 	return nil
 }
 
-// interval reads the intervals of documents, which ascend, and the numbers of their rows.
+// interval reads the intervals and sequence numbers of the sorted docs.
 func (s *source) interval(docs []uint32, from, to, seqs []int64) error {
 	if err := s.from.gather(docs, from); err != nil {
 		return err

@@ -10,12 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// state finds what is true at any time. Events are read from the newest on; a cover per key
-// says for which times something newer is known. An event that meets none of it is shown as
-// it is, others with the parts that are left.
+// state resolves all keys over all valid time. It scans newest first and tracks, per key, the spans
+// that newer events cover. The uncovered parts of each event are visible.
 //
-// In FORWARD tables an event decides about the moment at which it begins, until another one
-// for the same moment: whole has the Puts among those that do, and closed the Closes.
+// In a FORWARD table, an event is superseded only by a newer one with the same start time. The
+// result lists the effective Puts in whole and the effective Closes in closed.
 func (r *resolver) state() (*answer, error) {
 	if err := r.reserve(int64(r.keys)*coverBytes + r.mostReordered()*orderBytes); err != nil {
 		return nil, err
@@ -41,11 +40,11 @@ func byDoc(a, b cut) int {
 	return cmp.Or(cmp.Compare(a.doc, b.doc), cmp.Compare(a.from, b.from), cmp.Compare(a.since, b.since))
 }
 
-// walk goes through the events of a source from the newest on, and notes what is true.
+// walk scans one source newest first and accumulates its result.
 type walk struct {
 	s             *source
 	whole, closed column.Bitmap
-	// cuts are new, known were there before and are in order.
+	// cuts holds new, unsorted fragments. known holds earlier, sorted ones.
 	cuts, known   []cut
 	parts         []Span
 	from, to, ops []int64
@@ -53,7 +52,7 @@ type walk struct {
 	byKey         [][]uint32 // documents by ranges of keys
 }
 
-// open begins with what was found before, nil for nothing.
+// open initializes the walk from an optional base result.
 func (w *walk) open(s *source, known *shown) {
 	w.s, w.whole = s, column.NewBitmap(int(s.docs))
 	if s.to == nil {
@@ -75,7 +74,7 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 	copy(dst, all)
 }
 
-// found returns what was noted.
+// resultOf collects the output of the walks.
 func found(walks []walk) *answer {
 	a := &answer{of: make([]shown, len(walks))}
 	for i := range walks {
@@ -85,7 +84,7 @@ func found(walks []walk) *answer {
 	return a
 }
 
-// merge returns all cuts in order; known are.
+// merge sorts cuts and merges them with the sorted known.
 func merge(known, cuts []cut) []cut {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
@@ -99,18 +98,18 @@ func merge(known, cuts []cut) []cut {
 	return append(out, known...)
 }
 
-// The documents that are looked at together, and the keys whose covers the caches of a core hold.
+// The batch size, the number of covers that fit in a core's cache, and the maximum partition count.
 const (
 	walkRows = 16 * segment.BlockRows
 	nearKeys = 4096
 	maxParts = 64
 )
 
-// run looks at some documents at a time, key range by key range: of a million rows in the order in
-// which they came each would wait for the memory of another key.
+// run scans the source in batches. Each batch is partitioned by key range, because visiting rows in
+// arrival order would miss the cache on every cover.
 func (w *walk) run(covers []cover) error {
 	n := int(w.s.docs)
-	if w.s.reordered() { // the newest rows lie anywhere
+	if w.s.reordered() { // documents are not in sequence order
 		order, _, err := w.s.newestFirst()
 		if err == nil {
 			err = w.look(covers, 0, order)
@@ -131,7 +130,7 @@ func (w *walk) run(covers []cover) error {
 	return nil
 }
 
-// look goes through documents, which are all from first on up to some other one, in their order.
+// scanBatch processes docs, a newest-first permutation of [first, first+len(docs)).
 func (w *walk) look(covers []cover, first int, docs []uint32) error {
 	if err := w.read(uint32(first), len(docs)); err != nil {
 		return err
@@ -159,13 +158,13 @@ func (w *walk) look(covers []cover, first int, docs []uint32) error {
 	return nil
 }
 
-// order puts the cuts of n documents, of which each has its own together, before those of the
-// documents behind them.
+// order sorts the fragments of the current batch by document and prepends them to known. Each
+// document's fragments must be adjacent.
 func (w *walk) order(first, n int) {
 	if len(w.cuts) == 0 {
 		return
 	}
-	at := make([]uint32, n) // by document: one more than the place of its first
+	at := make([]uint32, n) // per document: 1 + the index of its first fragment
 	for i, c := range w.cuts {
 		if i == 0 || w.cuts[i-1].doc != c.doc {
 			at[int(c.doc)-first] = uint32(i) + 1
@@ -203,7 +202,7 @@ func (w *walk) read(first uint32, n int) error {
 	return w.s.op.read(first, w.ops)
 }
 
-// document looks at an event, whose interval is number i of those that were read.
+// document processes doc, whose values are at index i of the batch buffers.
 func (w *walk) document(covers []cover, doc uint32, i int) {
 	span, op := Span{From: w.from[i]}, int64(Put)
 	if w.s.to != nil {
@@ -215,13 +214,13 @@ func (w *walk) document(covers []cover, doc uint32, i int) {
 	w.event(&covers[w.s.keys[doc]], doc, span, op)
 }
 
-// event notes what is true of an event, by what newer ones of its key cover.
+// event records the parts of an event that c does not cover, and adds the event to c.
 func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
 	if w.s.to == nil {
 		span.To = span.From + 1
 	}
 	if span.From >= span.To {
-		return // nothing writes such an event
+		return // empty intervals are never written
 	}
 	w.parts = c.take(span, w.parts[:0])
 	switch {
@@ -237,7 +236,7 @@ func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
 	}
 }
 
-// within leaves of what is true at any time what is true in the span that is asked for.
+// within filters a result for all valid time to the rows that overlap Query.Valid.
 func (r *resolver) within(all *answer) (*answer, error) {
 	a := &answer{of: make([]shown, len(r.sources))}
 	for i, s := range r.sources {
@@ -260,7 +259,7 @@ func (r *resolver) within(all *answer) (*answer, error) {
 	return a, nil
 }
 
-// inSpan returns the documents of a set whose intervals overlap the span that is asked for.
+// inSpan returns the documents in of whose intervals overlap Query.Valid.
 func (r *resolver) inSpan(s *source, of *roaring.Bitmap) (column.Bitmap, error) {
 	out := column.NewBitmap(int(s.seg.NumDocs()))
 	of.WriteDenseTo(out)

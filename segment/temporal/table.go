@@ -10,19 +10,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Table keeps what resolving the events of one table needs again: the numbers of its keys,
-// the keys of the rows of each segment, and the answers to the last questions. All of it can
-// be found anew, so that its owner may drop a Table at any time. It is safe for concurrent
-// use.
+// Table resolves queries on one temporal table. It caches key IDs, per-segment indexes and recent
+// results. All of that is derived state, so the owner may drop a Table at any time. It is safe for
+// concurrent use.
 type Table struct {
 	cols  Columns
 	keys  *Keys
-	share int // advanceShare, but for tests
-	few   int // fewLeft, but for tests
+	share int // advanceShare; overridden in tests
+	few   int // fewLeft; overridden in tests
 
 	mu      sync.Mutex
 	indexes map[place]*indexed
-	kept    []*kept // the one asked for last at the end
+	kept    []*kept // least recently used first
 	clock   uint64
 }
 
@@ -37,10 +36,10 @@ func NewTable(cols Columns) *Table {
 	return &Table{cols: cols, keys: NewKeys(len(cols.Key)), share: advanceShare, few: fewLeft, indexes: map[place]*indexed{}}
 }
 
-// Keys are the numbers of the table's keys. They are complete for segments that were indexed.
+// Keys returns the key dictionary, which covers all segments indexed so far.
 func (t *Table) Keys() *Keys { return t.keys }
 
-// Index makes the keys of segments known; of the query it takes Own and Reserve.
+// Index indexes segs and adds their keys to the key dictionary. It uses only q.Own and q.Reserve.
 func (t *Table) Index(segs []segment.Segment, q *Query) error {
 	for _, seg := range segs {
 		if m, ok := seg.(*segment.Masked); ok {
@@ -58,10 +57,10 @@ func (t *Table) Index(segs []segment.Segment, q *Query) error {
 	return nil
 }
 
-// staleAfter is how many uses of indexes a segment may miss before it counts as gone.
+// staleAfter is the number of index accesses after which an unused index can be evicted.
 const staleAfter = 10_000
 
-// indexOf returns the index of the rows of a place, one for the moment if they are not known.
+// indexOf returns the cached index for p, or a temporary index if known is false.
 func (t *Table) indexOf(p place, known bool) *index {
 	if !known {
 		return &index{}
@@ -101,22 +100,21 @@ func (t *Table) Bytes() int64 {
 	return n + t.keys.bytes()
 }
 
-// resolver answers one query.
+// resolver executes one query.
 type resolver struct {
 	t       *Table
 	q       *Query
 	sources []*source // the newest first
-	// mixed tells that the rows of a segment are not all newer than those of the next one.
+	// mixed is true if the sequence ranges of the sources overlap.
 	mixed bool
 	keys  int
 	// scratch bitmaps of a block
 	sel, tmp column.Bitmap
 }
 
-// Resolve returns segments whose rows are what a query asks for. They read those that they
-// are made of, which the caller retains as long as it uses the result, and nothing needs to
-// be released. The columns of the table, and what the segments tell of them, are as in the
-// segments below, but for those of valid time.
+// Resolve returns segments that contain the rows visible to q. They read from segs, which the
+// caller must retain while it uses the result. The result itself needs no release. Only the
+// valid-time columns and q.Extra differ from the underlying segments.
 func (t *Table) Resolve(segs []segment.Segment, q *Query) ([]segment.Segment, error) {
 	r, err := t.resolver(segs, q)
 	if err != nil || len(r.sources) == 0 {
@@ -156,11 +154,11 @@ func (t *Table) resolver(segs []segment.Segment, q *Query) (*resolver, error) {
 	return r, nil
 }
 
-// answer finds what is shown, in the cheapest way for the question.
+// run picks a strategy and uses the result cache where possible.
 func (r *resolver) answer() (*answer, error) {
 	q, forward := r.q, r.t.cols.Forward()
 	if q.Keys != nil || q.System != nil || r.mixed || forward && q.needsEnds() {
-		return r.replay() // of few keys, or with all that was ever true
+		return r.replay() // the general strategy; not cached
 	}
 	of := r.asked()
 	if a := r.t.find(of, q); a != nil {
@@ -173,7 +171,7 @@ func (r *resolver) answer() (*answer, error) {
 	return a, err
 }
 
-// resolve answers a question about all keys that is not known. of is nil where nothing is kept.
+// resolve computes an all-keys result after a cache miss. of is nil if the input is not cacheable.
 func (r *resolver) resolve(of []asked) (*answer, error) {
 	forward := r.t.cols.Forward()
 	switch {
@@ -198,7 +196,6 @@ func (r *resolver) resolve(of []asked) (*answer, error) {
 	return r.within(a)
 }
 
-// reserve asks for memory.
 func (r *resolver) reserve(bytes int64) error { return r.q.reserve(bytes) }
 
 // scratch returns bitmaps for n documents.

@@ -1,8 +1,9 @@
-// Package temporal resolves bi-temporal tables: of the events that their segments hold it
-// finds what was known to be true at the wanted commits and for the wanted valid time, and
-// shows it as segments that queries read like any others. It knows events, keys and the
-// order of rows; it knows nothing of commits but which rows they show, and nothing of
-// queries, files or clusters.
+// Package temporal resolves bitemporal tables. Their segments store an append-only log of events.
+// Given a system time and a valid time, the package determines which events are in effect and
+// exposes them as ordinary segments, so the query executor needs no temporal logic. Callers
+// describe commits as ranges of visible sequence numbers. See DESIGN.md.
+//
+// Lock order: index.mu, then Keys.mu. Table.mu is never held together with either.
 package temporal
 
 import (
@@ -14,14 +15,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The operations of events, as the column Columns.Op has them.
+// Event operations, as stored in Columns.Op.
 const (
 	// Put asserts the row for its interval.
 	Put = 0
-	// Delete takes back what is known of the key in the interval. In a FORWARD table it
-	// takes back what begins at the same time, and what was true before goes on.
+	// Delete retracts the key for its interval. In a FORWARD table, it retracts the event with the
+	// same start time, which extends the preceding event.
 	Delete = 1
-	// Close ends what is true of the key, in FORWARD tables.
+	// Close ends the validity of the key's preceding event in a FORWARD table.
 	Close = 2
 )
 
@@ -29,15 +30,15 @@ const (
 var (
 	// ErrPartitions is returned for rows of several partitions, which have no common order.
 	ErrPartitions = errors.New("rows of a bitemporal table span several partitions")
-	// ErrKeyType is returned for a key column whose values cannot be numbered.
+	// ErrKeyType is returned for a key column of an unsupported type.
 	ErrKeyType = errors.New("a column of this type cannot be part of the key of a bitemporal table")
 )
 
-// Columns says, by column id, what the rows of a table tell of their event.
+// Columns holds the IDs of a table's temporal columns.
 type Columns struct {
 	Key []uint32
-	// From is where the valid time of the event begins, To where it ends. To is 0 in
-	// FORWARD tables: what is true there holds until the next event of the key.
+	// From and To are the start and end of valid time. To is 0 in FORWARD tables, where an event is
+	// valid until the key's next event.
 	From, To uint32
 	// Op is the operation. Segments without the column have Puts only.
 	Op uint32
@@ -45,7 +46,7 @@ type Columns struct {
 	Time schema.Type
 }
 
-// ColumnsOf returns which columns of a temporal table tell of what its rows are about.
+// ColumnsOf returns the temporal columns of def.
 func ColumnsOf(def *schema.Table) Columns {
 	cfg, id := def.Config.Temporal, func(name string) uint32 { return def.Schema.Fields[def.Schema.Index(name)].ID }
 	out := Columns{From: id(cfg.ValidFrom), Op: schema.OpColumnID, Time: def.ValidType()}
@@ -58,7 +59,7 @@ func ColumnsOf(def *schema.Table) Columns {
 	return out
 }
 
-// Forward tells that facts hold until the next one.
+// Forward reports whether the table is a FORWARD table.
 func (c *Columns) Forward() bool { return c.To == 0 }
 
 // open opens the columns of valid time in a segment; the second is nil in FORWARD tables.
@@ -77,7 +78,7 @@ func (c *Columns) open(seg segment.Segment) (from, to *numbers, err error) {
 	return from, to, nil
 }
 
-// forever is the end of what has none, as the type of valid time has it.
+// forever returns +infinity in the valid-time type.
 func (c *Columns) forever() int64 { return infinity(c.Time) }
 
 func infinity(t schema.Type) int64 {
@@ -96,88 +97,86 @@ func KeyType(t schema.Type) bool {
 	return false
 }
 
-// Span is a stretch of time, without its end.
+// Span is the half-open time interval [From, To).
 type Span struct{ From, To int64 }
 
 // Always is all valid time.
 var Always = Span{math.MinInt64, math.MaxInt64}
 
-// At is an instant.
+// At returns the span that contains only t.
 func At(t int64) Span { return Span{t, t + 1} }
 
 func (s Span) overlaps(from, to int64) bool { return from < s.To && s.From < to }
 
-// instant tells that nothing changes within the span.
+// instant reports whether s contains exactly one finite time.
 func (s Span) instant() bool { return s.From != math.MinInt64 && s.To-1 == s.From }
 
-// Rows are the numbers From, From+1, … To-1 of rows (_seq).
+// Rows is the range [From, To) of sequence numbers (_seq).
 type Rows struct{ From, To uint64 }
 
-// Epoch is a stretch of system time in which rows are only added. The first begins with the
-// table, each other one with a commit that took the table back to an earlier state.
+// Epoch is a range of commits that only append rows. Each rollback starts a new epoch.
 type Epoch struct {
-	// Commit is the first one of the epoch, and Seen the rows that it shows.
+	// Commit is the epoch's first commit, and Seen lists the rows visible at that commit.
 	Commit uint64
 	Seen   []Rows
 	// Next is the number of the first row that was written in the epoch.
 	Next uint64
 }
 
-// Commits tells which commit made a row, and when commits were made.
+// Commits maps rows to commits and commits to timestamps.
 type Commits interface {
 	CommitOf(seq uint64) uint64
 	// Micros returns the time of a commit, µs UTC.
 	Micros(commit uint64) int64
 }
 
-// Query says what is asked of a table.
+// Query selects a system time, a valid time and optionally a set of keys.
 type Query struct {
-	// Seen are the rows that the wanted commit shows, ascending. It is not changed any more.
+	// Seen lists the rows visible at the queried commit, in order. The caller must not modify it
+	// afterwards.
 	Seen []Rows
-	// System, when not nil, asks for all that was known at some commit of a span, each
-	// with the commits between which it was: Seen is what the last commit of the span
-	// and those before it show together.
+	// System, if set, requests every row version in a range of commits, with its system-time
+	// interval. Seen must then include the rows of all commits up to the end of the range.
 	System *System
-	// Unlike, when not nil, are the rows that another commit shows. What it shows as well, of the same
-	// event and time, is left out. Keys must be given.
+	// Unlike, if set, lists the rows visible at another commit. Rows with the same event and
+	// interval at that commit are omitted. It requires Keys.
 	Unlike []Rows
-	// Valid is the valid time that is asked for. What is true in a part of it is shown.
+	// Valid selects the rows whose valid time overlaps it.
 	Valid Span
-	// Known, unless it is empty, is the valid time that the table still knows: what is true is shown as far as it
-	// lies in it. Valid is a part of it.
+	// Known, if non-zero, is the retained range of valid time. It must contain Valid, and intervals
+	// are clipped to it.
 	Known Span
-	// Own is, if not 0, the number from which on rows are those of an open transaction: others
-	// get the same numbers for other rows.
+	// Own, if non-zero, is the first sequence number of the transaction's uncommitted rows. Other
+	// transactions use the same numbers for different rows.
 	Own uint64
-	// Keys are the numbers of the keys that matter, ascending; nil for all. Others may be
-	// left out.
+	// Keys lists the required key IDs in order. Other keys may be omitted. Nil means all keys.
 	Keys []uint32
-	// Parts are, for each of Keys, the valid time that matters: where something changed (Table.Changed), or what a join looks
-	// up (Table.Moments). What is shown of other times may be wrong. nil for all time.
+	// Parts lists the required valid-time spans for each of Keys, from Table.Changed or
+	// Table.ProbeSpans. Results outside these spans may be wrong. Nil means all time.
 	Parts [][]Span
-	// Clip tells that the columns of valid time are read. They then have the interval in
-	// which the row is true, which may be a part of what its event asserted.
+	// Clip must be set if the query reads the valid-time columns. They then hold the visible
+	// interval, which can be shorter than the stored one.
 	Clip bool
 	// Extra are the columns to add.
 	Extra []Extra
 	// Commits is needed for System and for Extra.
 	Commits Commits
-	// Reserve is asked for memory before it is taken; nil for none. What it gives ends with
-	// the query.
+	// Reserve, if set, is called before memory is allocated. Reservations last until the query
+	// ends.
 	Reserve func(bytes int64) error
 }
 
-// System is a span of system time: From is its first commit, To the one behind its last.
+// System is the range [From, To) of commits.
 type System struct {
 	From, To uint64
-	// Epochs are ascending. The first has Commit 0, or is the earliest commit that is still known: what was
-	// true then is true since then.
+	// Epochs is in commit order. The first starts at commit 0 or at the oldest retained commit,
+	// which then counts as the start of all earlier rows.
 	Epochs []Epoch
-	// Shadowed asks also for what was never true, because a later event of the same commit took its place:
-	// SystemFrom and SystemTo are that commit.
+	// Shadowed includes events superseded within their own commit. Their SystemFrom and SystemTo
+	// are both that commit.
 	Shadowed bool
-	// Changes leaves out what was known before the span and after it, and SystemFrom is NULL of what was known
-	// before.
+	// Changes omits rows that are visible throughout the range. SystemFrom is NULL for rows that
+	// were visible at its start.
 	Changes bool
 	// PerCommit makes the rows of each commit equal to what a query as of that commit returns. A
 	// commit that shortens or extends an interval ends the whole row and starts new ones. Without
@@ -186,32 +185,33 @@ type System struct {
 	PerCommit bool
 }
 
-// Extra is a column that no segment has.
+// Extra is a computed system column.
 type Extra struct {
 	Kind ExtraKind
-	// Type is that of valid time for ValidFrom and ValidTo. The others are numbers of
-	// commits, or their times if it is a time.
+	// Type is the valid-time type for ValidFrom and ValidTo. For commit columns, it selects between
+	// the commit's number and its timestamp.
 	Type schema.Type
 }
 
-// ExtraKind is what an Extra tells of a row.
+// ExtraKind identifies a system column.
 type ExtraKind uint8
 
 // The kinds of Extra.
 const (
-	ValidFrom  ExtraKind = iota // where the interval of the row begins
-	ValidTo                     // and where it ends
-	SystemFrom                  // the first commit that shows the row
-	SystemTo                    // the commit that took it away, NULL for none
+	ValidFrom  ExtraKind = iota // start of the visible interval
+	ValidTo                     // end of the visible interval
+	SystemFrom                  // first commit at which the row is visible
+	SystemTo                    // commit that superseded the row, or NULL
 	AssertedAt                  // the commit of the row's event
-	Commit                      // the same, so that both its number and its time can be asked for
-	Asker                       // the row that a LookUp found it for
+	Commit                      // like AssertedAt, so that a query can read both number and timestamp
+	Asker                       // index of the matching probe row in LookUp
 )
 
 // ID returns the column id under which segments have the column.
 func (k ExtraKind) ID() uint32 { return math.MaxUint32 - 1 - uint32(k) }
 
-// ID is the id of the column: a query may ask for the number of a commit and for its time.
+// ID returns the column ID. The number and the timestamp of a commit have different IDs, because a
+// query can read both.
 func (x Extra) ID() uint32 {
 	if (x.Kind == SystemFrom || x.Kind == SystemTo) && x.Type.IsTime() {
 		return x.Kind.ID() - 16
@@ -226,17 +226,17 @@ func (q *Query) reserve(bytes int64) error {
 	return q.Reserve(bytes)
 }
 
-// clips tells that the answer shows where intervals begin or end.
+// clips reports whether the query reads interval endpoints.
 func (q *Query) clips() bool {
 	return q.Clip || slices.ContainsFunc(q.Extra, func(x Extra) bool { return x.Kind == ValidFrom || x.Kind == ValidTo })
 }
 
-// asksMoment tells that only events which cover one instant matter. Where intervals are shown, others may end them.
+// isInstantScan reports whether only events that cover a single instant can affect the result.
 func (q *Query) asksMoment() bool {
 	return q.Valid.instant() && q.Keys == nil && q.System == nil && q.Unlike == nil && !q.clips()
 }
 
-// needsEnds tells that the query asks where intervals end that their events do not tell.
+// needsEnds reports whether the query reads ValidTo, which FORWARD tables must compute.
 func (q *Query) needsEnds() bool {
 	return slices.ContainsFunc(q.Extra, func(x Extra) bool { return x.Kind == ValidTo })
 }

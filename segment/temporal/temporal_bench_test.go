@@ -40,7 +40,7 @@ func BenchmarkResolve(b *testing.B) {
 			}
 		})
 	}
-	// Each time other rows are seen, so that no answer is known.
+	// Vary the visible rows to defeat the result cache.
 	seen := func(i uint64) []Rows { return []Rows{{0, end - i%10_000 - 1}} }
 	run("as of", func(i uint64) *Query { return &Query{Seen: seen(i), Valid: At(r.Int64N(days))} })
 	run("as of, clipped", func(i uint64) *Query { return &Query{Seen: seen(i), Valid: At(r.Int64N(days)), Clip: true} })
@@ -71,7 +71,7 @@ func BenchmarkResolve(b *testing.B) {
 	})
 }
 
-// BenchmarkShapes asks for a moment where the same prices came in other ways.
+// BenchmarkShapes runs instant queries on each data distribution.
 func BenchmarkShapes(b *testing.B) {
 	for _, shape := range shapes {
 		b.Run(shape.name, func(b *testing.B) {
@@ -91,7 +91,7 @@ func BenchmarkShapes(b *testing.B) {
 							b.Fatal(err)
 						}
 					}
-					resolve(0) // the rows of keys are listed when they are first asked for
+					resolve(0) // warm up the posting lists
 					start := cpuMillis()
 					for i := uint64(1); b.Loop(); i++ {
 						resolve(i)

@@ -38,14 +38,14 @@ const (
 	colNote // NULL in every other event
 )
 
-// layouts are the orders that files may have, other than that of commits.
+// layouts lists the PARTITION BY clauses under test.
 var layouts = [][]schema.PartitionTerm{
 	{{Column: "vf"}},
 	{{Column: "vf", Unit: schema.GranularityWeek}},
 	{{Column: "k"}, {Column: "vf", Unit: schema.GranularityWeek}},
 }
 
-// history is a random one, in segments of all kinds.
+// history is a random event history stored in consuming and sealed segments.
 type history struct {
 	*temporaltest.Model
 	keys   int
@@ -54,10 +54,10 @@ type history struct {
 	def    *schema.Table
 	sorted bool
 	segs   []segment.Segment
-	open   *mutable.Segment // the last, which grows
+	open   *mutable.Segment // the consuming segment
 	stored int              // events in segments
 	fs     *vfs.MemFS
-	files  []string // of segs, but for the one that grows
+	files  []string // names of the sealed segments
 	names  int
 }
 
@@ -72,7 +72,7 @@ func newHistory(r *rand.Rand) *history {
 		cols.Key = append(cols.Key, colField)
 	}
 	h.table = NewTable(cols)
-	if r.IntN(2) == 0 { // answers are made of earlier ones that differ in much
+	if r.IntN(2) == 0 { // favor incremental updates and index lookups
 		h.table.share, h.table.few = 1, 1
 	}
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{
@@ -96,7 +96,7 @@ func newHistory(r *rand.Rand) *history {
 	return h
 }
 
-// flush puts events into a segment that grows or, if seal is set, into a file.
+// flush appends pending events to the consuming segment and optionally seals it.
 func (h *history) flush(t *testing.T, seal bool) {
 	t.Helper()
 	if h.open == nil {
@@ -108,7 +108,7 @@ func (h *history) flush(t *testing.T, seal bool) {
 	}
 }
 
-// begin opens a segment that grows, from an event on.
+// begin creates a consuming segment that starts at event first.
 func (h *history) begin(t *testing.T, first int) {
 	t.Helper()
 	var err error
@@ -118,7 +118,7 @@ func (h *history) begin(t *testing.T, first int) {
 	h.segs = append(h.segs, nil)
 }
 
-// store appends the events from a number on to it.
+// store appends h.Events[from:] to the consuming segment.
 func (h *history) store(t *testing.T, from int) {
 	t.Helper()
 	b := &column.Batch{N: len(h.Events) - from}
@@ -152,7 +152,6 @@ func (h *history) store(t *testing.T, from int) {
 	h.segs[len(h.segs)-1] = h.open.Snapshot()
 }
 
-// seal makes a file of the segment that grows.
 func (h *history) seal(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	if h.open == nil {
@@ -166,7 +165,7 @@ func (h *history) seal(t *testing.T, r *rand.Rand) {
 	h.segs[len(h.segs)-1] = h.opened(t, name)
 }
 
-// merge makes one file of two neighbours.
+// merge merges two adjacent sealed segments.
 func (h *history) merge(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	if len(h.files) < 2 {
@@ -183,7 +182,7 @@ func (h *history) merge(t *testing.T, r *rand.Rand) {
 	h.segs = slices.Replace(h.segs, i, i+2, segment.Segment(h.opened(t, name)))
 }
 
-// write makes a file. If r wants it, the disk first fails on the way, and all begins anew from what was synced.
+// write builds a segment file. If r is not nil, it may first inject a disk failure and restart.
 func (h *history) write(t *testing.T, r *rand.Rand, build func(fs vfs.FS, name string) error) string {
 	t.Helper()
 	h.names++
@@ -210,7 +209,7 @@ func (h *history) opened(t *testing.T, name string) *immutable.Segment {
 	return s
 }
 
-// restart forgets all but what a crash leaves of the files. Events that are in none come again.
+// restart simulates a crash and re-ingests the unsealed events.
 func (h *history) restart(t *testing.T) {
 	t.Helper()
 	share, few := h.table.share, h.table.few
@@ -237,10 +236,10 @@ func appended(v *column.Vector, i, key int) *column.Vector {
 	return out
 }
 
-// row is what a query shows.
+// row is a result row.
 type row struct {
 	event        int
-	from, to     int64 // -1 where they are not asked for
+	from, to     int64 // -1 if not requested
 	since, until uint64
 }
 
@@ -252,7 +251,7 @@ func compareRows(a, b row) int {
 	return cmp.Or(cmp.Compare(a.event, b.event), cmp.Compare(a.from, b.from), cmp.Compare(a.since, b.since))
 }
 
-// rows returns what is true at a commit in a part of a span.
+// rows returns the model's rows at commit that overlap span.
 func (h *history) rows(commit uint64, span Span, clip bool) (out []row) {
 	for _, x := range h.True(commit, h.keys, span.From, span.To) {
 		r := row{event: x.Event, from: -1, to: -1}
@@ -264,7 +263,7 @@ func (h *history) rows(commit uint64, span Span, clip bool) (out []row) {
 	return out
 }
 
-// seen returns the rows that a commit shows, as queries name them.
+// seen returns Query.Seen for a commit.
 func (h *history) seen(commit uint64) (out []Rows) {
 	for i := range h.Events {
 		n := uint64(i)
@@ -295,7 +294,7 @@ func (h *history) CommitOf(seq uint64) uint64 { return h.Events[seq].Commit }
 // Micros implements Commits.
 func (h *history) Micros(commit uint64) int64 { return int64(commit) * 1000 }
 
-// ask returns what a query shows, and checks what all segments must hold.
+// query resolves q and checks the invariants of the output segments.
 func (h *history) ask(t *testing.T, q *Query, extra bool) []row {
 	t.Helper()
 	segs, err := h.table.Resolve(h.segs, q)
@@ -356,7 +355,7 @@ func (h *history) ask(t *testing.T, q *Query, extra bool) []row {
 	return out
 }
 
-// checkColumn compares the ways to read a column, and what its metadata tells, with its values.
+// checkColumn checks that a column's read methods and metadata agree with its values.
 func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.Vector) {
 	t.Helper()
 	if c == nil {
@@ -406,9 +405,8 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 	}
 }
 
-// TestResolve compares random histories with the model: at every commit, for instants, spans
-// and all of valid time, for all and for some keys, and over spans of system time. In between segments are
-// sealed and merged, and all begins anew after a crash at any write.
+// TestResolve checks all query forms against the model on random histories, interleaved with seals,
+// merges and crashes.
 func TestResolve(t *testing.T) {
 	for seed := range uint64(programmeCount()) {
 		r := rand.New(rand.NewPCG(seed, 17))
@@ -425,7 +423,7 @@ func TestResolve(t *testing.T) {
 			h.Write(r, h.keys)
 			h.flush(t, false)
 			h.maintain(t, r)
-			if r.IntN(3) == 0 { // what is kept meets segments that have grown
+			if r.IntN(3) == 0 { // populate the caches before the segments grow
 				h.checkCommit(t, r, uint64(len(h.Commits)))
 			}
 		}
@@ -459,7 +457,7 @@ func (h *history) checkPerCommit(t *testing.T) {
 	}
 }
 
-// maintain does what must not change an answer.
+// maintain randomly seals, merges or restarts, none of which may change results.
 func (h *history) maintain(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	if r.IntN(2) == 0 {
@@ -487,7 +485,7 @@ func (h *history) checkCommit(t *testing.T, r *rand.Rand, commit uint64) {
 			q := &Query{Seen: h.seen(commit), Valid: span, Clip: clip}
 			want := h.rows(commit, span, clip)
 			if h.Forward && clip {
-				for i := range want { // only where a row begins is its own column
+				for i := range want { // FORWARD tables store only the start time
 					want[i].to = -1
 				}
 			}
@@ -504,7 +502,7 @@ func (h *history) checkCommit(t *testing.T, r *rand.Rand, commit uint64) {
 	h.checkLookUp(t, r, commit)
 }
 
-// checkChanged compares two commits: all that differs is about keys that Changed returns.
+// checkChanged checks that Changed returns every key that differs between two commits.
 func (h *history) checkChanged(t *testing.T, a, b uint64) {
 	t.Helper()
 	keys, parts, err := h.table.Changed(h.segs, 0, h.seen(a), h.seen(b))
@@ -529,8 +527,8 @@ func (h *history) checkChanged(t *testing.T, a, b uint64) {
 	h.checkChanges(t, min(a, b), max(a, b))
 }
 
-// checkChanges: to look only at the time in which something changed finds the same changes, and these tell both states where
-// they differ: what has no beginning was known at a, and what has no end is known at b.
+// checkChanges checks that Query.Parts loses no changes, and that the changes reconstruct the
+// differences between commits a and b.
 func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	t.Helper()
 	keys, parts, err := h.table.Changed(h.segs, 0, h.seen(a), h.seen(b))
@@ -561,7 +559,7 @@ func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	}
 }
 
-// checkUnlike: of what a commit knows, the parts are left out that another one knows just so.
+// checkUnlike checks that Query.Unlike omits the rows that are identical at both commits.
 func (h *history) checkUnlike(t *testing.T, commit, other uint64, keys []uint32, parts [][]Span) {
 	t.Helper()
 	ask := func(commit uint64, unlike []Rows) []row {
@@ -591,7 +589,7 @@ func extraColumns(def *schema.Table) []Extra {
 	return []Extra{{ValidFrom, date}, {ValidTo, date}, {SystemFrom, schema.Int64}, {SystemTo, schema.Int64}, {AssertedAt, schema.Type{ID: schema.TypeTimestampTZ}}}
 }
 
-// checkKey asks for one key only.
+// checkKey checks a single-key query.
 func (h *history) checkKey(t *testing.T, r *rand.Rand, commit uint64, span Span) {
 	t.Helper()
 	if err := h.table.Index(h.segs, &Query{}); err != nil {
@@ -641,8 +639,7 @@ func (h *history) same(t *testing.T, what string, got, want []row) {
 	}
 }
 
-// checkSystem asks for spans of system time: the rectangles must cover exactly what is true,
-// each point once.
+// checkSystem checks that the bitemporal rectangles cover each point of the model exactly once.
 func (h *history) checkSystem(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	head := uint64(len(h.Commits))
@@ -667,15 +664,15 @@ func (h *history) checkSystem(t *testing.T, r *rand.Rand) {
 	}
 }
 
-// checkShadowed: what a later event of the same commit took away at once is shown where it is asked for, as known
-// from that commit up to itself.
+// checkShadowed checks that events superseded within their commit appear with an empty system-time
+// interval.
 func (h *history) checkShadowed(t *testing.T) {
 	t.Helper()
 	sys := &System{To: uint64(len(h.Commits)) + 1, Epochs: h.epochs(), Shadowed: true}
 	got := h.ask(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
 	for i, e := range h.Events {
 		if h.Forward {
-			e.To = e.From + 1 // the event says something of one moment
+			e.To = e.From + 1 // a FORWARD event can be shadowed only at its start
 		}
 		for day := e.From; day < min(e.To, temporaltest.Days+1) && e.Op == temporaltest.Put; day++ {
 			gone := slices.ContainsFunc(h.Events[i+1:], func(f temporaltest.Event) bool {
@@ -708,7 +705,7 @@ func (h *history) checkPoint(t *testing.T, got []row, commit uint64, key int, da
 	}
 }
 
-// TestMaskedRowsDoNotCount takes rows away that are dead, or not to be seen.
+// Masked rows must not supersede other rows.
 func TestMaskedRowsDoNotCount(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	h := newHistory(r)
@@ -726,7 +723,7 @@ func TestMaskedRowsDoNotCount(t *testing.T) {
 	}
 }
 
-// TestPartsTakeMemory: what an event is cut into is asked for, also where an earlier answer is gone on with.
+// Memory for fragments must be reserved, including during incremental updates.
 func TestPartsTakeMemory(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	h := newHistory(r)
@@ -751,13 +748,12 @@ func TestPartsTakeMemory(t *testing.T) {
 	}
 }
 
-// TestSamePeriodsAgain writes the same intervals over and over, which must not take longer
-// each time: what they take the place of is found by search.
+// Repeatedly rewriting the same intervals must not take quadratic time.
 func TestSamePeriodsAgain(t *testing.T) {
 	if testutil.RaceEnabled {
 		t.Skip("the race detector checks every byte of a copy onto itself, which makes the test quadratic")
 	}
-	const readings, rounds = 1 << 20, 3 // whoever looks for the place of each from one end is not done within the day
+	const readings, rounds = 1 << 20, 3 // large enough that a linear search times out
 	f := fold{events: make([]event, readings)}
 	ended := 0
 	f.ended = func(cell, uint64) { ended++ }

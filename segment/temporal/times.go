@@ -9,22 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// partRows is how many rows of a block share a zone. It is a multiple of 64, so that parts begin with a word
-// of a bitmap.
+// partRows is the number of rows per zone. It is a multiple of 64 to align zones with bitmap words.
 const partRows = 512
 
-// zone is where in valid time some events are: the first and the last moment at which one begins, and
-// those at which one ends.
+// zone bounds a set of events: they start in [first, last] and end in [soon, end].
 type zone struct{ first, last, soon, end int64 }
 
 var noZone = zone{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64}
 
-// window says where the wanted events begin, and where they end: from the first moment up to and with the second.
+// window selects events by inclusive ranges of start and end time.
 type window struct{ begin, end [2]int64 }
 
 var anytime = [2]int64{math.MinInt64, math.MaxInt64}
 
-// touching returns where events begin and end that have a part in a span.
+// touching returns the window of the events that overlap s.
 func touching(s Span) window {
 	return window{[2]int64{math.MinInt64, s.To - 1}, [2]int64{s.From + 1, math.MaxInt64}}
 }
@@ -49,19 +47,17 @@ func (z zone) and(o zone) zone {
 	return zone{min(z.first, o.first), max(z.last, o.last), min(z.soon, o.soon), max(z.end, o.end)}
 }
 
-// times say where in valid time the events of a block of documents are. They never change, since readers
-// have them.
+// zoneMap is the valid-time zone map of one block. It is immutable once published.
 type times struct {
 	zone
 	// parts are the zones of partRows documents each.
 	parts []zone
-	// order has the documents of the block by their place in valid time, where they came in another one;
-	// parts are about that order then. So a moment costs the events around it, also among corrections,
-	// which are all over the past. nil: as they came.
+	// order, if not nil, is a permutation that clusters the block's documents by valid time, and
+	// parts follows that order. It keeps pruning effective for corrections scattered over the past.
 	order []uint16
 }
 
-// grown returns the times of a block that has more documents, from number at on. t is nil for the first.
+// grown returns a copy of t, which may be nil, extended with documents from block offset at.
 func (t *times) grown(at int, from, to []int64) *times {
 	out := &times{zone: noZone}
 	if t != nil {
@@ -82,7 +78,7 @@ func (t *times) grown(at int, from, to []int64) *times {
 	return out
 }
 
-// around returns a zone in which n documents of the block lie, from number at on.
+// around returns a zone that bounds the documents at block offsets [at, at+n).
 func (t *times) around(at, n int) zone {
 	if t.order != nil {
 		return t.zone
@@ -94,7 +90,7 @@ func (t *times) around(at, n int) zone {
 	return z
 }
 
-// scattered tells that the parts reach much further than their events: of a block that is whole.
+// scattered reports whether the zones of a complete block are much wider than its events.
 func (t *times) scattered(from, to []int64) bool {
 	if to == nil || t.first == t.last {
 		return false
@@ -111,10 +107,10 @@ func (t *times) scattered(from, to []int64) bool {
 	return parts/float64(len(t.parts)) > 2*events/float64(len(from))+all/64
 }
 
-// sort puts the events of the block in the order of their beginning, those of about the same length together: a
-// few long ones would have all parts reach far.
+// sort clusters the block by interval length and then by start time, so that a few long events do
+// not widen every zone.
 func (t *times) sort(from, to []int64) {
-	const placeBits = 42 // the length has six, the document sixteen
+	const placeBits = 42 // leaves 6 bits for the length and 16 for the document
 	coarse := max(bits.Len64(uint64(t.last-t.first))-placeBits, 0)
 	keys := make([]uint64, len(from))
 	for i := range keys {
@@ -134,7 +130,8 @@ func (t *times) sort(from, to []int64) {
 	}
 }
 
-// sortKeys sorts by all but the lowest 16 bits, byte by byte. buf has the length of keys; one of the two is returned.
+// sortKeys radix-sorts keys by their upper 48 bits. buf must have the same length, and the result
+// is one of the two slices.
 func sortKeys(keys, buf []uint64) []uint64 {
 	for shift := 16; shift < 64; shift += 8 {
 		var next [256]uint32
@@ -142,7 +139,7 @@ func sortKeys(keys, buf []uint64) []uint64 {
 			next[uint8(k>>shift)]++
 		}
 		if int(next[uint8(keys[0]>>shift)]) == len(keys) {
-			continue // all have this byte
+			continue // this byte is constant
 		}
 		at := uint32(0)
 		for b, n := range next {
@@ -159,7 +156,7 @@ func sortKeys(keys, buf []uint64) []uint64 {
 	return keys
 }
 
-// addTimes looks at the valid time of the documents up to n that times are not about yet.
+// addTimes extends the zone maps to the first n documents.
 func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 	starts, ends, err := c.open(seg)
 	if err != nil {
@@ -176,7 +173,7 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 		whole := last || end == first+segment.BlockRows
 		var known *times
 		switch {
-		case whole || from > first && list[b].order != nil: // it was the end of a segment that went into a larger one
+		case whole || from > first && list[b].order != nil: // a clustered last block can grow when its segment is merged
 			from = first
 		case from > first:
 			known = list[b]
@@ -204,8 +201,8 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 	return nil
 }
 
-// find sets in sel, which has the bits of a block, the documents that are seen and whose events
-// lie in a window. It returns false if there is none by the zones.
+// find sets sel to the live documents of block b that match w. It returns false, leaving sel
+// unchanged, if the zone map excludes the block.
 func (s *source) find(b int, w *window, sel, tmp column.Bitmap) (bool, error) {
 	t := s.times[b]
 	if !s.meets(&t.zone, w) {
@@ -238,7 +235,7 @@ func (s *source) find(b int, w *window, sel, tmp column.Bitmap) (bool, error) {
 	return true, nil
 }
 
-// meets tells whether an event in a zone may lie in a window.
+// mayMatch reports whether an event in z can match w.
 func (s *source) meets(z *zone, w *window) bool {
 	return z.first <= w.begin[1] && z.last >= w.begin[0] && (s.to == nil || z.end >= w.end[0] && z.soon <= w.end[1])
 }
@@ -263,7 +260,7 @@ func (s *source) match(from uint32, n int, w *window, sel, tmp column.Bitmap) er
 	return nil
 }
 
-// pick does that for a block of n documents with an order of its own.
+// pick is like match for a clustered block.
 func (s *source) pick(from uint32, n int, t *times, w *window, sel, tmp column.Bitmap) error {
 	rows := 0
 	for i := range t.parts {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// TestTimesOfBlocks asks for moments and for single keys in blocks whose events lie all over valid time, and in
-// some whose events follow each other: what is left out by their times must not matter.
+// TestTimesOfBlocks checks that zone map pruning preserves results for scattered and sequential
+// events.
 func TestTimesOfBlocks(t *testing.T) {
 	testutil.Slow(t)
 	const keys, days, rows = 300, 5000, segment.BlockRows + 3000
@@ -93,8 +93,7 @@ func TestTimesOfBlocks(t *testing.T) {
 	h.same(t, "what is new", h.ask(t, &q, false), want)
 }
 
-// TestTimesOfMergedFiles reads a part of a file whose beginning was a smaller one before, with an order of its own: what
-// was known of that must not be taken for the order of documents.
+// The clustered zone map of a segment's last block must be rebuilt when a merge extends the block.
 func TestTimesOfMergedFiles(t *testing.T) {
 	const days, rows = 5000, 2000
 	h, r, date := &history{Model: &temporaltest.Model{}, keys: rows, fs: vfs.NewMem()}, rand.New(rand.NewPCG(8, 9)), schema.Type{ID: schema.TypeDate}

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// view is a segment whose documents are those of another one, in ascending order, some of
-// them several times and some not at all, with columns of its own in the place of others.
+// view is a segment that selects documents of another segment, in order and possibly repeated, and
+// can add or override columns.
 type view struct {
 	of   segment.Segment
 	docs []uint32 // nil: all, once
@@ -28,8 +28,8 @@ func newView(of segment.Segment, docs []uint32) *view {
 	return v
 }
 
-// gathered returns the metadata of a column as a view has it: bounds and order hold for
-// any of its documents, indexes do not.
+// gathered copies column metadata for a view. Bounds and sort order remain valid, but indexes do
+// not.
 func gathered(m *segment.ColumnMeta) *segment.ColumnMeta {
 	out := *m
 	out.Indexes, out.Bytes = nil, 0
@@ -45,8 +45,7 @@ func pickedMeta(m *segment.ColumnMeta) *segment.ColumnMeta {
 	return out
 }
 
-// add gives the view a column of its own. What kind it is, and its bounds, the column says;
-// only its id may differ.
+// add adds or overrides column id with c.
 func (v *view) add(id uint32, c segment.Column) {
 	meta := *gathered(c.Meta())
 	meta.ID = id
@@ -73,7 +72,7 @@ func (v *view) Metadata() *segment.Metadata { return &v.meta }
 // NumDocs returns the number of documents.
 func (v *view) NumDocs() uint32 { return v.meta.NumDocs }
 
-// Column returns a column of the view's own, else one of the segment below.
+// Column returns the view's own column, or else the underlying segment's.
 func (v *view) Column(id uint32) (segment.Column, error) {
 	for _, c := range v.own {
 		if c.Meta().ID == id {
@@ -87,13 +86,13 @@ func (v *view) Column(id uint32) (segment.Column, error) {
 	if c != nil {
 		return newPicked(c, v.docs), nil
 	}
-	if id == segment.SeqColumnID { // numbers that count on no longer do
+	if id == segment.SeqColumnID { // sequence numbers are no longer consecutive
 		return newRowNumbers(v.of.Metadata().FirstSeq, v.docs), nil
 	}
 	return nil, nil
 }
 
-// Retain and Release are those of the segment below.
+// Retain retains the underlying segment.
 func (v *view) Retain() bool { return v.of.Retain() }
 
 // Release undoes a Retain.

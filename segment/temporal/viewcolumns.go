@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// unindexed is what columns of a view have none of.
+// unindexed implements the index methods of segment.Column for a column without indexes.
 type unindexed struct{}
 
 // Zones implements segment.Column, as the methods below do.
@@ -23,13 +23,13 @@ func (unindexed) Inverted() segment.InvertedIndex { return nil }
 // Ranges returns no ranges.
 func (unindexed) Ranges() segment.SortedIndex { return nil }
 
-// MatchRange knows no fast way.
+// MatchRange reports that there is no fast path.
 func (unindexed) MatchRange(uint32, int, segment.ValueRange, column.Bitmap) (bool, error) {
 	return false, nil
 }
 
-// picked is a column as some documents have it, which ascend and may repeat. It shares the
-// dictionary.
+// gatherColumn reads a column through a sorted selection vector, which may repeat documents. It
+// shares the dictionary.
 type picked struct {
 	unindexed
 	of   segment.Column
@@ -47,7 +47,7 @@ func newPicked(of segment.Column, docs []uint32) *picked {
 // Meta implements segment.Column, as the methods below do.
 func (c *picked) Meta() *segment.ColumnMeta { return c.meta }
 
-// Dictionary returns that of the column below.
+// Dictionary returns the underlying column's dictionary.
 func (c *picked) Dictionary() segment.Dictionary { return c.of.Dictionary() }
 
 // Nulls returns the documents that are NULL.
@@ -78,7 +78,7 @@ func (c *picked) ReadIDs(from uint32, dst []uint32) {
 // GatherIDs gathers the ids of some documents.
 func (c *picked) GatherIDs(docs []uint32, dst []uint32) { c.of.GatherIDs(c.below(docs), dst) }
 
-// below returns the documents of the column below.
+// below maps view documents to underlying documents.
 func (c *picked) below(docs []uint32) []uint32 {
 	out := make([]uint32, len(docs))
 	for i, d := range docs {
@@ -113,7 +113,7 @@ func (c *picked) Gather(docs []uint32, dst *column.Vector) error {
 	return c.of.Gather(c.below(docs), dst)
 }
 
-// plain is what columns without a dictionary have none of.
+// plain stubs the dictionary methods of segment.Column.
 type plain struct{ unindexed }
 
 // Dictionary implements segment.Column, as the methods below do.
@@ -128,7 +128,7 @@ func (plain) GatherIDs([]uint32, []uint32) {}
 // MatchIDs is for columns with a dictionary.
 func (plain) MatchIDs(uint32, int, segment.IDSet, column.Bitmap) {}
 
-// inMemory is a column of whole numbers.
+// intColumn is an in-memory integer column.
 type inMemory struct {
 	plain
 	meta  segment.ColumnMeta
@@ -136,13 +136,13 @@ type inMemory struct {
 	nulls *roaring.Bitmap
 }
 
-// newNumbers returns a column of the type of another one, without NULLs: the least number is the time
+// newIntColumn returns a column with the type of like and no NULLs. The minimum integer means
 // -infinity.
 func newNumbers(like *segment.ColumnMeta, vals []int64) *inMemory {
 	return newNullable(like, vals, nil)
 }
 
-// newNullable is newNumbers with NULL for some rows.
+// newNullable is newIntColumn with a null bitmap.
 func newNullable(like *segment.ColumnMeta, vals []int64, nulls *roaring.Bitmap) *inMemory {
 	c := &inMemory{vals: vals, nulls: nulls, meta: segment.ColumnMeta{ID: like.ID, Name: like.Name, Type: like.Type, Encoding: segment.EncodingRaw}}
 	if nulls != nil {
@@ -160,7 +160,7 @@ func newNullable(like *segment.ColumnMeta, vals []int64, nulls *roaring.Bitmap) 
 	return c
 }
 
-// newRowNumbers returns the numbers of rows that are numbered from first on.
+// newRowNumbers returns a _seq column with the values first + docs[i].
 func newRowNumbers(first uint64, docs []uint32) *inMemory {
 	vals := make([]int64, len(docs))
 	for i, d := range docs {
@@ -212,7 +212,7 @@ func putNumber(dst *column.Vector, i int, x int64) {
 	dst.Int64s[i] = x
 }
 
-// seqColumn has what follows from the number of each row.
+// seqColumn computes its values from each row's sequence number.
 type seqColumn struct {
 	plain
 	meta  segment.ColumnMeta
@@ -250,7 +250,7 @@ func (c *seqColumn) Gather(docs []uint32, dst *column.Vector) error {
 		for i, d := range docs {
 			seqs[i] = int64(s.first) + int64(d)
 		}
-	} else { // by a reader of its own: several goroutines read the column
+	} else { // use a private reader, since Gather is called concurrently
 		own := numbers{col: s.seqs.col, meta: s.seqs.meta}
 		if err := own.gather(docs, seqs); err != nil {
 			return err

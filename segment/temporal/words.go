@@ -1,6 +1,6 @@
 package temporal
 
-// words numbers 64-bit words: a hash table with open addressing, at most half full.
+// wordMap maps 64-bit words to IDs. It uses linear probing with a maximum load factor of 1/2.
 type words struct {
 	slots []wordSlot
 	shift uint
@@ -9,13 +9,13 @@ type words struct {
 
 type wordSlot struct {
 	word   uint64
-	number uint32 // plus one; 0 is a free slot
+	number uint32 // ID + 1, or 0 if empty
 }
 
 const (
 	wordSlotBytes = 16
 	minWordSlots  = 64
-	// spread makes the upper bits of a product depend on all bits of a word.
+	// spread is the multiplier for Fibonacci hashing.
 	spread = 0x9e3779b97f4a7c15
 )
 
@@ -37,7 +37,7 @@ func (t *words) find(w uint64) (uint32, bool) {
 	}
 }
 
-// number returns the number of a word, which is next if it is new.
+// number returns the ID of w, assigning next if w is new.
 func (t *words) number(w uint64, next uint32) (n uint32, added bool) {
 	if 2*t.n >= len(t.slots) {
 		t.grow()

@@ -10,49 +10,48 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ErrForgotten is returned for a moment so long ago that it is not known any more which
-// rows stood then.
+// ErrSnapshotTooOld is returned when the undo log no longer reaches back to a read position.
 var ErrForgotten = errors.New("row visibility at that snapshot is no longer available")
 
-// dead are the rows of a partition that do not stand as of its latest row. A log tells
-// which rows took them away, so that a reader of an earlier moment puts back what stood
-// then: mostly a handful, those that came since it looked.
+// deadSet is a bitmap of the rows that are invisible as of the partition's latest row. Its undo log
+// records which row superseded each one, so a reader at an earlier position can reconstruct
+// visibility.
 type dead struct {
-	blocks []*deadBlock // by row / segment.BlockRows - base; nil where all rows stand
+	blocks []*deadBlock // indexed by row/segment.BlockRows - base; nil if no row is dead
 	base   uint64
-	log    []deaths // in order of their causes
-	n      int      // in log
-	// known is the first moment that can be told: deaths by rows before it are not in log.
+	log    []deaths // ordered by cause
+	n      int      // entries in log
+	// known is the oldest read position that log can reconstruct.
 	known uint64
 }
 
 type deadBlock struct {
 	bits [segment.BlockRows / 64]uint64
-	// changed is the number behind the last row that took one of these away.
+	// changed is one past the last row that marked a row of this block dead.
 	changed uint64
 	late    *lateRows // nil if there are none
 }
 
-// deaths are those that came one after the other, with the time of the last.
+// undoChunk is a run of undo log entries with the time of the last one.
 type deaths struct {
 	at   time.Time
 	list []death
 }
 
-// death is a row that another one took away. One with the mark passed was dead or forgotten before: the
-// other has only taken its place among the keys.
+// undoEntry records that cause superseded row.
 type death struct{ cause, row uint64 }
 
-// passed marks the row of a death.
+// keyOnlyFlag is set in undoEntry.row if the row was already dead or expired, so that only its key
+// map entry was replaced.
 const passed = 1 << 63
 
 const (
 	deathsAtOnce = 1 << 14
-	// maxDeaths bounds the log of a partition, to 256 MiB.
+	// maxUndoEntries limits a partition's undo log to 256 MiB.
 	maxDeaths = 1 << 24
 )
 
-// block returns block k, nil where all rows stand.
+// block returns block k, or nil if it has no dead rows.
 func (d *dead) block(k uint64) *deadBlock {
 	if k < d.base || k-d.base >= uint64(len(d.blocks)) {
 		return nil
@@ -66,12 +65,12 @@ func (d *dead) has(row uint64) bool {
 	return b != nil && b.bits[i/64]>>(i%64)&1 != 0
 }
 
-// kill notes that a row was taken away by another, or never stood: by itself. now is zero
-// for what happened too long ago to be told apart.
+// kill marks row as superseded by cause. A row that was never visible is its own cause. If now is
+// zero, the undo log is discarded instead of extended.
 func (d *dead) kill(row, cause uint64, now time.Time) {
 	k := row / segment.BlockRows
 	if k < d.base {
-		return // it does not exist any more
+		return // the row was deleted
 	}
 	for uint64(len(d.blocks)) <= k-d.base {
 		d.blocks = append(d.blocks, nil)
@@ -89,7 +88,7 @@ func (d *dead) kill(row, cause uint64, now time.Time) {
 	}
 }
 
-// pass notes that a row took the place of one that did not count any more.
+// logKeyUpdate records that cause replaced a dead or expired row in the key map.
 func (d *dead) pass(row, cause uint64, now time.Time) { d.note(death{cause, row | passed}, now) }
 
 func (d *dead) note(x death, now time.Time) {
@@ -105,8 +104,8 @@ func (d *dead) note(x death, now time.Time) {
 	d.n++
 }
 
-// placeOf returns the row before end that the row of a key has the place of, perhaps over others in
-// between. false means that the key was not known then.
+// versionBefore follows the undo log from row to the key's latest version before end. It returns
+// false if the key had none.
 func (d *dead) placeOf(row, end uint64) (uint64, bool) {
 	for row >= end {
 		at := d.from(row)
@@ -123,7 +122,7 @@ func (d *dead) placeOf(row, end uint64) (uint64, bool) {
 	return row, true
 }
 
-// from returns the place in the log of the first death by a row or a later one.
+// from returns the index of the first chunk with a cause at or after the given one.
 func (d *dead) from(cause uint64) int {
 	at, _ := slices.BinarySearchFunc(d.log, cause, func(x deaths, cause uint64) int {
 		if x.list[len(x.list)-1].cause < cause {
@@ -134,7 +133,7 @@ func (d *dead) from(cause uint64) int {
 	return at
 }
 
-// forget drops what happened before a time, and what is too much.
+// trimLog drops chunks older than before and enforces maxUndoEntries.
 func (d *dead) forget(before time.Time) {
 	drop := 0
 	for n := d.n; drop < len(d.log) && (d.log[drop].at.Before(before) || n > maxDeaths); drop++ {
@@ -150,8 +149,7 @@ func (d *dead) forget(before time.Time) {
 	d.log = slices.Delete(d.log, 0, drop)
 }
 
-// since returns the rows of [first, end) that were taken away by the row of a moment or
-// later ones.
+// since returns the rows in [first, end) that were superseded at or after readSeq.
 func (d *dead) since(moment, first, end uint64) (out []uint64, err error) {
 	if moment < d.known {
 		return nil, ErrForgotten
@@ -166,8 +164,8 @@ func (d *dead) since(moment, first, end uint64) (out []uint64, err error) {
 	return out, nil
 }
 
-// changed returns the number behind the last row that took away one of [first, end), 0
-// when all of them stand.
+// changed returns the highest deadBlock.changed of the blocks that overlap [first, end), or 0 if
+// they have no dead rows.
 func (d *dead) changed(first, end uint64) (last uint64) {
 	for k := first / segment.BlockRows; k*segment.BlockRows < end; k++ {
 		if b := d.block(k); b != nil {
@@ -190,7 +188,7 @@ func (d *dead) count(first, end uint64) uint64 {
 	return uint64(n)
 }
 
-// word returns the bits of 64 rows from one on.
+// word returns the bits of rows [row, row+64).
 func (d *dead) word(row uint64) uint64 {
 	i, shift := row%segment.BlockRows/64, row%64
 	var lo, hi uint64
@@ -210,7 +208,7 @@ func (d *dead) word(row uint64) uint64 {
 	return lo>>shift | hi<<(64-shift)
 }
 
-// begin forgets the rows before one, which do not exist any more.
+// begin drops the blocks that precede row.
 func (d *dead) begin(row uint64) {
 	k := row / segment.BlockRows
 	if k <= d.base {

@@ -11,11 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// hash stands for a key: 64 bits, and 16 more by which keys that share those are told
-// apart. A key of one column of numbers, times or booleans has a hash of its own. Others
-// share one by a chance of n²/2^81 among n keys, which for a hundred million is one in two
-// hundred million; reading every row that is replaced, to be sure, would cost far more
-// than taking in the row that replaces it.
+// hash is the 80-bit fingerprint that the index stores instead of a key. It is collision-free for a
+// single integer, float, time or boolean column. For n other keys, the collision probability is
+// n²/2^81, or one in 200 million for 100 million keys. Verifying each match against the stored row
+// would cost far more than ingesting the new row.
 type hash struct {
 	a   uint64
 	tag uint16
@@ -52,8 +51,7 @@ func (h *hasher) reset(n int) {
 
 func (h *hasher) at(i int) hash { return hash{h.a[i], uint16(mix(h.b[i]) >> 48)} }
 
-// add takes the cell of row i into its hash. a and b are two hashes of its value that
-// know nothing of each other; for numbers a is the value itself.
+// add mixes two independent hashes of a value into row i. For numbers, a is the value itself.
 func (h *hasher) add(i int, a, b uint64) {
 	h.a[i] = mix(h.a[i]*golden + a)
 	h.b[i] = h.b[i]*silver + b
@@ -61,7 +59,7 @@ func (h *hasher) add(i int, a, b uint64) {
 
 func (h *hasher) number(i int, x uint64) { h.add(i, x, mix(x^silver)) }
 
-// column takes the cells of a column of the key into the hashes of their rows.
+// column mixes one key column into the row hashes.
 func (h *hasher) column(v *column.Vector) {
 	if v.Const {
 		v = v.Flatten()
@@ -100,7 +98,7 @@ func (h *hasher) column(v *column.Vector) {
 			text := v.Bytes(i)
 			h.add(i, xxhash.Sum64(text), uint64(crc32.Checksum(text, castagnoli)))
 		}
-	default: // decimals and intervals, of which equal ones may be written differently
+	default: // equal decimals and intervals can have different representations
 		first, second := segment.NewCellHasher(0), segment.NewCellHasher(1)
 		for i := range v.N {
 			x := v.Value(i)
@@ -119,7 +117,7 @@ func (h *hasher) cell(v *column.Vector, i int, x uint64) {
 
 func (h *hasher) null(i int) { h.add(i, nullHash, nullHash) }
 
-// floatBits has one form for zeros and one for what is no number.
+// floatBits returns the bits of f with zeros and NaNs normalized.
 func floatBits(f float64) uint64 {
 	switch {
 	case f == 0:
@@ -130,8 +128,7 @@ func floatBits(f float64) uint64 {
 	return math.Float64bits(f)
 }
 
-// ordered returns the values of a column as whole numbers in the same order; NULL comes
-// before all others.
+// ordered maps a column to int64 values in the same order, with NULL lowest.
 func ordered(v *column.Vector, dst []int64) []int64 {
 	if v.Const {
 		v = v.Flatten()

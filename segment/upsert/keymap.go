@@ -6,29 +6,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// keyMap has for each key the number of the row that is the latest of it. It lies beside
-// the heap: the garbage collector neither looks into it nor lets the heap grow with it. A
-// key takes 16 bytes and the gaps between them, 18 to 23 in all. It grows shard by shard,
-// which are found by the first bits of the hash.
+// keyMap maps key hashes to the sequence number of the current row, using extendible hashing: the
+// top bits select a shard, and shards grow or split independently. Large shards are off-heap, so
+// they do not affect GC pacing. A key costs 18 to 23 bytes, including empty slots.
 type keyMap struct {
-	dir   []*shard // several of them in a row are one shard that fewer bits tell apart
+	dir   []*shard // a shard of lower depth occupies several adjacent entries
 	arena *vfs.Arena
 	depth uint
 	n     int
-	most  int // slots from which on a shard is divided
-	// touched keeps the reads of touch from being left out.
+	most  int // slot count at which a shard splits
+	// touched keeps the compiler from eliminating the loads in prefetch.
 	touched uint64
 }
 
 func newKeyMap(arena *vfs.Arena) *keyMap {
-	s, _ := newShard(arena, 0, 0) // of the heap
+	s, _ := newShard(arena, 0, 0) // a heap allocation cannot fail
 	return &keyMap{dir: []*shard{s}, arena: arena, most: maxSlots}
 }
 
 func (m *keyMap) index(a uint64) int { return int(a >> (64 - m.depth)) }
 
-// touch reads the homes of keys that are about to be looked for. These reads do not depend on
-// each other, so that the processor waits for memory once for many of them.
+// prefetch loads the home slots of hashes. The loads are independent, so their cache misses
+// overlap.
 func (m *keyMap) touch(hashes []uint64) {
 	var sum uint64
 	for _, a := range hashes {
@@ -38,7 +37,7 @@ func (m *keyMap) touch(hashes []uint64) {
 	m.touched = sum
 }
 
-// place is where a key lies, or where it belongs. It holds until the map changes.
+// slotRef is a key's slot or insertion point. It is valid until the map changes.
 type place struct {
 	shard *shard
 	at    int
@@ -54,7 +53,7 @@ func (m *keyMap) find(h hash) place {
 // row returns the row of a key that was found.
 func (p place) row() uint64 { return rowOf(p.shard.wordAt(p.at)) }
 
-// put gives the key of a place a row.
+// put maps h to row. p must be the result of find(h).
 func (m *keyMap) put(p place, h hash, row uint64) error {
 	if row > maxRow {
 		return fmt.Errorf("row number %d exceeds the range of the primary key index", row)
@@ -73,7 +72,7 @@ func (m *keyMap) put(p place, h hash, row uint64) error {
 	return nil
 }
 
-// grow makes a shard larger, or two of it.
+// grow enlarges or splits the shard at directory index i.
 func (m *keyMap) grow(i int) error {
 	s := m.dir[i]
 	if s.slots < m.most {
@@ -83,7 +82,7 @@ func (m *keyMap) grow(i int) error {
 		m.widen()
 		i *= 2
 	}
-	// The places of the shard in the directory are a run of a power of two.
+	// A shard occupies an aligned power-of-two run of directory entries.
 	run := 1 << (m.depth - s.depth)
 	first := i &^ (run - 1)
 	middle := uint64(first+run/2) << (64 - m.depth) // the lowest hash of the second half
@@ -112,7 +111,7 @@ func (m *keyMap) grow(i int) error {
 	return nil
 }
 
-// widen looks one more bit of hashes up in the directory.
+// widen doubles the directory.
 func (m *keyMap) widen() {
 	dir := make([]*shard, 0, 2*len(m.dir))
 	for _, s := range m.dir {
@@ -121,8 +120,8 @@ func (m *keyMap) widen() {
 	m.dir, m.depth = dir, m.depth+1
 }
 
-// replace writes a shard anew with at least so many slots, without the keys that drop
-// refuses.
+// replace rebuilds a shard with at least the given slot count, omitting rows for which drop returns
+// true.
 func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
 	s := m.dir[i]
 	for ; ; slots += slots/4 + firstSlots {
@@ -145,7 +144,7 @@ func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
 	}
 }
 
-// forget drops the keys whose rows drop refuses.
+// deleteFunc removes the keys for whose rows drop returns true.
 func (m *keyMap) forget(drop func(row uint64) bool) error {
 	for i := 0; i < len(m.dir); i += 1 << (m.depth - m.dir[i].depth) {
 		if err := m.replace(i, drop, roomFor(m.dir[i].kept(drop))); err != nil {

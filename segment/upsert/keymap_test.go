@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestKeyMap compares the map with Go's while it grows, is divided and forgets.
+// TestKeyMap checks keyMap against a Go map through growth, splits and deletion.
 func TestKeyMap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	m, want := newKeyMap(nil), map[hash]uint64{}
@@ -20,7 +20,7 @@ func TestKeyMap(t *testing.T) {
 	m.most = 1 << 10
 	keys := make([]hash, 40_000)
 	for i := range keys {
-		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)} // two of each share the long hash
+		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)} // pairs of keys differ only in the tag
 	}
 	for row := range uint64(60_000) {
 		h := keys[rng.IntN(len(keys))]
@@ -49,7 +49,7 @@ func TestKeyMap(t *testing.T) {
 	}
 }
 
-// Numbers have hashes of their own, and none is that of NULL.
+// A number must not collide with NULL.
 func TestHashes(t *testing.T) {
 	v := column.New(schema.Int64, 2)
 	v.Append(column.IntValue(schema.Int64, nullHash))
@@ -70,7 +70,7 @@ func TestHashes(t *testing.T) {
 	}
 }
 
-// TestKeysBeyondMemory: keys for which there is no memory lie in files, and are found as the others.
+// Keys beyond the memory limit spill to files and remain accessible.
 func TestKeysBeyondMemory(t *testing.T) {
 	const keys, limit = 200_000, 1 << 20
 	before, arena := vfs.Beside(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}

@@ -9,41 +9,43 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Merger completes rows by those that they take the place of, before they are appended: a
-// partial upsert, or change events that omit values (changes.go). It belongs to one goroutine.
+// Merger merges incoming rows with their previous versions before they are appended. It implements
+// partial upserts, multiple comparison columns and change events with omitted values. It is not
+// safe for concurrent use.
 type Merger struct {
 	fields []schema.Field
-	how    []schema.Strategy // by field, "" for columns that stay as they came
+	how    []schema.Strategy // per field; "" keeps the incoming value
 	at     struct{ keys, compare, deleted []int }
 	out    []*column.Vector
 	keys   hasher
 	values []int64
 	before []before
-	// several tells that rows are compared by several columns, which the index knows nothing of: a late
-	// row becomes a copy of the one that stands, and takes its place.
+	// several is true with multiple comparison columns. The index then orders rows by arrival, so a
+	// late row is rewritten as a copy of the current version. late is true if the batch has such a
+	// row.
 	several, late bool
 	erased        []erasedBy
-	// void tells of each old row of the batch that nothing is taken from it: it was purged, or is about to be.
+	// void marks the previous versions that must not be merged because they are purged or about to
+	// be.
 	void []bool
 
 	partial bool
 	changes changeBatch
 }
 
-// erasedBy is a column that tells the rows of people who were erased.
+// erasureFilter identifies the rows of erased data subjects by one column.
 type erasedBy struct {
 	field int
 	is    func(column.Value) bool
 }
 
-// before is the row that another one completes: one of the same batch, or one that was
-// taken up. A row without one stays as it came.
+// priorRow locates the previous version of an incoming row, in the same batch or in a segment.
 type before struct {
 	kind priorKind
-	row  uint64 // its number, or its place in the batch
-	old  int    // its place among the rows that were read
-	late bool   // the other one comes too late
-	// omitted are the columns that the other row takes from this one. If deletes is set, it takes
+	row  uint64 // sequence number, or index in the batch
+	old  int    // index among the fetched rows
+	late bool   // the incoming row is out of order
+	// omitted lists the columns that the incoming row inherits. If deletes is set, it inherits
 	// nothing else.
 	omitted []int
 	deletes bool
@@ -57,7 +59,7 @@ const (
 	takenUp
 )
 
-// NewMerger returns the merger of a table, nil where rows replace others as a whole.
+// NewMerger returns a merger for t, or nil if its rows need no merging.
 func NewMerger(t *schema.Table) *Merger {
 	u := t.Config.Upsert
 	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || !t.Config.Replaces() {
@@ -78,15 +80,14 @@ func NewMerger(t *schema.Table) *Merger {
 	return m
 }
 
-// Erased has no row completed by one that has such a value in a column. So rows that come while those of
-// a person are purged are the same before and after that, on every replica, and take nothing of them along.
+// Erased excludes stored rows from merging if their value in field satisfies is. Erased data thus
+// cannot propagate to new rows, and replicas agree whether or not they have applied the purge.
 func (m *Merger) Erased(field int, is func(column.Value) bool) {
 	m.erased = append(m.erased, erasedBy{field, is})
 }
 
-// Merge returns rows completed by those before them. The first gets the number Next of the
-// index, which must have taken up all rows before it. The result is valid until the next
-// call.
+// Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
+// batch starts at x.Next(). The result is valid until the next call.
 func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -146,7 +147,7 @@ func (b *before) merged(col int, how schema.Strategy, old, fresh column.Value) c
 	return segment.Merged(how, old, fresh)
 }
 
-// find notes the row before each, and returns the numbers of those that must be read.
+// find locates each row's previous version and returns the sequence numbers to fetch.
 func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	m.keys.reset(rows.N)
 	for _, c := range m.at.keys {
@@ -168,7 +169,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 			return nil, err
 		}
 	}
-	// latest are the rows of the batch that stand for their keys so far.
+	// latest maps each key to its current version within the batch.
 	latest, watermark := map[hash]int{}, x.watermark.clone()
 	m.before = m.before[:0]
 	// justDeleted is the row that the previous row deleted.
@@ -211,7 +212,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 				m.values[i] = value
 			}
 			if value < x.rule.oldest(watermark.value, gone) {
-				prior = before{} // it is forgotten
+				prior = before{} // expired by TTL
 			}
 			late = prior.kind != nothing && m.values[i] < value
 		}
@@ -250,7 +251,7 @@ func at(values []int64, i int) int64 {
 	return values[i]
 }
 
-// gone tells whether a row took its key away: what comes next begins anew.
+// isTombstone reports whether the previous version deleted its key.
 func (m *Merger) gone(x *Index, rows *column.Batch, b before) bool {
 	switch b.kind {
 	case takenUp:
@@ -270,7 +271,7 @@ func (m *Merger) deletes(rows *column.Batch, i int) bool {
 	return false
 }
 
-// places sorts the numbers of old rows, and notes where each will be and which are of erased people.
+// prepareFetch sorts and deduplicates old, sets priorRow.old, and marks erased rows as void.
 func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
@@ -292,7 +293,7 @@ func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
 	return old, nil
 }
 
-// read reads a column of the old rows of the batch. Those that were purged have NULL, and become void.
+// read fetches a column of the previous versions. Purged rows read as NULL and are marked void.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
 	out := column.New(f.Type, len(old))
 	var part column.Vector
@@ -340,7 +341,7 @@ func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vect
 		return 0, err
 	}
 	dst.Reset(f.Type)
-	if c == nil { // the column came later
+	if c == nil { // the segment predates the column
 		for range n {
 			dst.AppendNull()
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// TestMerger completes rows one by one, several at once, and behind a deletion.
+// TestMerger merges across batches, within a batch and after a delete.
 func TestMerger(t *testing.T) {
 	tags := schema.Text.AsList()
 	def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
@@ -27,9 +27,9 @@ func TestMerger(t *testing.T) {
 	shows("1 1 a x 5 1 ab - 7", "2 1 b - - - - - 7")
 	add("1 2 - y 3 0.5 bc - -")
 	shows("2 1 b - - - - - 7", "1 2 a x 8 1 abc - -")
-	add("1 3 c - 1 2 - - -", "2 2 - y 2147483647 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1") // of each other
+	add("1 3 c - 1 2 - - -", "2 2 - y 2147483647 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1") // within one batch
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")
-	add("1 2 late - 100 - - - -") // stays as it came, and is not seen
+	add("1 2 late - 100 - - - -") // out of order, so invisible
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")
 	add("1 5 - - - - - 1 -")
 	shows("2 3 b y 2147483647 3 z - 1")
@@ -37,7 +37,7 @@ func TestMerger(t *testing.T) {
 	shows("2 3 b y 2147483647 3 z - 1", "1 6 new - 1 - - - -")
 }
 
-// TestSeveralClocks compares the rows of two sources, each by a column of its own.
+// Each producer's rows are ordered by its own comparison column.
 func TestSeveralClocks(t *testing.T) {
 	def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
 		{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "a", Type: schema.Int64}, {ID: 3, Name: "b", Type: schema.Int64},
@@ -45,9 +45,9 @@ func TestSeveralClocks(t *testing.T) {
 	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Overwrite, Comparisons: []string{"a", "b"}, Deleted: "gone",
 		Strategies: map[string]schema.Strategy{"sum": schema.Increment}}}}
 	add, shows := merging(t, def)
-	add("1 5 - x 1 -", "1 - 90 - 2 -") // of each other
+	add("1 5 - x 1 -", "1 - 90 - 2 -") // within one batch
 	shows("1 5 90 x 3 -")
-	add("1 4 - late 100 -") // by its own clock, whatever that of the other one says
+	add("1 4 - late 100 -") // late by column a, regardless of column b
 	shows("1 5 90 x 3 -")
 	add("1 6 - y 1 -", "1 5 - late 100 -", "1 - 91 z 1 -", "1 - - late 100 -")
 	shows("1 6 91 z 5 -")
@@ -66,8 +66,7 @@ func TestSeveralClocks(t *testing.T) {
 	shows("1 6 90 y - -")
 }
 
-// merging returns functions that add rows to a partition, completed by those before them, and that
-// compare what it shows.
+// merging returns one function that merges and appends rows, and one that checks the visible rows.
 func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, shows func(rows ...string)) {
 	t.Helper()
 	live, err := mutable.New(mutable.Config{Name: "s", Table: def})
@@ -80,7 +79,7 @@ func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, sh
 	for _, f := range prepare {
 		f(m)
 	}
-	// A row is its cells, - for NULL; a tag for each letter.
+	// Cells are separated by spaces, - is NULL, and each letter of a list is an element.
 	add = func(rows ...string) {
 		t.Helper()
 		b := column.Batch{N: len(rows)}

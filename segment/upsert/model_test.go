@@ -31,12 +31,12 @@ type event struct {
 	key     string
 	value   int64 // of the column that rows are compared by, nullValue for NULL
 	deleted bool
-	cause   uint64 // the row that took it away, itself if it never stood, never if none did
+	cause   uint64 // the superseding row; the row itself if never visible; never if still visible
 }
 
 const never = math.MaxUint64
 
-// model is what an index is to find out, in the plainest way.
+// model is a naive reference implementation of Index.
 type model struct {
 	cfg    *schema.TableConfig
 	rows   []event
@@ -86,7 +86,7 @@ func (m *model) add(e event) {
 	m.rows = append(m.rows, e)
 }
 
-// stands tells whether a reader of the rows before end sees a row.
+// visible reports whether a reader of the rows before end sees row.
 func (m *model) stands(row, end uint64) bool {
 	return row >= uint64(m.begin) && row < end && m.rows[row].cause >= end
 }
@@ -102,7 +102,7 @@ type partition struct {
 	live  *mutable.Segment
 	names int
 	late  roaring.Bitmap // rows that were recorded as late when a segment was deleted
-	lost  uint64         // moments before it are not known any more: rows that stood then are gone
+	lost  uint64         // compaction invalidated read positions before this one
 }
 
 func tableOf(rng *rand.Rand) *schema.Table {
@@ -217,7 +217,7 @@ func (p *partition) merge() {
 	p.join(p.rng.IntN(len(p.files)-1), p.rng.IntN(3) == 0)
 }
 
-// join makes one file of two, without rows that were replaced if these are to be left out.
+// join merges two adjacent segments, dropping superseded rows if leave is true.
 func (p *partition) join(at int, leave bool) {
 	name := p.name()
 	pieces := []build.Piece{{Segment: p.files[at]}, {Segment: p.files[at+1]}}
@@ -337,8 +337,8 @@ func (p *partition) check(x *Index, end uint64) {
 	}
 }
 
-// TestPartitions lets partitions grow, be sealed and merged, while one index follows and
-// others begin anew: all must see what a plain map does, at any moment.
+// TestPartitions checks live, rebuilt and restored indexes against the model at random read
+// positions, across appends, seals and merges.
 func TestPartitions(t *testing.T) {
 	for s := range uint64(*runs) {
 		if *seed != 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// purge writes the files anew without some rows, and those that must go with them.
+// purge rewrites the segments without the named rows and their dead versions.
 func (p *partition) purge(named func(row uint64) bool) {
 	segs := p.segments()[:len(p.files)]
 	gone := make([]*roaring.Bitmap, len(segs))
@@ -38,7 +38,7 @@ func (p *partition) purge(named func(row uint64) bool) {
 	}
 }
 
-// standing returns the rows that a reader of those before end sees.
+// visibleRows returns the rows visible at read position end.
 func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
 	for _, s := range p.segments() {
 		seen, err := x.Visible(s, end)
@@ -58,15 +58,15 @@ func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
 	return rows
 }
 
-// TestPurged takes random rows out of partitions, now and then all of a segment. The others stand that did
-// before, and no more: for a new index, and for the old one, also when it has gone on.
+// A purge must not change the visibility of the remaining rows, in either the old or a rebuilt
+// index.
 func TestPurged(t *testing.T) {
 	for s := range uint64(*runs) {
 		t.Run(fmt.Sprint("seed=", s+1), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(s+1, 9))
 			p := newPartition(t, rng)
 			for range 3 {
-				p.grow(1+rng.IntN(100), 30) // too few for keys to be forgotten, but by rows that come late
+				p.grow(1+rng.IntN(100), 30) // too few rows to advance the TTL much
 				p.seal()
 			}
 			old := p.index()
@@ -93,7 +93,7 @@ func TestPurged(t *testing.T) {
 	}
 }
 
-// Nothing is taken from a row of somebody who is erased, or from one that the segments do not have any more.
+// A partial upsert must not inherit values from erased or purged rows.
 func TestNothingIsCompletedByErased(t *testing.T) {
 	for _, u := range []*schema.UpsertConfig{{Compare: "at"}, {Comparisons: []string{"at", "other"}}} {
 		u.Partial, u.Default = true, schema.Overwrite

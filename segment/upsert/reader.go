@@ -9,12 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// reader reads of a segment what an index needs of its rows.
+// reader reads the key, comparison, delete and sequence columns of a segment.
 type reader struct {
 	seg              segment.Segment
-	keys             []segment.Column // nil for one that is NULL in all rows
+	keys             []segment.Column // nil for a missing column
 	compare, deleted segment.Column
-	seqs             segment.Column // nil where the numbers count on from first
+	seqs             segment.Column // nil if sequence numbers are consecutive
 	first, end       uint64         // rows [first, end)
 }
 
@@ -43,7 +43,7 @@ func newReader(seg segment.Segment, rule *Rule) (*reader, error) {
 	return r, nil
 }
 
-// seq returns the number of a document's row.
+// seq returns the sequence number of a document.
 func (r *reader) seq(doc uint32) (uint64, error) {
 	if r.seqs == nil {
 		return r.first + uint64(doc), nil
@@ -55,7 +55,7 @@ func (r *reader) seq(doc uint32) (uint64, error) {
 	return uint64(v.Value(0).I), nil
 }
 
-// docOf returns the document of a row, or of the first one behind it.
+// docOf returns the first document whose sequence number is at least row.
 func (r *reader) docOf(row uint64) (uint32, error) {
 	if row <= r.first {
 		return 0, nil
@@ -86,7 +86,7 @@ func (r *reader) locate(row uint64) (doc uint32, there bool, err error) {
 	return doc, seq == row, err
 }
 
-// read fills a batch with rows from a number on. There is at least one.
+// read fills b starting at sequence number from, which must be less than r.end.
 func (r *reader) read(from uint64, b *batch) error {
 	doc, err := r.docOf(from)
 	if err != nil {
@@ -131,8 +131,8 @@ func (r *reader) column(c segment.Column, doc uint32, n int, b *batch) error {
 	return nil
 }
 
-// numbers returns the numbers of up to n rows: fewer where many in between are gone, so that
-// the values of all are known at once.
+// numbers returns up to n sequence numbers. It limits their range to latestRows so that the batch's
+// comparison values fit in the cache.
 func (r *reader) numbers(doc uint32, n int, b *batch) ([]uint64, error) {
 	out := b.seqs[:0]
 	if r.seqs == nil {
@@ -154,7 +154,7 @@ func (r *reader) numbers(doc uint32, n int, b *batch) ([]uint64, error) {
 	return out, nil
 }
 
-// marks reads which rows take their keys away.
+// readTombstones reads the delete column.
 func (r *reader) marks(doc uint32, n int, b *batch) error {
 	b.deleted = b.deleted[:0]
 	if r.deleted == nil {

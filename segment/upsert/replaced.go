@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// End returns the number behind the last row of a segment.
+// End returns one past the last sequence number of seg.
 func End(seg segment.Segment) (uint64, error) {
 	r, err := newReader(seg, &Rule{})
 	if err != nil {
@@ -18,11 +18,10 @@ func End(seg segment.Segment) (uint64, error) {
 	return r.end, nil
 }
 
-// Replaced returns, for each of some segments of a partition that follow one another, the documents that
-// a merged one can do without: others of these rows took their place, or were there first. Whoever reads
-// all rows that are left comes to the same as before. Where keys are forgotten after a time there are none,
-// since that depends on the rows before. The last row always stays, so that the numbers up to it are known
-// to be taken. late is nil or has the recorded late rows of each segment, as for TakeExcept.
+// Replaced returns the documents that compaction can drop from consecutive segments of a partition
+// without changing the result of a replay. With a TTL it returns none, because expiry depends on
+// earlier rows. The last row is always kept, to preserve the end of the sequence range. late is nil
+// or holds each segment's recorded late rows, as for TakeExcept.
 func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roaring.Bitmap, error) {
 	out := make([]*roaring.Bitmap, len(segs))
 	if rule.expires() || len(segs) == 0 {
@@ -40,7 +39,7 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 			if needed.kind != nothing && row == needed.row {
 				return
 			}
-			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // a row that took its key away stays
+			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // the latest tombstone of a key is kept
 				out[i].Add(doc)
 			}
 		})
@@ -49,7 +48,7 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 		}
 	}
 	for i, s := range slices.Backward(segs) {
-		if n := s.NumDocs(); n > 0 { // behind it are segments whose records gave no rows
+		if n := s.NumDocs(); n > 0 { // skip trailing empty segments
 			out[i].Remove(n - 1)
 			break
 		}
@@ -57,10 +56,9 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 	return out, nil
 }
 
-// Purged adds to the documents that are to go from each segment of a partition those that must go with
-// them: the rows of the same keys that do not stand, for one of these would stand in the place of a row that
-// is gone. So a key whose row goes is as if it had never been. Other rows that stand stay, and so does one that
-// took its key away. late is as for Replaced.
+// Purged extends gone, the documents to purge from each segment of a partition, with the dead
+// versions of the same keys, which a replay would otherwise resurrect. It does not add visible rows
+// or a key's latest tombstone. late is as for Replaced.
 func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) error {
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
@@ -106,7 +104,7 @@ func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) err
 	return nil
 }
 
-// indexOf returns an index that has taken up some segments of a partition that follow one another.
+// indexOf builds an index over consecutive segments of a partition.
 func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index, error) {
 	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
 		for _, s := range segs {

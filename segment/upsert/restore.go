@@ -13,15 +13,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// restorer reads what Save wrote. The sections of keys, which are most of it, are taken in side by side.
+// restorer loads a checkpoint, decoding the key sections in parallel.
 type restorer struct {
 	r io.Reader
 	x *Index
 
 	wg     sync.WaitGroup
-	slots  chan []byte // buffers, one for each that works
+	slots  chan []byte // one buffer per worker
 	mu     sync.Mutex  // guards the fields below
-	shards []*shard    // in order; nil while one is made
+	shards []*shard    // in hash order; nil until decoded
 	err    error
 }
 
@@ -71,7 +71,7 @@ func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
 	if kind != sectionKeys && crc32.Checksum(buf, castagnoli) != binary.LittleEndian.Uint32(head[4:]) {
 		return 0, nil, errDamaged
 	}
-	if kind == sectionKeys { // checked beside the reading
+	if kind == sectionKeys { // the worker verifies the checksum
 		buf = binary.LittleEndian.AppendUint32(buf, binary.LittleEndian.Uint32(head[4:]))
 	}
 	return kind, buf, nil
@@ -157,7 +157,7 @@ func (s *restorer) add() int {
 	return len(s.shards) - 1
 }
 
-// made puts the shard of a section in its place.
+// setShard records a worker's result.
 func (s *restorer) made(at int, one *shard, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *restorer) made(at int, one *shard, err error) {
 	}
 }
 
-// shardOf makes a shard of a section with its checksum behind it.
+// shardOf decodes a key section that has its checksum appended.
 func (m *keyMap) shardOf(data []byte) (*shard, error) {
 	data, sum := data[:len(data)-4], data[len(data)-4:]
 	if len(data) < 16 || len(data)%slotBytes != 0 || crc32.Checksum(data, castagnoli) != binary.LittleEndian.Uint32(sum) {
@@ -190,7 +190,7 @@ func (m *keyMap) shardOf(data []byte) (*shard, error) {
 	}
 }
 
-// fill puts keys into an empty shard, in the order of their hashes. false means that there is no room.
+// fill loads keys, sorted by hash, into an empty shard and reports whether they fit.
 func (s *shard) fill(keys []byte) bool {
 	free := 0
 	for ; len(keys) > 0; keys = keys[slotBytes:] {
@@ -205,7 +205,7 @@ func (s *shard) fill(keys []byte) bool {
 	return true
 }
 
-// directory makes the map of the shards, which must cover all hashes.
+// directory builds the key map from the shards, which must cover the whole hash space.
 func (s *restorer) directory() error {
 	m := &keyMap{arena: s.x.keys.arena, most: maxSlots}
 	for _, one := range s.shards {

@@ -7,29 +7,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Rule says which rows of a partition stand. All columns are named by their ids.
+// Rule determines which version of each key is visible. It refers to columns by ID.
 type Rule struct {
 	// Key has the columns of the primary key.
 	Key []uint32
-	// First has the first row of a key stand, not the last.
+	// First selects deduplication: the first row of a key wins.
 	First bool
-	// Compare tells which of two rows is newer, 0 that the later one is. Of equal ones
-	// the later is newer.
+	// Compare is the comparison column, or 0 for arrival order. The later row wins a tie.
 	Compare uint32
-	// Deleted is a column that is true for rows which take their key away, 0 for none.
+	// Deleted is the boolean tombstone column, or 0.
 	Deleted uint32
 	// Changes is true if the rows are change events, which Merger.MergeChanges completes.
 	Changes bool
 	// Truncates makes a deleted row whose key is NULL delete all rows before it.
 	Truncates bool
 
-	float bool // Compare has the order of floats
-	// ttl is how far a key may fall behind the watermark until it counts as
-	// new again, deletedTTL the same for deleted keys; 0 means for ever.
+	float bool // Compare is a float column
+	// ttl is how far a key's comparison value can trail the watermark before the key expires.
+	// deletedTTL applies to deleted keys. Zero disables expiry.
 	ttl, deletedTTL float64
 }
 
-// Moments is for how long it is known at least which rows of a table stood at a moment, for snapshots.
+// UndoRetention returns how long past visibility should be retained for snapshots of t.
 func Moments(t *schema.Table) time.Duration {
 	if d := t.Config.SnapshotRetention; d != nil {
 		return max(time.Hour, *d)
@@ -37,7 +36,7 @@ func Moments(t *schema.Table) time.Duration {
 	return time.Hour
 }
 
-// RuleOf returns the rule of a table, nil for one of which all rows stand.
+// RuleOf returns the rule of t, or nil if t uses neither upsert nor deduplication.
 func RuleOf(t *schema.Table) *Rule {
 	cfg := t.Config
 	if cfg == nil || !cfg.Replaces() {
@@ -66,17 +65,18 @@ func RuleOf(t *schema.Table) *Rule {
 	typ, r.Compare = id(compare)
 	switch {
 	case r.First && r.ttl == 0:
-		r.Compare = 0 // nothing else asks for it
+		r.Compare = 0 // deduplication needs the column only for the TTL
 	case typ.Kind() == schema.KindFloat32 || typ.Kind() == schema.KindFloat64:
 		r.float = true
 	case typ.ID == schema.TypeTimestamp || typ.ID == schema.TypeTimestampTZ:
-		// Pinot's timestamps count milliseconds, and so do the periods of its configs.
+		// Pinot's TTLs are in milliseconds, and timestamps are stored in microseconds.
 		r.ttl, r.deletedTTL = r.ttl*1000, r.deletedTTL*1000
 	}
 	return r
 }
 
-// before returns the value that lies a period before another one.
+// before subtracts period from a comparison value. It returns math.MinInt64 if period is 0 or on
+// underflow.
 func (r *Rule) before(value int64, period float64) int64 {
 	switch {
 	case period == 0 || value == math.MinInt64:
@@ -89,12 +89,11 @@ func (r *Rule) before(value int64, period float64) int64 {
 	return value - int64(period)
 }
 
-// expires reports whether keys are forgotten after a TTL.
+// expires reports whether the rule has a TTL.
 func (r *Rule) expires() bool { return r.ttl > 0 || r.deletedTTL > 0 }
 
-// oldest returns the least value with which the row of a key still counts, given the
-// watermark. One below it is forgotten: the next row of the key is as good as the
-// first. gone tells that the row took its key away.
+// oldest returns the lowest unexpired comparison value at watermark. An expired key is treated as
+// absent. gone is true for a tombstone.
 func (r *Rule) oldest(watermark int64, gone bool) int64 {
 	limit := r.before(watermark, r.ttl)
 	if gone && r.deletedTTL > 0 {

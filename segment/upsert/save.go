@@ -14,26 +14,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// An index can be found anew from the rows of its partition, which takes some 0.3 µs of processor time
-// for each. Save writes down what was known where a segment began, so that who starts has to take up the
-// rows from there on alone. Rows come meanwhile, and readers: the index is locked for a few milliseconds
-// at a time. What they change is taken back by the log of deaths, which tells what each row took the
-// place of.
+// saveVersion is the checkpoint format version.
 //
-// The bytes are sections in this order, of little-endian numbers:
+// Rebuilding an index costs about 0.3 µs of CPU per row. A checkpoint stores the state at a
+// segment boundary, so that startup replays only later rows. Save locks the index for a few
+// milliseconds at a time and uses the undo log to revert concurrent changes.
 //
-//	head    version, the rule (its hash), first row that exists, end, highest value to compare (whether
-//	        there is one), first block
-//	watermark  its value, its window, the values of that window
-//	delete  cause and row, only if the last row is a change event that deleted another
-//	keys    first hash, bits that all share, then for each key 16 bytes as in a slot; many sections
-//	bounds  first block, forgotten blocks; lowest value, highest value, rows of each block
-//	blocks  number of a block, number behind its last change, a bit for each row; one section each
-//	late    number of a block, lowest winner, a bit for each late row; one section each
-//	log     time, then cause and row of each death; many sections
-//	known   first moment that can be told
+// A checkpoint consists of these sections of little-endian integers:
 //
-// each with its kind, the CRC32C of what follows, and its length (4 bytes each) before it.
+//	head       version, rule hash, first row, end, highest comparison value, its presence, first block
+//	watermark  value, window, values of that window
+//	delete     cause and row, only if the last row is a change event that deleted another
+//	keys       first hash, depth, a 16-byte slot per key; one section per shard
+//	bounds     first block, swept blocks; minimum, maximum and row count of each block
+//	blocks     block number, deadBlock.changed, bitmap; one section per block
+//	late       block number, lowest winner, bitmap; one section per block
+//	log        time, then cause and row of each entry; one section per chunk
+//	known      oldest readable position
+//
+// Each section starts with its kind, the payload's CRC32C and the payload's length, 4 bytes each.
 
 const saveVersion = 2
 
@@ -57,11 +56,11 @@ const (
 	maxSectionBytes  = 1 << 28
 )
 
-// ErrMoved is returned by Save when it is not known any more what was known at the row. It may be
-// at a later one.
+// ErrMoved is returned by Save if the state at the requested row can no longer be reconstructed. A
+// later row may succeed.
 var ErrMoved = errors.New("the state of the primary key index at this row is no longer available")
 
-// mark is what an index knew of values when the segment began whose first row it names.
+// mark captures the state at a segment's first row that the undo log cannot reconstruct.
 type mark struct {
 	row        uint64
 	highest    int64
@@ -70,7 +69,7 @@ type mark struct {
 	lastDelete death
 }
 
-// maxMarks is how many beginnings of segments are known.
+// maxMarks is the number of recent segment boundaries that can be checkpointed.
 const maxMarks = 16
 
 func (x *Index) mark(row uint64) {
@@ -92,7 +91,8 @@ func (x *Index) marked(row uint64) (mark, error) {
 	return x.marks[i], nil
 }
 
-// Save writes what the index knew when it had taken up the rows before end, where a segment began.
+// Save writes a checkpoint that covers the rows before end, which must be a recent segment boundary
+// or Next.
 func (x *Index) Save(w io.Writer, end uint64) error {
 	s := &saver{w: w, end: end}
 	head, m, err := s.head(x)
@@ -197,7 +197,7 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 	return last + 1, last != math.MaxUint64, buf, nil
 }
 
-// rest writes what is known beside the keys.
+// rest writes the sections that follow the keys.
 func (s *saver) rest(x *Index) error {
 	blocks, log, bounds, known, err := s.others(x)
 	if err != nil {
@@ -226,7 +226,7 @@ func (s *saver) rest(x *Index) error {
 	return s.err
 }
 
-// others copies what is known beside the keys, as it was at the end.
+// others copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
 func (s *saver) others(x *Index) (blocks [][]byte, log []deaths, bounds []byte, known uint64, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -288,14 +288,14 @@ func (s *saver) late(x *Index) (sections [][]byte) {
 	return sections
 }
 
-// clearBit has a row stand in a section of a block.
+// clearBit clears a row's bit in an encoded block section.
 func clearBit(block []byte, row uint64) {
 	i := row % segment.BlockRows
 	block[16+i/8] &^= 1 << (i % 8)
 }
 
-// Restored returns the index that Save wrote, as it was then. The error tells why it cannot: the rows of
-// the partition tell all of it.
+// Restore loads a checkpoint written by Save. On error, the caller can rebuild the index from the
+// partition's rows.
 func Restored(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, error) {
 	x := New(rule, 0, find, arena)
 	if err := (&restorer{r: r, x: x}).run(); err != nil {
@@ -305,7 +305,7 @@ func Restored(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, erro
 	return x, nil
 }
 
-// SavedAt returns the number behind the last row that the index knew which Save wrote.
+// SavedAt returns one past the last sequence number that a checkpoint covers.
 func SavedAt(r io.Reader) (end uint64, err error) {
 	s := &restorer{r: r}
 	kind, data, err := s.next()

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// busy is a file to which an index is saved while rows come.
+// ingestingWriter ingests rows between the writes of a checkpoint.
 type busy struct {
 	bytes.Buffer
 	p *partition
@@ -25,8 +25,8 @@ func (b *busy) Write(data []byte) (int, error) {
 	return b.Buffer.Write(data)
 }
 
-// restored returns what becomes of an index that is saved as of the beginning of a segment while rows
-// come, and read again.
+// restored checkpoints x at a random segment boundary during ingestion and returns the restored
+// index.
 func (p *partition) restored(x *Index) *Index {
 	p.t.Helper()
 	all := p.segments()
@@ -56,7 +56,7 @@ func (p *partition) restored(x *Index) *Index {
 	return next
 }
 
-// Keys may name rows that a merge has left out since, for others that are taken up next.
+// A checkpoint may reference rows that a later compaction removed.
 func TestKeysBeforeAMerge(t *testing.T) {
 	p := newPartition(t, rand.New(rand.NewPCG(4, 4)))
 	p.def.Config = &schema.TableConfig{Upsert: &schema.UpsertConfig{Compare: "v"}}
@@ -82,7 +82,7 @@ func TestKeysBeforeAMerge(t *testing.T) {
 	p.check(y, y.Next())
 }
 
-// The last row stays also where segments without rows follow: numbers are counted by it.
+// Compaction keeps the last row even if empty segments follow, to preserve the sequence range.
 func TestLastRowStays(t *testing.T) {
 	p := newPartition(t, rand.New(rand.NewPCG(5, 5)))
 	p.def.Config = &schema.TableConfig{Dedup: &schema.DedupConfig{}}
@@ -99,7 +99,7 @@ func TestLastRowStays(t *testing.T) {
 	}
 }
 
-// What was damaged is refused, and never believed.
+// Corrupt checkpoints must be rejected.
 func TestDamagedKeys(t *testing.T) {
 	p := newPartition(t, rand.New(rand.NewPCG(3, 3)))
 	x := p.index()

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// findSeveral is Merger.find for rows that are compared by several columns: those of several sources,
-// each of which has a clock of its own. What rows of the others have said of these stays.
+// findSeveral is Merger.find for multiple comparison columns, where each producer sets its own
+// column and inherits the others.
 func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 	old, err := m.places(x, m.priors(x, rows))
 	if err != nil {
@@ -18,7 +18,7 @@ func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 			return nil, err
 		}
 	}
-	// What the rows of the batch are compared by once they are merged, and which take their keys away.
+	// The merged comparison values and tombstone flag of each row.
 	values, gone := make([][]column.Value, rows.N), make([]bool, rows.N)
 	m.late = false
 	for i := range rows.N {
@@ -43,14 +43,14 @@ func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 		switch b.late, gone[i] = !newer, m.deletes(rows, i); {
 		case b.late:
 			m.late, gone[i] = true, dead
-		case dead || gone[i]: // it stays as it came
+		case dead || gone[i]: // no merging across a delete
 			*b, values[i] = before{}, own
 		}
 	}
 	return old, nil
 }
 
-// priors notes the row before each by the order in which they came.
+// priors locates each row's previous version by arrival order.
 func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
 	m.keys.reset(rows.N)
 	for _, c := range m.at.keys {

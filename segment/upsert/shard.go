@@ -7,32 +7,30 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// A shard is a part of the map from keys to rows: an array of slots in the order of the
-// keys' hashes, with gaps. A key lies at its home, the place that its hash has in proportion,
-// or behind it where others are in the way. So a key that is not there is known by the first
-// gap or larger hash, a full shard has a good seventh of gaps, and one that grows is read
-// from front to back.
+// shard is an ordered linear-probing hash table. The home slot is monotonic in the hash and entries
+// stay sorted by hash, so a lookup stops at the first empty slot or larger hash, and resizing is a
+// sequential copy. The maximum load factor is 6/7.
 //
-// A slot has the hash, the row + 1, and 16 more bits of the hash; 0 means a gap:
+// A slot has this layout in bytes, and is zero if empty:
 //
-//	0        8              14       16
-//	| hash a | row + 1      | tag    |
+//	0        8         14    16
+//	| hash a | row + 1 | tag |
 type shard struct {
 	mem   []byte
-	slots int // homes; some slots behind them take what the last ones push out
+	slots int // home slots, excluding spareSlots
 	n     int
-	depth uint      // bits of the hash that all keys of the shard share
-	block vfs.Block // of mem, unless that is of the heap
+	depth uint      // length of the shared hash prefix, in bits
+	block vfs.Block // backs mem if it is off-heap
 }
 
 const (
 	slotBytes = 16
-	// spareSlots lie behind the last home.
+	// spareSlots is the overflow area after the last home slot.
 	spareSlots = 64
 	firstSlots = 64
-	// maxSlots is where a shard is divided; each step of growing moves at most that many.
+	// maxSlots is the size at which a shard splits, which bounds the cost of a resize.
 	maxSlots = 1 << 18
-	// offHeapBytes is the size from which on a shard has memory of its own.
+	// offHeapBytes is the minimum size of an off-heap shard.
 	offHeapBytes = 64 << 10
 	// maxRow bounds row numbers: 48 bits are years of a million rows a second.
 	maxRow = 1<<48 - 2
@@ -54,12 +52,12 @@ func newShard(arena *vfs.Arena, slots int, depth uint) (*shard, error) {
 
 func (s *shard) free() {
 	if s.block.Bytes != nil {
-		_ = s.block.Free() // the memory is ours and mapped
+		_ = s.block.Free() // cannot fail for a block that the shard owns
 	}
 	s.mem, s.block = nil, vfs.Block{}
 }
 
-// full tells that one more key needs a larger shard.
+// full reports whether the shard is at its maximum load factor.
 func (s *shard) full() bool { return s.n >= s.slots-s.slots/7 }
 
 func (s *shard) hashAt(i int) uint64 { return binary.LittleEndian.Uint64(s.mem[i*slotBytes:]) }
@@ -75,7 +73,7 @@ func word(row uint64, tag uint16) uint64 { return (row+1)&(1<<48-1) | uint64(tag
 
 func rowOf(word uint64) uint64 { return word&(1<<48-1) - 1 }
 
-// home returns the place of a hash.
+// home returns the first slot to probe.
 func (s *shard) home(a uint64) int {
 	hi, _ := bits.Mul64(a<<s.depth, uint64(s.slots))
 	return int(hi)
@@ -97,14 +95,13 @@ func (s *shard) find(h hash) (at int, found bool) {
 	}
 }
 
-// insert puts a key where find said that it belongs. false means that there is no room
-// behind it.
+// insert adds a key at the slot returned by find. It returns false if the overflow area is full.
 func (s *shard) insert(at int, h hash, row uint64) bool {
 	end := at
 	for s.wordAt(end) != 0 {
 		end++
 	}
-	if end >= s.slots+spareSlots-1 { // the last slot stays a gap, where every search ends
+	if end >= s.slots+spareSlots-1 { // the last slot stays empty as a sentinel
 		return false
 	}
 	copy(s.mem[(at+1)*slotBytes:], s.mem[at*slotBytes:end*slotBytes])
@@ -113,10 +110,10 @@ func (s *shard) insert(at int, h hash, row uint64) bool {
 	return true
 }
 
-// roomFor returns the number of slots in which n keys leave room for more.
+// capacityFor returns the slot count for n keys at a load factor of 0.7.
 func roomFor(n int) int { return n + n*3/7 }
 
-// kept counts the keys that drop does not refuse.
+// countRetained counts the keys for which drop returns false.
 func (s *shard) kept(drop func(row uint64) bool) (n int) {
 	for i := range s.slots + spareSlots {
 		if w := s.wordAt(i); w != 0 && !drop(rowOf(w)) {
@@ -126,9 +123,8 @@ func (s *shard) kept(drop func(row uint64) bool) (n int) {
 	return n
 }
 
-// moveTo gives the keys of slots from on, up to one with the hash end, to an empty shard,
-// but for those that drop refuses. It returns the slot behind them; false means that there
-// was no room.
+// moveTo copies entries with hashes up to end, starting at slot from, to an empty shard. It skips
+// rows for which drop returns true. It returns the next slot and whether the entries fit.
 func (s *shard) moveTo(to *shard, from int, end uint64, drop func(row uint64) bool) (next int, ok bool) {
 	free := 0
 	for ; from < s.slots+spareSlots; from++ {

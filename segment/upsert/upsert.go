@@ -1,20 +1,19 @@
-// Package upsert finds out which rows of a partition stand: of the rows with one primary
-// key the latest, or the first. It knows rows by their numbers (`_seq`) and reads them from
-// whatever segment has them; it knows no streams, no files and no cluster.
+// Package upsert implements the per-partition primary-key index of upsert and deduplication tables.
+// The index determines which row of each key is visible, like Pinot's validDocIds.
 //
-// What it knows follows from the rows of the partition in their order, and from nothing else.
-// So all replicas come to the same, and so does a server that starts. What Save writes is a way
-// to begin later than with the first row, and no more. And because segments are known by row numbers alone, it does not matter to
-// an Index how the rows are divided into segments, or in which form these are: sealing,
-// merging and fetching a segment change nothing.
+// The index is a deterministic function of the partition's rows in sequence order, so replicas and
+// restarted servers agree, and checkpoints (Save) only speed up startup. It identifies rows by
+// sequence number (_seq), so sealing, merging and downloading segments do not affect it. There are
+// two exceptions:
 //
-// The exception is a row that lost to one that has since been deleted: see late.go.
+//   - A row that lost to a since-deleted row needs extra state. See late.go.
+//   - A purge changes the input (Purged). The old index keeps working with the purged segments
+//     until a new index has been built.
 //
-// Only a purge changes what follows from the rows (Purged). An index from before it goes on working with
-// the segments from after it, until a new one has taken these up.
+// A superseded row is dead from the sequence number of its successor onward. A reader at a fixed
+// sequence number therefore sees one version of each key, regardless of concurrent ingestion.
 //
-// A row that does not stand is dead from the row on that took its place. A reader that sees
-// the rows before some number sees exactly one row of each key, whatever comes meanwhile.
+// Index.mu guards all mutable state of an index and is held while calling Find.
 package upsert
 
 import (
@@ -29,19 +28,19 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Find returns the segment that has a row, retained for the caller, nil if there is none. For a row
-// that was purged it is the one that would have it.
+// Find returns the segment whose sequence range contains row, even if the row was purged, or nil.
+// The caller must release the segment.
 type Find func(row uint64) segment.Segment
 
-// Index tells which rows of one partition stand. It is safe for concurrent use.
+// Index tracks the visible rows of one partition. It is safe for concurrent use.
 type Index struct {
 	rule        Rule
 	find        Find
 	truncateKey hash
 
 	mu     sync.Mutex // guards the fields below
-	begin  uint64     // the rows before it do not exist any more
-	next   uint64     // the rows before it were taken up
+	begin  uint64     // earlier rows have been deleted
+	next   uint64     // next row to index
 	keys   *keyMap
 	dead   dead
 	values values
@@ -49,26 +48,26 @@ type Index struct {
 	watermark watermark
 	rows      batch
 	masks     map[string]*masked // by segment
-	// marks tell how the latest segments began, forgot up to where rows were taken up when keys were
-	// forgotten last: see Save.
+	// marks holds recent segment boundaries. evictedAt is the position of the last key eviction,
+	// before which Save is impossible.
 	marks  []mark
 	forgot uint64
 	// truncated is the latest TRUNCATE marker since the index was created or restored.
 	truncated uint64
 	// lastDelete is the latest row that a change event deleted: see justDeleted.
 	lastDelete death
-	err        error // why no more rows can be taken up
+	err        error // sticky error
 }
 
-// New returns the index of a partition that begins with a row. find is asked for rows
-// that were taken up before. arena has the memory of keys; nil is without a limit.
+// New returns an empty index for a partition that starts at sequence number first. find fetches
+// previously indexed rows. arena allocates the key map, and nil means no limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
 	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*masked{}, watermark: newWatermark()}
 	x.Begin(first)
 	return x
 }
 
-// Next returns the number behind the last row that was taken up.
+// Next returns one past the last indexed sequence number.
 func (x *Index) Next() uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -82,8 +81,8 @@ func (x *Index) First() uint64 {
 	return x.begin
 }
 
-// Begin tells that the partition begins with a later row than before. The keys of the rows
-// before it are as if they had never been.
+// Begin advances the start of the partition. Keys whose current version precedes row are treated as
+// absent.
 func (x *Index) Begin(row uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -91,21 +90,21 @@ func (x *Index) Begin(row uint64) {
 	x.dead.begin(row)
 }
 
-// Skip tells that the rows before one which were not taken up yet do not exist any more.
+// Skip advances Next to row, past rows that no longer exist.
 func (x *Index) Skip(row uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.next = max(x.next, row)
 }
 
-// Forget drops what tells moments before a time apart.
+// TrimUndoLog drops visibility history older than before.
 func (x *Index) Forget(before time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.dead.forget(before)
 }
 
-// Close gives the memory back. An index that is closed takes up nothing and tells nothing.
+// Close frees the key map. Later indexing and visibility requests return ErrClosed.
 func (x *Index) Close() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -118,16 +117,14 @@ func (x *Index) Close() {
 // ErrClosed is returned by an index that was closed.
 var ErrClosed = errors.New("the primary key index is closed")
 
-// takeRows is the number of rows that are taken up at once. Readers come in between.
+// batchRows is the number of rows indexed per lock acquisition.
 const takeRows = 4096
 
-// touchRows is the number of keys that are touched at once: what that reads must still be
-// in the nearest cache when it is used.
+// prefetchRows is the number of slots prefetched at once, sized to fit in the L1 cache.
 const touchRows = 256
 
-// Take takes up the rows of a segment that follow those taken up before, as far as it has
-// them. now is when they came, zero for so long ago that no reader asks for a moment before
-// them. Where the segment begins behind Next, rows in between do not exist any more.
+// Take indexes the rows of seg from Next onward. Rows between Next and the start of seg count as
+// deleted. now is the ingestion time, or zero if no reader needs a snapshot from before these rows.
 func (x *Index) Take(seg segment.Segment, now time.Time) error { return x.TakeExcept(seg, now, nil) }
 
 // TakeExcept is Take for a segment with rows that are known to be late (see Late). These rows are
@@ -158,7 +155,7 @@ func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (mo
 	if x.next <= r.first {
 		x.mark(r.first)
 	}
-	if r.first == r.end { // all of its rows were purged, or none has come yet
+	if r.first == r.end { // the segment is empty or fully purged
 		x.next = r.first
 		return false, nil
 	}
@@ -174,7 +171,7 @@ func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (mo
 	return x.next < r.end, nil
 }
 
-// take takes up a batch of rows.
+// apply indexes a batch.
 func (x *Index) take(b *batch, now time.Time) error {
 	if x.rule.Compare != 0 {
 		if err := x.compare(b); err != nil {
@@ -206,7 +203,7 @@ func (x *Index) take(b *batch, now time.Time) error {
 		at := x.keys.find(h)
 		old, newer := uint64(0), true
 		there := at.found && at.row() >= x.begin
-		replaces := there // unless it is forgotten
+		replaces := there // unless the key has expired
 		if there {
 			old = at.row()
 			if x.rule.Compare != 0 {
@@ -225,7 +222,7 @@ func (x *Index) take(b *batch, now time.Time) error {
 			return err
 		}
 		switch {
-		case replaces && !x.dead.has(old): // it is, if it took its key away
+		case replaces && !x.dead.has(old): // a tombstone is already dead
 			x.dead.kill(old, row, now)
 			if deletes && x.rule.Changes {
 				x.lastDelete = death{cause: row, row: old}
@@ -240,7 +237,7 @@ func (x *Index) take(b *batch, now time.Time) error {
 	return x.forget()
 }
 
-// forget frees the memory of keys that do not count any more, once they are many.
+// evictExpired removes expired keys once the expired rows reach a quarter of the key count.
 func (x *Index) forget() error {
 	if x.rule.ttl == 0 {
 		return nil
@@ -254,13 +251,13 @@ func (x *Index) forget() error {
 	return x.keys.forget(func(row uint64) bool { return x.values.below(row, limit) })
 }
 
-// Stats is what an index holds.
+// Stats describes the size of an index.
 type Stats struct {
 	Keys            int
-	KeyBytes, Bytes int64 // of the map alone, and of everything
+	KeyBytes, Bytes int64 // key map only; total
 }
 
-// Stats returns what the index holds.
+// Stats returns the current size of the index.
 func (x *Index) Stats() Stats {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -269,13 +266,13 @@ func (x *Index) Stats() Stats {
 	return s
 }
 
-// batch is rows as the index takes them up.
+// batch holds decoded rows for indexing.
 type batch struct {
 	seqs    []uint64
-	end     uint64 // what follows them
+	end     uint64 // one past the last sequence number
 	keys    hasher
 	values  []int64 // of Compare
-	deleted []bool  // empty when none is
+	deleted []bool  // empty without a delete column
 	was     []int64 // see Index.compare
 	vec     column.Vector
 

@@ -17,8 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// BenchmarkStart takes up sealed segments as a server does that starts: rows by keys that
-// are all different.
+// BenchmarkStart rebuilds an index from sealed segments with distinct keys.
 func BenchmarkStart(b *testing.B) {
 	const rows, segments = 1 << 20, 4
 	for _, typ := range []schema.Type{schema.Int64, schema.Text} {
@@ -66,7 +65,7 @@ func BenchmarkStart(b *testing.B) {
 
 var restoredKeys = flag.Uint64("restored-keys", 4<<20, "keys that BenchmarkRestored reads")
 
-// BenchmarkRestored reads what was kept of keys, as a server does that starts.
+// BenchmarkRestored loads a checkpoint.
 func BenchmarkRestored(b *testing.B) {
 	keys := *restoredKeys
 	x := New(Rule{Key: []uint32{1}}, 0, nil, nil)

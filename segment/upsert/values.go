@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// values is what an index keeps of the column that rows are compared by: the latest values
-// themselves, and of each block of rows the bounds. Most rows are as new as all of the block
-// that the row before them lies in, so that the values of old rows are seldom read again.
+// comparisonCache holds the comparison values of recent rows and a zone map of all rows. A new row
+// usually exceeds the maximum of its predecessor's block, so old values rarely have to be read.
 type values struct {
 	highest int64 // of all rows
 	any     bool
@@ -19,21 +18,21 @@ type values struct {
 	base    uint64
 	latest  []int64 // values of the latest rows, from first on
 	first   uint64
-	swept   int // blocks whose keys were forgotten
+	swept   int // number of leading blocks already evicted
 }
 
-// nullValue is the value of rows without one: they are older than all others.
+// nullValue is the comparison value of NULL, which is lower than all others.
 const nullValue = math.MinInt64
 
 type bounds struct {
 	lo, hi int64
-	rows   int // whose keys have not been forgotten
+	rows   int // rows not yet evicted
 }
 
-// latestRows is how many values are kept at least: those of a batch and of some before it.
+// latestRows is the minimum number of recent values cached. It must cover a batch.
 const latestRows = 4 * takeRows
 
-// note takes in the value of the next row.
+// note records the value of the next row.
 func (v *values) note(row uint64, x int64) {
 	if !v.any {
 		v.any, v.highest, v.base, v.first = true, x, row/segment.BlockRows, row
@@ -48,7 +47,7 @@ func (v *values) note(row uint64, x int64) {
 	if gap := row - v.first - uint64(len(v.latest)); gap > latestRows {
 		v.latest, v.first = v.latest[:0], row
 	} else {
-		for range gap { // rows that are gone
+		for range gap { // removed rows
 			v.latest = append(v.latest, 0)
 		}
 	}
@@ -59,7 +58,7 @@ func (v *values) note(row uint64, x int64) {
 	v.latest = append(v.latest, x)
 }
 
-// known returns the value of one of the latest rows.
+// known returns the cached value of a recent row.
 func (v *values) known(row uint64) (int64, bool) {
 	if row < v.first || row-v.first >= uint64(len(v.latest)) {
 		return 0, false
@@ -67,7 +66,7 @@ func (v *values) known(row uint64) (int64, bool) {
 	return v.latest[row-v.first], true
 }
 
-// of returns the value of the row that row i of a batch may take the place of.
+// of returns the comparison value of old, the previous version of batch row i.
 func (v *values) of(b *batch, i int, old uint64) int64 {
 	if x, ok := v.known(old); ok {
 		return x
@@ -83,14 +82,14 @@ func (v *values) block(row uint64) *bounds {
 	return &v.blocks[k]
 }
 
-// below tells whether the values of a row's block all lie below one.
+// below reports whether all values in row's block are less than limit.
 func (v *values) below(row uint64, limit int64) bool {
 	b := v.block(row)
 	return b == nil || b.hi < limit
 }
 
-// passed counts the rows of blocks that lie below a value and were not yet forgotten. A block with
-// a future-dated row does not hold back the blocks after it.
+// countExpired counts the unevicted rows in blocks entirely below limit. A block with a
+// future-dated row does not hold back later blocks.
 func (v *values) passed(limit int64) (rows int) {
 	for _, b := range v.blocks[min(v.swept, len(v.blocks)):] {
 		if b.hi < limit {
@@ -113,15 +112,14 @@ func (v *values) forget(limit int64) {
 
 func (v *values) bytes() int64 { return int64(cap(v.blocks))*24 + int64(cap(v.latest))*8 }
 
-// doubt is a row whose value must be read: it belongs to the row that row i of a batch may
-// take the place of.
+// valueRead requests the comparison value of row, the previous version of batch row i.
 type doubt struct {
 	row uint64
 	i   int
 }
 
-// compare finds the values of the rows that those of a batch may take the place of. Where
-// the bounds of an old row's block decide already, one of them stands for its value.
+// compare fills b.was with the comparison values of the previous versions. If a block's bounds
+// determine the outcome, it substitutes a bound for the exact value.
 func (x *Index) compare(b *batch) error {
 	b.was = slices.Grow(b.was[:0], len(b.seqs))[:len(b.seqs)]
 	if !x.rule.expires() && x.values.any && slices.Min(b.values) >= x.values.highest {
@@ -150,19 +148,19 @@ func (x *Index) compare(b *batch) error {
 		switch {
 		case known == nil || row < x.begin:
 			b.was[i] = nullValue
-		case known.hi < x.rule.before(x.watermark.value, x.rule.ttl): // forgotten, whatever it is
+		case known.hi < x.rule.before(x.watermark.value, x.rule.ttl): // the whole block has expired
 			b.was[i] = known.hi
 		case known.lo < x.rule.before(highest, x.rule.ttl), x.rule.deletedTTL > 0 && x.dead.has(row),
 			!x.rule.First && b.values[i] < known.hi && b.values[i] >= known.lo:
 			open = append(open, doubt{row, i})
-		default: // it counts, and is below the new value or above it like all of its block
+		default: // unexpired, and every value in the block gives the same outcome
 			b.was[i] = known.lo
 		}
 	}
 	return x.settle(b, open)
 }
 
-// settle reads the values of old rows.
+// fetchValues reads the requested comparison values into b.was.
 func (x *Index) settle(b *batch, open []doubt) error {
 	slices.SortFunc(open, func(a, b doubt) int { return cmp.Compare(a.row, b.row) })
 	for len(open) > 0 {
@@ -175,8 +173,8 @@ func (x *Index) settle(b *batch, open []doubt) error {
 	return nil
 }
 
-// read reads the values of the first rows, those that lie in one segment. A row that a merge has left out, whose key
-// the index knows from before, is older than the one that took its place: that one is still to come.
+// read serves the leading requests that fall in one segment and returns their count. A row removed
+// by compaction gets nullValue, because its successor has yet to be indexed.
 func (x *Index) read(b *batch, open []doubt) (n int, err error) {
 	seg := x.find(open[0].row)
 	if seg == nil {

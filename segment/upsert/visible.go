@@ -9,20 +9,19 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// masked is which rows of a segment stood at a moment, with the segment without the others.
+// cachedMask holds the visible documents of a segment at read position end.
 type masked struct {
 	rows uint32
 	end  uint64
 	docs *roaring.Bitmap
-	to   *segment.Masked // nil for a segment that grows
+	to   *segment.Masked // nil for a consuming segment
 }
 
-// Visible returns a segment without the rows that were taken away by rows before end,
-// which must have been taken up: what a reader of the partition up to there sees of it. It is
-// ErrForgotten when that is too long ago.
+// Visible masks the rows of seg that are dead for a reader of the rows before end. end must not
+// exceed Next. It returns ErrSnapshotTooOld if the undo log does not reach back that far.
 //
-// What is returned for a sealed segment is the same as long as nothing changes in it, so that
-// what was computed from it stays true. Else the cost is that of a bit per row.
+// The result for a sealed segment keeps its identity while its visibility is unchanged, so
+// dependent caches stay valid. Building a new mask costs one bit per row.
 func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error) {
 	r, err := newReader(seg, &Rule{})
 	if err != nil {
@@ -110,15 +109,14 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 	return count, nil
 }
 
-// Keep forgets what is kept of segments that are gone.
+// PruneMasks evicts the cached masks of segments for which there returns false.
 func (x *Index) Keep(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.masks, func(name string, _ *masked) bool { return !there(name) })
 }
 
-// standing returns the documents whose rows stand at a moment. back tells that some died
-// since.
+// visibleDocs returns the documents visible at end. back must be true if any were superseded later.
 func (x *Index) standing(r *reader, end uint64, back bool) (*roaring.Bitmap, error) {
 	n := r.seg.NumDocs()
 	words := make([]uint64, (n+63)/64)
@@ -150,7 +148,7 @@ func (x *Index) standing(r *reader, end uint64, back bool) (*roaring.Bitmap, err
 	return roaring.FromDense(words, false), nil
 }
 
-// gather sets the bits of rows that stand in a segment whose numbers have gaps.
+// gather sets the bits of visible rows in a segment with sequence gaps.
 func (x *Index) gather(r *reader, words []uint64) error {
 	b := &x.rows
 	for doc, n := uint32(0), r.seg.NumDocs(); doc < n; {

@@ -1,20 +1,21 @@
-// Package blocks keeps the rows that SQL wrote in files until the segments with them are in
-// the deep store. It knows blocks as bytes with an id; it knows neither rows nor tables.
+// Package blocks durably stores the row blocks of SQL writes until their segments reach the deep
+// store. A block is an opaque byte string with an ID.
 //
-// Blocks lie one behind the other in files of some megabytes. Callers that come together
-// share a sync. A file goes when none of its blocks is wanted any more, or when Compact has
-// copied these into another one. A block is
+// Blocks are appended to log files with group commit. A file is deleted once all its blocks have
+// been dropped or moved by Compact. Each record has this little-endian layout (offset, size,
+// content):
 //
 //	 0  4  magic "ALWB"
-//	 4  4  CRC32C of what follows up to the data
-//	 8  8  when it was staged, µs since 1970
+//	 4  4  CRC32C of the rest of the header and the ID
+//	 8  8  staging time, Unix microseconds
 //	16  4  CRC32C of the data
-//	20  4  length of the id
+//	20  4  length of the ID
 //	24  8  length of the data
-//	32     id, data
+//	32     ID, data
 //
-// with little-endian numbers. A file that ends within a block was being written when its
-// process died: nobody was told that the block is there.
+// A torn record at the end of a file was never acknowledged, and recovery ignores it.
+//
+// Lock order: Store.compacting, then Store.writeMu or Store.reading, then Store.mu.
 package blocks
 
 import (
@@ -38,9 +39,9 @@ const (
 	magic     = "ALWB"
 	headBytes = 32
 	suffix    = ".blocks"
-	// fileBytes is the size from which on another file is begun.
+	// fileBytes is the size at which the log rotates.
 	fileBytes = 64 << 20
-	// maxIDBytes bounds an id, against a damaged length.
+	// maxIDBytes guards against a corrupt ID length.
 	maxIDBytes = 1 << 10
 )
 
@@ -49,28 +50,28 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Sum returns the checksum of a block's data.
 func Sum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
-// ErrNone is returned for a block that is not here, or whose bytes are damaged.
+// ErrNotFound is returned for a missing or corrupt block.
 var ErrNone = errors.New("the block is not on this server")
 
-// Store keeps blocks in a folder. It is safe for concurrent use.
+// Store stores blocks in a directory. It is safe for concurrent use.
 //
-// One caller at a time writes, for itself and all who wait by then; it then hands the work
-// on to one of those that have come meanwhile.
+// Writes use group commit: a leader writes all queued blocks with one fsync and then passes
+// leadership to the next waiter.
 type Store struct {
 	fs  vfs.FS
 	dir string
 
-	reading    sync.RWMutex // shared by who reads a block, so that Compact closes no file under them
+	reading    sync.RWMutex // read-locked by Get so that Compact cannot close the file
 	compacting sync.Mutex
 
 	mu      sync.Mutex // guards the fields below
 	known   map[string]*block
-	files   map[*file]bool // all that are not removed
+	files   map[*file]bool // files not yet removed
 	waiting []*write
 	writing bool
 	next    int // number of the next file
 
-	turn sync.Mutex // held by who writes; guards the fields below
+	turn sync.Mutex // held by the leader; guards the fields below
 	file *file
 	buf  []byte
 }
@@ -87,34 +88,34 @@ type file struct {
 	f    vfs.File
 	name string
 	size int64
-	live int  // blocks; guarded by the store's mu
-	open bool // more may come; guarded by the store's mu
-	// stale tells that it has bytes which are of none of its blocks; guarded by the store's mu.
+	live int  // number of live blocks; guarded by Store.mu
+	open bool // accepts appends; guarded by Store.mu
+	// stale is true if the file contains bytes of no live block. It is guarded by Store.mu.
 	stale   bool
 	closing sync.Once
 }
 
-// Block is one that is to be kept.
+// Block is the input of Put.
 type Block struct {
 	ID     string
 	Staged time.Time
 	Data   []byte
-	Sum    uint32 // of the data
+	Sum    uint32 // checksum of Data
 }
 
-// write is a block on its way. Of blocks that come together the first has a channel.
+// write is a queued block. Only the first block of each Put has a done channel.
 type write struct {
 	Block
 	done chan outcome
 }
 
-// outcome tells a waiting caller how its write ended, or that it is its turn to write.
+// outcome delivers a write's result, or promotes the waiter to leader.
 type outcome struct {
 	err  error
 	lead bool
 }
 
-// Open returns the store of a folder with the blocks that are there.
+// Open recovers the store in dir, creating the directory if needed.
 func Open(fs vfs.FS, dir string) (*Store, error) {
 	if err := fs.MkdirAll(dir); err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func Open(fs vfs.FS, dir string) (*Store, error) {
 	for _, name := range names {
 		n, err := strconv.Atoi(strings.TrimSuffix(name, suffix))
 		if err != nil || !strings.HasSuffix(name, suffix) {
-			continue // not ours
+			continue // not a block file
 		}
 		s.next = max(s.next, n+1)
 		if err := s.read(filepath.Join(dir, name)); err != nil {
@@ -137,11 +138,11 @@ func Open(fs vfs.FS, dir string) (*Store, error) {
 	return s, nil
 }
 
-// read takes in the blocks of a file, up to the first that is not whole.
+// read indexes the blocks of a file, stopping at the first invalid record.
 func (s *Store) read(name string) error {
 	in, err := s.fs.Open(name)
 	if errors.Is(err, segment.ErrCorrupt) {
-		return nil // encrypted, and its header is damaged: others have its blocks, or nobody
+		return nil // corrupt encryption header: treat the file's blocks as missing
 	}
 	if err != nil {
 		return err
@@ -194,10 +195,9 @@ func readHead(in vfs.File, at, size int64) (id string, b *block, ok bool) {
 	return string(name), b, whole
 }
 
-// Put keeps blocks; when it returns without an error they outlive a crash. Those that are there
-// already stay.
+// Put stores blocks, which are durable once it returns nil. It skips IDs that already exist.
 func (s *Store) Put(blocks ...Block) error {
-	var w *write // the first one
+	var w *write // this call's first queued block
 	s.mu.Lock()
 	for _, b := range blocks {
 		if s.known[b.ID] != nil {
@@ -240,8 +240,8 @@ func (s *Store) Put(blocks ...Block) error {
 	return err
 }
 
-// write writes blocks with one sync. After a failure the file is left as it is: what is in it
-// is not known any more.
+// write appends a group of blocks with one fsync. After a failure it rotates the file, whose tail
+// is then undefined.
 func (s *Store) write(group []*write) error {
 	s.turn.Lock()
 	defer s.turn.Unlock()
@@ -287,7 +287,7 @@ func (s *Store) write(group []*write) error {
 	return err
 }
 
-// smallBytes is up to where data are copied, so that blocks go into the file together.
+// smallBytes is the largest block that is buffered to coalesce writes.
 const smallBytes = 64 << 10
 
 func (s *Store) append(f vfs.File, group []*write) error {
@@ -322,7 +322,7 @@ func appendHead(dst []byte, w *write) []byte {
 	return dst
 }
 
-// begin makes the next file.
+// createFile creates the next log file and syncs the directory.
 func (s *Store) begin() (*file, error) {
 	s.mu.Lock()
 	name := filepath.Join(s.dir, fmt.Sprintf("%08d%s", s.next, suffix))
@@ -342,7 +342,7 @@ func (s *Store) begin() (*file, error) {
 	return f, nil
 }
 
-// Get returns the data of a block. The error wraps ErrNone unless the disk fails to read it.
+// Get returns the data of a block. The error wraps ErrNotFound unless it is an I/O error.
 func (s *Store) Get(id string) ([]byte, error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
@@ -364,7 +364,7 @@ func (s *Store) Get(id string) ([]byte, error) {
 	return data, nil
 }
 
-// Committed notes that a block was committed: it goes as soon as nobody wants it.
+// Committed marks a block as committed, so that Sweep drops it as soon as it is unreferenced.
 func (s *Store) Committed(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -373,7 +373,7 @@ func (s *Store) Committed(id string) {
 	}
 }
 
-// Drop forgets blocks.
+// Drop unregisters blocks and deletes the closed files that become empty.
 func (s *Store) Drop(ids ...string) {
 	s.mu.Lock()
 	var gone []*file
@@ -394,9 +394,9 @@ func (s *Store) Drop(ids ...string) {
 	}
 }
 
-// Sweep forgets the blocks that are not wanted: committed ones, and those that were staged
-// before a time. look tells which are wanted, false for not known. It is asked once it is clear which
-// blocks may go, so that one which is committed meanwhile is among those that it tells.
+// Sweep drops unreferenced blocks that are committed or were staged before the given time.
+// referenced returns the IDs in use, or false to skip the sweep. It is called after the candidates
+// are chosen, so a concurrently committed block is not lost.
 func (s *Store) Sweep(look func() (wanted map[string]bool, known bool), before time.Time) {
 	var may []string
 	s.mu.Lock()
@@ -427,7 +427,7 @@ func (s *Store) Len() int {
 	return len(s.known)
 }
 
-// remove deletes a file. One that stays is found again by Compact, and at the next start.
+// remove deletes a file. After a failure, Compact or the next startup finds the file again.
 func (s *Store) remove(f *file) error {
 	f.closing.Do(func() { f.f.Close() })
 	if err := s.fs.Remove(f.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -439,7 +439,7 @@ func (s *Store) remove(f *file) error {
 	return nil
 }
 
-// Close closes the files. Nobody may use the store any more.
+// Close closes the files. The store must not be used afterwards.
 func (s *Store) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

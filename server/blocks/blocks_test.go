@@ -20,7 +20,7 @@ func open(t *testing.T, fs vfs.FS) *Store {
 	return s
 }
 
-// Whatever was acknowledged is there after a loss of power, and nothing that is half.
+// Acknowledged blocks survive a power failure intact.
 func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
@@ -51,9 +51,9 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	}
 	s.Committed("1")
 	s.Committed("2")
-	s.Sweep(func() (map[string]bool, bool) { return nil, false }, time.Now()) // nothing is known
+	s.Sweep(func() (map[string]bool, bool) { return nil, false }, time.Now()) // references are unknown
 	s.Sweep(func() (map[string]bool, bool) {
-		s.Committed("20") // and read, while it is looked for what is wanted
+		s.Committed("20") // committed during the sweep
 		return map[string]bool{"2": true, "3": true}, true
 	}, time.UnixMicro(10))
 	for i := range 50 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// DropWhere forgets the blocks that a function names. It must not use the store.
+// DropWhere drops the blocks for which gone returns true. gone must not call the store.
 func (s *Store) DropWhere(gone func(id string, staged time.Time) bool) {
 	var ids []string
 	s.mu.Lock()
@@ -18,9 +18,9 @@ func (s *Store) DropWhere(gone func(id string, staged time.Time) bool) {
 	s.Drop(ids...)
 }
 
-// Compact sees to it that no file has bytes of the blocks that were forgotten before the call: the others of
-// such a file are copied into a new one. Nobody who puts or gets blocks waits for that. After a crash in between
-// both files are there, and a start takes each block from the first.
+// Compact physically erases all previously dropped blocks by copying the live blocks of their files
+// to new files. Put and Get continue during the copy. A crash can leave both files, and recovery
+// then uses the first copy of each block.
 func (s *Store) Compact() error {
 	s.compacting.Lock()
 	defer s.compacting.Unlock()
@@ -32,7 +32,7 @@ func (s *Store) Compact() error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// closeStale returns the files that are stale, into which nothing is written any more.
+// closeStale returns the stale files, after rotating the active file if it is one of them.
 func (s *Store) closeStale() (stale []*file) {
 	s.turn.Lock()
 	defer s.turn.Unlock()
@@ -49,7 +49,7 @@ func (s *Store) closeStale() (stale []*file) {
 	return stale
 }
 
-// evacuate copies the blocks of a file into a new one, and removes it.
+// evacuate moves the live blocks of from to a new file and deletes from.
 func (s *Store) evacuate(from *file) error {
 	was := map[string]*block{}
 	s.mu.Lock()
@@ -77,7 +77,8 @@ func (s *Store) evacuate(from *file) error {
 	return s.remove(from)
 }
 
-// copyInto writes blocks into a file and returns where they lie. Those that are damaged or gone are left out.
+// copyInto copies blocks to a file and returns their new locations. It skips corrupt and dropped
+// blocks.
 func (s *Store) copyInto(to *file, blocks map[string]*block) (map[string]*block, error) {
 	copies := map[string]*block{}
 	var buf []byte
@@ -100,7 +101,8 @@ func (s *Store) copyInto(to *file, blocks map[string]*block) (map[string]*block,
 	return copies, to.f.Sync()
 }
 
-// settle has copies stand for the blocks that were not forgotten meanwhile. A file without any is removed.
+// installCopies points the blocks that are still live at their copies. It deletes the new file if
+// there are none.
 func (s *Store) settle(to *file, was, copies map[string]*block) error {
 	s.mu.Lock()
 	for id, b := range was {

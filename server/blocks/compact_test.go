@@ -45,7 +45,7 @@ func onDisk(t *testing.T, fs vfs.FS) (all []byte) {
 	return all
 }
 
-// What was forgotten leaves the files, also those of an earlier start, while blocks are put and read.
+// Compact erases dropped blocks, including recovered ones, concurrently with reads and writes.
 func TestCompact(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
@@ -89,8 +89,8 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// Whichever operation fails, and whether or not the power fails with it: no block is lost, and the next try
-// leaves nothing of those that were forgotten.
+// A failure or crash at any step of Compact loses no live block, and a retry erases the dropped
+// ones.
 func TestCompactThatFails(t *testing.T) {
 	compact := func(s *Store) error {
 		s.DropWhere(func(id string, _ time.Time) bool { return id == "ann" })

@@ -16,8 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Digests returns what there is to tell of rows that are to go, which are given by segment. The segments hold all
-// rows of the table with numbers below end, but for those that have gone before.
+// Digests computes digests of the remaining and the removed rows of the commits that lose, or have
+// lost, rows. gone holds the documents to remove, per segment. segs must contain all existing rows
+// with sequence numbers below end.
 func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out api.Removed, err error) {
 	d := digests{}
 	out.End = end
@@ -42,7 +43,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 			break
 		}
 		if d.count(rows.From, to) == to-rows.From {
-			continue // nothing of it is gone
+			continue // the commit is intact
 		}
 		if version := t.SchemaAt(c.Number); d.def == nil || d.def.Schema.Version != version {
 			if d.def, err = t.Then(c.Number); err != nil {
@@ -58,22 +59,22 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 	return out, nil
 }
 
-// numbered is a segment whose rows are found by their numbers.
+// seqIndex locates the rows of a segment by sequence number.
 type numbered struct {
 	seg  segment.Segment
 	gone *roaring.Bitmap
-	// seqs are the numbers, rising; nil if they count on from first. docs are the documents with them, nil
-	// where these rise as well.
+	// seqs holds the sorted sequence numbers, or is nil if they are consecutive from first. docs
+	// holds the corresponding documents, or is nil if the segment is already in that order.
 	seqs  []int64
 	docs  []uint32
 	first uint64
 }
 
-// row is a row by its number and its place.
+// row is a sequence number and its location.
 type row struct {
 	seq uint64
 	doc uint32
-	of  int // the segment
+	of  int // segment index
 }
 
 func (s *numbered) number() (err error) {
@@ -90,7 +91,7 @@ func (s *numbered) number() (err error) {
 	return nil
 }
 
-// at returns the row at a place in the order of the numbers.
+// at returns the i-th row in sequence order.
 func (s *numbered) at(i uint32) row {
 	r := row{seq: s.first + uint64(i), doc: i}
 	if s.seqs != nil {
@@ -104,7 +105,7 @@ func (s *numbered) at(i uint32) row {
 
 func bySeq(a, b row) int { return cmp.Compare(a.seq, b.seq) }
 
-// readNumbers returns the numbers of a segment's rows, nil if they count on from the first.
+// readNumbers returns the stored sequence numbers of seg, or nil if they are implicit.
 func readNumbers(seg segment.Segment) ([]int64, error) {
 	col, err := seg.Column(segment.SeqColumnID)
 	if err != nil || col == nil {
@@ -121,7 +122,7 @@ func readNumbers(seg segment.Segment) ([]int64, error) {
 	return out, nil
 }
 
-// numbersOf returns a function that tells the number of a document's row.
+// numbersOf returns a mapping from documents to sequence numbers.
 func numbersOf(seg segment.Segment) (func(doc uint32) uint64, error) {
 	seqs, err := readNumbers(seg)
 	if seqs == nil {
@@ -131,7 +132,7 @@ func numbersOf(seg segment.Segment) (func(doc uint32) uint64, error) {
 	return func(doc uint32) uint64 { return uint64(seqs[doc]) }, nil
 }
 
-// within returns the places of the rows with numbers from one up to another.
+// within returns the positions of the rows with sequence numbers in [from, to).
 func (s *numbered) within(from, to uint64) (first, end uint32) {
 	if s.seqs == nil {
 		from, to = max(from, s.first), min(to, s.first+uint64(s.seg.NumDocs()))
@@ -145,7 +146,7 @@ func (s *numbered) within(from, to uint64) (first, end uint32) {
 	return uint32(at), uint32(at + n)
 }
 
-// staying returns how many of the rows at some places stay.
+// countRetained counts the rows at positions [first, end) that are not being removed.
 func (s *numbered) staying(first, end uint32) (n uint64) {
 	if s.docs == nil && end > first {
 		n = uint64(end-first) - s.gone.Rank(end-1)
@@ -164,11 +165,11 @@ func (s *numbered) staying(first, end uint32) (n uint64) {
 
 type digests struct {
 	segs        []*numbered
-	def         *schema.Table // as it was at the commit at hand
+	def         *schema.Table // as of the current commit
 	stay, leave []row
 }
 
-// count returns how many rows with numbers from one up to another stay.
+// count returns the number of retained rows with sequence numbers in [from, to).
 func (d *digests) count(from, to uint64) (n uint64) {
 	for _, s := range d.segs {
 		n += s.staying(s.within(from, to))
@@ -176,10 +177,10 @@ func (d *digests) count(from, to uint64) (n uint64) {
 	return n
 }
 
-// readRows is how many row numbers are looked at together.
+// readRows is the batch size in sequence numbers.
 const readRows = 1 << 16
 
-// commit returns the digests of the rows of a commit that stay, and of those that go.
+// commit returns the digests of a commit's retained and removed rows.
 func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []byte, err error) {
 	sums := [2]rowblock.Leftover{{First: from}, {First: from}}
 	for ; from < to; from += readRows {
@@ -201,7 +202,7 @@ func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []by
 	return sums[0].Sum(), sums[1].Sum(), nil
 }
 
-// gather finds the rows with numbers from one up to another, in their order.
+// gather splits the rows in [from, to) into retained and removed rows, in sequence order.
 func (d *digests) gather(from, to uint64) {
 	d.stay, d.leave = d.stay[:0], d.leave[:0]
 	for of, s := range d.segs {
@@ -222,7 +223,7 @@ func (d *digests) gather(from, to uint64) {
 	}
 }
 
-// read returns rows as they were written.
+// read fetches rows using the schema of their commit.
 func (d *digests) read(rows []row) (*column.Batch, error) {
 	out := &column.Batch{N: len(rows)}
 	for i := range d.def.Schema.Fields {

@@ -1,6 +1,6 @@
-// Package expiry finds the rows of temporal tables that may go for good: those that a table has forgotten, and
-// those of keys that ERASE names. It knows horizons, tags and holds; which rows a question needs segment/temporal
-// knows, and who rewrites segments, and when, it does not know.
+// Package expiry selects the rows of temporal tables to delete permanently, for retention or for
+// ERASE. It translates retention horizons, tags and legal holds into retained ranges for
+// segment/temporal. The minion then rewrites the segments.
 package expiry
 
 import (
@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// Forgotten returns, by segment, the rows that no question needs which a table with a horizon answers. The
-// segments hold all of its rows up to some number. reserve is asked for memory before it is taken; nil for none.
+// Expired returns, per segment, the documents that no query within horizon h can observe. segs must
+// hold a complete prefix of the table. reserve, if not nil, is called before memory is allocated.
 func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return nothing(len(segs)), nil
@@ -31,7 +31,7 @@ func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table,
 		if p.Hold != 0 {
 			_, hold := api.Names(st.Objects[p.Hold])
 			if hold == nil {
-				continue // it was dropped, and nothing can be asked for in its name
+				continue // the hold was dropped
 			}
 			var err error
 			if err = limit(ctx, &k, t, hold, segs); err != nil {
@@ -51,7 +51,7 @@ func nothing(n int) []*roaring.Bitmap {
 	return out
 }
 
-// stretch returns what the states of some commits, of which to is the last, consist of.
+// retainedRange returns the range that retains commits from through to.
 func stretch(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.Kept {
 	k := temporal.Kept{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: t.RowsAt(from), To: t.RowsAt(to)}
@@ -77,10 +77,10 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 	return out
 }
 
-// limit narrows a stretch to what a hold is about.
+// restrictToHold narrows k to the keys and valid time of a legal hold.
 func limit(ctx context.Context, k *temporal.Kept, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
 	k.Whole = true
-	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // there what began earlier goes on
+	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // in a FORWARD table, earlier events can extend into the hold
 		k.Valid.From = max(k.Valid.From, *h.ValidFrom)
 	}
 	if h.ValidTo != nil {
@@ -92,9 +92,9 @@ func limit(ctx context.Context, k *temporal.Kept, t *clusterview.Table, h *api.H
 	return err
 }
 
-// HeldRows returns, by segment, the rows of the keys that a hold is about.
+// HeldRows returns, per segment, the documents that match a legal hold's predicate.
 func HeldRows(ctx context.Context, t *clusterview.Table, h *api.Hold, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-	def, err := t.Then(h.Made) // whose columns have the names that the condition says
+	def, err := t.Then(h.Made) // the predicate uses the column names at the hold's creation
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +120,8 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 	return out, nil
 }
 
-// Erased returns, by segment, the rows below a number whose keys fulfil a condition. It is an error that names the
-// hold if one keeps any of them.
+// Erased returns, per segment, the documents that match where and have a sequence number below
+// written. It returns an error if a legal hold protects any of them.
 func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, written uint64, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	cond, err := match.Compile(t.Def, where, now)
 	if err != nil {
@@ -152,7 +152,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 	return gone, nil
 }
 
-// Holds returns the ids of the holds of a table, rising.
+// Holds returns the sorted IDs of a table's legal holds.
 func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	for id, o := range st.Objects {
 		if _, hold := api.Names(o); hold != nil && hold.Table == t.Def.ID {
@@ -163,7 +163,7 @@ func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	return ids
 }
 
-// dropLater takes the rows with a number, or a greater one, out of a set.
+// dropLater removes from docs the rows whose sequence number is at least written.
 func dropLater(seg segment.Segment, docs *roaring.Bitmap, written uint64) error {
 	if docs.IsEmpty() {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// TestHoldOfTime: what is true in the time of a hold began in it, but in FORWARD tables, where it may have begun earlier.
+// A valid-time hold on a FORWARD table must also retain events that start before the held range.
 func TestHoldOfTime(t *testing.T) {
 	from, to := int64(10), int64(20)
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {

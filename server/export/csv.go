@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// listDelimiter stands between the elements of a list.
+// listDelimiter separates array elements within a cell.
 const listDelimiter = ';'
 
 // csvWriter writes CSV as RFC 4180 describes it, lines ending in LF.
@@ -59,8 +59,8 @@ func (c *csvWriter) value(k int, v *column.Vector, i int) error {
 	return nil
 }
 
-// list makes the cell of a list. Elements have no quotes of their own, so some
-// lists cannot be told from others.
+// list formats an array cell. Elements cannot be quoted, so it rejects arrays that would be
+// ambiguous.
 func (c *csvWriter) list(v *column.Vector, i int) error {
 	c.cell = c.cell[:0]
 	for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
@@ -79,7 +79,7 @@ func (c *csvWriter) list(v *column.Vector, i int) error {
 
 func (c *csvWriter) comma(k int) {
 	if k > 0 {
-		c.w.WriteByte(',') // end tells errors
+		c.w.WriteByte(',') // errors are reported by end
 	}
 }
 

@@ -1,9 +1,8 @@
-// Package export writes the rows of a segment as Parquet, CSV or JSON, in the
-// forms that ingest/file reads back. It reads through the interfaces of package
-// segment and knows neither segment files nor where its output goes.
+// Package export writes the rows of a segment as Parquet, CSV or JSON that ingest/file can read
+// back.
 //
-// All formats hold the columns of the table; hidden columns (sequence numbers,
-// truncated times) are left out. Points in time are in UTC.
+// Hidden columns, such as sequence numbers and truncated timestamps, are omitted. Timestamps are in
+// UTC.
 package export
 
 import (
@@ -18,18 +17,17 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Format is a format of files.
+// Format is an output file format.
 type Format uint8
 
 // The formats.
 const (
 	Parquet Format = iota + 1 // ZSTD compressed, with dictionaries
-	CSV                       // with a header; NULL is empty and empty text ""
+	CSV                       // with a header; NULL is an empty cell and the empty string is ""
 	JSON                      // one object per line, without members that are NULL
 )
 
-// ErrFormat is returned for a name of no format, and for rows that a format
-// cannot hold.
+// ErrFormat is returned for an unknown format or a value that the format cannot represent.
 var ErrFormat = errors.New("cannot be written")
 
 // ParseFormat returns the format of that name.
@@ -45,8 +43,7 @@ func ParseFormat(name string) (Format, error) {
 	return 0, fmt.Errorf("%w: unknown format %q; use parquet, csv or json", ErrFormat, name)
 }
 
-// blockRows is the number of rows that are read at a time, and that a row group
-// of Parquet has.
+// blockRows is the read batch size and the Parquet row group size.
 const blockRows = 2 * segment.BlockRows
 
 // writer writes blocks of rows. Vectors are in the order of the fields and flat.
@@ -109,9 +106,8 @@ func read(seg segment.Segment, s *schema.Schema, from uint32, n int, cols []*col
 	return nil
 }
 
-// SchemaOf returns the schema of a segment's rows, with the ids of its columns.
-// What a segment does not keep of the table's (formats, paths, which columns
-// are metrics) is not in it.
+// SchemaOf derives a schema from segment metadata. It has column IDs but lacks time formats, paths
+// and metric roles, which segments do not store.
 func SchemaOf(m *segment.Metadata) *schema.Schema {
 	s := &schema.Schema{Name: m.Table, Version: m.SchemaVersion}
 	for i := range m.Columns {
@@ -128,7 +124,7 @@ func SchemaOf(m *segment.Metadata) *schema.Schema {
 	return s
 }
 
-// text appends a value that is no list as text that ingestion reads back.
+// text appends a scalar value in a format that ingestion can parse.
 func text(dst []byte, v *column.Vector, i int) []byte {
 	if v.Kind() == schema.KindBool {
 		if v.Bools[i] {

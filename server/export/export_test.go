@@ -26,7 +26,7 @@ func text3(i int) column.Value {
 	return column.TextValue([]string{"plain", `with "quotes", commas`, "", "lines\nand\ttabs é"}[i%4])
 }
 
-// columns is a column of each type: its values by row.
+// columns defines a test column and value generator for each type.
 var columns = []struct {
 	name  string
 	typ   schema.Type

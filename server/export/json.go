@@ -79,7 +79,7 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 	}
 }
 
-// bare reports whether the text of a value is JSON itself.
+// bare reports whether a value's text format is valid JSON without quoting.
 func bare(v *column.Vector, i int) bool {
 	switch v.Kind() {
 	case schema.KindFloat32:

@@ -1,12 +1,9 @@
-// Package load turns files into immutable segment files: it divides the rows
-// of the inputs among segments, reads and builds them in parallel within
-// bounded memory, and hands each finished segment to its caller. It knows
-// ingest/file and segment/build; it does not know servers, deep stores or
-// controllers, and publishes nothing.
+// Package load builds immutable segments from files for batch ingestion. It assigns input rows to
+// segments, builds them in parallel with bounded memory, and passes each one to the caller, which
+// uploads and publishes them.
 //
-// Which rows go into which segment, the segments' names and their bytes depend
-// on the inputs and the Options alone, never on the number of workers, so a
-// load that was interrupted can be resumed.
+// Segment names and contents depend only on the inputs and Options, and not on the worker count, so
+// an interrupted load can be resumed.
 package load
 
 import (
@@ -18,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// DefaultRowsPerSegment is the number of rows of a segment when nothing says
-// otherwise.
+// DefaultRowsPerSegment applies if neither Options nor the table config sets a segment size.
 const DefaultRowsPerSegment = 3_000_000
 
 // Options configure Build.
@@ -27,43 +23,41 @@ type Options struct {
 	// Table is the table to build for; its fields must have column ids. Its
 	// Config decides sorting, encodings, indexes and partitions.
 	Table *schema.Table
-	// Dir is the folder for the segment files, which Build makes. Files are
-	// the caller's from the moment they are emitted.
+	// Dir is the output directory, which Build creates. The caller owns each file once it is
+	// emitted.
 	Dir string
 	// FS is the file system of Dir; nil means the operating system's.
 	FS vfs.FS
-	// RowsPerSegment bounds the rows of a segment; 0 means what the table
-	// config says (RowsPerSegment), else DefaultRowsPerSegment.
+	// RowsPerSegment limits the rows of a segment. Zero uses the table config, or else
+	// DefaultRowsPerSegment.
 	RowsPerSegment int
-	// Load is part of the segments' names, so that two loads of the same inputs
-	// never name two segments alike. It takes letters, digits and -.
+	// Load is included in segment names to distinguish loads of the same inputs. It may contain
+	// letters, digits and hyphens.
 	Load string
-	// Name, if not "", is that of the one segment that takes all rows. There must be one input then, which is read
-	// row by row.
+	// Name, if set, puts all rows in a single segment with that name. It requires exactly one
+	// input.
 	Name string
-	// Workers is the number of segments under work at once; 0 means GOMAXPROCS.
+	// Workers is the number of concurrent workers. Zero means GOMAXPROCS.
 	Workers int
-	// Format is build.Config's: the newest form of segments that the cluster reads.
+	// Format is the newest segment format that the cluster can read. See build.Config.
 	Format uint32
 	// File says how the inputs are read.
 	File file.Options
-	// Strict fails the load for a row that does not fit the table. Else the row is
-	// left out, and its segment keeps the reason as those of streams do.
+	// Strict fails the load on a row that does not match the schema. Otherwise the row is skipped
+	// and the error is recorded in the segment.
 	Strict bool
-	// Progress is called, never twice at once, whenever something moved on. It
-	// must not block. Nil is allowed.
+	// Progress, if set, receives progress updates. Calls are serialized and must not block.
 	Progress func(Progress)
-	// Done tells that a segment of that name was finished by an earlier load
-	// of the same inputs: it is neither built nor emitted again. It may be
-	// called from several goroutines. Nil means that none is.
+	// Done, if set, reports whether an earlier attempt finished the named segment, which is then
+	// skipped. It may be called concurrently.
 	Done func(segment string) bool
 }
 
-// Progress is how far a load has come.
+// Progress describes a running load.
 type Progress struct {
-	Rows              int64 // read; TotalRows is the number of all, 0 while it is unknown
+	Rows              int64 // rows read; TotalRows is 0 if unknown
 	TotalRows         int64
-	Bytes             int64 // of the inputs, of TotalBytes
+	Bytes             int64 // input bytes read
 	TotalBytes        int64
 	Files, TotalFiles int // wholly read
 	Segments          int // emitted or skipped; TotalSegments is 0 while it is unknown
@@ -81,25 +75,24 @@ type Built struct {
 	Inputs []file.Input
 }
 
-// Summary says what a load did.
+// Summary is the result of a load.
 type Summary struct {
 	Files        int
 	Rows         int64 // in emitted segments
 	InputBytes   int64
 	Segments     int // emitted
 	SegmentBytes int64
-	Skipped      int // segments that Done named
+	Skipped      int // segments skipped because of Options.Done
 	// Rejected are the rows that were left out.
 	Rejected Rejected
-	// Names are the names of all segments of the inputs in order, skipped ones
-	// included: what has to be published together.
+	// Names lists all segments of the load in order, including skipped ones. They must be published
+	// together.
 	Names []string
 }
 
-// Build builds the segments of the inputs. emit is called once for each, in no
-// particular order, one call at a time; while it runs (an upload) the other
-// workers go on. The first error ends the load: nothing that was emitted is
-// taken back, so the caller publishes only after Build returned without one.
+// Build builds segments from inputs and calls emit for each, in no particular order. Calls to emit
+// are serialized, but other workers keep building meanwhile. The first error aborts the load
+// without retracting emitted segments, so the caller must publish only after Build succeeds.
 func Build(ctx context.Context, opt Options, inputs []file.Input, emit func(context.Context, Built) error) (Summary, error) {
 	return run(ctx, opt, inputs, emit)
 }

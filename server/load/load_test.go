@@ -184,7 +184,7 @@ func TestUnitsAreBalanced(t *testing.T) {
 	f(1, []int64{5}, 5)
 }
 
-// TestNamedSegment puts all rows into one segment, whatever else would divide them.
+// Options.Name overrides RowsPerSegment.
 func TestNamedSegment(t *testing.T) {
 	got, emit := collect()
 	opt := Options{Table: ssbTable(), Dir: t.TempDir(), Name: "day_1", RowsPerSegment: 100}

@@ -8,17 +8,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// maxLanes bounds the segments that a unit fills at once, since they share its memory. Further partitions
-// share segments, each of which still has few of them.
+// maxPartitionWriters limits the open segments of a unit, which share its memory budget. Beyond it,
+// partitions share segments.
 const maxLanes = 128
 
-// partitioning tells which rows a load keeps apart. Its zero value keeps all together.
+// partitioning assigns rows to partition writers. The zero value uses a single writer.
 type partitioning struct {
 	schema.Partitioning
 	column int // index in the fields
 }
 
-// partitioning goes by the first column that the table's config names.
+// partitioning uses the first column in schema order that has more than one partition.
 func (o *Options) partitioning() partitioning {
 	if o.Table.Config == nil || o.Name != "" {
 		return partitioning{}
@@ -33,10 +33,9 @@ func (o *Options) partitioning() partitioning {
 
 func (p partitioning) divides() bool { return p.Count > 1 }
 
-// lanes returns the number of sets of rows that are kept apart.
 func (p partitioning) lanes() int { return min(max(p.Count, 1), maxLanes) }
 
-// lane returns the set that row i of a batch is in. NULLs are in the first.
+// writerIndex returns the writer for row i. NULL goes to writer 0.
 func (p partitioning) lane(batch *column.Batch, i int) int {
 	x := batch.Cols[p.column].Value(i)
 	if x.Null {
@@ -45,7 +44,7 @@ func (p partitioning) lane(batch *column.Batch, i int) int {
 	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxLanes)
 }
 
-// add gives each row to the lane of its partition.
+// add routes each row to its partition's writer.
 func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
 	if !t.by.divides() {
 		return t.addTo(ctx, &t.lanes[0], batch)
@@ -74,7 +73,7 @@ func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
 	return t.relieve(ctx, segmentMemory)
 }
 
-// relieve builds the segments of the largest lanes until all together take less than limit.
+// flushLargest flushes the largest writers until their total memory is below limit.
 func (t *textUnit) relieve(ctx context.Context, limit int64) error {
 	for {
 		var largest *lane

@@ -25,7 +25,7 @@ func keyedTable(count int) *schema.Table {
 	return partitioned(schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), "key", schema.PartitionModulo, count)
 }
 
-// loadApart loads a file and returns the partitions of each segment, and the sum of the checksums of their rows.
+// loadPartitioned loads a file and returns each segment's partitions and the total row checksum.
 func loadApart(t *testing.T, opt Options, path string) (sum Summary, has [][]uint32, rowSum uint64) {
 	t.Helper()
 	got, emit := collect()

@@ -16,15 +16,15 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// piece is a run of rows of one row group of a Parquet file.
+// rowGroupSlice is the row range [from, to) of a Parquet row group.
 type piece struct {
 	input    int // index in the inputs
 	group    int
 	from, to int64
 }
 
-// unit is what one worker does at a time: pieces of Parquet files that make
-// one segment, or whole files of other formats that make one or several.
+// unit is one worker task: either Parquet row group slices that form one segment, or whole files
+// that are read by row into one or more segments.
 type unit struct {
 	name   string
 	pieces []piece
@@ -33,11 +33,11 @@ type unit struct {
 	bytes  int64 // of the inputs
 }
 
-// unitBytes is how much of other files than Parquet is put into one unit.
+// unitBytes is the target input size of a unit of whole files.
 const unitBytes = 256 << 20
 
-// RowsPerSegment returns the rows of a segment that a table config asks for:
-// maxNumRecordsPerSegment of a task in task.taskTypeConfigsMap, 0 if none does.
+// RowsPerSegment returns maxNumRecordsPerSegment from the table's task.taskTypeConfigsMap, or 0 if
+// it is not set.
 func RowsPerSegment(cfg *schema.TableConfig) (int, error) {
 	if cfg == nil || len(cfg.Raw) == 0 {
 		return 0, nil
@@ -102,14 +102,14 @@ func plan(ctx context.Context, opt *Options, inputs []file.Input) (*planner, err
 	return p, nil
 }
 
-// byColumns tells whether the columns of segments come straight from those of a file. Rows that are computed,
-// dropped or divided among partitions are read like those of text.
+// byColumns reports whether an input can use the columnar Parquet fast path. Transforms, filters
+// and partitioning require reading by row.
 func (p *planner) byColumns(in file.Input) bool {
 	return in.Format == file.Parquet && p.opt.Name == "" && !transform.ChangesFiles(p.opt.Table) && !p.opt.partitioning().divides() &&
 		!file.NeedsRecords(p.opt.Table.Schema)
 }
 
-// texts puts files from…to together until they have unitBytes.
+// groupFiles packs inputs [from, to) into units of about unitBytes.
 func (p *planner) texts(from, to int) {
 	u := unit{}
 	for i := from; i < to; i++ {
@@ -145,10 +145,10 @@ func (p *planner) parquet(ctx context.Context, from, to int) error {
 	return nil
 }
 
-// footersAtOnce bounds the files whose footers are read side by side.
+// footersAtOnce limits concurrent reads of Parquet footers.
 const footersAtOnce = 16
 
-// groups reads the rows of the row groups of Parquet files from…to.
+// groups returns the row group sizes of the Parquet inputs [from, to).
 func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 	out := make([][]int64, to-from)
 	g, ctx := safego.NewGroup(ctx)
@@ -166,8 +166,7 @@ func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 	return out, g.Wait()
 }
 
-// balance cuts the pieces into the least number of units of nearly equal rows
-// for which whole row groups leave no small rest.
+// balance splits the row groups into the fewest evenly sized units that respect RowsPerSegment.
 func (p *planner) balance(all []piece, total int64) {
 	limit, before := int64(p.opt.RowsPerSegment), len(p.units)
 	for n := (total + limit - 1) / limit; ; n++ {
@@ -179,8 +178,8 @@ func (p *planner) balance(all []piece, total int64) {
 	}
 }
 
-// cut ends unit k at the row group whose end is nearest to k nths of the rows.
-// Row groups that are large beside a segment are divided.
+// cut ends unit k at the row group boundary nearest to k/n of the rows. It splits row groups larger
+// than an eighth of a segment.
 func (p *planner) cut(all []piece, total, n int64) {
 	limit := int64(p.opt.RowsPerSegment)
 	u, done, k := unit{}, int64(0), int64(1)
@@ -223,7 +222,7 @@ func (p *planner) cut(all []piece, total, n int64) {
 	flush()
 }
 
-// share is the part of a file's bytes that a piece stands for.
+// share estimates the input bytes of a slice from its row count.
 func (p *planner) share(c piece) int64 {
 	rows := p.rows[c.input]
 	if rows == 0 {
@@ -232,10 +231,10 @@ func (p *planner) share(c piece) int64 {
 	return int64(float64(p.inputs[c.input].Bytes) * float64(c.to-c.from) / float64(rows))
 }
 
-// name makes the unit's name from what its rows come from.
+// name derives a deterministic name from the unit's inputs.
 func (p *planner) name(u *unit) string {
 	h := xxhash.New()
-	write := func(format string, args ...any) { fmt.Fprintf(h, format, args...) } // a hash takes all
+	write := func(format string, args ...any) { fmt.Fprintf(h, format, args...) } // hash writes cannot fail
 	note := func(i int) {
 		in := &p.inputs[i]
 		write("%q %d %q;", in.Path, in.Bytes, in.Version)
@@ -280,7 +279,7 @@ func (u *unit) inputs(all []file.Input) []file.Input {
 	return out
 }
 
-// check refuses options that cannot work and fills in defaults.
+// check validates the options and applies defaults.
 func (o *Options) check() error {
 	if o.Table == nil || o.Table.Schema == nil {
 		return errors.New("load: no table specified")

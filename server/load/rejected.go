@@ -11,14 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// Rejected counts rows that do not fit their table.
+// Rejected counts rows that do not match the table's schema.
 type Rejected struct {
 	Rows int64
 	// First has the errors of the first few.
 	First []*file.Error
 }
 
-// firstRejected is how many rows are named to who loads; system.ingestion_errors has more.
+// firstRejected is the number of errors returned to the caller. system.ingestion_errors has more.
 const firstRejected = 10
 
 // Add counts a row.
@@ -28,7 +28,7 @@ func (r *Rejected) Add(e *file.Error) {
 	}
 }
 
-// Sentences names the rows.
+// Messages formats the recorded errors and the count of further ones.
 func (r *Rejected) Sentences() (out []string) {
 	for _, e := range r.First {
 		out = append(out, e.Error())
@@ -39,8 +39,8 @@ func (r *Rejected) Sentences() (out []string) {
 	return out
 }
 
-// Check fails if rows were left out and none was taken: such files are of another table, and must not
-// take the place of this one's rows.
+// Check returns an error if rows were rejected and none was accepted. Such files probably belong to
+// another table and must not replace this table's data.
 func (r *Rejected) Check(taken int64) error {
 	if r.Rows == 0 || taken > 0 {
 		return nil
@@ -48,11 +48,11 @@ func (r *Rejected) Check(taken int64) error {
 	return fmt.Errorf("no row matches the table's schema: %w", r.First[0])
 }
 
-// sieve builds a unit of Parquet files of which some rows do not fit. It goes by rows, since a column cannot know
-// which rows the others lose.
+// retryByRows rebuilds a Parquet unit that has invalid rows. The columnar path cannot skip them,
+// because it builds each column independently.
 func (l *loader) sieve(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
-	l.names[i] = nil // its segments are named as those of texts
+	l.names[i] = nil // the row path uses different segment names
 	l.mu.Unlock()
 	t := l.newTextUnit(i, u)
 	for _, c := range u.pieces {
@@ -65,7 +65,7 @@ func (l *loader) sieve(ctx context.Context, i int, u *unit) error {
 	return t.finish(ctx)
 }
 
-// options returns how an input is read.
+// options returns reader options that record rejected rows, unless the load is strict.
 func (t *textUnit) options(in file.Input) file.Options {
 	opt := t.l.opt.File
 	if opt.Rejected = nil; t.l.opt.Strict {

@@ -21,9 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// loader is the state of one load. Workers take units from a channel; mu
-// guards what they share and is held during emit and Progress, so that calls
-// of these do not overlap.
+// loader holds the state of one load. emitting serializes calls to emit. mu guards the fields below
+// it and serializes calls to Options.Progress. Lock order: emitting, then mu.
 type loader struct {
 	opt    Options
 	inputs []file.Input
@@ -91,7 +90,7 @@ func (l *loader) begin() {
 	for _, u := range l.plan.units {
 		p.TotalRows += u.rows
 		if len(u.files) > 0 {
-			p.TotalRows, p.TotalSegments = -1<<62, -1<<30 // unknown once one is
+			p.TotalRows, p.TotalSegments = -1<<62, -1<<30 // one unknown count makes the total unknown
 		}
 	}
 	p.TotalRows, p.TotalSegments = max(p.TotalRows, 0), max(p.TotalSegments, 0)
@@ -131,7 +130,7 @@ func (l *loader) work(ctx context.Context) error {
 
 func (l *loader) unit(ctx context.Context, i int) error {
 	if ctx.Err() != nil {
-		return nil // another worker's error is told
+		return nil // work reports the cause
 	}
 	u := &l.plan.units[i]
 	if len(u.files) > 0 {
@@ -162,7 +161,7 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	return l.built(ctx, i, u, u.name, name, res)
 }
 
-// skip notes a segment of a unit; true means that it is there already.
+// skip records a segment name and reports whether an earlier attempt built the segment.
 func (l *loader) skip(unit int, name string, rows int64) bool {
 	done := l.opt.Done != nil && l.opt.Done(name)
 	l.mu.Lock()
@@ -176,7 +175,7 @@ func (l *loader) skip(unit int, name string, rows int64) bool {
 	return done
 }
 
-// unitDone counts the files of which the unit had the last rows.
+// unitDone counts the files that u completed.
 func (l *loader) unitDone(u *unit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -188,8 +187,8 @@ func (l *loader) unitDone(u *unit) {
 	}
 }
 
-// config is the build's: the times come from the inputs, so that the bytes of
-// the segment do.
+// config returns the build configuration. Timestamps come from the inputs to keep the output
+// deterministic.
 func (l *loader) config(name string, u *unit) build.Config {
 	m := &segment.Metadata{Name: name, Table: l.opt.Table.Name, TableID: l.opt.Table.ID}
 	for _, in := range u.inputs(l.inputs) {
@@ -201,7 +200,7 @@ func (l *loader) config(name string, u *unit) build.Config {
 	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Ahead: ahead, Format: l.opt.Format}
 }
 
-// built hands a segment on.
+// built emits a finished segment.
 func (l *loader) built(ctx context.Context, i int, u *unit, name, path string, res build.Result) error {
 	b := Built{
 		Name: name, Path: path, Metadata: res.Metadata, CRC: res.CRC, Bytes: int64(res.Bytes), Inputs: u.inputs(l.inputs),
@@ -224,7 +223,7 @@ func (l *loader) built(ctx context.Context, i int, u *unit, name, path string, r
 	return nil
 }
 
-// advance adds to progress and tells it.
+// advance updates and reports progress.
 func (l *loader) advance(rows, bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -235,14 +234,14 @@ func (l *loader) advance(rows, bytes int64) {
 	}
 }
 
-// pieces is a unit of Parquet files as the columns of a build.
+// parquetColumns adapts a Parquet unit to build.Columns.
 type pieces struct {
 	l     *loader
 	u     *unit
 	files map[int]*file.ParquetFile
-	// told is how much of the unit was added to progress.
+	// Progress reported so far for this unit.
 	told, toldBytes int64
-	next            int // the first column that was not told
+	next            int // first column not yet reported
 }
 
 func (p *pieces) open(ctx context.Context) error {
@@ -280,8 +279,8 @@ func (p *pieces) Read(ctx context.Context, i int, f func(*column.Encoded) error)
 	return nil
 }
 
-// tell adds the share of the columns up to i to progress. The sort column is
-// read twice, so not every call moves on.
+// reportColumn reports progress for column i. It ignores out-of-order calls, because the sort
+// column is read twice.
 func (p *pieces) tell(i int) {
 	if i != p.next {
 		return
@@ -298,9 +297,8 @@ func (p *pieces) tellUpTo(rows, bytes int64) {
 
 func (p *pieces) finish() { p.tellUpTo(p.u.rows, p.u.bytes) }
 
-// texts builds the segments of a unit of files that are read row by row. A
-// segment is full at RowsPerSegment rows, or earlier when its rows take
-// segmentMemory.
+// loadByRows builds a unit of whole files. It flushes a segment at RowsPerSegment rows or
+// segmentMemory bytes.
 func (l *loader) texts(ctx context.Context, i int, u *unit) error {
 	defer l.opt.File.Stores.Ahead(ctx, u.inputs(l.inputs))()
 	t := l.newTextUnit(i, u)
@@ -309,7 +307,7 @@ func (l *loader) texts(ctx context.Context, i int, u *unit) error {
 			return err
 		}
 	}
-	if l.opt.Name != "" { // it is wanted without rows too
+	if l.opt.Name != "" { // a named segment is built even if empty
 		if err := t.begin(&t.lanes[0]); err != nil {
 			return err
 		}
@@ -317,31 +315,31 @@ func (l *loader) texts(ctx context.Context, i int, u *unit) error {
 	return t.finish(ctx)
 }
 
-// segmentMemory bounds what the rows of one segment take before it is built, namedMemory those of one
-// that cannot be divided.
+// Memory limits for buffered rows: segmentMemory triggers a flush, and namedMemory fails a
+// single-segment load.
 const (
 	segmentMemory = 192 << 20
 	namedMemory   = 1 << 30
 )
 
-// textUnit is a unit under work that is read row by row.
+// rowLoader builds the segments of a unit from row batches.
 type textUnit struct {
 	l     *loader
 	i     int
 	u     *unit
 	by    partitioning
 	lanes []lane
-	// These tell of the rows that were left out since the segment before.
+	// Rows rejected since the last flush.
 	rejected uint64
 	errors   []segment.RowError
 }
 
-// lane is a series of segments of a unit: all of them, or those of a partition.
+// partitionWriter builds the successive segments of one partition of a unit.
 type lane struct {
 	name   string
 	part   int
 	b      *build.Builder
-	picked []uint32 // its rows of the batch at hand
+	picked []uint32 // its rows in the current batch
 }
 
 func (l *loader) newTextUnit(i int, u *unit) *textUnit {
@@ -387,7 +385,7 @@ func (l *loader) fileDone(bytes int64) {
 	l.advance(0, bytes)
 }
 
-// begin makes a builder unless there is one.
+// begin creates the writer's builder if needed.
 func (t *textUnit) begin(l *lane) (err error) {
 	if l.b == nil {
 		l.b, err = build.NewBuilder(t.l.config(t.name(l), t.u))
@@ -395,7 +393,7 @@ func (t *textUnit) begin(l *lane) (err error) {
 	return err
 }
 
-// addTo adds rows to a lane, dividing them where the segment is full by number of rows.
+// addTo appends rows to a writer, flushing each segment that fills up.
 func (t *textUnit) addTo(ctx context.Context, l *lane, batch *column.Batch) error {
 	for from := 0; from < batch.N; {
 		if err := t.begin(l); err != nil {
@@ -425,7 +423,7 @@ func (t *textUnit) name(l *lane) string {
 	return cmp.Or(t.l.opt.Name, fmt.Sprintf("%s_%d", l.name, l.part))
 }
 
-// full tells whether the rows at hand are to be built.
+// full reports whether the writer must be flushed. For a named segment, that is an error.
 func (t *textUnit) full(l *lane) (bool, error) {
 	if t.l.opt.Name == "" {
 		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
@@ -436,7 +434,8 @@ func (t *textUnit) full(l *lane) (bool, error) {
 	return false, nil
 }
 
-// finish builds the segments of all rows at hand, or one without rows to tell of those that were left out.
+// finish flushes all writers. If rejected rows remain unrecorded, it builds an empty segment for
+// them.
 func (t *textUnit) finish(ctx context.Context) error {
 	for i := range t.lanes {
 		if l := &t.lanes[i]; l.b != nil {
@@ -451,7 +450,7 @@ func (t *textUnit) finish(ctx context.Context) error {
 	return t.flush(ctx, &t.lanes[0])
 }
 
-// flush builds the rows of a lane into a segment.
+// flush builds a segment from the writer's buffered rows.
 func (t *textUnit) flush(ctx context.Context, l *lane) error {
 	if err := t.begin(l); err != nil {
 		return err

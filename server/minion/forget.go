@@ -14,14 +14,14 @@ import (
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
 
-// forget writes the segments of a temporal table anew without the rows that it has forgotten.
+// expire rewrites the segments of a temporal table without its expired history.
 func forget(ctx context.Context, w *Work) error {
 	return w.leaveOut(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 		return expiry.Forgotten(ctx, st, t, t.Horizon(), segs, nil)
 	})
 }
 
-// erase writes the segments of a temporal table anew without the rows of some keys.
+// erase rewrites the segments of a temporal table without the keys that ERASE selects.
 func erase(ctx context.Context, w *Work) error {
 	var how struct {
 		Where   string `json:"where"`
@@ -36,8 +36,8 @@ func erase(ctx context.Context, w *Work) error {
 	})
 }
 
-// leaveOut writes segments of a temporal table anew, without the rows that choose returns for each of them, and tells
-// the digests of these. Those that lose none stay as they are.
+// removeTemporalRows rewrites the input segments without the documents that choose returns, and
+// reports the digests as the subtask's result.
 func (w *Work) leaveOut(ctx context.Context, choose func(*clusterview.State, *clusterview.Table, []segment.Segment) ([]*roaring.Bitmap, error)) error {
 	st, t, err := w.current(ctx)
 	if err != nil {
@@ -71,10 +71,11 @@ func (w *Work) leaveOut(ctx context.Context, choose func(*clusterview.State, *cl
 	return w.Result(told)
 }
 
-// knownWithin is how long a minion waits for what was known when its piece began.
+// stateSyncTimeout limits the wait for the cluster view to catch up with the subtask.
 const knownWithin = 20 * time.Second
 
-// current returns the state as it was when the attempt began, or a later one, with the table.
+// current returns a cluster state at least as recent as the subtask attempt, and the subtask's
+// table.
 func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Table, error) {
 	ctx, cancel := context.WithTimeout(ctx, knownWithin)
 	defer cancel()

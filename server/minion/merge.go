@@ -16,10 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// maxRowErrors bounds the refused records that a merged segment tells of.
+// maxRowErrors limits the rejected-record samples in a merged segment.
 const maxRowErrors = 1000
 
-// merge makes one segment of several, with all their rows or with rows rolled up.
+// merge merges the input segments into one, with optional rollup.
 func merge(ctx context.Context, w *Work) error {
 	var how struct {
 		Level  string            `json:"level"`
@@ -66,8 +66,8 @@ func merge(ctx context.Context, w *Work) error {
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }
 
-// rollUp merges pieces with their rows rolled up. A metric that was renamed since the task
-// was planned is an error: it would be summed.
+// rollUp merges pieces and aggregates their rows. It fails if a metric was renamed after planning,
+// because that metric would silently default to SUM.
 func (w *Work) rollUp(ctx context.Context, path string, pieces []build.Piece, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
 	def, err := api.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -83,7 +83,7 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.Piece, cf
 	return build.MergeRolledUp(ctx, w.m.fs, path, pieces, cfg, how)
 }
 
-// pieces opens segments; release gives them back, also after an error.
+// pieces opens segments. The caller must release the result, even after an error.
 func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.Piece, err error) {
 	for i, seg := range segs {
 		w.Progress(uint64(i), uint64(len(segs)), "reading "+seg.Name)
@@ -114,8 +114,8 @@ func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.Piece, err e
 	return build.Piece{Segment: file, Drop: rows}, nil
 }
 
-// dropReplaced leaves out the rows whose place others of the pieces took, where rows replace others: once
-// it was so long ago that no snapshot has them.
+// dropReplaced marks the superseded rows of an upsert or dedup table for removal, if all pieces are
+// too old for any snapshot to need them.
 func (w *Work) dropReplaced(pieces []build.Piece) error {
 	def, err := api.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -127,7 +127,7 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 	}
 	segs := make([]segment.Segment, len(pieces))
 	for i, p := range pieces {
-		if segs[i] = p.Segment; time.Since(time.UnixMicro(p.Metadata().SealedMicros)) < upsert.Moments(def)+time.Hour { // clocks differ
+		if segs[i] = p.Segment; time.Since(time.UnixMicro(p.Metadata().SealedMicros)) < upsert.Moments(def)+time.Hour { // margin for clock skew
 			return nil
 		}
 	}
@@ -174,9 +174,9 @@ func release(pieces []build.Piece) {
 	}
 }
 
-// reach has a new segment reach up to the newest row of others, whose times are rounded
-// down in it. The time boundary of a hybrid table goes by that: in the REALTIME half the
-// rows have their own times, and would count twice behind the rounded ones.
+// extendMaxTime raises seg.MaxTime to that of its inputs, whose times were rounded down. A hybrid
+// table's time boundary derives from MaxTime. With the rounded value, the REALTIME table would
+// return the same rows again.
 func reach(seg *pb.Segment, of []*pb.Segment) {
 	for _, s := range of {
 		if s.HasTime && (!seg.HasTime || s.MaxTime > seg.MaxTime) {
@@ -185,7 +185,7 @@ func reach(seg *pb.Segment, of []*pb.Segment) {
 	}
 }
 
-// joined describes a segment that stands for several that follow one another.
+// mergedMetadata describes the segment that replaces consecutive input segments.
 func (w *Work) joined(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *segment.Metadata) {
 	first, last := of[0], of[len(of)-1]
 	seg := &pb.Segment{SchemaVersion: first.SchemaVersion, CreatedMicros: first.CreatedMicros, EndedMicros: last.EndedMicros}
@@ -217,5 +217,5 @@ func (w *Work) joined(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *seg
 	return seg, meta
 }
 
-// madeAt is a part of names that tells a new segment from the one whose place it takes.
+// nameTimestamp returns the name suffix that distinguishes a segment from the one it replaces.
 func madeAt() string { return time.Now().UTC().Format("20060102T150405.000Z") }

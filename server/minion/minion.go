@@ -1,7 +1,8 @@
-// Package minion is the role that works in the background: it leases pieces of tasks
-// from the controllers, reads segments from the deep store, builds new ones of them
-// and puts these there. It knows what to do with rows; what there is to do, and when
-// the new segments take the place of the old ones, the controllers decide.
+// Package minion implements the background worker role. A minion leases subtasks from the
+// controllers, downloads segments from the deep store, rewrites them and uploads the results. The
+// controllers plan the tasks and swap in the new segments.
+//
+// Minion.mu and Work.mu are never held together.
 package minion
 
 import (
@@ -33,7 +34,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Controller is what a minion needs of the controllers.
+// Controller is the controller API that a minion uses.
 type Controller interface {
 	api.Controller
 	api.Tasks
@@ -44,15 +45,16 @@ type Config struct {
 	Instance   *pb.Instance
 	Controller Controller
 	DeepStore  objstore.Store
-	// Dir is a folder for files at work. What is in it is removed at the start.
+	// Dir is the scratch directory. Start deletes its contents.
 	Dir string
-	// Keys, if not nil, has these files encrypted.
+	// Keys, if set, encrypts scratch files.
 	Keys *keyring.Ring
-	// Units is how many pieces of tasks are worked on at once; 0 means one.
+	// Units is the maximum number of concurrent subtasks. Zero means one.
 	Units int
 	// Poll is how often an idle minion asks for work; 0 means 2 s.
 	Poll time.Duration
-	// Secret is the cluster secret; Demo lets this host in without a password.
+	// Secret is the cluster secret. Demo allows local access without a password while no users
+	// exist.
 	Secret     string
 	Demo       bool
 	Logger     *slog.Logger
@@ -70,11 +72,11 @@ type Minion struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	wake    chan struct{} // a piece is done: there is room for the next
+	wake    chan struct{} // signaled when a subtask finishes
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work
-	contact  error // of the last call
+	contact  error // result of the last lease request
 	draining bool
 }
 
@@ -98,7 +100,7 @@ func New(cfg Config) (*Minion, error) {
 	return m, nil
 }
 
-// Start begins to work.
+// Start clears the scratch directory and starts the background loops.
 func (m *Minion) Start() error {
 	if err := os.RemoveAll(m.cfg.Dir); err != nil {
 		return fmt.Errorf("could not prepare the task directory: %w", err)
@@ -112,7 +114,7 @@ func (m *Minion) Start() error {
 	return nil
 }
 
-// Drain takes no more work and lets what is at hand end until ctx does.
+// Drain stops leasing and waits until the running subtasks finish or ctx is done.
 func (m *Minion) Drain(ctx context.Context) {
 	m.mu.Lock()
 	m.draining = true
@@ -127,23 +129,24 @@ func (m *Minion) Drain(ctx context.Context) {
 	}
 }
 
-// Close gives up what is at work. The controllers give it to another minion.
+// Close cancels the running subtasks, which the controllers will reassign.
 func (m *Minion) Close() error {
 	m.cancel()
 	m.wg.Wait()
 	return nil
 }
 
-// Handler serves nothing beside what every role does.
+// Handler returns 404, because a minion has no role-specific endpoints.
 func (m *Minion) Handler() http.Handler { return http.NotFoundHandler() }
 
-// Gate tells who may come in over HTTP.
+// Gate returns the HTTP authenticator.
 func (m *Minion) Gate() *auth.Gate { return m.gate }
 
-// View returns what the minion knows of the cluster.
+// View returns the minion's view of the cluster state.
 func (m *Minion) View() *clusterview.View { return m.view }
 
-// Health reports the minion's components; it is ready once it has asked for work.
+// Health returns component statuses and readiness. A minion is ready if its last lease request
+// succeeded and it is not draining.
 func (m *Minion) Health() (map[string]string, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -193,7 +196,7 @@ func (m *Minion) beat(registered *bool) error {
 // minLeaseBackoff is the wait after the first failed request for work. It doubles up to Config.Poll.
 const minLeaseBackoff = 10 * time.Millisecond
 
-// lease asks for work whenever there is room for it.
+// lease requests subtasks whenever the minion has free capacity.
 func (m *Minion) lease() {
 	kinds := slices.Sorted(maps.Keys(executors))
 	var backoff time.Duration // zero unless the last request failed

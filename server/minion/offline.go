@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// move makes segments of an OFFLINE table of the rows of a stream that lie in a bucket
-// of time.
+// move copies the REALTIME rows of one time bucket into OFFLINE segments.
 func move(ctx context.Context, w *Work) error {
 	how := &moveSettings{}
 	if err := json.Unmarshal(w.Unit.Settings, how); err != nil {
@@ -78,7 +77,7 @@ type mover struct {
 	rows   int
 }
 
-// take adds the rows of a file but for those to drop; the file is its own from then on.
+// take adds the rows of file that are not in drop. It takes ownership of the file reference.
 func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bitmap) (rows uint64, err error) {
 	defer file.Release()
 	keep := roaring.New()
@@ -103,7 +102,7 @@ func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 	return rows, nil
 }
 
-// flush builds a segment of what was collected.
+// flush builds a segment from the collected rows.
 func (b *mover) flush(ctx context.Context) error {
 	if b.rows == 0 {
 		return nil

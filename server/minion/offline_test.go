@@ -19,15 +19,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// half returns a half of a hybrid table whose time column counts hours.
+// hybridTable returns the OFFLINE or REALTIME table of a hybrid table whose time column is in
+// hours.
 func half(id uint32, typ, more string) *pb.Table {
 	return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "at", Id: 1}},
 		SchemaJson: []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`),
 		ConfigJson: fmt.Appendf(nil, `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`, typ, more)}
 }
 
-// TestRoundedTimesReachAsFar: the time boundary of a hybrid table goes by how far the files
-// reach. If that were the rounded times, the stream would answer for the same rows again.
+// Rounding times must not lower MaxTime, or the hybrid time boundary would double-count rows.
 func TestRoundedTimesReachAsFar(t *testing.T) {
 	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {

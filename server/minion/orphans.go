@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Bounds of one question to the controllers, and of the files that a result names.
+// The number of keys per controller request, and the maximum listed in the result.
 const (
 	askedKeys = 500
 	toldKeys  = 200
@@ -42,7 +42,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 	return w.Result(o.found)
 }
 
-// orphans is a search at work.
+// orphanScanner holds the state of an orphan search.
 type orphans struct {
 	w      *Work
 	dry    bool
@@ -57,7 +57,7 @@ type orphansFound struct {
 	Objects int      `json:"objects"`
 	Bytes   int64    `json:"bytes"`
 	Deleted bool     `json:"deleted"`
-	Keys    []string `json:"keys"` // the first of them
+	Keys    []string `json:"keys"` // at most maxReportedKeys
 }
 
 func (o *orphans) look(ctx context.Context, i objstore.Info) error {
@@ -73,7 +73,7 @@ func (o *orphans) look(ctx context.Context, i objstore.Info) error {
 	return o.ask(ctx)
 }
 
-// ask deletes those of the collected files that nobody needs.
+// flush deletes the pending objects that the controller reports as unreferenced.
 func (o *orphans) ask(ctx context.Context) error {
 	asked := o.asked
 	o.asked = nil
@@ -103,9 +103,9 @@ func (o *orphans) ask(ctx context.Context) error {
 	return nil
 }
 
-// onlyCluster refuses to judge the files of a deep store that another cluster uses as
-// well, such as the one that this one was restored from: each archives its state there.
-// The age of that state does not matter, because an idle or stopped cluster still needs its files.
+// onlyCluster returns an error if another cluster has archived its state in the deep store, such as
+// the cluster that this one was restored from. The age of that state is irrelevant, because an idle
+// or stopped cluster still needs its files.
 func (w *Work) onlyCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {

@@ -17,8 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
-// purge writes segments anew without the rows that fulfil a condition. Those that have
-// none stay as they are.
+// purge rewrites segments without the rows that match a predicate.
 func purge(ctx context.Context, w *Work) error {
 	var how struct {
 		Where   string `json:"where"`
@@ -52,8 +51,8 @@ func purge(ctx context.Context, w *Work) error {
 	return w.Result(map[string]uint64{"rowsPurged": purged})
 }
 
-// purgeKeys is purge for a partition whose rows replace others. The piece has all of its segments, since
-// what goes from one depends on the others.
+// purgeKeys purges an upsert or dedup partition. The subtask includes all of its segments, because
+// the versions of a key can be in any of them.
 func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Condition) error {
 	pieces, err := w.pieces(ctx, w.Unit.Replaces)
 	defer release(pieces)
@@ -84,8 +83,8 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	return w.Result(map[string]uint64{"rowsPurged": purged})
 }
 
-// without writes the segments of the piece anew without some documents of each. Those that lose none stay
-// as they are. A rewritten segment also loses its dead rows.
+// rewriteWithout rewrites each input segment without its documents in gone and its dead rows. It
+// skips segments with nothing to remove.
 func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
@@ -104,7 +103,7 @@ func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roarin
 	return nil
 }
 
-// refresh writes segments anew by the table's schema and config of today.
+// refresh rewrites segments with the table's current schema and config.
 func refresh(ctx context.Context, w *Work) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
@@ -115,7 +114,7 @@ func refresh(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// reencrypt writes segments anew as they are, which gives them the keys of today.
+// reencrypt rewrites segments with the current encryption keys.
 func reencrypt(ctx context.Context, w *Work) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "encrypting "+seg.Name)
@@ -126,9 +125,8 @@ func reencrypt(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// rewrite makes a segment that takes the place of another one alone, by a version of
-// the schema. drop returns the rows to leave out; when there are none the old one stays.
-// A nil drop leaves none out and writes the segment all the same.
+// rewrite replaces one segment, using the given schema version. drop selects the rows to remove,
+// and the segment is skipped if there is nothing to remove. A nil drop forces a rewrite.
 func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, drop func(segment.Segment) (*roaring.Bitmap, error)) (purged uint64, err error) {
 	piece, err := w.piece(ctx, seg)
 	if err != nil {
@@ -159,13 +157,14 @@ func (w *Work) mustDiscardRejected(piece build.Piece) bool {
 	return w.erasure && slices.ContainsFunc(piece.Metadata().Errors, func(e segment.RowError) bool { return e.Sample != privacy.Withheld })
 }
 
-// anew writes a segment without the rows that its piece leaves out. lessens tells that somebody wanted them gone.
+// buildReplacement builds and uploads a segment from piece. If purging is true, it also discards
+// the samples of rejected records.
 func (w *Work) anew(ctx context.Context, seg *pb.Segment, piece build.Piece, version uint32, lessens bool) error {
 	made, meta := w.joined([]*pb.Segment{seg}, []build.Piece{piece})
 	made.MergeLevel = seg.MergeLevel
 	made.Purged += dropped(piece)
 	if lessens {
-		meta.Errors = nil // they show the beginnings of records
+		meta.Errors = nil // they contain raw record data
 	}
 	cfg, err := w.Config(version, meta)
 	if err != nil {

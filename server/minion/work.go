@@ -26,13 +26,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// An Executor does a piece of one type of task. It reads segments by Work.Open and
-// hands on what it makes by Work.Add; all of it counts when the Executor returns nil,
-// none of it when it fails. It may be called again for the same piece, also while
-// another minion still works on it.
+// An Executor runs a subtask of one task type, reading segments with Work.Open and producing them
+// with Work.Add. The output takes effect atomically, and only if the Executor returns nil. A
+// subtask can be retried while another minion is still running it.
 type Executor func(ctx context.Context, w *Work) error
 
-// executors are the types of tasks that minions know.
+// executors maps task types to their implementations.
 var executors = map[string]Executor{
 	schema.TaskErase:   erase,
 	schema.TaskForget:  forget,
@@ -45,7 +44,7 @@ var executors = map[string]Executor{
 	schema.TaskReencrypt:         reencrypt,
 }
 
-// Work is an attempt at a piece of a task.
+// Work is one attempt at a subtask.
 type Work struct {
 	Unit *pb.TaskUnit
 
@@ -67,7 +66,7 @@ func newWork(m *Minion, u *pb.TaskUnit) *Work {
 	return &Work{Unit: u, m: m, dir: filepath.Join(m.cfg.Dir, strconv.FormatUint(u.Load, 10))}
 }
 
-// run does the piece and reports what became of it.
+// run executes the subtask while renewing its lease, and reports the outcome.
 func (w *Work) run() {
 	start := time.Now()
 	ctx, cancel := context.WithCancel(w.m.ctx)
@@ -89,7 +88,7 @@ func (w *Work) run() {
 	}
 	result := "built"
 	switch {
-	case lost: // by this minion's end, or because another one has the piece
+	case lost: // shutdown or reassignment
 		result = "lost"
 	case err != nil:
 		result = "failed"
@@ -130,21 +129,21 @@ func (w *Work) report(ctx context.Context, status pb.UnitStatus, note string) (*
 	return w.m.cfg.Controller.ReportUnit(ctx, r)
 }
 
-// Progress tells people how far the piece is.
+// Progress sets the progress that the next lease renewal reports.
 func (w *Work) Progress(done, total uint64, note string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.done, w.total, w.note = done, total, note
 }
 
-// Unchanged leaves a segment that was to be replaced as it is.
+// Unchanged records that an input segment needs no replacement.
 func (w *Work) Unchanged(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.unchanged = append(w.unchanged, name)
 }
 
-// Result keeps what the piece found, for people: a value that becomes JSON.
+// Result sets the subtask's result to the JSON encoding of v.
 func (w *Work) Result(v any) error {
 	raw, err := json.Marshal(v)
 	w.mu.Lock()
@@ -153,7 +152,7 @@ func (w *Work) Result(v any) error {
 	return err
 }
 
-// Orphans returns those of some keys of the deep store that nobody needs.
+// Orphans returns the deep store keys that the cluster does not reference.
 func (w *Work) Orphans(ctx context.Context, keys []string) ([]string, error) {
 	res, err := w.m.cfg.Controller.ReportUnit(ctx, &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion,
 		InstanceId: w.m.cfg.Instance.Id, Load: w.Unit.Load, Status: pb.UnitStatus_UNIT_RUNNING, Objects: keys})
@@ -202,11 +201,10 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
 	clusterview.NameShared(file.Metadata(), seg)
-	return file, os.Remove(path) // the mapping keeps it
+	return file, os.Remove(path) // the memory mapping stays valid
 }
 
-// Config returns how a new segment is built of rows that were decoded by a version of
-// the table's schema, 0 for today's.
+// Config returns the build configuration for a schema version, where 0 means the current one.
 func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, error) {
 	if version == 0 {
 		version = w.Unit.Table.SchemaVersion
@@ -220,9 +218,9 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, Format: format}, nil
 }
 
-// Add puts a built segment into the deep store, to become visible with all others of
-// the piece. seg has what the file does not tell: its place, of which rows it is made,
-// and up to when these reached if their times were rounded. The file is removed.
+// Add uploads a built segment and deletes the local file. The segment becomes visible together with
+// the subtask's other outputs. seg supplies the metadata that the file lacks: stream position, row
+// accounting and the unrounded MaxTime.
 func (w *Work) Add(ctx context.Context, path string, res build.Result, def *schema.Table, seg *pb.Segment) error {
 	file, err := immutable.Open(w.m.fs, path, immutable.Options{})
 	if err != nil {
@@ -235,7 +233,7 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	}
 	m := res.Metadata
 	newest := m.MaxTime
-	if seg.HasTime { // it reaches further than the times in the file
+	if seg.HasTime { // see extendMaxTime
 		newest = max(newest, seg.MaxTime)
 	}
 	seg.Name, seg.Rows, seg.Records, seg.Rejected, seg.SchemaVersion = m.Name, uint64(m.NumDocs), m.Records, m.Rejected, m.SchemaVersion

@@ -1,4 +1,4 @@
-// Package servertest has a stream in memory whose faults a test scripts.
+// Package servertest provides an in-memory stream with fault injection.
 package servertest
 
 import (
@@ -19,10 +19,10 @@ import (
 // concurrent use and implements ingest.Source; Close does not end it.
 type Stream struct {
 	mu      sync.Mutex
-	made    int                   // how often the stream was made; its identity
+	made    int                   // incarnation, part of the stream's identity
 	parts   map[uint32]*partition // nil while the stream does not exist
-	err     error                 // of every call while set
-	ragged  int                   // batches have any size up to this, 0: as full as they get
+	err     error                 // injected error
+	ragged  int                   // maximum random batch size; 0 for full batches
 	changed chan struct{}
 }
 
@@ -34,7 +34,7 @@ type partition struct {
 	hidden  bool // no longer listed
 }
 
-// record is a value with the time at which it came, µs since 1970.
+// record is a value with its append time in Unix microseconds.
 type record struct {
 	value []byte
 	at    int64
@@ -49,7 +49,7 @@ func NewStream(n int) *Stream {
 	return s
 }
 
-// Remake makes the stream anew, empty, with partitions 0..n-1.
+// Recreate replaces the stream with an empty one that has a new identity and n partitions.
 func (s *Stream) Remake(n int) {
 	s.update(func() {
 		s.made++
@@ -66,7 +66,7 @@ func (s *Stream) Delete() { s.update(func() { s.parts = nil }) }
 // identity returns the stream's identity; the caller holds mu.
 func (s *Stream) identity() string { return fmt.Sprintf("%p-%d", s, s.made) }
 
-// fault returns what every call fails with now; the caller holds mu.
+// fault returns the currently injected error. The caller must hold mu.
 func (s *Stream) fault() error {
 	if s.err == nil && s.parts == nil {
 		return ingest.ErrNoStream
@@ -98,19 +98,19 @@ func (s *Stream) Replace(part uint32, i int, value string) {
 	s.update(func() { s.parts[part].records[i].value = []byte(value) })
 }
 
-// Ragged lets every fetch end somewhere else, as those of replicas do, after at most
-// a number of records.
+// RandomizeBatches makes each fetch return between 1 and most records, so that replicas see
+// different batch boundaries.
 func (s *Stream) Ragged(most int) { s.update(func() { s.ragged = most }) }
 
-// AddPartition adds a partition that begins when its parents ended.
+// AddPartition adds a partition that succeeds the given parents.
 func (s *Stream) AddPartition(part uint32, parents ...uint32) {
 	s.update(func() { s.parts[part] = &partition{parents: parents} })
 }
 
-// ClosePartition lets a partition have no more records.
+// ClosePartition makes readers get ingest.ErrEndOfPartition after the last record.
 func (s *Stream) ClosePartition(part uint32) { s.update(func() { s.parts[part].closed = true }) }
 
-// Forget drops a closed partition with all its records, as Kinesis does with shards.
+// ExpirePartition removes a partition and its records, like an expired Kinesis shard.
 func (s *Stream) Forget(part uint32) {
 	s.update(func() {
 		p := s.parts[part]
@@ -121,13 +121,12 @@ func (s *Stream) Forget(part uint32) {
 // Trim drops the records before an offset, as retention does.
 func (s *Stream) Trim(part uint32, before int) { s.update(func() { s.parts[part].first = before }) }
 
-// Cut drops the records from an offset on, as brokers that lost their newest
-// records do.
+// Truncate drops the records at and after an offset, simulating broker data loss.
 func (s *Stream) Cut(part uint32, from int) {
 	s.update(func() { s.parts[part].records = s.parts[part].records[:from] })
 }
 
-// Fail lets every call fail with err until it is called with nil.
+// Fail injects err into subsequent calls. Fail(nil) clears it.
 func (s *Stream) Fail(err error) { s.update(func() { s.err = err }) }
 
 func offset(n int) ingest.Offset {
@@ -211,7 +210,7 @@ type reader struct {
 	s      *Stream
 	part   uint32
 	next   int
-	stream string // that next belongs to
+	stream string // identity of the stream that next refers to
 }
 
 // maxBatch keeps batches small, so that thresholds are met closely.
@@ -258,7 +257,7 @@ func (r *reader) try() (*ingest.RawBatch, <-chan struct{}, error) {
 	return nil, r.s.changed, errNothing
 }
 
-// unreadable says why a partition cannot be read; the caller holds mu.
+// unreadable returns the error that a read of p should fail with, or nil. The caller must hold mu.
 func (r *reader) unreadable(p *partition) error {
 	err := r.s.fault()
 	switch {

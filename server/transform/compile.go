@@ -18,35 +18,35 @@ import (
 
 // rule is an expression of the config.
 type rule struct {
-	where   string // in the config, for errors
-	name    string // of what it computes; "" for the filter
+	where   string // config path, for error messages
+	name    string // output name; "" for the filter
 	expr    *plan.RowExpr
 	dialect fn.Dialect
-	// always tells that it is computed although the record has a value of that name.
+	// always evaluates the rule even if the record has a value with the output name.
 	always bool
 
-	// These are found by typeRule.
+	// Set by typeRule.
 	bound   plan.Expr
-	types   []schema.Type // of the names of expr
+	types   []schema.Type // parallel to expr.Names
 	typing  bool
 	emitted bool
 }
 
-// compiler makes a pipeline in two steps. First the types of all expressions and of the values that no column
-// keeps are found, then the values are laid out from the columns backwards, so that nothing is read or computed
-// that no column needs.
+// compiler builds a pipeline in two passes. It first infers the types of all expressions and source
+// fields. It then works backward from the table's columns, so that only needed values are read or
+// computed.
 type compiler struct {
 	cfg      *schema.TableConfig
 	schema   *schema.Schema
-	opt      decode.Options // of values on their way: without defaults, and nothing is required
+	opt      decode.Options // for intermediate values: no defaults or NOT NULL
 	streamed bool
 	p        *pipeline
 
 	rules   []*rule
 	byName  map[string]*rule
-	sources map[string]schema.Field // that no column keeps
-	values  map[string]*value       // by name, once they are laid out
-	// names are all that are asked of records, as these spell them.
+	sources map[string]schema.Field // source fields that are not table columns
+	values  map[string]*value       // compiled values by name
+	// names lists the record fields to read, as spelled in the records.
 	names []string
 	errs  []error
 }
@@ -98,7 +98,7 @@ func (c *compiler) readRules() *rule {
 	}
 	for i := range c.schema.Fields {
 		switch f := &c.schema.Fields[i]; {
-		case c.byName[f.Name] != nil: // the config comes before the schema, as in Pinot
+		case c.byName[f.Name] != nil: // the config overrides the schema, as in Pinot
 		case f.Transform != "":
 			c.add(&rule{where: "transformFunction", name: f.Name, dialect: fn.Pinot}, f.Transform, c.schema.ExpressionNames)
 		case generates(c.cfg, f, c.streamed):
@@ -126,7 +126,7 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 		return nil
 	}
 	for i, id := range r.expr.Names {
-		if r.dialect == fn.Postgres { // names are those of columns, by the rules of SQL
+		if r.dialect == fn.Postgres { // resolve column names by SQL rules
 			at, _ := c.schema.Lookup(id.Name, id.Quoted)
 			if at < 0 {
 				c.fail(r.describe(), fmt.Errorf("column %q does not exist", id.Name))
@@ -134,7 +134,7 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 			}
 			r.expr.Names[i].Name = c.schema.Fields[at].Name
 		}
-		// What is computed of the record's own value is not that value.
+		// A rule that reads its own output name, as in x = lower(x), must always run.
 		r.always = r.always || r.expr.Names[i].Name == r.name
 	}
 	if c.rules = append(c.rules, r); r.name != "" {
@@ -158,7 +158,7 @@ func (c *compiler) field(name string) *schema.Field {
 	return nil
 }
 
-// typeRule binds an expression, after those whose values it uses.
+// typeRule binds an expression after its dependencies.
 func (c *compiler) typeRule(r *rule) {
 	if r.typing {
 		c.fail(r.describe(), errors.New("it has a circular dependency on itself"))
@@ -174,7 +174,7 @@ func (c *compiler) typeRule(r *rule) {
 		if types[i] = c.typeOf(id.Name, r); types[i].ID != schema.TypeInvalid {
 			continue
 		}
-		if loose[i] = (schema.Field{}); r.expr.IsName() && to != nil { // it is read as the column would be
+		if loose[i] = (schema.Field{}); r.expr.IsName() && to != nil { // a plain alias takes the target column's type
 			types[i], loose[i] = to.Type, schema.Field{Format: to.Format}
 		}
 	}
@@ -194,14 +194,14 @@ func (c *compiler) typeRule(r *rule) {
 	}
 	for i, f := range loose {
 		f.Name, f.Type = r.expr.Names[i].Name, types[i]
-		if old, ok := c.sources[f.Name]; ok && old != f { // each use converts it
+		if old, ok := c.sources[f.Name]; ok && old != f { // conflicting types: read a string and cast at each use
 			f.Type, f.Format = schema.Text, schema.TimeFormat{}
 		}
 		c.sources[f.Name] = f
 	}
 }
 
-// typeOf returns the type of a value that a rule uses, none for one that is known by its uses alone.
+// typeOf returns the type of a rule's input, or the zero Type if it must be inferred from usage.
 func (c *compiler) typeOf(name string, user *rule) schema.Type {
 	r := c.byName[name]
 	if r != nil && r != user {
@@ -223,7 +223,7 @@ func (c *compiler) typeOf(name string, user *rule) schema.Type {
 	return t
 }
 
-// collectNames finds all that is asked of records.
+// collectNames fills c.names.
 func (c *compiler) collectNames() {
 	asked := slices.Sorted(maps.Keys(c.sources))
 	for i := range c.schema.Fields {
@@ -245,8 +245,7 @@ func recordKey(f *schema.Field) (string, bool) {
 	return keys[0], true
 }
 
-// spellings returns the names in records that a column with a name takes: its own, and those that get it
-// by prefixesToRename.
+// spellings returns the record field names that map to name, directly or through prefixesToRename.
 func (c *compiler) spellings(name string) []string {
 	out := []string{name}
 	if x := c.cfg.Ingestion.Complex; x != nil && !schema.IsRecordPart(name) {
@@ -259,7 +258,7 @@ func (c *compiler) spellings(name string) []string {
 	return out
 }
 
-// column lays out a column of the table, and what becomes of rows without a value.
+// column compiles a table column with its default and NOT NULL handling.
 func (c *compiler) column(f *schema.Field, opt decode.Options) output {
 	out := output{value: c.named(f.Name), field: f}
 	fill, err := decode.NewFiller(f, opt)
@@ -273,7 +272,7 @@ func (c *compiler) column(f *schema.Field, opt decode.Options) output {
 	return out
 }
 
-// named returns the value that a name means to columns and expressions.
+// named resolves a name to a value, compiling it on first use.
 func (c *compiler) named(name string) *value {
 	if c.values[name] != nil {
 		return c.values[name]
@@ -295,7 +294,7 @@ func (c *compiler) named(name string) *value {
 	return v
 }
 
-// raw returns the value of a name as the record has it.
+// raw returns the untransformed record field with the given name.
 func (c *compiler) raw(name string) *value {
 	f, isSource := c.sources[name]
 	if column := c.field(name); column != nil {
@@ -322,7 +321,7 @@ func (c *compiler) raw(name string) *value {
 	return v
 }
 
-// emit lays out what a rule computes. Rows that have a value as own keep it.
+// emit compiles a rule. Non-NULL values of own take precedence over the rule's result.
 func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	if r.emitted {
 		c.fail(r.describe(), errors.New("it has a circular dependency through an unnested array"))
@@ -353,7 +352,7 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	return c.computed(to, s)
 }
 
-// listAsJSON writes an array as JSON where a single value is wanted.
+// listAsJSON converts an array expression to JSON if the target is scalar.
 func listAsJSON(e plan.Expr, to schema.Type) (plan.Expr, error) {
 	if !e.Type().List || to.List {
 		return e, nil
@@ -362,7 +361,7 @@ func listAsJSON(e plan.Expr, to schema.Type) (plan.Expr, error) {
 	return &plan.Call{Fn: f, Args: []plan.Expr{e}, Typ: schema.JSON}, err
 }
 
-// computed adds a step at the first level that has all that it needs.
+// computed schedules a step at the first unnest level where all its inputs are available.
 func (c *compiler) computed(f schema.Field, s *step) *value {
 	s.to = &value{name: f.Name, typ: f.Type, inputs: s.inputs, own: s.own}
 	for _, in := range append(slices.Clone(s.inputs), cmp.Or(s.own, s.to)) {

@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ChangesFiles tells whether the rows of a table are other than the columns of its files.
+// ChangesFiles reports whether loading files into t requires a transform pipeline.
 func ChangesFiles(t *schema.Table) bool { return t.Config != nil && needed(t.Config, t.Schema, false) }
 
-// Unused is file.Unused for a table, which may use columns that it does not keep. Segments of Pinot, which would
-// have to be unpacked for it, tell of theirs when they are read.
+// Unused is like file.Unused but counts the inputs of transforms as used. It skips Pinot segments
+// to avoid unpacking them. Their unused columns are reported when they are read.
 func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.Options) ([]string, error) {
 	s := t.Schema
 	if ChangesFiles(t) {
@@ -30,7 +30,7 @@ func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.
 	return file.Unused(ctx, slices.DeleteFunc(slices.Clone(inputs), func(in file.Input) bool { return in.Format == file.Pinot }), s, opt)
 }
 
-// FileOptions adds to options what a table's config says of values that do not fit.
+// FileOptions adds the table's decoding settings, such as continueOnError, to opt.
 func FileOptions(t *schema.Table, opt file.Options) file.Options {
 	if t.Config != nil {
 		opt.Decode = withRules(t.Config, t.Schema, opt.Decode)
@@ -38,8 +38,8 @@ func FileOptions(t *schema.Table, opt file.Options) file.Options {
 	return opt
 }
 
-// OpenFile is file.Open for the rows of a table. Those of a segment of Pinot were computed and filtered
-// when it was made, and are taken as they are.
+// OpenFile is like file.Open but applies the table's transforms. Pinot segments are read unchanged,
+// because they were transformed when they were built.
 func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (file.Reader, error) {
 	if in.Format == file.Pinot && privacy.Withholds(t.Config) {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
@@ -70,10 +70,10 @@ type fileReader struct {
 	path     string
 	rejected func(*file.Error) // as in file.Options
 	out      ingest.Decoded
-	todo     []*column.Batch // parts of the batch that was read last, the next one last
+	todo     []*column.Batch // stack of unprocessed parts of the last batch
 
-	row  int64   // of the file: the last that was counted
-	gaps []int64 // later rows that the file's reader has left out
+	row  int64   // file row number of the last processed row
+	gaps []int64 // upcoming row numbers that the file reader rejected
 }
 
 // Next implements file.Reader.
@@ -100,7 +100,7 @@ func (r *fileReader) Next(ctx context.Context) (*column.Batch, error) {
 	}
 }
 
-// tell names those of the next n rows that were rejected.
+// reportRejected reports the rejections among the next n rows with their file row numbers.
 func (r *fileReader) tell(n int) error {
 	counted := 0
 	for _, x := range r.out.Rejected {
@@ -116,7 +116,7 @@ func (r *fileReader) tell(n int) error {
 	return nil
 }
 
-// count goes on by n of the rows that were read.
+// count advances the file row number by n decoded rows, skipping gaps.
 func (r *fileReader) count(n int) {
 	for r.row += int64(n); len(r.gaps) > 0 && r.gaps[0] <= r.row; r.gaps = r.gaps[1:] {
 		r.row++

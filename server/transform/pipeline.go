@@ -11,12 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// pipeline turns what was read of records into rows, a column at a time. It is used by one goroutine.
+// pipeline converts decoded record fields to table rows, one column at a time. It is not safe for
+// concurrent use.
 //
-// A record gives all its rows or none. A fault of a row rejects its record unless the filter drops the row:
-// what a table does not want need not make sense to it.
+// An error in any row rejects the entire record, unless the filter drops that row.
 type pipeline struct {
-	// read are the values that it wants of records, and how.
+	// read and readOptions configure the input decoder.
 	read        *schema.Schema
 	readOptions decode.Options
 	parts       []*recordPart
@@ -25,23 +25,23 @@ type pipeline struct {
 	columns     []output
 	private     []*privacy.Column
 	changes     *changeRules // nil unless the records are change events
-	// withholds tells that reasons must not quote records.
+	// redactErrors is true if rejection reasons must not contain record data.
 	withholds bool
-	// pointless names what the config asks for in vain.
+	// ineffective lists config entries that have no effect. Check reports them.
 	pointless []error
 
-	// These are of the batch at hand.
+	// Per-batch state.
 	origin, spare []uint32 // the record of each row
 	faults        []fault
-	reasons       map[uint32]string // of the records that are rejected
+	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
 	rowsPer       []uint32
 	cols          []*column.Vector
 	filled        []bool
-	unwanted      value // the rows that are dropped, where some are of erased people
+	unwanted      value // drop mask that combines the filter with erased data subjects
 }
 
-// value is a column on its way. Whoever makes it sets vec for each batch.
+// value is an input, intermediate or output column. Its producer sets vec for each batch.
 type value struct {
 	name  string
 	typ   schema.Type
@@ -53,7 +53,7 @@ type value struct {
 	own      *value
 	unnested bool
 	metadata bool // it describes the record or change event and is not part of its row
-	// copies take turns as vec when rows repeat or go.
+	// copies double-buffers vec when rows are repeated or dropped.
 	copies [2]column.Vector
 }
 
@@ -61,17 +61,17 @@ type value struct {
 type output struct {
 	*value
 	field    *schema.Field
-	required string         // why a row needs a value, "" if it does not
-	standIn  *column.Vector // one row: the value of rows without one; nil: NULL
+	required string         // rejection reason for NULL, or "" if NULL is allowed
+	standIn  *column.Vector // single-row default value, or nil
 }
 
-// fault is what is wrong with a row.
+// rowError is an error in one row.
 type fault struct {
 	row    int
 	reason string
 }
 
-// run replaces what was read of so many records, which are nil for files, by the rows of the table.
+// run transforms count decoded records in out to table rows. records is nil for files.
 func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) {
 	p.begin(count, out)
 	if p.changes != nil {
@@ -130,7 +130,7 @@ func (p *pipeline) begin(count int, out *ingest.Decoded) {
 	}
 }
 
-// repeatRows notes that each row is there so many times now.
+// repeatRows updates origin after row i was repeated times[i] times.
 func (p *pipeline) repeatRows(times []uint32) {
 	p.spare = p.spare[:0]
 	for i, n := range times {
@@ -141,7 +141,7 @@ func (p *pipeline) repeatRows(times []uint32) {
 	p.origin, p.spare = p.spare, p.origin
 }
 
-// next returns an empty vector that is not the present one.
+// next resets and returns the inactive buffer.
 func (v *value) next() *column.Vector {
 	to := &v.copies[0]
 	if v.vec == to {
@@ -151,7 +151,7 @@ func (v *value) next() *column.Vector {
 	return to
 }
 
-// take makes a vector the present one, in the form that segments expect: NULLs are told of all rows or of none.
+// take makes vec current. Segments require its null bitmap to be either empty or full-length.
 func (v *value) take(vec *column.Vector) {
 	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
 		if !part.HasNulls() {
@@ -165,7 +165,7 @@ func (v *value) take(vec *column.Vector) {
 	v.vec = vec
 }
 
-// repeat has each row so many times.
+// repeat repeats row i times[i] times.
 func (v *value) repeat(times []uint32) {
 	if v.vec != nil {
 		to := v.next()
@@ -181,7 +181,7 @@ func (p *pipeline) fail(row int, v *value, reason string) {
 	}
 }
 
-// reject refuses a record, for the first reason that is found.
+// reject rejects a record. The first reason wins.
 func (p *pipeline) reject(record uint32, reason string) {
 	if p.reasons == nil {
 		p.reasons = map[uint32]string{}
@@ -191,7 +191,7 @@ func (p *pipeline) reject(record uint32, reason string) {
 	}
 }
 
-// settleFaults rejects the records of the faulty rows that a filter, which may be nil, does not drop.
+// rejectFailedRows rejects the records of failed rows that the optional filter does not drop.
 func (p *pipeline) settleFaults(filter *column.Vector) {
 	for _, f := range p.faults {
 		if !isTrue(filter, f.row) {
@@ -211,7 +211,7 @@ func (p *pipeline) kept(row int) uint32 {
 	return 1
 }
 
-// complete sees to the rows that lack a value of a column.
+// complete applies a column's default and NOT NULL constraint.
 func (p *pipeline) complete(col int) {
 	c := &p.columns[col]
 	from := c.vec
@@ -237,7 +237,7 @@ func (p *pipeline) complete(col int) {
 	c.take(to)
 }
 
-// drop takes out the rows that a filter, which may be nil, names, and those of rejected records.
+// drop removes the rows of rejected records and the rows for which the optional filter is true.
 func (p *pipeline) drop(filter *column.Vector) {
 	p.settleFaults(filter)
 	if len(p.reasons) == 0 && (filter == nil || !slices.Contains(filter.Bools[:filter.N], true)) {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// compileToRun is compile for a pipeline that is given records, and so needs the keys of pseudonyms.
+// compileToRun is like compile but also loads the privacy rules and their pseudonymization keys.
 func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, streamed bool) (*pipeline, error) {
 	p, err := compile(cfg, s, opt, streamed)
 	if err != nil {
@@ -25,8 +25,8 @@ func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options,
 	return p, err
 }
 
-// protect treats the columns, after all expressions have seen them as they came. It returns the
-// rows that are dropped, nil for none: those of the filter and those of erased people.
+// protect applies privacy treatments after all expressions have been evaluated. It returns the mask
+// of filtered rows and rows of erased data subjects, or nil.
 func (p *pipeline) protect() (unwanted *column.Vector) {
 	if p.filter != nil {
 		unwanted = p.filter.vec
@@ -50,7 +50,8 @@ func (p *pipeline) protect() (unwanted *column.Vector) {
 	return unwanted
 }
 
-// withheld returns of the reason for a refusal only the value that it is about: the rest may quote the record.
+// redactReason keeps only the column name of a rejection reason, because the rest may quote the
+// record.
 func (p *pipeline) withheld(reason string) string {
 	name, _, _ := strings.Cut(reason, ": ")
 	if p.read.Index(name) >= 0 || slices.ContainsFunc(p.columns, func(c output) bool { return c.name == name }) {
@@ -59,7 +60,7 @@ func (p *pipeline) withheld(reason string) string {
 	return "could not decode the record " + privacy.Withheld
 }
 
-// withheldRow is withheld for the fault of a row of a file.
+// redactRowError applies redactReason to a file row error.
 func (p *pipeline) withheldRow(e *file.Error) *file.Error {
 	if !p.withholds || e.Row == 0 {
 		return e

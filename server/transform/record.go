@@ -16,14 +16,14 @@ const (
 	metaSize      = schema.MetaPrefix + "recordSerializedValueSize"
 )
 
-// recordPart is a value that a stream has of a record beside what is in it.
+// recordPart extracts a record's key, a header or stream metadata.
 type recordPart struct {
 	to   *value
 	fill *decode.Filler
 	put  func(r *ingest.Record, f *decode.Filler) string
 }
 
-// places are the metadata that a record has only where the config asks for them.
+// positionMetadata lists the metadata fields that require metadata.populate.
 var places = map[string]func(*ingest.Metadata) string{
 	"topic":          func(m *ingest.Metadata) string { return m.Topic },
 	"partition":      func(m *ingest.Metadata) string { return m.Partition },

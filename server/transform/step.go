@@ -15,17 +15,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// step computes a value of all rows. What it computes is taken as if the record had it: a number in a TIMESTAMP
-// column counts what the column's format says, a text is cut at maxLength.
+// step evaluates one expression over a batch. The result is coerced like a record field: for
+// example, a number in a TIMESTAMP column uses the column's time format, and a string is truncated
+// to maxLength.
 type step struct {
 	to     *value
 	inputs []*value
-	// program is nil where the one input is the result.
+	// program is nil if the step passes through its single input.
 	program *eval.Program
-	// own, if not nil, has values that come before those that are computed.
+	// own, if set, overrides the result wherever it is not NULL.
 	own     *value
 	lenient bool
-	// anyText tells that the column takes texts of any length.
+	// anyText is true for a text column without a length limit.
 	anyText bool
 
 	ctx    fn.Context
@@ -59,7 +60,8 @@ func (s *step) run(p *pipeline) {
 	s.to.vec = s.fill.Finish()
 }
 
-// takeWhole makes a result without NULLs the column, if no value of it needs a look of its own.
+// takeWhole is the fast path for a NULL-free result. It returns false if values need per-row
+// coercion.
 func (s *step) takeWhole(v *column.Vector) bool {
 	if v.Type == schema.Int64 && s.to.typ == schema.Int32 {
 		s.direct = column.Vector{Type: schema.Int32, N: v.N, Int32s: s.narrow[:0]}
@@ -80,7 +82,7 @@ func (s *step) takeWhole(v *column.Vector) bool {
 	return s.anyText && v.Type == schema.Text && plainText(v.Data[v.Offsets[0]:v.Offsets[v.N]])
 }
 
-// plainText tells whether bytes are ASCII without NUL.
+// plainText reports whether b is ASCII without NUL.
 func plainText(b []byte) bool {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; len(b) >= 8; b = b[8:] {
@@ -91,8 +93,8 @@ func plainText(b []byte) bool {
 	return !slices.ContainsFunc(b, func(c byte) bool { return c == 0 || c >= 0x80 })
 }
 
-// eval computes some rows. A function that fails for a record in a way that nobody foresaw must not end the
-// server, which would meet the record again at each start.
+// eval evaluates the expression, converting panics to errors. Otherwise a poison record would crash
+// the server on every restart.
 func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
 	if s.program == nil {
 		return in.Cols[0], nil
@@ -105,8 +107,8 @@ func (s *step) eval(in *column.Batch) (v *column.Vector, err error) {
 	return s.program.Eval(&s.ctx, in, nil)
 }
 
-// rows appends rows from..to, given what came of computing them. An error does not say which row it is of: the
-// halves are tried by themselves.
+// rows appends rows [from, to) given their evaluation result. After an error it bisects the range
+// to find the failing rows.
 func (s *step) rows(p *pipeline, from, to int, own, v *column.Vector, err error) {
 	if err != nil && to-from > 1 {
 		for _, half := range [][2]int{{from, (from + to) / 2}, {(from + to) / 2, to}} {
@@ -183,7 +185,8 @@ func (s *step) put(v *column.Vector, i int) string {
 	return f.Text(s.text)
 }
 
-// putFloat cuts the fraction off for a column of whole numbers, as Pinot does: its arithmetic gives DOUBLEs.
+// putFloat truncates floats for integer columns, as Pinot does, because Pinot's arithmetic returns
+// DOUBLE.
 func (s *step) putFloat(x float64, bits int) string {
 	whole := math.Trunc(x)
 	if t := s.to.typ.Elem(); math.Abs(x) < math.MaxInt64 && (t.IsInteger() || t.IsTime() && whole == x) {

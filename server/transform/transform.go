@@ -1,9 +1,9 @@
-// Package transform makes the rows of a table of what records and files have: it computes columns, unnests
-// arrays and drops rows, as the table's config says (schema.Ingestion). It knows decoders and expressions; it
-// does not know segments or where records come from.
+// Package transform applies a table's ingestion config (schema.Ingestion) to stream records and
+// files. It computes columns, unnests arrays, filters rows and applies privacy rules, between the
+// decoders and the segment builders.
 //
-// Like a decoder it is a pure function of the record: what a record gives depends neither on the clock nor
-// on the batch that it came in, so that replicas agree.
+// The output is a pure function of each record. It depends on neither the clock nor batch
+// boundaries, so replicas produce identical rows.
 package transform
 
 import (
@@ -17,12 +17,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Options returns how the values of a table's records and files are read.
+// Options returns the base decoding options of t.
 func Options(t *schema.Table) decode.Options {
 	return decode.Options{TimeColumn: t.Config.TimeColumn, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: t.FillsDefault}
 }
 
-// withRules adds to options what a config says.
+// withRules adds the decoding settings of cfg to opt.
 func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) decode.Options {
 	if cfg.Stream != nil {
 		opt.Format = cfg.Stream.Format
@@ -43,7 +43,7 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	return opt
 }
 
-// needed tells whether the columns of a table are more than the values of their names.
+// needed reports whether the table requires a pipeline in addition to a decoder.
 func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 	n := &cfg.Ingestion
 	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil || streamed && cfg.ReadsChanges() ||
@@ -53,12 +53,13 @@ func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 		})
 }
 
-// generates tells a generated column that is computed here: of the records of a stream, and of files beside them.
+// generates reports whether the pipeline computes the generated column f. It does for stream
+// records and for files loaded into a stream table.
 func generates(cfg *schema.TableConfig, f *schema.Field, streamed bool) bool {
 	return f.Identity == schema.GeneratedStored && (streamed || cfg.Consumes())
 }
 
-// Check returns all that is wrong with how a table reads its records or files.
+// Check validates the ingestion config of t.
 func Check(t *schema.Table) error {
 	cfg, streamed := t.Config, t.Config.Stream != nil
 	opt, s := withRules(cfg, t.Schema, Options(t)), t.Schema
@@ -84,7 +85,8 @@ func Check(t *schema.Table) error {
 	return err
 }
 
-// NewDecoder returns the decoder of the records of a table's stream, as columns of s.
+// NewDecoder returns a stream decoder that applies the transforms of cfg and produces the columns
+// of s.
 func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
 	if opt = withRules(cfg, s, opt); !needed(cfg, s, true) {
 		return decode.New(cfg.Stream.Decoder, s, opt)
@@ -104,7 +106,7 @@ func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (
 type decoder struct {
 	p       *pipeline
 	records ingest.Decoder
-	runs    []column.Encoded // nil unless asked for
+	runs    []column.Encoded // nil unless Options.Runs is set
 }
 
 // Decode implements ingest.Decoder.

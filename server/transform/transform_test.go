@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// table makes a table of columns such as "id:INT tags:STRING[] at:LONG!", where ! means notNull and =x a default,
-// and of the members of its ingestionConfig.
+// table builds a table from ingestionConfig members and a column list such as "id:INT tags:STRING[]
+// at:LONG!", where ! means notNull and =x sets a default.
 func table(t testing.TB, columns, ingestion string) *schema.Table {
 	t.Helper()
 	var specs []string
@@ -52,7 +52,7 @@ func table(t testing.TB, columns, ingestion string) *schema.Table {
 	return schema.NewTable(1, 1, "t", schema.Realtime, s, cfg)
 }
 
-// transforms writes transformConfigs of names and their expressions.
+// transforms formats name and expression pairs as transformConfigs.
 func transforms(pairs ...string) string {
 	var list []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -83,7 +83,7 @@ func show(t testing.TB, b *column.Batch) (lines []string) {
 	return lines
 }
 
-// inBatches returns for each record its rows or the reason against it.
+// inBatches returns each record's rows or rejection reason.
 func inBatches(t testing.TB, d ingest.Decoder, records []ingest.Record, size int) (got []string) {
 	var out ingest.Decoded
 	for from := 0; from < len(records); from += size {
@@ -119,7 +119,7 @@ func newDecoder(t testing.TB, tab *schema.Table) ingest.Decoder {
 	return d
 }
 
-// expect takes records, each with what it gives, in batches of all sizes.
+// expect checks pairs of record and expected output at every batch size.
 func expect(t *testing.T, tab *schema.Table, pairs ...string) {
 	t.Helper()
 	var records []ingest.Record
@@ -214,7 +214,7 @@ func TestFilterOfUnnestedRows(t *testing.T) {
 		`{"l":[4]}`, "NULL|4")
 }
 
-// TestAvroTimes computes with a timestamp of Avro that no column keeps.
+// TestAvroTimes uses an Avro timestamp field that is not a table column.
 func TestAvroTimes(t *testing.T) {
 	for expression, want := range map[string]string{"ts / 1000": "172800", "toEpochDays(ts)": "2", "CASE WHEN ts > 5 THEN 1 END": "1"} {
 		tab := table(t, "x:LONG", transforms("x", expression))
@@ -254,7 +254,7 @@ func TestComplexTypes(t *testing.T) {
 	}
 }
 
-// TestWideBatches gives records that are each within the bound, and together far beyond it.
+// TestWideBatches uses records that are within the size limit individually but not together.
 func TestWideBatches(t *testing.T) {
 	wide := `{"s":"` + strings.Repeat("x", 100<<10) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
 	records := slices.Repeat([]ingest.Record{{Value: []byte(wide)}}, 8)
@@ -337,7 +337,7 @@ func openText(t *testing.T, name, content string, tab *schema.Table, rejected fu
 	return r
 }
 
-// Files that are loaded beside a stream get generated columns as its records do.
+// Files loaded into a stream table get generated columns too.
 func TestGeneratedColumnsOfFiles(t *testing.T) {
 	tab := table(t, "n:INT twice:INT", "")
 	tab.Schema.Fields[1].Identity, tab.Schema.Fields[1].Computed = schema.GeneratedStored, "n * 2"
@@ -374,7 +374,7 @@ func TestFiles(t *testing.T) {
 	f("a.json", `{"id":1,"n":4,"tag":["a"]} {"id":2}`, "1|8|a")
 	f("b.json", `{"id":1} {"id":3,"n":1e300}`, ", row 2: file does not match the schema: twice: ")
 
-	// Rows keep their numbers, whether the file's reader or a transform has left out those before.
+	// Reported row numbers account for earlier rejections by both the reader and the transforms.
 	var rows []int64
 	rejected = func(e *file.Error) { rows = append(rows, e.Row) }
 	f("c.csv", "id,n\nx,1\n1,1e300\nx,1\nx,1\n5,1\n6,1e300\nx,1\n8,2\n", "5|2|NULL; 8|4|NULL")
@@ -383,7 +383,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// FuzzExpressions asks that any expression is refused, or gives each record the same in any batch.
+// FuzzExpressions checks that the result of any accepted expression is independent of batching.
 func FuzzExpressions(f *testing.F) {
 	for _, e := range []string{"a / b", "upper(s) || a", "CASE WHEN a > 1 THEN s::int END", "split(s, ',')", "l.x + 1"} {
 		f.Add(e, `{"a":0,"b":0,"s":"x,1","l":[{"x":1},{}]}`)
@@ -401,7 +401,7 @@ func FuzzExpressions(f *testing.F) {
 	})
 }
 
-// BenchmarkTransforms decodes events as they are, and with three computed columns beside theirs.
+// BenchmarkTransforms decodes events with and without three computed columns.
 func BenchmarkTransforms(b *testing.B) {
 	const columns = "userID:STRING productName:STRING color:STRING department:STRING product:STRING campaign:STRING price:INT at:LONG"
 	records := make([]ingest.Record, 1000)

@@ -12,13 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// level is what is known of rows once an array has made several of each. The first level has the rows that
-// records and files give.
+// level holds the values available after unnesting one array. Level 0 holds the input rows.
 //
-// The array is read as JSON and decoded once more, as a record whose paths go through it. So it may come from
-// any format or from an expression, and arrays side by side give all pairs of their elements, as in Pinot.
+// The array is read as JSON and decoded again, so it can come from any format or from an
+// expression. Sibling arrays produce their cross product, as in Pinot.
 type level struct {
-	// fields are read into the first values; steps compute the others.
+	// fields are decoded into read, and steps compute the remaining values.
 	fields []schema.Field
 	read   []*value
 	steps  []*step
@@ -48,8 +47,8 @@ func (c *compiler) unnests(name string) bool {
 	return x != nil && slices.Contains(x.Unnest, name)
 }
 
-// takesElements tells whether the name of an array that is unnested means its elements, as it does unless other
-// names reach into them. Then it is the whole array.
+// takesElements reports whether the name of an unnested array refers to its elements. It refers to
+// the whole array if other names access fields of the elements.
 func (c *compiler) takesElements(name string) bool {
 	if !c.unnests(name) {
 		return false
@@ -59,14 +58,14 @@ func (c *compiler) takesElements(name string) bool {
 	return !slices.ContainsFunc(c.names, inside) && !slices.ContainsFunc(x.Unnest, inside)
 }
 
-// locate reads the value that a name reaches in nested records.
+// locate compiles the access to a possibly nested record field.
 func (c *compiler) locate(f schema.Field, name string) *value {
 	x := c.cfg.Ingestion.Complex
 	if x == nil {
 		return c.p.levels[0].add(withKeys(f, "$", name))
 	}
 	at, path, rest := 0, "$", name
-	for _, array := range x.Unnest { // of several that it lies in, the last is the innermost
+	for _, array := range x.Unnest { // the last matching array is the innermost
 		if inside, ok := strings.CutPrefix(name, array+x.Delimiter); ok {
 			at, path, rest = c.levelOf(array), "v[*]", inside
 		}
@@ -81,10 +80,10 @@ func (c *compiler) locate(f schema.Field, name string) *value {
 	return v
 }
 
-// arrayField begins the name of an array in errors, where its own name means its elements.
+// arrayField prefixes an array's name in errors when the plain name refers to its elements.
 const arrayField = "the array "
 
-// withKeys returns a field that is read at some keys below a path.
+// withKeys returns f with a JSON path made of path and keys.
 func withKeys(f schema.Field, path string, keys ...string) schema.Field {
 	for _, k := range keys {
 		if strings.Contains(k, "']") {
@@ -97,7 +96,8 @@ func withKeys(f schema.Field, path string, keys ...string) schema.Field {
 	return f
 }
 
-// levelOf returns the level of the elements of an array, which comes behind that of the array itself.
+// levelOf returns the level that unnests an array, creating it after the level that produces the
+// array.
 func (c *compiler) levelOf(name string) int {
 	if at := slices.IndexFunc(c.p.levels, func(l *level) bool { return l.name == name }); at > 0 {
 		return at
@@ -119,7 +119,7 @@ func (c *compiler) levelOf(name string) int {
 	return len(c.p.levels) - 1
 }
 
-// finishLevels makes the decoders of the arrays. One that no column looks into gives its rows all the same.
+// finishLevels creates the element decoders. An array multiplies rows even if no column reads it.
 func (c *compiler) finishLevels() {
 	if x := c.cfg.Ingestion.Complex; x != nil {
 		for _, name := range x.Unnest {
@@ -137,7 +137,8 @@ func (c *compiler) finishLevels() {
 	}
 }
 
-// decode reads the elements of the array of each row. A row without any stays, and has NULL in their place.
+// decode decodes the elements of each row's array. An empty or missing array yields one NULL
+// element.
 func (l *level) decode(arrays *column.Vector) {
 	l.text, l.records = l.text[:0], l.records[:0]
 	isJSON := arrays.Type.ID == schema.TypeJSON || arrays.Type.ID == schema.TypeJSONB
@@ -158,11 +159,11 @@ func (l *level) decode(arrays *column.Vector) {
 	l.elements.Decode(l.records, &l.out)
 }
 
-// maxRepeatedBytes bounds what the values of one record take when they repeat for the elements of its arrays.
+// maxRepeatedBytes limits the memory that unnesting can use to duplicate one record's values.
 const maxRepeatedBytes = 32 << 20
 
-// unnest makes a row of each element of a level's arrays. It gives up on several records whose rows would
-// take too much.
+// unnest expands each row by the elements of a level's array. It returns false if a batch of
+// several records would become too large.
 func (p *pipeline) unnest(at int, several bool) (done bool) {
 	l := p.levels[at]
 	if p.filter == nil {
@@ -210,7 +211,7 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 	return true
 }
 
-// repeatFaults passes the faults of rows on to those that they became, which the filter may still drop.
+// repeatRowErrors copies row errors to the unnested rows, which the filter may still drop.
 func (p *pipeline) repeatFaults(times []uint32) {
 	if len(p.faults) == 0 {
 		return
@@ -227,7 +228,8 @@ func (p *pipeline) repeatFaults(times []uint32) {
 	}
 }
 
-// uses tells whether anything but its own level needs an array, which else would repeat for each of its elements.
+// uses reports whether an array is needed after unnesting. Otherwise it is not copied for each
+// element.
 func (p *pipeline) uses(v *value) bool {
 	if slices.ContainsFunc(p.columns, func(c output) bool { return c.value == v }) {
 		return true
@@ -240,8 +242,8 @@ func (p *pipeline) uses(v *value) bool {
 	return false
 }
 
-// refuseWide rejects the records whose values would take too much when they repeat, and tells whether there are any
-// and what those of the others take.
+// rejectOversized rejects the records that unnesting would make too large. It reports whether there
+// were any, and the total size of the rest.
 func (p *pipeline) refuseWide(at int, times []uint32) (some bool, total int) {
 	var held []*column.Vector
 	for _, l := range p.levels[:at] {

@@ -1,5 +1,4 @@
-// Package hnswtest makes vectors for tests and benchmarks of vector indexes, and finds the nearest by
-// comparing all.
+// Package hnswtest provides test vectors and brute-force nearest neighbor search.
 package hnswtest
 
 import (
@@ -12,14 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Clusters draws vectors that are normally distributed around one of some centres, as these are around 0.
+// Clusters is a Gaussian mixture whose centers are normally distributed around the origin.
 type Clusters struct {
 	centres [][]float32
 	spread  float64
 }
 
-// NewClusters returns n clusters, the same for the same arguments. spread is the standard deviation of
-// an element within one; that of the centres is 1.
+// NewClusters deterministically creates n clusters. spread is the per-dimension standard deviation
+// within a cluster, and that of the centers is 1.
 func NewClusters(n, dimensions int, spread float64) *Clusters {
 	r, c := rand.New(rand.NewPCG(1, 2)), &Clusters{spread: spread}
 	for range n {
@@ -74,8 +73,8 @@ func Distance(by schema.Distance, a, b []float32) float64 {
 	return aa + bb - 2*ab
 }
 
-// Nearest returns the positions of the k vectors nearest to q, the nearest first. among, unless it is nil,
-// has the bits of those that count.
+// Nearest returns the indexes of the k vectors nearest to q, nearest first. among is an optional
+// filter.
 func Nearest(by schema.Distance, vectors [][]float32, q []float32, k int, among column.Bitmap) []uint32 {
 	var docs []uint32
 	var distances []float64

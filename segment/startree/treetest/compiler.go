@@ -1,6 +1,5 @@
-// Package treetest compiles aggregations for tests of star-trees that must not
-// know the query engine: COUNT, and SUM over int64 columns with NULLs for no
-// values.
+// Package treetest provides COUNT and int64 SUM aggregates for star-tree tests that cannot import
+// the query engine.
 package treetest
 
 import (

@@ -1,6 +1,5 @@
-// Package temporaltest is the meaning of bi-temporal tables, written down as plainly as possible:
-// all events in a list, and for each question a walk through it. Tests compare with it what the
-// store answers.
+// Package temporaltest provides a naive reference model of bitemporal tables, and a driver that
+// checks a SQL table against it.
 package temporaltest
 
 import (
@@ -10,11 +9,12 @@ import (
 	"slices"
 )
 
-// Model is a table. Valid time is the days from 0 to before Days, and what is behind them.
+// Model is a bitemporal table stored as an event list. Valid time is in days, and nothing changes
+// after day Days.
 type Model struct {
-	// Forward tells that an event is true until the next one.
+	// Forward makes each event valid until the key's next event.
 	Forward bool
-	Events  []Event // by their place in the table
+	Events  []Event // in sequence order
 	Commits []Commit
 }
 
@@ -27,7 +27,7 @@ type Event struct {
 	Commit   uint64
 }
 
-// Op is what an event does.
+// Op is the operation of an event.
 type Op int
 
 // The operations, as in the column _op.
@@ -40,20 +40,20 @@ const (
 // Commit is commit number i+1 of a Model.
 type Commit struct {
 	End int // number of events up to it
-	// Back is the commit that it took the table back to, 0 for one with events.
+	// Back is the rollback target, or 0 for an ordinary commit.
 	Back uint64
 }
 
 const (
 	// Days is the valid time in which intervals of random events begin.
 	Days = 12
-	// Forever is the end of intervals without one: that of dates.
+	// Forever is the date +infinity.
 	Forever = math.MaxInt32
-	// Nothing is a commit before all others, for Commit.Back.
+	// Nothing is the rollback target that empties the table.
 	Nothing = math.MaxUint64
 )
 
-// Sees tells whether a commit shows an event.
+// Sees reports whether an event is visible at a commit.
 func (m *Model) Sees(commit uint64, event int) bool {
 	if commit == Nothing {
 		return false
@@ -76,7 +76,7 @@ func (m *Model) EndAt(commit uint64) int {
 	return m.Commits[commit-1].End
 }
 
-// At returns the event that is true of a key at a commit and a day, -1 for none.
+// At returns the event in effect for a key at a commit and day, or -1.
 func (m *Model) At(commit uint64, key int, day int64) int {
 	best := -1
 	if m.Forward {
@@ -94,8 +94,8 @@ func (m *Model) At(commit uint64, key int, day int64) int {
 	return best
 }
 
-// last returns what decides about a day in a FORWARD table. Of each day the latest event counts;
-// the last day up to the wanted one whose event is no Delete decides.
+// last returns the deciding event of a FORWARD table. It searches backward for a day whose newest
+// event is not a Delete.
 func (m *Model) last(commit uint64, key int, day int64) int {
 	for d := day; d >= 0; d-- {
 		best := -1
@@ -111,14 +111,14 @@ func (m *Model) last(commit uint64, key int, day int64) int {
 	return -1
 }
 
-// Interval is a stretch of days in which one event is true.
+// Interval is a range of days in which one event is in effect.
 type Interval struct {
 	Event    int
 	From, To int64
 }
 
-// True returns what is true at a commit of keys 0 to keys-1 in a part of the days from to before
-// to, by event and interval.
+// True returns the intervals of keys [0, keys) at commit that overlap [from, to), sorted by event
+// and start.
 func (m *Model) True(commit uint64, keys int, from, to int64) (out []Interval) {
 	for k := range keys {
 		for day := int64(0); day <= Days; {
@@ -159,7 +159,7 @@ func (m *Model) Write(r *rand.Rand, keys int) {
 	m.Commits = append(m.Commits, Commit{End: len(m.Events)})
 }
 
-// Rollback adds one that takes the table back to a commit, or to Nothing.
+// Rollback adds a commit that restores the state of commit to, which may be Nothing.
 func (m *Model) Rollback(to uint64) {
 	m.Commits = append(m.Commits, Commit{End: len(m.Events), Back: to})
 }

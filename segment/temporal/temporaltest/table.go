@@ -13,16 +13,16 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Table is a temporal table that random histories are written to over SQL, and what it must say.
+// Table applies a random history to both a SQL table and its Model.
 type Table struct {
 	*Model
 	Conn *pgx.Conn
 	Name string
 	Keys int
-	// Again, unless nil, tells whether something that failed is to be tried again.
+	// Retryable, if set, reports whether to retry after an error.
 	Again func(error) bool
-	// Versions has the number of each commit of the model, from 1 on: a transaction that changed
-	// nothing has that of the one before.
+	// Versions maps model commits to database commits. A no-op transaction repeats the previous
+	// number.
 	Versions []int64
 
 	rng  *rand.Rand
@@ -30,13 +30,13 @@ type Table struct {
 	done int // transactions
 }
 
-// point is what a tag names.
+// point is the commit and valid time of a tag.
 type point struct {
 	commit uint64
 	day    int64
 }
 
-// NewTable makes a table by SQL. FORWARD tables are those of odd seeds. options are those of WITH (…).
+// NewTable creates a table with the given WITH options. Odd seeds create FORWARD tables.
 func NewTable(t testing.TB, conn *pgx.Conn, name string, seed uint64, again func(error) bool, options ...string) *Table {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 3))
@@ -67,7 +67,7 @@ func keyed(key int) (k int, f string) { return key / 2, [...]string{"'bid'", "'a
 // hasNullPad reports whether the column pad of an event is NULL.
 func hasNullPad(event int) bool { return event%2 == 1 }
 
-// Step adds a commit, of random events or one that takes the table back. Some get a tag.
+// Step commits random events or a rollback, and sometimes tags the commit.
 func (h *Table) Step(t testing.TB) {
 	t.Helper()
 	if len(h.Commits) > 1 && h.rng.IntN(4) == 0 {
@@ -100,8 +100,8 @@ func (h *Table) goBack(t testing.TB) {
 
 func (h *Table) tag(i int) string { return fmt.Sprint(h.Name, "-", i) }
 
-// until carries out statements as one, once: if they fail and are to be tried again, done tells whether they had
-// their effect.
+// execOnce applies statements exactly once. After a retryable error, the query done determines
+// whether they took effect.
 func (h *Table) until(t testing.TB, done string, statements ...string) {
 	t.Helper()
 	for {
@@ -125,7 +125,7 @@ func (h *Table) until(t testing.TB, done string, statements ...string) {
 	}
 }
 
-// again ends the test unless what failed is to be tried again.
+// requireRetryable fails the test unless err is retryable.
 func (h *Table) again(t testing.TB, err error) {
 	t.Helper()
 	if h.Again == nil || !h.Again(err) {
@@ -153,14 +153,13 @@ func one[T any](t testing.TB, h *Table, sql string) T {
 	return collect(t, h, sql, pgx.RowTo[T])[0]
 }
 
-// write sends a random commit in one transaction. One that reads nothing is sent a second time now and then, with
-// its token.
+// write commits random events. Blind writes are sometimes resent to test the idempotency token.
 func (h *Table) write(t testing.TB) {
 	t.Helper()
 	first := len(h.Events)
 	h.Write(h.rng, h.Keys)
 	pad, blind := "''", true
-	if h.rng.IntN(6) == 0 { // too much to come with the commit
+	if h.rng.IntN(6) == 0 { // too large to inline in the commit
 		noise := make([]byte, 10<<10)
 		for i := range noise {
 			noise[i] = byte(h.rng.Uint32())
@@ -177,7 +176,7 @@ func (h *Table) write(t testing.TB) {
 	}
 	for i := first; i < len(h.Events); i++ {
 		e := &h.Events[i]
-		if e.Op == Close { // SQL has it for spans alone
+		if e.Op == Close { // SQL produces Close only for ranges
 			e.Op = Put
 		}
 		k, f := keyed(e.Key)
@@ -210,7 +209,7 @@ func (h *Table) write(t testing.TB) {
 	}
 }
 
-// Check compares what a commit shows at some days, at all, of one key, and of some events.
+// Check compares a commit with the model under various time, key and value filters.
 func (h *Table) Check(t testing.TB, commit uint64) {
 	t.Helper()
 	system := fmt.Sprintf(" FOR SYSTEM_TIME AS OF VERSION %d", h.Versions[commit])
@@ -230,7 +229,7 @@ func (h *Table) Check(t testing.TB, commit uint64) {
 		{"", fmt.Sprintf(" WHERE k = %d", k), 0, Forever, func(x Interval) bool { return h.Events[x.Event].Key/2 == k }},
 		{" FOR VALID_TIME FROM " + Day(from) + " TO " + Day(to), "", from, to, all},
 		{" FOR VALID_TIME BETWEEN " + Day(from) + " AND " + Day(to), "", from, to + 1, all},
-		// What newer events took away does not come back where a condition leaves these out.
+		// Filtering out a newer event must not resurrect the event that it superseded.
 		{"", fmt.Sprint(" WHERE event < ", least), 0, Forever, func(x Interval) bool { return x.Event < least }},
 		{"", " WHERE pad >= ''", 0, Forever, func(x Interval) bool { return !hasNullPad(x.Event) }},
 		{"", " WHERE pad IS NULL", 0, Forever, func(x Interval) bool { return hasNullPad(x.Event) }},
@@ -253,7 +252,7 @@ func daysOf(x string) string {
 	return fmt.Sprintf("%[1]s_from - DATE '1970-01-01', CASE WHEN isfinite(%[1]s_to) THEN %[1]s_to - DATE '1970-01-01' ELSE %[2]d END", x, Forever)
 }
 
-// CheckAll compares all that can be asked about the whole history.
+// CheckAll compares all commits, tags, DIFF and temporal joins with the model.
 func (h *Table) CheckAll(t testing.TB) {
 	t.Helper()
 	for c := range len(h.Commits) {
@@ -275,7 +274,7 @@ func (h *Table) CheckAll(t testing.TB) {
 	}
 }
 
-// rectangles compares what was known when: each point of both times is in one row, if anything is true there.
+// rectangles checks that FOR SYSTEM_TIME ALL covers each point of the model exactly once.
 func (h *Table) rectangles(t testing.TB) {
 	t.Helper()
 	type rectangle struct {
@@ -304,7 +303,7 @@ func (h *Table) rectangles(t testing.TB) {
 	}
 }
 
-// diff compares what DIFF says of two commits, day by day.
+// diff checks DIFF between two commits against the model.
 func (h *Table) diff(t testing.TB, a, b int) {
 	t.Helper()
 	type change struct {
@@ -339,7 +338,7 @@ func (h *Table) diff(t testing.TB, a, b int) {
 	}
 }
 
-// nearest compares an ASOF JOIN, in which each row asks as of a commit of its own, with the model.
+// checkAsOfJoin checks an ASOF JOIN in which each probe row has its own system time.
 func (h *Table) nearest(t testing.TB) {
 	t.Helper()
 	var probes []string

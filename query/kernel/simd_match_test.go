@@ -16,7 +16,7 @@ import (
 )
 
 // checkVariants runs f at each SIMD level and compares the result with the scalar one.
-func twins[T comparable](t *testing.T, name string, f func() []T) {
+func checkVariants[T comparable](t *testing.T, name string, f func() []T) {
 	t.Helper()
 	var want []T
 	simdtest.EachLevel(func(l simd.Level) {
@@ -39,7 +39,7 @@ func dirty(n int) column.Bitmap {
 }
 
 // checkMatchVariants checks the range filters, reinterpreting v as each numeric type.
-func checkMatchTwins(t *testing.T, v []int64, lo, hi int64) {
+func checkMatchVariants(t *testing.T, v []int64, lo, hi int64) {
 	t.Helper()
 	n := len(v)
 	v32, f32, f64 := make([]int32, n), make([]float32, n), make([]float64, n)
@@ -49,7 +49,7 @@ func checkMatchTwins(t *testing.T, v []int64, lo, hi int64) {
 	}
 	match := func(name string, f func(dst column.Bitmap)) {
 		t.Helper()
-		twins(t, fmt.Sprintf("%s of %d in %d..%d", name, n, lo, hi), func() []uint64 {
+		checkVariants(t, fmt.Sprintf("%s of %d in %d..%d", name, n, lo, hi), func() []uint64 {
 			dst := dirty(n)
 			f(dst)
 			return dst
@@ -66,7 +66,7 @@ func checkMatchTwins(t *testing.T, v []int64, lo, hi int64) {
 }
 
 // checkIDVariants checks the dictionary ID kernels on IDs below limit.
-func checkIDTwins(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []uint32) {
+func checkIDVariants(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []uint32) {
 	t.Helper()
 	ids := make([]uint32, len(raw))
 	for i, x := range raw {
@@ -76,24 +76,24 @@ func checkIDTwins(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []
 	for i := range set {
 		set[i] = uint64(table[i]) * 0x9e3779b97f4a7c15
 	}
-	twins(t, "ids in range", func() []uint64 {
+	checkVariants(t, "ids in range", func() []uint64 {
 		dst := dirty(len(ids))
 		MatchIDRange(ids, lo, hi, dst)
 		return dst
 	})
-	twins(t, "ids in set", func() []uint64 {
+	checkVariants(t, "ids in set", func() []uint64 {
 		dst := dirty(len(ids))
 		MatchIDBits(ids, set, dst)
 		return dst
 	})
-	twins(t, "select", func() []uint32 { return SelectIDs(ids, lo, hi, []uint32{1, 2, 3}) })
+	checkVariants(t, "select", func() []uint32 { return SelectIDs(ids, lo, hi, []uint32{1, 2, 3}) })
 	table = table[:limit]
-	twins(t, "set table", func() []uint32 {
+	checkVariants(t, "set table", func() []uint32 {
 		dst := make([]uint32, len(ids))
 		SetTable(dst, ids, table)
 		return dst
 	})
-	twins(t, "add table", func() []uint32 {
+	checkVariants(t, "add table", func() []uint32 {
 		dst := slices.Clone(raw)
 		AddTable(dst, ids, table)
 		return dst
@@ -103,17 +103,17 @@ func checkIDTwins(t *testing.T, raw []uint32, limit int, lo, hi uint32, table []
 		wide64[i] = int64(table[i])<<32 | int64(i)
 	}
 	var v column.Vector
-	twins(t, "gather", func() []int64 { return gather(&v, wide64, ids, nil) })
+	checkVariants(t, "gather", func() []int64 { return gather(&v, wide64, ids, nil) })
 }
 
 // checkArithVariants checks the arithmetic kernels with column and scalar operands.
-func checkArithTwins(t *testing.T, a, b []int64) {
+func checkArithVariants(t *testing.T, a, b []int64) {
 	t.Helper()
 	ops := map[string]func(dst, a, b []int64) bool{"add": AddInt64, "sub": SubInt64, "mul": MulInt64}
 	for name, op := range ops {
 		run := func(a, b []int64, n int) {
 			t.Helper()
-			twins(t, name, func() []int64 {
+			checkVariants(t, name, func() []int64 {
 				dst := make([]int64, n+1)
 				if op(dst[:n], a, b) {
 					dst[n] = 1
@@ -131,7 +131,7 @@ func checkArithTwins(t *testing.T, a, b []int64) {
 	for i, x := range a {
 		v32[i] = int32(x)
 	}
-	twins(t, "widen", func() []int64 {
+	checkVariants(t, "widen", func() []int64 {
 		dst := make([]int64, len(a))
 		WidenInt32(dst, v32)
 		return dst
@@ -146,19 +146,19 @@ func TestMatchKernelsEqualPlain(t *testing.T) {
 			v[i], w[i], ids[i] = int64(r.Uint64())>>r.IntN(60), int64(r.Uint64())>>r.IntN(60), r.Uint32()
 		}
 		lo, hi := int64(r.Uint64())>>r.IntN(60), int64(r.Uint64())>>r.IntN(60)
-		checkMatchTwins(t, v, min(lo, hi), max(lo, hi))
-		checkMatchTwins(t, v, lo, int64(math.Float64bits(math.NaN())))
-		checkMatchTwins(t, v, int64(math.Float64bits(math.NaN())), hi)
+		checkMatchVariants(t, v, min(lo, hi), max(lo, hi))
+		checkMatchVariants(t, v, lo, int64(math.Float64bits(math.NaN())))
+		checkMatchVariants(t, v, int64(math.Float64bits(math.NaN())), hi)
 		limit := 1 + r.IntN(1+r.IntN(1200))
 		table := make([]uint32, limit)
 		for i := range table {
 			table[i] = r.Uint32()
 		}
 		from := r.Uint32N(uint32(limit))
-		checkIDTwins(t, ids, limit, from, from+r.Uint32N(uint32(limit)), table)
-		checkArithTwins(t, v, w)
+		checkIDVariants(t, ids, limit, from, from+r.Uint32N(uint32(limit)), table)
+		checkArithVariants(t, v, w)
 	}
-	checkArithTwins(t, slices.Repeat([]int64{1 << 31, -1 << 31, math.MinInt64, 3}, 5), slices.Repeat([]int64{1, -1, math.MaxInt64, 1 << 62}, 5))
+	checkArithVariants(t, slices.Repeat([]int64{1 << 31, -1 << 31, math.MinInt64, 3}, 5), slices.Repeat([]int64{1, -1, math.MaxInt64, 1 << 62}, 5))
 }
 
 func FuzzMatchKernels(f *testing.F) {
@@ -170,14 +170,14 @@ func FuzzMatchKernels(f *testing.F) {
 			v[i] = int64(binary.LittleEndian.Uint64(b[i*8:]))
 			ids[i] = uint32(v[i])
 		}
-		checkMatchTwins(t, v, lo, hi)
-		checkArithTwins(t, v, append(slices.Clone(v[len(v)/2:]), v[:len(v)/2]...))
+		checkMatchVariants(t, v, lo, hi)
+		checkArithVariants(t, v, append(slices.Clone(v[len(v)/2:]), v[:len(v)/2]...))
 		n := int(limit)%2000 + 1
 		table := make([]uint32, n)
 		for i := range table {
 			table[i] = uint32(i) * uint32(lo|1)
 		}
-		checkIDTwins(t, ids, n, uint32(lo)%uint32(n), uint32(hi), table)
+		checkIDVariants(t, ids, n, uint32(lo)%uint32(n), uint32(hi), table)
 	})
 }
 

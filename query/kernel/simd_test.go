@@ -14,23 +14,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd/simdtest"
 )
 
-func checkBitmapTwins(t *testing.T, a, b column.Bitmap, base uint32) {
+func checkBitmapVariants(t *testing.T, a, b column.Bitmap, base uint32) {
 	t.Helper()
 	for name, op := range map[string]func(dst, src column.Bitmap){"and": And, "or": Or, "and not": AndNot} {
-		twins(t, name, func() []uint64 {
+		checkVariants(t, name, func() []uint64 {
 			dst := slices.Clone(a)
 			op(dst, b)
 			return dst
 		})
 	}
-	twins(t, "positions", func() []uint32 { return Positions(a, base, []uint32{7, 8, 9}[:2]) })
+	checkVariants(t, "positions", func() []uint32 { return Positions(a, base, []uint32{7, 8, 9}[:2]) })
 }
 
 // checkScaled compares the kernels that scale ids.
 func checkScaled(t *testing.T, ids, before []uint32, stride, base uint32) {
 	t.Helper()
 	for name, op := range map[string]func(dst, ids []uint32, stride, base uint32){"set scaled": SetScaled, "add scaled": AddScaled} {
-		twins(t, name, func() []uint32 {
+		checkVariants(t, name, func() []uint32 {
 			dst := slices.Clone(before)
 			op(dst, ids, stride, base)
 			return dst
@@ -38,25 +38,25 @@ func checkScaled(t *testing.T, ids, before []uint32, stride, base uint32) {
 	}
 }
 
-func checkIntTwins(t *testing.T, v []int64, nulls column.Bitmap) {
+func checkIntVariants(t *testing.T, v []int64, nulls column.Bitmap) {
 	t.Helper()
 	v32 := make([]int32, len(v))
 	for i, x := range v {
 		v32[i] = int32(x)
 	}
-	twins(t, "sums of int32", func() []int64 {
+	checkVariants(t, "sums of int32", func() []int64 {
 		except, n := SumInt32Except(v32, nulls)
 		return []int64{SumInt32(v32), except, int64(n)}
 	})
-	twins(t, "sums of int64", func() []column.Int128 {
+	checkVariants(t, "sums of int64", func() []column.Int128 {
 		except, n := SumInt64Except(v, nulls)
 		return []column.Int128{SumInt64(v), except, {Lo: uint64(n)}}
 	})
-	twins(t, "magnitude", func() []uint64 { return []uint64{Magnitude(v)} })
+	checkVariants(t, "magnitude", func() []uint64 { return []uint64{Magnitude(v)} })
 	if len(v) == 0 {
 		return
 	}
-	twins(t, "extremes", func() []int64 {
+	checkVariants(t, "extremes", func() []int64 {
 		lo32, hi32 := MinMaxInt32(v32)
 		lo, hi := MinMaxInt64(v)
 		return []int64{int64(lo32), int64(hi32), lo, hi}
@@ -82,7 +82,7 @@ func TestVectorKernelsEqualPlain(t *testing.T) {
 	r := rand.New(rand.NewPCG(21, 22))
 	for n := range 300 {
 		a, b := randomBits(r, n), randomBits(r, n)
-		checkBitmapTwins(t, a, b, r.Uint32()>>8)
+		checkBitmapVariants(t, a, b, r.Uint32()>>8)
 		ids, before := make([]uint32, n), make([]uint32, n)
 		for i := range ids {
 			ids[i], before[i] = r.Uint32(), r.Uint32()
@@ -93,13 +93,13 @@ func TestVectorKernelsEqualPlain(t *testing.T) {
 			v[i] = int64(r.Uint64()) >> r.IntN(60)
 			floats[i] = r.NormFloat64()
 		}
-		checkIntTwins(t, v, a)
-		checkIntTwins(t, v, a[:len(a)/2])
+		checkIntVariants(t, v, a)
+		checkIntVariants(t, v, a[:len(a)/2])
 		checkFloatSum(t, floats)
 	}
 	extremes := slices.Repeat([]int64{math.MaxInt64, math.MaxInt64, math.MinInt64, -1}, 100)
-	checkIntTwins(t, extremes, nil)
-	checkIntTwins(t, extremes[:97], column.Bitmap{0x1111})
+	checkIntVariants(t, extremes, nil)
+	checkIntVariants(t, extremes[:97], column.Bitmap{0x1111})
 }
 
 func FuzzVectorKernels(f *testing.F) {
@@ -113,8 +113,8 @@ func FuzzVectorKernels(f *testing.F) {
 			v[i] = int64(words[i])
 		}
 		half := len(words) / 2
-		checkBitmapTwins(t, words[:half], words[half:], base)
-		checkIntTwins(t, v, words)
+		checkBitmapVariants(t, words[:half], words[half:], base)
+		checkIntVariants(t, v, words)
 	})
 }
 

@@ -57,9 +57,9 @@ func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
 		in.sets = new([2]states)
 	}
 	now, next := in.sets[0].reset(len(a.prog.Inst)), in.sets[1].reset(len(a.prog.Inst))
-	matched := a.follow(now, uint32(a.prog.Start), around(src, from))
+	matched := a.follow(now, uint32(a.prog.Start), anchorsAt(src, from))
 	for at := from; ; {
-		if matched && !visit(at) || at == to || len(now.list) == 0 || !in.goOn(1+len(now.list)) {
+		if matched && !visit(at) || at == to || len(now.list) == 0 || !in.tick(1+len(now.list)) {
 			return
 		}
 		var r rune
@@ -71,7 +71,7 @@ func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
 			r, n = utf8.DecodeRune(src[at:])
 			at += n
 		}
-		flags := around(src, at)
+		flags := anchorsAt(src, at)
 		matched = false
 		next.list = next.list[:0]
 		for _, pc := range now.list {
@@ -93,7 +93,7 @@ func isRune(op syntax.InstOp) bool {
 
 // anchorsAt returns the zero-width assertions that hold at an offset, using Unicode word
 // boundaries.
-func around(src []byte, at int) syntax.EmptyOp {
+func anchorsAt(src []byte, at int) syntax.EmptyOp {
 	before, after := rune(-1), rune(-1)
 	if at > 0 {
 		before, _ = utf8.DecodeLastRune(src[:at])

@@ -1,20 +1,20 @@
 package regex
 
 // dissect assigns the capture groups within n, which must match src[i:j].
-func (r *run) part(n *node, i, j int) {
+func (r *run) dissect(n *node, i, j int) {
 	if !n.hasGroup() {
 		return
 	}
 	switch n.kind {
 	case group:
 		r.m[2*n.number], r.m[2*n.number+1] = i, j
-		r.part(n.parts[0], i, j)
+		r.dissect(n.parts[0], i, j)
 	case sequence:
 		r.sequence(n, i, j)
 	case either:
 		for _, p := range n.parts {
 			if r.matches(p, i, j) {
-				r.part(p, i, j)
+				r.dissect(p, i, j)
 				return
 			}
 		}
@@ -28,15 +28,15 @@ func (r *run) part(n *node, i, j int) {
 func (r *run) sequence(n *node, i, j int) {
 	for k, p := range n.parts {
 		if k == len(n.parts)-1 {
-			r.part(p, i, j)
+			r.dissect(p, i, j)
 			return
 		}
 		rest := n.rest(k + 1)
-		mid := r.cut(p, rest, i, j, false)
+		mid := r.splitPoint(p, rest, i, j, false)
 		if mid < 0 {
 			return
 		}
-		r.part(p, i, mid)
+		r.dissect(p, i, mid)
 		if !rest.hasGroup() {
 			return
 		}
@@ -49,29 +49,29 @@ func (r *run) sequence(n *node, i, j int) {
 func (r *run) repeated(n *node, i, j int) {
 	child := n.parts[0]
 	if n.min > 0 {
-		if mid := r.cut(n.less(), child, i, j, false); mid >= 0 {
-			r.part(child, mid, j)
+		if mid := r.splitPoint(n.less(), child, i, j, false); mid >= 0 {
+			r.dissect(child, mid, j)
 		}
 		return
 	}
 	for r.err == nil {
-		r.forget(child)
+		r.clearGroups(child)
 		if i == j {
 			if r.matches(child, i, j) {
-				r.part(child, i, j)
+				r.dissect(child, i, j)
 			}
 			return
 		}
 		if n.max == 1 {
-			r.part(child, i, j)
+			r.dissect(child, i, j)
 			return
 		}
 		less := n.less()
-		mid := r.cut(child, less, i, j, true)
+		mid := r.splitPoint(child, less, i, j, true)
 		if mid < 0 {
 			return
 		}
-		r.part(child, i, mid)
+		r.dissect(child, i, mid)
 		if mid == j {
 			return
 		}
@@ -80,12 +80,12 @@ func (r *run) repeated(n *node, i, j int) {
 }
 
 // clearGroups marks all capture groups within n as unmatched.
-func (r *run) forget(n *node) {
+func (r *run) clearGroups(n *node) {
 	if n.kind == group {
 		r.m[2*n.number], r.m[2*n.number+1] = -1, -1
 	}
 	for _, p := range n.parts {
-		r.forget(p)
+		r.clearGroups(p)
 	}
 }
 
@@ -101,7 +101,7 @@ func (r *run) matches(n *node, i, j int) bool {
 // splitPoint returns an offset in [i, j] at which first can end and rest can begin, or -1. It picks
 // the highest offset, or the lowest if first is lazy. If some is true, first must match a non-empty
 // string.
-func (r *run) cut(first, rest *node, i, j int, some bool) int {
+func (r *run) splitPoint(first, rest *node, i, j int, some bool) int {
 	reached := make([]bool, j-i+1)
 	first.forward(r.re).reach(r, i, j, func(at int) bool {
 		reached[at-i] = at > i || !some

@@ -23,7 +23,7 @@ func (re *Regexp) AllLeftmostFirst(src []byte, stop func() error, f func(m []int
 	if re.slow(n) || n*n*re.cost >= maxUncheckedSteps {
 		return r.eachFirst(f)
 	}
-	if !r.goOn(n * n * re.cost) {
+	if !r.tick(n * n * re.cost) {
 		return r.err
 	}
 	for _, m := range re.test.FindAllSubmatchIndex(src, -1) {
@@ -76,7 +76,7 @@ func (r *run) firstFrom(from int) (m []int, err error) {
 	}
 	if slow {
 		m = re.FindReaderSubmatchIndex(&reader{run: r, pos: from})
-	} else if r.goOn((len(r.src) - from) * r.re.cost) {
+	} else if r.tick((len(r.src) - from) * r.re.cost) {
 		m = re.FindSubmatchIndex(r.src[from:])
 	}
 	if m == nil || r.err != nil {

@@ -69,12 +69,12 @@ func (n *node) preference() preference {
 	return indifferent
 }
 
-func (n *node) looksAround() bool {
-	return n.anchor || slices.ContainsFunc(n.parts, (*node).looksAround)
+func (n *node) hasAnchor() bool {
+	return n.anchor || slices.ContainsFunc(n.parts, (*node).hasAnchor)
 }
 
-func (n *node) looksForWords() bool {
-	return n.anchor && len(n.goText) == 2 && n.goText[1]|0x20 == 'b' || slices.ContainsFunc(n.parts, (*node).looksForWords)
+func (n *node) hasWordBoundary() bool {
+	return n.anchor && len(n.goText) == 2 && n.goText[1]|0x20 == 'b' || slices.ContainsFunc(n.parts, (*node).hasWordBoundary)
 }
 
 // hasGroup reports whether n contains a capture group.

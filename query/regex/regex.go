@@ -94,8 +94,8 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	re.longest.Longest()
 	re.resumed = sync.OnceValues(func() (*regexp.Regexp, error) { return regexp.Compile("(?s:.)(" + text + ")") })
 	re.lazy = re.root.preference() == lazy
-	re.anchored = re.root.looksAround()
-	re.words = re.root.looksForWords()
+	re.anchored = re.root.hasAnchor()
+	re.words = re.root.hasWordBoundary()
 	re.linear = newLinear(text)
 	return re, nil
 }
@@ -118,7 +118,7 @@ func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 		start, _ := r.span(0)
 		return start >= 0, r.err
 	}
-	ok := r.goOn(len(src)*re.cost) && re.test.Match(src)
+	ok := r.tick(len(src)*re.cost) && re.test.Match(src)
 	return ok, r.err
 }
 
@@ -139,7 +139,7 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 	}
 	m[0], m[1] = start, end
 	if re.groups > 0 {
-		r.part(re.root, start, end)
+		r.dissect(re.root, start, end)
 	}
 	return r.err == nil, r.err
 }

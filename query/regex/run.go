@@ -12,7 +12,7 @@ const largeText = 256 << 10
 const maxUncheckedSteps = 1 << 24
 
 // stepsPerCancelCheck is the number of steps between calls to run.stop.
-const stepsPerLook = 1 << 16
+const stepsPerCancelCheck = 1 << 16
 
 // run holds the state of one search.
 type run struct {
@@ -26,8 +26,8 @@ type run struct {
 }
 
 // tick counts steps, polls for cancellation and reports whether the search may continue.
-func (r *run) goOn(steps int) bool {
-	if r.steps += steps; r.steps >= stepsPerLook && r.stop != nil && r.err == nil {
+func (r *run) tick(steps int) bool {
+	if r.steps += steps; r.steps >= stepsPerCancelCheck && r.stop != nil && r.err == nil {
 		r.steps = 0
 		r.err = r.stop()
 	}
@@ -59,7 +59,7 @@ func (r *run) span(from int) (start, end int) {
 func (r *run) longest(from int) []int {
 	src := r.src[from:]
 	if r.stop == nil || !r.re.slow(len(src)) {
-		if !r.goOn(len(src) * r.re.cost) {
+		if !r.tick(len(src) * r.re.cost) {
 			return nil
 		}
 		return r.re.longest.FindIndex(src)
@@ -74,7 +74,7 @@ type reader struct {
 }
 
 func (r *reader) ReadRune() (rune, int, error) {
-	if r.pos >= len(r.run.src) || !r.run.goOn(1+r.run.re.cost/64) {
+	if r.pos >= len(r.run.src) || !r.run.tick(1+r.run.re.cost/64) {
 		return 0, 0, io.EOF
 	}
 	c, n := utf8.DecodeRune(r.run.src[r.pos:])
@@ -85,7 +85,7 @@ func (r *reader) ReadRune() (rune, int, error) {
 // search tries each start offset. It is the fallback for anchors that Go's engine cannot evaluate.
 func (r *run) search(from int) (start, end int) {
 	p := r.re.root.forward(r.re)
-	for start = from; r.goOn(1); {
+	for start = from; r.tick(1); {
 		end = -1
 		p.reach(r, start, len(r.src), func(at int) bool {
 			end = at

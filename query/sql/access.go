@@ -35,7 +35,7 @@ func readDropMask(s *source, toks []token, i int, c *Command) (int, error) {
 func (s *source) maskName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) != 1 || !s.is(toks, next, "on") {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a name, ON and a table name", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a name, ON and a table name", c.Name).At(s.offsetOf(toks, i))
 	}
 	c.Mask.Name = names[0]
 	return s.tableName(toks, next+1, c)
@@ -50,17 +50,17 @@ func readCreateMask(s *source, toks []token, i int, c *Command) (int, error) {
 	}
 	names, next := s.dotted(toks, i+1)
 	if len(names) != 1 || closing(toks, i) != next {
-		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK requires one column in parentheses after the table name").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK requires one column in parentheses after the table name").At(s.offsetOf(toks, i))
 	}
 	m.Column, i = names[0], next+1
-	m.Roles, i = s.namesBehind(toks, i, "to")
-	m.Except, i = s.namesBehind(toks, i, "except")
+	m.Roles, i = s.namesAfter(toks, i, "to")
+	m.Except, i = s.namesAfter(toks, i, "except")
 	if s.is(toks, i, "as") {
 		if end := s.maskKind(toks, i+1, m); end > 0 {
 			return end, nil
 		}
 	}
-	return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK must end with AS NULL, AS HASH, AS TRUNCATE n or AS (expression)").At(s.place(toks, i))
+	return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK must end with AS NULL, AS HASH, AS TRUNCATE n or AS (expression)").At(s.offsetOf(toks, i))
 }
 
 // maskKind parses the mask after AS and returns the next token index, or 0 if the mask is invalid.
@@ -85,7 +85,7 @@ func (s *source) maskKind(toks []token, i int, m *MaskClause) int {
 }
 
 // namesAfter parses an optional keyword followed by a comma-separated list of names.
-func (s *source) namesBehind(toks []token, i int, word string) (out []string, next int) {
+func (s *source) namesAfter(toks []token, i int, word string) (out []string, next int) {
 	for more := s.is(toks, i, word); more; more = i < len(toks) && toks[i].kind == ',' {
 		names, next := s.dotted(toks, i+1)
 		if len(names) != 1 {

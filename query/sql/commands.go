@@ -73,7 +73,7 @@ func (s *source) count(toks []token, i int) (uint64, int, error) {
 		i++
 	}
 	if i >= len(toks) || toks[i].kind != tokNumber {
-		return 0, i, sqlerr.New(sqlerr.SyntaxError, "expected a commit number").At(s.place(toks, i))
+		return 0, i, sqlerr.New(sqlerr.SyntaxError, "expected a commit number").At(s.offsetOf(toks, i))
 	}
 	n, err := strconv.ParseUint(s.text[toks[i].start:toks[i].end], 10, 63)
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *source) count(toks []token, i int) (uint64, int, error) {
 }
 
 // offsetOf returns the byte offset of token i, or the text length if there is no such token.
-func (s *source) place(toks []token, i int) int {
+func (s *source) offsetOf(toks []token, i int) int {
 	if i < len(toks) {
 		return toks[i].start
 	}
@@ -139,7 +139,7 @@ func command(name string, words []string, read func(s *source, toks []token, i i
 func (s *source) tableName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) == 0 || len(names) > 2 {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", c.Name).At(s.offsetOf(toks, i))
 	}
 	c.Table = &pg.RangeVar{Relname: names[len(names)-1], Inh: true, Location: int32(toks[i].start)}
 	if len(names) == 2 {
@@ -151,7 +151,7 @@ func (s *source) tableName(toks []token, i int, c *Command) (int, error) {
 // tagName reads the name of a tag.
 func (s *source) tagName(toks []token, i int, c *Command) (int, error) {
 	if i >= len(toks) || toks[i].kind != tokString {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a tag name as a string literal", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a tag name as a string literal", c.Name).At(s.offsetOf(toks, i))
 	}
 	c.Tag = s.literal(toks[i])
 	return i + 1, nil
@@ -197,7 +197,7 @@ func readRollback(s *source, toks []token, i int, c *Command) (int, error) {
 	case err != nil:
 		return i, err
 	case !s.is(toks, i, "to"):
-		return i, sqlerr.New(sqlerr.SyntaxError, "ROLLBACK TABLE requires TO VERSION n, TO TAG 'name' or TO followed by a timestamp").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "ROLLBACK TABLE requires TO VERSION n, TO TAG 'name' or TO followed by a timestamp").At(s.offsetOf(toks, i))
 	}
 	i, err = s.timePoint(toks, i+1, &c.At)
 	return s.message(toks, i, c), err
@@ -217,7 +217,7 @@ func readVerify(s *source, toks []token, i int, c *Command) (int, error) {
 func readRepeat(s *source, toks []token, i int, c *Command) (int, error) {
 	n, next, err := s.count(toks, i)
 	if err != nil {
-		return i, sqlerr.New(sqlerr.SyntaxError, "REPEAT AUDIT requires an entry number from system.audit").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "REPEAT AUDIT requires an entry number from system.audit").At(s.offsetOf(toks, i))
 	}
 	c.From = n
 	return next, nil

@@ -47,7 +47,7 @@ func PatternOf(text string) (p Pattern, ok bool) {
 	for {
 		t := f.s.next()
 		word := string(lowerWord(buf[:0], text, t))
-		f.settle(t, word)
+		f.flushConstant(t, word)
 		if t.kind == tokEnd {
 			break
 		}
@@ -81,7 +81,7 @@ type patternFinder struct {
 }
 
 // flushConstant extracts the pending constant if t ends its comparison.
-func (f *patternFinder) settle(t token, word string) {
+func (f *patternFinder) flushConstant(t token, word string) {
 	f.betweened = false
 	if f.lastEnd == 0 {
 		return
@@ -207,10 +207,10 @@ func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	if sel == nil || len(sel.FromClause) != 1 || sel.FromClause[0].GetRangeVar() == nil || sel.WhereClause == nil {
 		return st, false
 	}
-	o := opener{constants: p.Constants}
+	o := parameterizer{constants: p.Constants}
 	o.condition(sel.WhereClause)
 	st.Pattern, st.located = p.Text, text
-	return st.With(text, p), o.opened == len(p.Constants)
+	return st.With(text, p), o.replaced == len(p.Constants)
 }
 
 // With returns a copy of s bound to another query with the same pattern.
@@ -221,12 +221,12 @@ func (s *Statement) With(text string, p *Pattern) Statement {
 }
 
 // parameterizer replaces constants with parameters.
-type opener struct {
+type parameterizer struct {
 	constants []Constant
-	opened    int
+	replaced  int
 }
 
-func (o *opener) condition(n *pg.Node) {
+func (o *parameterizer) condition(n *pg.Node) {
 	if b := n.GetBoolExpr(); b != nil {
 		for _, arg := range b.Args {
 			o.condition(arg)
@@ -248,11 +248,11 @@ func (o *opener) condition(n *pg.Node) {
 	}
 }
 
-func (o *opener) operand(n *pg.Node) *pg.Node {
+func (o *parameterizer) operand(n *pg.Node) *pg.Node {
 	c := n.GetAConst()
 	for i := range o.constants {
 		if c != nil && int(c.Location) == o.constants[i].at {
-			o.opened++
+			o.replaced++
 			return &pg.Node{Node: &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(i + 1), Location: c.Location}}}
 		}
 	}

@@ -98,7 +98,7 @@ func within(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	word := "within"
-	if s.nearestJoin(toks, i) >= 0 {
+	if s.enclosingAsOfJoin(toks, i) >= 0 {
 		word = "the nearest within"
 	}
 	s.predicate(toks, i, i, word)

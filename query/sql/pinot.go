@@ -14,7 +14,7 @@ import (
 // AS 'name', COUNT("*") and trailing SET from Grafana, and "default".table from Superset.
 
 // mayBePinotSyntax reports whether two adjacent tokens may belong to Pinot-specific syntax.
-func mayBePinots(text string, a, b token) bool {
+func mayBePinotSyntax(text string, a, b token) bool {
 	switch b.kind {
 	case tokString:
 		return isWord(text, a, "as")

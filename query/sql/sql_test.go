@@ -249,7 +249,7 @@ func TestParseWideStatements(t *testing.T) {
 
 // TestParseComparisonRuns counts the comparisons left in the tree and the constants in the side
 // table.
-func TestParseLongRowsOfComparisons(t *testing.T) {
+func TestParseComparisonRuns(t *testing.T) {
 	const n = 100
 	row := func(format, by string) string {
 		var b strings.Builder

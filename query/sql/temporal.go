@@ -141,7 +141,7 @@ func forTime(s *source, toks []token, i int) (int, error) {
 	table := s.timesOf
 	if s.timesEnd != i { // the first clause of a table
 		if table = s.tableBefore(toks, i); table < 0 {
-			table = s.nearestTable(toks, i)
+			table = s.asOfJoinTable(toks, i)
 		}
 		if table < 0 {
 			return 0, sqlerr.Unsupported("FOR " + strings.ToUpper(s.text[toks[i+1].start:toks[i+1].end]) + " on anything other than a table or view").At(at).

@@ -235,7 +235,7 @@ func TestParseCommands(t *testing.T) {
 }
 
 // Temporal clauses in an ASOF JOIN condition apply to the right table.
-func TestParseNearest(t *testing.T) {
+func TestParseAsOfJoin(t *testing.T) {
 	f := func(text, table, times string, tolerance int) {
 		t.Helper()
 		list, err := Parse(text, false)

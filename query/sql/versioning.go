@@ -141,7 +141,7 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 // nameList reads names in parentheses.
 func (s *source) nameList(toks []token, i int) (names []string, err error) {
 	if i >= len(toks) || toks[i].kind != '(' {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a parenthesized list of column names").At(s.place(toks, i))
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a parenthesized list of column names").At(s.offsetOf(toks, i))
 	}
 	for i++; i < len(toks) && toks[i].kind != ')'; i++ {
 		if toks[i].kind == ',' {
@@ -167,14 +167,14 @@ func (s *source) retain(toks []token, i int, r *Retention) (int, error) {
 		case s.is(toks, i, "valid_time"):
 			dst = &r.Valid
 		case i == start+1:
-			return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires SYSTEM_TIME or VALID_TIME").At(s.place(toks, i))
+			return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires SYSTEM_TIME or VALID_TIME").At(s.offsetOf(toks, i))
 		default:
 			return i, nil
 		}
 		period := ""
 		if !s.is(toks, i+1, "forever") {
 			if i+1 >= len(toks) || toks[i+1].kind != tokString {
-				return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires an interval such as '7 years', or FOREVER").At(s.place(toks, i+1))
+				return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires an interval such as '7 years', or FOREVER").At(s.offsetOf(toks, i+1))
 			}
 			period = s.literal(toks[i+1])
 		}
@@ -192,7 +192,7 @@ func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, 
 		return int(toks[at].kind)
 	}
 	wrong := func(at int) (int, error) {
-		return at, sqlerr.New(sqlerr.SyntaxError, "PARTITION BY of a temporal table accepts only key columns and a time unit of its valid time, as in PARTITION BY (field, month(vf))").At(s.place(toks, at))
+		return at, sqlerr.New(sqlerr.SyntaxError, "PARTITION BY of a temporal table accepts only key columns and a time unit of its valid time, as in PARTITION BY (field, month(vf))").At(s.offsetOf(toks, at))
 	}
 	if i += 2; kind(i) != '(' {
 		return wrong(i)

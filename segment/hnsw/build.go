@@ -34,8 +34,8 @@ type Builder struct {
 	last map[uint64]uint32
 	w    walker
 
-	near, rivals []hit
-	chosen, kept []uint32
+	near, candidates []hit
+	chosen, kept     []uint32
 }
 
 // NewBuilder returns an empty builder. It derives the quantization center, and the dimensions if c
@@ -143,7 +143,7 @@ func (b *Builder) addDocument(x []float32, null bool) bool {
 	twin, known := b.last[hash]
 	b.last[hash] = doc
 	if known && b.code(twin).scale == c.scale && slices.Equal(b.code(twin).values, c.values) {
-		b.row(twin)[rowTwin] = doc
+		b.row(twin)[rowDuplicate] = doc
 		return false
 	}
 	if h := b.drawHeight(doc); h > 0 {
@@ -209,9 +209,9 @@ func (b *Builder) link(from, to uint32, layer int) {
 	}
 	c := b.code(from)
 	b.kept = append(append(b.kept[:0], list...), to)
-	b.w.touch(b.kept)
-	b.rivals = append(b.rivals[:0], b.w.measure(&c, b.kept)...)
-	b.kept = b.choose(b.rivals, len(list), b.kept[:0])
+	b.w.prefetch(b.kept)
+	b.candidates = append(b.candidates[:0], b.w.measure(&c, b.kept)...)
+	b.kept = b.choose(b.candidates, len(list), b.kept[:0])
 	appendNone(list[:copy(list, b.kept)], len(list)-len(b.kept))
 }
 

@@ -85,7 +85,7 @@ func (g *Graph) openRows() error {
 		if r[rowSquare] == markOdd {
 			g.odd = append(g.odd, doc)
 		}
-		if twin := r[rowTwin]; twin != none && (twin <= doc || twin >= g.Docs()) {
+		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {
 			return segment.Corruptf("vector index: document %d has invalid duplicate reference %d", doc, twin)
 		}
 		if r[rowUpper] == none {
@@ -131,7 +131,7 @@ func (g *Graph) Check() error {
 		if g.hasCode(doc) && uint32(product[0]) != c.square {
 			return segment.Corruptf("vector index: the quantized vector of document %d has the wrong length", doc)
 		}
-		if lacks(g.row(doc)[rowTwin]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
+		if lacks(g.row(doc)[rowDuplicate]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
 			return segment.Corruptf("vector index: document %d links to a document without a vector", doc)
 		}
 	}
@@ -139,10 +139,10 @@ func (g *Graph) Check() error {
 }
 
 func (g *Graph) checkSketches() error {
-	var room []float32
+	var scratch []float32
 	want := make([]uint64, g.sketchWords())
 	for doc := uint32(0); doc < g.Docs() && len(want) > 0; doc++ {
-		if room = g.sketch(doc, want, room); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
+		if scratch = g.sketch(doc, want, scratch); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
 			return segment.Corruptf("vector index: the sketch of document %d does not match its quantized vector", doc)
 		}
 	}

@@ -40,10 +40,10 @@ const none = math.MaxUint32
 
 // Fields of a document's entry in Graph.rows.
 const (
-	rowScale  = iota // float32 bits of the code's scale
-	rowSquare        // squared norm of the code, or a sentinel below
-	rowTwin          // the next document with the same code, or none
-	rowUpper         // offset in upper, or none
+	rowScale     = iota // float32 bits of the code's scale
+	rowSquare           // squared norm of the code, or a sentinel below
+	rowDuplicate        // the next document with the same code, or none
+	rowUpper            // offset in upper, or none
 	rowWords
 )
 

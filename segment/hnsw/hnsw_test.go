@@ -121,7 +121,7 @@ func TestNextListsAll(t *testing.T) {
 	}
 	for i, bits := range filters {
 		for _, docs := range []uint32{0, 1, 63, 64, 65, n} {
-			some := &among{docs, bits}
+			some := &docFilter{docs, bits}
 			var got, want []uint32
 			for from := uint32(0); from < docs; {
 				got, from = some.next(from, got)
@@ -155,7 +155,7 @@ func TestScales(t *testing.T) {
 }
 
 // Duplicate vectors must not crowd other nodes out of the neighbor lists.
-func TestTwins(t *testing.T) {
+func TestDuplicateVectors(t *testing.T) {
 	vectors := hnswtest.NewClusters(5, 8, 0.5).Draw(4000, 1)
 	for i := 2; i < len(vectors); i += 2 {
 		vectors[i] = vectors[0]
@@ -233,7 +233,7 @@ func TestSparse(t *testing.T) {
 	}
 }
 
-func TestBuildEnds(t *testing.T) {
+func TestBuildCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	v := hnswtest.Column(hnswtest.NewClusters(1, 2, 1).Draw(10, 1))

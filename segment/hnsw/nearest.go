@@ -28,7 +28,7 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 		return out, false
 	}
 	w.start(g)
-	some := &among{min(s.Docs, g.Docs()), s.Among}
+	some := &docFilter{min(s.Docs, g.Docs()), s.Among}
 	count := some.count()
 	// Oversample to compensate for quantization error.
 	k := min(s.K, count)
@@ -65,11 +65,11 @@ func breadth(asked, k int, share float64) int {
 }
 
 // documents returns up to k documents of the nodes that were found, the nearest first.
-func (w *walker) documents(k int, some *among) []uint32 {
+func (w *walker) documents(k int, some *docFilter) []uint32 {
 	slices.Sort(w.found)
 	out := make([]uint32, 0, k)
 	for _, h := range w.found {
-		for doc := some.first(w.g, h.doc()); doc != none && len(out) < k; doc = some.first(w.g, w.g.row(doc)[rowTwin]) {
+		for doc := some.first(w.g, h.doc()); doc != none && len(out) < k; doc = some.first(w.g, w.g.row(doc)[rowDuplicate]) {
 			out = append(out, doc)
 		}
 	}

@@ -9,35 +9,35 @@ const (
 	// scanBatch is the number of documents that a scan compares at a time.
 	scanBatch = 32
 	// minPrunedScan is the minimum scan size for sketch pruning. Smaller scans compare every code.
-	leastSifted = 2048
+	minPrunedScan = 2048
 	// pruneBatch is the number of documents pruned at a time.
-	siftBatch = 1 << 15
+	pruneBatch = 1 << 15
 	// pruneSpeedup is the cost of reading a code relative to a sketch.
-	siftGain = 3
+	pruneSpeedup = 3
 )
 
 // usesSketches reports whether a scan of count documents is pruned with sketches.
-func (g *Graph) sifts(count int) bool { return count >= leastSifted && len(g.sketches) > 0 }
+func (g *Graph) usesSketches(count int) bool { return count >= minPrunedScan && len(g.sketches) > 0 }
 
 // scanCost estimates the cost of scanning count documents, in code comparisons.
 func (g *Graph) scanCost(count int) int {
-	if g.sifts(count) {
-		return count / siftGain
+	if g.usesSketches(count) {
+		return count / pruneSpeedup
 	}
 	return count
 }
 
 // scan returns the k nearest of the count documents that pass the filter.
-func (w *walker) scan(k int, some *among, count int) []uint32 {
+func (w *walker) scan(k int, some *docFilter, count int) []uint32 {
 	w.found = w.found[:0]
-	sifts := w.g.sifts(count)
+	sifts := w.g.usesSketches(count)
 	if sifts {
-		w.probe.aim(&w.g.space, &w.q)
+		w.probe.setQuery(&w.g.space, &w.q)
 	}
 	for from := uint32(0); from < some.docs; {
 		if sifts {
 			from = w.bound(some, from)
-			w.sift(k)
+			w.rerank(k)
 			continue
 		}
 		w.docs, from = some.next(from, w.docs[:0])
@@ -54,7 +54,7 @@ func (w *walker) scan(k int, some *among, count int) []uint32 {
 
 // compare merges docs into the current top k.
 func (w *walker) compare(docs []uint32, k int) {
-	w.touch(docs)
+	w.prefetch(docs)
 	for _, h := range w.measure(&w.q, docs) {
 		if w.found.wants(h, k) && w.g.hasCode(h.doc()) {
 			w.found.keep(h, k)
@@ -64,8 +64,8 @@ func (w *walker) compare(docs []uint32, k int) {
 
 // bound computes distance lower bounds for the next batch of documents and returns the position to
 // resume at.
-func (w *walker) bound(some *among, from uint32) uint32 {
-	for w.listed = w.listed[:0]; from < some.docs && len(w.listed) < siftBatch; {
+func (w *walker) bound(some *docFilter, from uint32) uint32 {
+	for w.listed = w.listed[:0]; from < some.docs && len(w.listed) < pruneBatch; {
 		w.listed, from = some.next(from, w.listed)
 	}
 	w.bounds = slices.Grow(w.bounds[:0], len(w.listed))[:len(w.listed)]
@@ -75,7 +75,7 @@ func (w *walker) bound(some *among, from uint32) uint32 {
 
 // rerank compares the listed documents whose lower bound could reach the top k. It starts with the
 // 2k best bounds to tighten the threshold early.
-func (w *walker) sift(k int) {
+func (w *walker) rerank(k int) {
 	w.open = w.open[:0]
 	worst := float32(math.MaxFloat32)
 	for i, bound := range w.bounds {
@@ -89,14 +89,14 @@ func (w *walker) sift(k int) {
 	for _, h := range w.open {
 		w.docs, w.bounds[h.doc()] = append(w.docs, w.listed[h.doc()]), float32(math.NaN())
 	}
-	for rest := 0; len(w.docs) > 0; rest = w.doubtful(rest, k) {
+	for rest := 0; len(w.docs) > 0; rest = w.nextCandidates(rest, k) {
 		w.compare(w.docs, k)
 	}
 }
 
 // nextCandidates fills w.docs with up to scanBatch unpruned documents from w.listed[from:] and
 // returns the index to resume at.
-func (w *walker) doubtful(from, k int) int {
+func (w *walker) nextCandidates(from, k int) int {
 	limit := float32(math.MaxFloat32)
 	if len(w.found) == k {
 		limit = w.found[0].distance()

@@ -19,7 +19,7 @@ import (
 const (
 	// minSketchDimensions is the dimension count below which reading codes is as fast as reading
 	// sketches.
-	leastSketched = 48
+	minSketchDimensions = 48
 	// planes is the number of bits per dimension of a quantized query.
 	planes = 3
 	// planeStep is the optimal step of an 8-level uniform quantizer for a normal distribution, in
@@ -27,7 +27,7 @@ const (
 	planeStep = 0.586
 	// errorSigmas is the margin of the lower bound, in standard deviations. A borderline neighbor
 	// is missed with probability 1/70, and closer ones far less often.
-	doubt = 2.2
+	errorSigmas = 2.2
 	// signLoss is the fraction of the squared norm lost to sign quantization.
 	signLoss = 1 - 2/math.Pi
 )
@@ -37,7 +37,7 @@ func (s *space) signWords() int { return (len(s.centre) + 63) / 64 }
 
 // sketchWords returns the size of a sketch in words, or 0 if the space has no sketches.
 func (s *space) sketchWords() int {
-	if len(s.centre) < leastSketched {
+	if len(s.centre) < minSketchDimensions {
 		return 0
 	}
 	return 1 + s.signWords()
@@ -81,25 +81,25 @@ func scramble(x []float32, seed uint32) {
 
 // addSketches computes the sketches of the documents starting at from.
 func (g *Graph) addSketches(from uint32) {
-	var room []float32
+	var scratch []float32
 	for doc, size := from, g.sketchWords(); doc < g.Docs() && size > 0; doc++ {
 		g.sketches = append(g.sketches, make([]uint64, size)...)
-		room = g.sketch(doc, g.sketches[int(doc)*size:], room)
+		scratch = g.sketch(doc, g.sketches[int(doc)*size:], scratch)
 	}
 }
 
 // sketch writes doc's sketch to dst. A document without a code gets an infinite norm. It returns
 // scratch for reuse.
-func (g *Graph) sketch(doc uint32, dst []uint64, room []float32) []float32 {
+func (g *Graph) sketch(doc uint32, dst []uint64, scratch []float32) []float32 {
 	clear(dst)
 	if !g.hasCode(doc) {
 		dst[0] = uint64(math.Float32bits(float32(math.Inf(1))))
-		return room
+		return scratch
 	}
 	c := g.code(doc)
-	room = g.rotate(&c, room)
+	scratch = g.rotate(&c, scratch)
 	var square, sum float64
-	for i, e := range room {
+	for i, e := range scratch {
 		square += float64(float64(e) * float64(e))
 		sum += math.Abs(float64(e))
 		dst[1+i/64] |= uint64(^math.Float32bits(e)>>31) << (i % 64)
@@ -107,7 +107,7 @@ func (g *Graph) sketch(doc uint32, dst []uint64, room []float32) []float32 {
 	if sum > 0 {
 		dst[0] = uint64(math.Float32bits(float32(square/sum)))<<32 | uint64(math.Float32bits(float32(square)))
 	}
-	return room
+	return scratch
 }
 
 // probe is a query quantized for comparison with sketches. Each rotated element is step·(±1 ± 2
@@ -124,7 +124,7 @@ type probe struct {
 }
 
 // setQuery initializes the probe from q.
-func (p *probe) aim(s *space, q *code) {
+func (p *probe) setQuery(s *space, q *code) {
 	const top = 1<<planes - 1
 	p.rotated = s.rotate(q, p.rotated)
 	var square, lost float64
@@ -147,7 +147,7 @@ func (p *probe) aim(s *space, q *code) {
 	if p.weight, p.offset = 1, float32(square); s.distance == schema.DistanceInnerProduct {
 		times, p.weight, p.offset = 1, 0, 0
 	}
-	slack := float64(doubt * math.Sqrt(float64(signLoss*square)+lost))
+	slack := float64(errorSigmas * math.Sqrt(float64(signLoss*square)+lost))
 	p.best, p.cost = float32(times*(float64(step*top*n)+slack)), float32(times*2*step)
 }
 

@@ -27,7 +27,7 @@ func unlinked(by schema.Distance, vectors [][]float32) *Graph {
 
 // changed returns clustered vectors modified by f.
 func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
-	vectors := hnswtest.NewClusters(clusters, dimensions, 0.3).Draw(leastSifted+520, 1)
+	vectors := hnswtest.NewClusters(clusters, dimensions, 0.3).Draw(minPrunedScan+520, 1)
 	for i, x := range vectors {
 		f(i, x)
 	}
@@ -35,7 +35,7 @@ func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
 }
 
 // Pruning must preserve recall even for distributions where sketches are uninformative.
-func TestSifting(t *testing.T) {
+func TestSketchPruning(t *testing.T) {
 	testutil.Slow(t)
 	const k, queries = 10, 20
 	r, same := rand.New(rand.NewPCG(1, 1)), func(int, []float32) {}
@@ -81,8 +81,8 @@ func TestSifting(t *testing.T) {
 }
 
 // TestPrunedScanReturnsK covers multiple batches, duplicates and a query at the center.
-func TestSiftingFindsAsManyAsAsked(t *testing.T) {
-	vectors := slices.Repeat(hnswtest.NewClusters(3, leastSketched, 1).Draw(7, 1), siftBatch/6)
+func TestPrunedScanReturnsK(t *testing.T) {
+	vectors := slices.Repeat(hnswtest.NewClusters(3, minSketchDimensions, 1).Draw(7, 1), pruneBatch/6)
 	g := unlinked(schema.DistanceL2, vectors)
 	for _, q := range [][]float32{vectors[0], g.centre} {
 		for _, k := range []int{1, 9000, len(vectors)} {
@@ -95,13 +95,13 @@ func TestSiftingFindsAsManyAsAsked(t *testing.T) {
 }
 
 func TestBoundsOnAllProcessors(t *testing.T) {
-	for _, dimensions := range []int{leastSketched, 128, 300} {
+	for _, dimensions := range []int{minSketchDimensions, 128, 300} {
 		vectors := hnswtest.NewClusters(3, dimensions, 1).Draw(100, 1)
 		vectors[7] = nil
 		g := unlinked(schema.DistanceL2, vectors)
 		var p probe
-		p.aim(&g.space, new(g.code(0)))
-		docs, _ := (&among{docs: g.Docs()}).next(0, nil)
+		p.setQuery(&g.space, new(g.code(0)))
+		docs, _ := (&docFilter{docs: g.Docs()}).next(0, nil)
 		want, got := make([]float32, len(docs)), make([]float32, len(docs))
 		boundsPlain(&p, g.sketches, docs, want)
 		simdtest.EachLevel(func(l simd.Level) {

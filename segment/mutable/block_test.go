@@ -173,7 +173,7 @@ func TestPostingsOfDenseAndSparseIDs(t *testing.T) {
 }
 
 // TestConcurrentDictionaryLookup checks the atomic slot accesses under the race detector.
-func TestLookupBesideInsertions(t *testing.T) {
+func TestConcurrentDictionaryLookup(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, schema.IndexingConfig{Dictionary: []string{"c"}})
 	var done atomic.Bool
 	var wg sync.WaitGroup

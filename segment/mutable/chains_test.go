@@ -80,7 +80,7 @@ func checkLists(t *testing.T, col *Column, want *column.Vector) {
 }
 
 // TestConcurrentChainReads checks the writer's store order under the race detector.
-func TestChainsBesideInsertions(t *testing.T) {
+func TestConcurrentChainReads(t *testing.T) {
 	const keys = 3001
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, inverting())
 	var done atomic.Bool

@@ -94,13 +94,13 @@ func (c *Column) GatherIDs(docs []uint32, dst []uint32) {
 const gatherRows = 512
 
 // gatherPool holds row buffers, which would otherwise escape to the heap through interface calls.
-var gatherRoom = sync.Pool{New: func() any { return new([gatherRows]uint32) }}
+var gatherPool = sync.Pool{New: func() any { return new([gatherRows]uint32) }}
 
 // gather calls f for runs of documents within one block, given as rows of the
 // block; at is the index of the first in docs.
 func (c *Column) gather(docs []uint32, f func(p *part, rows []uint32, at int)) {
-	rows := gatherRoom.Get().(*[gatherRows]uint32)
-	defer gatherRoom.Put(rows)
+	rows := gatherPool.Get().(*[gatherRows]uint32)
+	defer gatherPool.Put(rows)
 	for at := 0; at < len(docs); {
 		k := docs[at] / segment.BlockRows
 		base := k * segment.BlockRows

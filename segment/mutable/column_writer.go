@@ -19,9 +19,9 @@ type columnWriter struct {
 	columnInfo
 	storage storage
 
-	dict     dictWriter // nil when the column never had one
-	raw      rawWriter  // non-nil if the open block is raw
-	sizeThen int        // dictionary size at the start of the block
+	dict               dictWriter // nil when the column never had one
+	raw                rawWriter  // non-nil if the open block is raw
+	blockStartDictSize int        // dictionary size at the start of the block
 
 	ids16 []uint16 // IDs of the open block; only one of ids16 and ids32 is in use
 	ids32 []uint32
@@ -382,8 +382,8 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	if w.raw != nil {
 		return
 	}
-	fresh := w.dict.size() - w.sizeThen
-	w.sizeThen = w.dict.size()
+	fresh := w.dict.size() - w.blockStartDictSize
+	w.blockStartDictSize = w.dict.size()
 	given := segment.BlockRows - int(last.countNulls(segment.BlockRows))
 	if w.storage.dictionary || w.inverted {
 		return

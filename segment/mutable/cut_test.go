@@ -68,7 +68,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 	}
 }
 
-func TestCutRefusesWhatNeverWas(t *testing.T) {
+func TestCutRejectsFuturePosition(t *testing.T) {
 	s := newDemo(t)
 	mustAppend(t, s, demoBatch(0, 10))
 	mustCommit(t, s, Commit{NextOffset: "k", Records: 10})

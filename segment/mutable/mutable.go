@@ -66,7 +66,7 @@ type Config struct {
 	Format uint32
 }
 
-// Commit describes the records behind newly published rows. Counts are deltas, not totals.
+// Commit describes the source records of newly published rows. Counts are deltas, not totals.
 type Commit struct {
 	// NextOffset is the stream offset after the last consumed record.
 	NextOffset string
@@ -207,12 +207,12 @@ func (s *Segment) AppendRuns(rows int, cols []column.Encoded) error {
 	for from := 0; from < rows; {
 		at := int(s.rows % segment.BlockRows)
 		n := min(rows-from, segment.BlockRows-at)
-		if n < apartRows {
+		if n < parallelAppendRows {
 			for i, w := range s.cols {
 				w.take(&cols[i], from, n, at, s.scratch)
 			}
 		} else {
-			s.takeApart(cols, from, n, at)
+			s.appendParallel(cols, from, n, at)
 		}
 		s.rows += uint32(n)
 		from += n
@@ -223,13 +223,13 @@ func (s *Segment) AppendRuns(rows int, cols []column.Encoded) error {
 
 // parallelAppendRows is the batch size at which columns are appended in parallel. Stream batches
 // are smaller and get parallelism from partitions.
-const apartRows = 32 << 10
+const parallelAppendRows = 32 << 10
 
 // scratches holds the ID buffers of parallel append workers.
 var scratches = sync.Pool{New: func() any { return new([segment.BlockRows]uint32) }}
 
 // appendParallel runs columnWriter.take for all columns on up to GOMAXPROCS goroutines.
-func (s *Segment) takeApart(cols []column.Encoded, from, n, at int) {
+func (s *Segment) appendParallel(cols []column.Encoded, from, n, at int) {
 	var next atomic.Int64
 	work := func(scratch []uint32) {
 		for i := int(next.Add(1)) - 1; i < len(cols); i = int(next.Add(1)) - 1 {

@@ -70,8 +70,8 @@ func runMetamorphic(t *testing.T, r *rand.Rand, table *schema.Table, gens []*gen
 	held := []heldView{{s.Snapshot(), 0}}
 	for rows := 0; rows < target; {
 		n := r.IntN(1 + min(target/3, 5000))
-		if rows == 0 && target > 2*apartRows {
-			n = apartRows // exercises parallel append
+		if rows == 0 && target > 2*parallelAppendRows {
+			n = parallelAppendRows // exercises parallel append
 		}
 		b := randomBatch(r, gens, n)
 		if r.IntN(2) == 0 {
@@ -254,7 +254,7 @@ func TestSegmentSeal(t *testing.T) {
 	}
 }
 
-func TestSegmentRefusesBatches(t *testing.T) {
+func TestSegmentRejectsInvalidBatches(t *testing.T) {
 	s := newDemo(t)
 	f := func(name string, want error, change func(b *column.Batch)) {
 		t.Helper()
@@ -282,7 +282,7 @@ func TestSegmentRefusesBatches(t *testing.T) {
 	}
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	if _, err := New(Config{}); err == nil {
 		t.Error("no error without a table")
 	}

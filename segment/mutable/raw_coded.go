@@ -11,11 +11,11 @@ import (
 // for example with padding, differs from the file format.
 type codedValues[T any] struct {
 	buf  []byte
-	code *code[T]
+	code *fixedCodec[T]
 }
 
 // fixedCodec serializes a fixed-width type.
-type code[T any] struct {
+type fixedCodec[T any] struct {
 	size   int // bytes of a value
 	append func(dst []byte, v []T) []byte
 	at     func(buf []byte, n, i int) T // value i of n
@@ -23,16 +23,16 @@ type code[T any] struct {
 }
 
 var (
-	boolCode = &code[bool]{
+	boolCode = &fixedCodec[bool]{
 		size: 1, append: appendBools,
 		at:   func(buf []byte, _, i int) bool { return buf[i] != 0 },
 		slot: func(v *column.Vector) *[]bool { return &v.Bools },
 	}
-	decimalCode = &code[column.Decimal]{
+	decimalCode = &fixedCodec[column.Decimal]{
 		size: encoding.DecimalBytes, append: encoding.AppendDecimals, at: encoding.DecimalAt,
 		slot: func(v *column.Vector) *[]column.Decimal { return &v.Decimals },
 	}
-	intervalCode = &code[column.Interval]{
+	intervalCode = &fixedCodec[column.Interval]{
 		size: encoding.IntervalBytes, append: encoding.AppendIntervals,
 		at:   func(buf []byte, _, i int) column.Interval { return encoding.IntervalAt(buf, i) },
 		slot: func(v *column.Vector) *[]column.Interval { return &v.Intervals },
@@ -51,10 +51,10 @@ func appendBools(dst []byte, v []bool) []byte {
 }
 
 // pack returns the bytes of values.
-func (c *code[T]) pack(v []T) []byte { return c.append(make([]byte, 0, len(v)*c.size), v) }
+func (c *fixedCodec[T]) pack(v []T) []byte { return c.append(make([]byte, 0, len(v)*c.size), v) }
 
 // unpack returns the values of bytes.
-func (c *code[T]) unpack(buf []byte) []T {
+func (c *fixedCodec[T]) unpack(buf []byte) []T {
 	out := make([]T, len(buf)/c.size)
 	for i := range out {
 		out[i] = c.at(buf, len(out), i)

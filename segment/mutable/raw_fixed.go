@@ -10,12 +10,12 @@ import (
 type fixedWriter[T any] struct {
 	slot   func(*column.Vector) *[]T
 	size   int64 // bytes of a value
-	code   *code[T]
+	code   *fixedCodec[T]
 	vals   []T
 	reader *fixedValues[T]
 }
 
-func newFixedWriter[T any](size int64, c *code[T]) *fixedWriter[T] {
+func newFixedWriter[T any](size int64, c *fixedCodec[T]) *fixedWriter[T] {
 	return &fixedWriter[T]{slot: c.slot, size: size, code: c}
 }
 

@@ -26,27 +26,27 @@ type pagedValues struct {
 }
 
 // pageBuffer caches one decompressed page.
-type unpacked struct {
+type pageBuffer struct {
 	page  uint32 // page index + 1, or 0
 	bytes [pageBytes]byte
 }
 
-var unpackeds = sync.Pool{New: func() any { return new(unpacked) }}
+var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 
-func newUnpacked() *unpacked {
-	u := unpackeds.Get().(*unpacked)
+func newPageBuffer() *pageBuffer {
+	u := pageBuffers.Get().(*pageBuffer)
 	u.page = 0
 	return u
 }
 
 // unpack decompresses a page and reports whether it is valid.
-func (u *unpacked) unpack(page []byte) bool {
+func (u *pageBuffer) unpack(page []byte) bool {
 	n, err := lz4.UncompressBlock(page, u.bytes[:])
 	return err == nil && n == pageBytes
 }
 
 // page returns page k, which may alias u.
-func (p *pagedValues) page(k uint32, u *unpacked) []byte {
+func (p *pagedValues) page(k uint32, u *pageBuffer) []byte {
 	switch {
 	case int(k) == len(p.full):
 		return p.last
@@ -61,7 +61,7 @@ func (p *pagedValues) page(k uint32, u *unpacked) []byte {
 }
 
 // appendData appends the bytes [from, to) of the data.
-func (p *pagedValues) appendData(dst []byte, from, to uint32, u *unpacked) []byte {
+func (p *pagedValues) appendData(dst []byte, from, to uint32, u *pageBuffer) []byte {
 	dst = slices.Grow(dst, int(to-from))
 	for from < to {
 		at := from % pageBytes
@@ -72,15 +72,15 @@ func (p *pagedValues) appendData(dst []byte, from, to uint32, u *unpacked) []byt
 }
 
 func (p *pagedValues) read(from, n int, dst *column.Vector) {
-	u := newUnpacked()
-	defer unpackeds.Put(u)
+	u := newPageBuffer()
+	defer pageBuffers.Put(u)
 	appendOffsets(dst, p.offsets[from:from+n+1])
 	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n], u)
 }
 
 func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
-	u := newUnpacked()
-	defer unpackeds.Put(u)
+	u := newPageBuffer()
+	defer pageBuffers.Put(u)
 	for _, doc := range docs {
 		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1], u)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
@@ -115,8 +115,8 @@ func (p *pagedValues) putPages(w *frame.Writer) {
 
 // readPages decodes paged values. Unless fresh is true, it validates each page by decompressing it.
 func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
-	u := newUnpacked()
-	defer unpackeds.Put(u)
+	u := newPageBuffer()
+	defer pageBuffers.Put(u)
 	p := &pagedValues{offsets: encoding.View[uint32](r.Array())}
 	p.full = make([][]byte, r.Count())
 	for k := range p.full {
@@ -191,7 +191,7 @@ func (w *bytesWriter) append(v *column.Vector, from, n int) {
 		w.reserve(min(at+len(data), pageBytes))
 		done := copy(w.last[at:], data)
 		if data, at = data[done:], (at+done)%pageBytes; at == 0 {
-			w.turn()
+			w.closePage()
 		}
 	}
 }
@@ -211,11 +211,11 @@ func (w *bytesWriter) reserve(size int) {
 
 // closePage moves the last page to full, compressed if that halves its size. Existing readers keep
 // the uncompressed page.
-func (w *bytesWriter) turn() {
+func (w *bytesWriter) closePage() {
 	page := w.last
 	if w.compresses {
-		u := newUnpacked()
-		defer unpackeds.Put(u)
+		u := newPageBuffer()
+		defer pageBuffers.Put(u)
 		if n, err := lz4.CompressBlock(page, u.bytes[:pageBytes/2], nil); n > 0 && err == nil {
 			page = slices.Clone(u.bytes[:n])
 		}

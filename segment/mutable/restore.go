@@ -59,7 +59,7 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 // restore adds a closed part and its new dictionary values, and replays the writer's encoding
 // decision. It builds missing indexes, because the table config may have changed.
 func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) error {
-	if err := w.learn(p, fresh, scratch); err != nil {
+	if err := w.restoreDictionary(p, fresh, scratch); err != nil {
 		return err
 	}
 	switch {
@@ -74,7 +74,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 }
 
 // restoreDictionary adds a block's new values in order, which reproduces their IDs.
-func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) error {
+func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch []uint32) error {
 	if w.dict == nil && (p.ids != nil || fresh != nil) {
 		if w.dict = newDict(w.typ); w.dict == nil {
 			return segment.Corruptf("a block is dictionary-encoded, but a column of type %s cannot have a dictionary", w.typ)

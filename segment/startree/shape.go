@@ -101,21 +101,21 @@ func New(dims []Dimension, rows, maxLeaf int) *Shape {
 	s := &Shape{dims: dims, layout: l, RowRecord: make([]uint32, rows)}
 	b := builder{Shape: s, maxLeaf: max(maxLeaf, 1)}
 	b.base(rows)
-	b.room = 2*rows + minRoom
+	b.budget = 2*rows + minRecordBudget
 	b.nodes = []node{{start: 0, end: uint32(s.Base)}}
 	b.split(0, 0)
 	return s
 }
 
 // minRecordBudget is the part of the record budget that does not depend on the row count.
-const minRoom = 1 << 14
+const minRecordBudget = 1 << 14
 
 type builder struct {
 	*Shape
 	maxLeaf int
 	// budget is the record count beyond which nodes get no star child. The tree stays correct, but
 	// queries read more records.
-	room    int
+	budget  int
 	scratch [2][]entry
 }
 
@@ -151,7 +151,7 @@ func (b *builder) split(n, depth int) {
 	first := len(b.nodes)
 	b.children(start, end, depth)
 	kids := len(b.nodes) - first
-	starred := kids > 1 && !b.dims[depth].NoStar && len(b.keys)+int(end-start) <= b.room
+	starred := kids > 1 && !b.dims[depth].NoStar && len(b.keys)+int(end-start) <= b.budget
 	if starred {
 		from, to := b.star(start, end, depth)
 		b.nodes = append(b.nodes, node{value: starValue, start: from, end: to})

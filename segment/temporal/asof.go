@@ -8,8 +8,8 @@ import (
 )
 
 // asOf resolves all keys at one instant of valid time.
-func (r *resolver) asOf(at int64) (*answer, error) {
-	a := &answer{of: make([]shown, len(r.sources))}
+func (r *resolver) asOf(at int64) (*result, error) {
+	a := &result{of: make([]sourceResult, len(r.sources))}
 	won, err := r.winners(At(at))
 	if err != nil {
 		return nil, err
@@ -41,12 +41,12 @@ func (r *resolver) asOf(at int64) (*answer, error) {
 // otherwise force a scan of all older open-ended events.
 func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 	won, seen, left, ahead := make([]column.Bitmap, len(r.sources)), column.NewBitmap(r.keys), r.keys, -1
-	wanted, rivals := touching(span), contest{}
+	wanted, rivals := touching(span), newestTracker{}
 	if slices.ContainsFunc(r.sources, (*source).reordered) {
-		if err := r.reserve(int64(r.keys) * contenderBytes); err != nil {
+		if err := r.reserve(int64(r.keys) * candidateBytes); err != nil {
 			return nil, err
 		}
-		rivals.best = make([]contender, r.keys)
+		rivals.best = make([]candidate, r.keys)
 	}
 	for i, s := range r.sources {
 		for b := s.blocks() - 1; b >= 0 && left > 0; b-- {

@@ -7,7 +7,7 @@ import (
 )
 
 // winner is the event in effect for a key, with its visible interval.
-type held struct {
+type winner struct {
 	Span
 	seq      int64
 	key, doc uint32
@@ -16,11 +16,11 @@ type held struct {
 }
 
 // clipper computes the visible intervals of the events in effect at one instant.
-type clipping struct {
+type clipper struct {
 	r  *resolver
 	at int64
 	// list holds the winners, newest source first. of maps a key to 1 + its index in list.
-	list []held
+	list []winner
 	of   []uint32
 	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
 	// outside it.
@@ -35,8 +35,8 @@ type clipping struct {
 //
 // Most visible intervals are short, so clip scans exponentially growing windows around the instant.
 // When few winners extend beyond the window, it finishes them with index lookups.
-func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
-	c := &clipping{r: r, at: at, of: make([]uint32, r.keys), known: Span{at, at}}
+func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
+	c := &clipper{r: r, at: at, of: make([]uint32, r.keys), known: Span{at, at}}
 	if err := c.open(won); err != nil {
 		return err
 	}
@@ -49,18 +49,18 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
 			return err
 		}
 		left := c.beyond(span)
-		if len(left) <= len(c.list)/fewHeld {
+		if len(left) <= len(c.list)/clipLookupShare {
 			if err := c.lookUp(left); err != nil {
 				return err
 			}
 			break
 		}
 	}
-	cuts := make([][]cut, len(r.sources))
+	cuts := make([][]fragment, len(r.sources))
 	for _, h := range c.list {
 		if h.cut {
 			won[h.source].Clear(int(h.doc))
-			cuts[h.source] = append(cuts[h.source], cut{doc: h.doc, from: h.From, to: h.To})
+			cuts[h.source] = append(cuts[h.source], fragment{doc: h.doc, from: h.From, to: h.To})
 		}
 	}
 	for i := range cuts {
@@ -70,15 +70,15 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *answer) error {
 }
 
 // clip switches to index lookups when at most 1/clipLookupShare of the winners remain.
-const fewHeld = 8
+const clipLookupShare = 8
 
 // open loads the winners.
-func (c *clipping) open(won []column.Bitmap) error {
+func (c *clipper) open(won []column.Bitmap) error {
 	n := 0
 	for _, w := range won {
 		n += w.Count()
 	}
-	c.list = make([]held, 0, n)
+	c.list = make([]winner, 0, n)
 	for i, s := range c.r.sources {
 		for _, t := range s.times[:s.blocks()] {
 			c.known = Span{min(c.known.From, t.soon), max(c.known.To, t.last)}
@@ -92,7 +92,7 @@ func (c *clipping) open(won []column.Bitmap) error {
 		}
 		for j, d := range c.docs {
 			key := s.keys[d]
-			c.list = append(c.list, held{Span: Span{c.starts[j], c.ends[j]}, seq: c.seqs[j], key: key, doc: d, source: int32(i)})
+			c.list = append(c.list, winner{Span: Span{c.starts[j], c.ends[j]}, seq: c.seqs[j], key: key, doc: d, source: int32(i)})
 			c.of[key] = uint32(len(c.list))
 		}
 	}
@@ -100,14 +100,14 @@ func (c *clipping) open(won []column.Bitmap) error {
 }
 
 // read loads the intervals and sequence numbers of c.docs.
-func (c *clipping) read(s *source) error {
+func (c *clipper) read(s *source) error {
 	n := len(c.docs)
 	c.starts, c.ends, c.seqs = sized(c.starts, n), sized(c.ends, n), sized(c.seqs, n)
 	return s.interval(c.docs, c.starts, c.ends, c.seqs)
 }
 
 // reach returns the initial window radius, which covers the finite endpoints of most winners.
-func (c *clipping) reach() int64 {
+func (c *clipper) reach() int64 {
 	var far [65]int // histogram by bit length
 	forever := c.r.t.cols.forever()
 	for i := range c.list {
@@ -118,7 +118,7 @@ func (c *clipping) reach() int64 {
 		}
 		far[bits.Len64(uint64(d))]++
 	}
-	n, most := 0, len(c.list)-len(c.list)/fewHeld
+	n, most := 0, len(c.list)-len(c.list)/clipLookupShare
 	for b, k := range far {
 		if n += k; n >= most {
 			return 1 << min(b, 62)
@@ -128,7 +128,7 @@ func (c *clipping) reach() int64 {
 }
 
 // within clips the winners against the events in span.
-func (c *clipping) within(span Span) error {
+func (c *clipper) within(span Span) error {
 	// An event can clip only winners in its own source or an older one.
 	unions, at := make([]Span, len(c.r.sources)), len(c.list)
 	union := Span{c.at, c.at + 1}
@@ -160,7 +160,7 @@ func (c *clipping) within(span Span) error {
 }
 
 // block clips the winners against the events in block b of source i that match w.
-func (c *clipping) block(i, b int, w *window) error {
+func (c *clipper) block(i, b int, w *window) error {
 	if w.begin[0] > w.begin[1] || w.end[0] > w.end[1] {
 		return nil
 	}
@@ -180,7 +180,7 @@ func (c *clipping) block(i, b int, w *window) error {
 }
 
 // end clips older winners against c.docs, which belong to source i.
-func (c *clipping) end(i int) error {
+func (c *clipper) end(i int) error {
 	s := c.r.sources[i]
 	if err := c.read(s); err != nil {
 		return err
@@ -201,7 +201,7 @@ func (c *clipping) end(i int) error {
 }
 
 // beyond returns the winners that events outside span could still clip.
-func (c *clipping) beyond(span Span) (out []held) {
+func (c *clipper) beyond(span Span) (out []winner) {
 	before, behind := c.known.From <= span.From, c.known.To >= span.To
 	for _, h := range c.list {
 		if before && h.From < span.From || behind && h.To > span.To {
@@ -212,7 +212,7 @@ func (c *clipping) beyond(span Span) (out []held) {
 }
 
 // lookUp clips the given winners using the key index. They must be ordered by source.
-func (c *clipping) lookUp(of []held) error {
+func (c *clipper) lookUp(of []winner) error {
 	for i, s := range c.r.sources {
 		for len(of) > 0 && int(of[0].source) < i {
 			of = of[1:]

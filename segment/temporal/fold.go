@@ -138,7 +138,7 @@ func (f *fold) extendBack(from int64, event int) int64 {
 
 // rollBack replaces the timeline with that of to. Unchanged cells keep their system-time start. All
 // others end or begin at commit.
-func (f *fold) back(to *fold, commit uint64) {
+func (f *fold) rollBack(to *fold, commit uint64) {
 	was := slices.Clone(f.cells)
 	f.cells, f.facts = append(f.cells[:0], to.cells...), append(f.facts[:0], to.facts...)
 	for i := range f.cells {
@@ -148,7 +148,7 @@ func (f *fold) back(to *fold, commit uint64) {
 		if f.perCommit {
 			f.keepIfUnchanged(c, commit)
 		} else {
-			f.goOn(c, commit)
+			f.keepUnchangedParts(c, commit)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (f *fold) keepIfUnchanged(c cell, commit uint64) {
 }
 
 // keepUnchangedParts ends c at commit, except where the same event is in effect after the rollback.
-func (f *fold) goOn(c cell, commit uint64) {
+func (f *fold) keepUnchangedParts(c cell, commit uint64) {
 	at := c.from
 	first := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > c.from })
 	for i := first; i < len(f.cells) && f.cells[i].from < c.to; i++ {

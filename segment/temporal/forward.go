@@ -18,12 +18,12 @@ type latest struct {
 
 // forwardWithin restricts a FORWARD table's result to Query.Valid: the events in effect at the
 // start of the span, plus those that start within it.
-func (r *resolver) forwardWithin(all *answer) (*answer, error) {
+func (r *resolver) forwardWithin(all *result) (*result, error) {
 	out, err := r.begunBefore(all, r.q.Valid.From)
 	if err != nil {
 		return nil, err
 	}
-	a := &answer{of: make([]shown, len(r.sources))}
+	a := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		if all.of[i].whole != nil && !r.q.Valid.instant() {
 			in, err := r.inSpan(s, all.of[i].whole) // events that start before the span ends
@@ -47,7 +47,7 @@ func (r *resolver) forwardWithin(all *answer) (*answer, error) {
 }
 
 // blockStart identifies a block and the latest relevant start time of its events.
-type begun struct {
+type blockStart struct {
 	source, block int
 	last          int64
 }
@@ -58,7 +58,7 @@ const fewLeft = 64
 // begunBefore returns, per source, the events in effect at an instant. It scans blocks by
 // descending start time until most keys are resolved, and looks up the remaining stale keys in the
 // index.
-func (r *resolver) begunBefore(all *answer, at int64) ([]column.Bitmap, error) {
+func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 	best := make([]latest, r.keys)
 	for i := range best {
 		best[i] = latest{at: math.MinInt64, source: -1}
@@ -104,7 +104,7 @@ func (r *resolver) begunBefore(all *answer, at int64) ([]column.Bitmap, error) {
 }
 
 // deciding returns the effective Puts and Closes of each source.
-func (r *resolver) deciding(all *answer) [][2]column.Bitmap {
+func (r *resolver) deciding(all *result) [][2]column.Bitmap {
 	out := make([][2]column.Bitmap, len(r.sources))
 	for i, s := range r.sources {
 		out[i] = [2]column.Bitmap{column.NewBitmap(int(s.docs)), column.NewBitmap(int(s.docs))}
@@ -115,15 +115,15 @@ func (r *resolver) deciding(all *answer) [][2]column.Bitmap {
 }
 
 // blocksBefore returns the blocks with events that start no later than at, latest first.
-func (r *resolver) blocksBefore(at int64) (out []begun) {
+func (r *resolver) blocksBefore(at int64) (out []blockStart) {
 	for i, s := range r.sources {
 		for b := range s.blocks() {
 			if z := s.times[b]; z.first <= at {
-				out = append(out, begun{i, b, min(z.last, at)})
+				out = append(out, blockStart{i, b, min(z.last, at)})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b begun) int { return cmp.Compare(b.last, a.last) })
+	slices.SortStableFunc(out, func(a, b blockStart) int { return cmp.Compare(b.last, a.last) })
 	return out
 }
 

@@ -20,7 +20,7 @@ type index struct {
 	byKey postings
 	// times holds the valid-time zone map of each block and is copy-on-write. It covers the first
 	// timed documents, which can exceed len(keys) after a failed extend.
-	times []*times
+	times []*zoneMap
 	timed uint32
 	// dicts maps each key column's dictionary IDs to codes. It is valid for the segment identified
 	// by of.
@@ -124,7 +124,7 @@ func (x *index) codes(dst []uint32, col segment.Column, i int, c *codes, from ui
 func (x *index) first(n uint32) []uint32 { return x.between(0, n) }
 
 // zoneMaps returns the current zone maps.
-func (x *index) where() []*times {
+func (x *index) zoneMaps() []*zoneMap {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.times

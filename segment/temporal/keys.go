@@ -21,7 +21,7 @@ type Keys struct {
 
 // pairs assigns IDs to (prefix ID, code) pairs.
 type pairs struct {
-	words words
+	words wordMap
 	// before and code hold the components of each ID.
 	before, code []uint32
 }

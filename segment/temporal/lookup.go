@@ -37,11 +37,11 @@ func (r *resolver) ahead(source, block int, w *window) (rows int) {
 // near estimates from the zone map how many rows of block b can match w.
 func (s *source) near(b int, w *window) (rows int) {
 	t := s.times[b]
-	if !s.meets(&t.zone, w) {
+	if !s.mayMatch(&t.zone, w) {
 		return 0
 	}
 	for i := range t.parts {
-		if s.meets(&t.parts[i], w) {
+		if s.mayMatch(&t.parts[i], w) {
 			rows += partRows
 		}
 	}
@@ -80,7 +80,7 @@ func (r *resolver) lookUpNewest(span Span, seen column.Bitmap, won []column.Bitm
 
 // nearKeys returns the live documents that share a key with a winner and may overlap its interval,
 // in order.
-func (s *source) nearKeys(dst []uint32, of []held) []uint32 {
+func (s *source) nearKeys(dst []uint32, of []winner) []uint32 {
 	dst = dst[:0]
 	one := make([]Span, 1)
 	for i := range of {

@@ -59,23 +59,23 @@ func (s *source) newestFirst() (order []uint32, seqs []int64, err error) {
 }
 
 // newestTracker finds the newest document of each key in a reordered source.
-type contest struct {
-	best []contender // by key
+type newestTracker struct {
+	best []candidate // by key
 	keys []uint32    // keys that have a candidate
 	docs []uint32
 	seqs []int64
 }
 
 // candidate is the newest row of a key so far. doc is the document + 1, or 0 for none.
-type contender struct {
+type candidate struct {
 	seq int64
 	doc uint32
 }
 
-const contenderBytes = 16
+const candidateBytes = 16
 
 // enter considers the selected documents of a block, skipping keys that newer sources resolved.
-func (c *contest) enter(s *source, from uint32, sel, settled column.Bitmap) error {
+func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap) error {
 	c.docs = slices.DeleteFunc(sel.Positions(from, c.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })
 	if len(c.docs) == 0 {
 		return nil
@@ -93,14 +93,14 @@ func (c *contest) enter(s *source, from uint32, sel, settled column.Bitmap) erro
 			c.keys = append(c.keys, s.keys[d])
 		}
 		if b.doc == 0 || c.seqs[i] > b.seq {
-			*b = contender{c.seqs[i], d + 1}
+			*b = candidate{c.seqs[i], d + 1}
 		}
 	}
 	return nil
 }
 
 // end adds the source's winners to won and their keys to settled, and returns their count.
-func (c *contest) end(settled, won column.Bitmap) int {
+func (c *newestTracker) end(settled, won column.Bitmap) int {
 	for _, k := range c.keys {
 		settled.Set(int(k))
 		won.Set(int(c.best[k].doc - 1))

@@ -15,13 +15,13 @@ const (
 
 // replay resolves a query by applying each key's events in sequence order. It is the general
 // strategy, used for key lookups and system-time ranges.
-func (r *resolver) replay() (*answer, error) {
-	a := &answer{of: make([]shown, len(r.sources))}
-	p := replay{r: r, cuts: make([][]cut, len(r.sources))}
+func (r *resolver) replay() (*result, error) {
+	a := &result{of: make([]sourceResult, len(r.sources))}
+	p := replay{r: r, cuts: make([][]fragment, len(r.sources))}
 	p.now.forward, p.now.forever = r.t.cols.Forward(), r.t.cols.forever()
 	p.before = p.now
 	if r.q.System != nil {
-		p.now.ended, p.now.perCommit = p.show, r.q.System.PerCommit
+		p.now.ended, p.now.perCommit = p.emit, r.q.System.PerCommit
 		p.before.ended = func(cell, uint64) {}
 	}
 	err := r.eachBatch(func(events []event) error {
@@ -33,7 +33,7 @@ func (r *resolver) replay() (*answer, error) {
 			p.key(events[:n])
 			events = events[n:]
 		}
-		grown := int64(p.shown-p.reserved) * cutBytes
+		grown := int64(p.shown-p.reserved) * fragmentBytes
 		p.reserved = p.shown
 		return r.reserve(grown)
 	})
@@ -51,7 +51,7 @@ func (r *resolver) replay() (*answer, error) {
 type replay struct {
 	r           *resolver
 	now, before fold
-	cuts        [][]cut // by source
+	cuts        [][]fragment // by source
 	// shown counts the emitted fragments, and reserved those whose memory is reserved.
 	shown, reserved int
 }
@@ -69,8 +69,8 @@ func (p *replay) key(events []event) {
 		}
 	}
 	if unlike == nil {
-		for _, c := range whole(p.now.cells) {
-			p.show(c, 0)
+		for _, c := range coalesce(p.now.cells) {
+			p.emit(c, 0)
 		}
 		return
 	}
@@ -80,19 +80,19 @@ func (p *replay) key(events []event) {
 			p.before.apply(i)
 		}
 	}
-	other := whole(p.before.cells)
-	for _, c := range whole(p.now.cells) {
+	other := coalesce(p.before.cells)
+	for _, c := range coalesce(p.now.cells) {
 		for len(other) > 0 && other[0].from < c.from {
 			other = other[1:]
 		}
 		if len(other) == 0 || other[0].from != c.from || other[0].to != c.to || other[0].event != c.event {
-			p.show(c, 0)
+			p.emit(c, 0)
 		}
 	}
 }
 
 // coalesce merges adjacent cells of the same event in place.
-func whole(cells []cell) []cell {
+func coalesce(cells []cell) []cell {
 	out := cells[:0]
 	for _, c := range cells {
 		if n := len(out); n > 0 && out[n-1].event == c.event && out[n-1].to == c.from {
@@ -122,8 +122,8 @@ func (p *replay) history(events []event) {
 					p.before.apply(i)
 				}
 			}
-			p.before.cells = whole(p.before.cells) // earlier splits may come from expired events
-			p.now.back(&p.before, epoch.Commit)
+			p.before.cells = coalesce(p.before.cells) // earlier splits may come from expired events
+			p.now.rollBack(&p.before, epoch.Commit)
 		}
 		for i := range events {
 			if ev := &events[i]; uint64(ev.seq) >= epoch.Next && ev.commit < end {
@@ -132,7 +132,7 @@ func (p *replay) history(events []event) {
 		}
 	}
 	for _, c := range p.now.cells {
-		p.show(c, 0)
+		p.emit(c, 0)
 	}
 }
 
@@ -141,7 +141,7 @@ func within(rows []Rows, seq uint64) bool {
 }
 
 // emit outputs a cell that commit until superseded, or that is current if until is 0.
-func (p *replay) show(c cell, until uint64) {
+func (p *replay) emit(c cell, until uint64) {
 	q, e := p.r.q, &p.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {
 		return
@@ -160,7 +160,7 @@ func (p *replay) show(c cell, until uint64) {
 			}
 		}
 	}
-	p.cuts[e.source] = append(p.cuts[e.source], cut{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
+	p.cuts[e.source] = append(p.cuts[e.source], fragment{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
 	p.shown++
 }
 
@@ -168,7 +168,7 @@ func (p *replay) show(c cell, until uint64) {
 // batches.
 func (r *resolver) eachBatch(f func([]event) error) error {
 	if r.q.Keys != nil {
-		events, err := r.eventsAsked()
+		events, err := r.queriedEvents()
 		if err != nil {
 			return err
 		}
@@ -253,8 +253,8 @@ func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err 
 	var list []uint32
 	var wanted func(key uint32, from, to int64) bool
 	if parts != nil && !r.t.cols.Forward() { // zone maps prune scattered corrections poorly
-		places := newParts(keys, 0)
-		wanted = func(key uint32, from, to int64) bool { return meets(parts[places.place(key)], from, to) }
+		places := newKeySpans(keys, 0)
+		wanted = func(key uint32, from, to int64) bool { return anyOverlaps(parts[places.indexOf(key)], from, to) }
 	}
 	for i := len(r.sources) - 1; i >= 0; i-- { // the oldest first
 		s := r.sources[i]

@@ -232,7 +232,7 @@ func shownRows(segs []segment.Segment) (n int) {
 }
 
 // An instant query must not index segments whose valid time excludes the instant.
-func TestFilesElsewhereAreNotRead(t *testing.T) {
+func TestInstantQueryPrunesSegments(t *testing.T) {
 	p := &prices{keys: 100, periods: 40}
 	segs, rows, _ := p.segments(t)
 	table := newPrices()

@@ -13,9 +13,9 @@ import (
 type source struct {
 	seg segment.Segment // without a mask
 	// id is the segment's identity, or nil. indexKey is valid only if cacheable is true.
-	id    *segment.Identity
-	place place
-	known bool
+	id        *segment.Identity
+	indexKey  indexKey
+	cacheable bool
 	// Only the first docs documents can be visible. live marks the visible ones, and nil means all.
 	docs uint32
 	live column.Bitmap
@@ -26,36 +26,36 @@ type source struct {
 	seen []Rows
 	// lazyVisibility is true if live does not reflect seen, because reading every sequence number
 	// would dominate a key or instant query. Readers must then check each row with hidden.
-	unmarked bool
-	keys     []uint32
+	lazyVisibility bool
+	keys           []uint32
 	// times holds the zone map of each block. It may cover more than docs documents.
-	times []*times
+	times []*zoneMap
 	ix    *index
 	// first is the first sequence number. seqs reads the stored sequence numbers, and is nil if
 	// they are consecutive. lo and hi are their inclusive bounds.
 	first  uint64
-	seqs   *numbers
+	seqs   *intReader
 	lo, hi uint64
 
-	from, to *numbers // to is nil in FORWARD tables
-	op       *numbers // nil: all are Puts
+	from, to *intReader // to is nil in FORWARD tables
+	op       *intReader // nil: all are Puts
 }
 
 // indexKey identifies the rows of a segment for caching. The first sequence number normally
 // suffices, so cached state survives sealing. Segments with stored sequence numbers or uncommitted
 // rows also need the segment's identity.
-type place struct {
+type indexKey struct {
 	first uint64
 	of    *segment.Identity
 }
 
 // indexKeyOf returns the cache key of a segment, or false if it is not cacheable.
-func placeOf(seg segment.Segment, id *segment.Identity, reordered bool, own uint64) (p place, ok bool) {
+func indexKeyOf(seg segment.Segment, id *segment.Identity, reordered bool, own uint64) (p indexKey, ok bool) {
 	first := seg.Metadata().FirstSeq
 	if !reordered && (own == 0 || first < own) {
-		return place{first: first}, true
+		return indexKey{first: first}, true
 	}
-	return place{first, id}, id != nil
+	return indexKey{first, id}, id != nil
 }
 
 // identityOf returns an identity that is stable across appends to seg, or nil.
@@ -82,7 +82,7 @@ func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 		return nil, nil
 	}
 	var err error
-	if s.seqs, err = openNumbers(s.seg, segment.SeqColumnID, 0); err != nil {
+	if s.seqs, err = openIntReader(s.seg, segment.SeqColumnID, 0); err != nil {
 		return nil, err
 	}
 	if !s.bound(q.reads()) {
@@ -91,10 +91,10 @@ func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 	if s.from, s.to, err = t.cols.open(s.seg); err != nil {
 		return nil, err
 	}
-	if q.asksMoment() && !s.reaches(q.Valid) {
+	if q.isInstantScan() && !s.reaches(q.Valid) {
 		return nil, nil
 	}
-	if s.op, err = openNumbers(s.seg, t.cols.Op, Put); err != nil {
+	if s.op, err = openIntReader(s.seg, t.cols.Op, Put); err != nil {
 		return nil, err
 	}
 	if s.op != nil {
@@ -103,21 +103,21 @@ func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 		}
 	}
 	s.id = identityOf(s.seg)
-	s.place, s.known = placeOf(s.seg, s.id, s.seqs != nil, q.Own)
-	s.ix = t.indexOf(s.place, s.known)
+	s.indexKey, s.cacheable = indexKeyOf(s.seg, s.id, s.seqs != nil, q.Own)
+	s.ix = t.indexOf(s.indexKey, s.cacheable)
 	if err := s.ix.extend(s.seg, s.id, &t.cols, t.keys, s.docs, q.reserve); err != nil {
 		return nil, err
 	}
-	s.keys, s.times = s.ix.first(s.docs), s.ix.where()
+	s.keys, s.times = s.ix.first(s.docs), s.ix.zoneMaps()
 	few := q.Keys != nil && s.seqs != nil || q.Valid.instant() && !t.cols.Forward() && s.reordered()
-	if s.unmarked = few && visible == nil; s.unmarked {
+	if s.lazyVisibility = few && visible == nil; s.lazyVisibility {
 		return s, nil
 	}
-	return s, s.see(visible)
+	return s, s.computeLive(visible)
 }
 
 // hidden reports whether the deferred visibility check rejects a row. See lazyVisibility.
-func (s *source) hidden(seq int64) bool { return s.unmarked && !within(s.seen, uint64(seq)) }
+func (s *source) hidden(seq int64) bool { return s.lazyVisibility && !within(s.seen, uint64(seq)) }
 
 // reaches reports whether any event of the segment may overlap span.
 func (s *source) reaches(span Span) bool {
@@ -153,7 +153,7 @@ func (s *source) bound(seen []Rows) bool {
 }
 
 // computeLive derives live from seen and the optional mask visible.
-func (s *source) see(visible *roaring.Bitmap) error {
+func (s *source) computeLive(visible *roaring.Bitmap) error {
 	if len(s.seen) == 1 && s.seen[0] == (Rows{s.lo, s.hi + 1}) {
 		if s.seen = nil; visible == nil {
 			return nil

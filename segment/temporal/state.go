@@ -15,7 +15,7 @@ import (
 //
 // In a FORWARD table, an event is superseded only by a newer one with the same start time. The
 // result lists the effective Puts in whole and the effective Closes in closed.
-func (r *resolver) state() (*answer, error) {
+func (r *resolver) state() (*result, error) {
 	if err := r.reserve(int64(r.keys)*coverBytes + r.mostReordered()*orderBytes); err != nil {
 		return nil, err
 	}
@@ -27,16 +27,16 @@ func (r *resolver) state() (*answer, error) {
 			return nil, err
 		}
 		w.from, w.to, w.ops, w.docs, w.byKey = nil, nil, nil, nil, nil
-		if err := r.reserve(int64(len(w.known)) * cutBytes); err != nil {
+		if err := r.reserve(int64(len(w.known)) * fragmentBytes); err != nil {
 			return nil, err
 		}
 	}
-	return found(walks), nil
+	return resultOf(walks), nil
 }
 
 const coverBytes = 40
 
-func byDoc(a, b cut) int {
+func byDoc(a, b fragment) int {
 	return cmp.Or(cmp.Compare(a.doc, b.doc), cmp.Compare(a.from, b.from), cmp.Compare(a.since, b.since))
 }
 
@@ -45,7 +45,7 @@ type walk struct {
 	s             *source
 	whole, closed column.Bitmap
 	// cuts holds new, unsorted fragments. known holds earlier, sorted ones.
-	cuts, known   []cut
+	cuts, known   []fragment
 	parts         []Span
 	from, to, ops []int64
 	docs          []uint32
@@ -53,7 +53,7 @@ type walk struct {
 }
 
 // open initializes the walk from an optional base result.
-func (w *walk) open(s *source, known *shown) {
+func (w *walk) open(s *source, known *sourceResult) {
 	w.s, w.whole = s, column.NewBitmap(int(s.docs))
 	if s.to == nil {
 		w.closed = column.NewBitmap(int(s.docs))
@@ -75,8 +75,8 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 }
 
 // resultOf collects the output of the walks.
-func found(walks []walk) *answer {
-	a := &answer{of: make([]shown, len(walks))}
+func resultOf(walks []walk) *result {
+	a := &result{of: make([]sourceResult, len(walks))}
 	for i := range walks {
 		w := &walks[i]
 		a.of[i].whole, a.of[i].closed, a.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), merge(w.known, w.cuts)
@@ -85,12 +85,12 @@ func found(walks []walk) *answer {
 }
 
 // merge sorts cuts and merges them with the sorted known.
-func merge(known, cuts []cut) []cut {
+func merge(known, cuts []fragment) []fragment {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
 		return cuts
 	}
-	out := make([]cut, 0, len(known)+len(cuts))
+	out := make([]fragment, 0, len(known)+len(cuts))
 	for _, c := range cuts {
 		n, _ := slices.BinarySearchFunc(known, c, byDoc)
 		out, known = append(append(out, known[:n]...), c), known[n:]
@@ -112,7 +112,7 @@ func (w *walk) run(covers []cover) error {
 	if w.s.reordered() { // documents are not in sequence order
 		order, _, err := w.s.newestFirst()
 		if err == nil {
-			err = w.look(covers, 0, order)
+			err = w.scanBatch(covers, 0, order)
 		}
 		return err
 	}
@@ -122,7 +122,7 @@ func (w *walk) run(covers []cover) error {
 		for d := end - 1; d >= first; d-- {
 			w.docs = append(w.docs, uint32(d))
 		}
-		if err := w.look(covers, first, w.docs); err != nil {
+		if err := w.scanBatch(covers, first, w.docs); err != nil {
 			return err
 		}
 		end = first
@@ -131,7 +131,7 @@ func (w *walk) run(covers []cover) error {
 }
 
 // scanBatch processes docs, a newest-first permutation of [first, first+len(docs)).
-func (w *walk) look(covers []cover, first int, docs []uint32) error {
+func (w *walk) scanBatch(covers []cover, first int, docs []uint32) error {
 	if err := w.read(uint32(first), len(docs)); err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (w *walk) order(first, n int) {
 			at[int(c.doc)-first] = uint32(i) + 1
 		}
 	}
-	out := make([]cut, 0, len(w.cuts)+len(w.known))
+	out := make([]fragment, 0, len(w.cuts)+len(w.known))
 	for _, i := range at {
 		if i == 0 {
 			continue
@@ -231,14 +231,14 @@ func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
 		w.whole.Set(int(doc))
 	default:
 		for _, p := range w.parts {
-			w.cuts = append(w.cuts, cut{doc: doc, from: p.From, to: p.To})
+			w.cuts = append(w.cuts, fragment{doc: doc, from: p.From, to: p.To})
 		}
 	}
 }
 
 // within filters a result for all valid time to the rows that overlap Query.Valid.
-func (r *resolver) within(all *answer) (*answer, error) {
-	a := &answer{of: make([]shown, len(r.sources))}
+func (r *resolver) within(all *result) (*result, error) {
+	a := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		x := &all.of[i]
 		if x.whole != nil {
@@ -248,7 +248,7 @@ func (r *resolver) within(all *answer) (*answer, error) {
 			}
 			a.of[i].whole = bitmapOf(in)
 		}
-		var cuts []cut
+		var cuts []fragment
 		for _, c := range x.cuts {
 			if r.q.Valid.overlaps(c.from, c.to) {
 				cuts = append(cuts, c)

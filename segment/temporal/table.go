@@ -20,8 +20,8 @@ type Table struct {
 	few   int // fewLeft; overridden in tests
 
 	mu      sync.Mutex
-	indexes map[place]*indexed
-	kept    []*kept // least recently used first
+	indexes map[indexKey]*indexed
+	results []*cacheEntry // least recently used first
 	clock   uint64
 }
 
@@ -33,7 +33,7 @@ type indexed struct {
 
 // NewTable returns a Table for a table whose rows have these columns.
 func NewTable(cols Columns) *Table {
-	return &Table{cols: cols, keys: NewKeys(len(cols.Key)), share: advanceShare, few: fewLeft, indexes: map[place]*indexed{}}
+	return &Table{cols: cols, keys: NewKeys(len(cols.Key)), share: advanceShare, few: fewLeft, indexes: map[indexKey]*indexed{}}
 }
 
 // Keys returns the key dictionary, which covers all segments indexed so far.
@@ -50,7 +50,7 @@ func (t *Table) Index(segs []segment.Segment, q *Query) error {
 			return fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)
 		}
 		id := identityOf(seg)
-		if err := t.indexOf(placeOf(seg, id, seqs != nil, q.Own)).extend(seg, id, &t.cols, t.keys, seg.NumDocs(), q.reserve); err != nil {
+		if err := t.indexOf(indexKeyOf(seg, id, seqs != nil, q.Own)).extend(seg, id, &t.cols, t.keys, seg.NumDocs(), q.reserve); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (t *Table) Index(segs []segment.Segment, q *Query) error {
 const staleAfter = 10_000
 
 // indexOf returns the cached index for p, or a temporary index if known is false.
-func (t *Table) indexOf(p place, known bool) *index {
+func (t *Table) indexOf(p indexKey, known bool) *index {
 	if !known {
 		return &index{}
 	}
@@ -90,7 +90,7 @@ func (t *Table) Bytes() int64 {
 		list = append(list, x)
 	}
 	n := int64(0)
-	for _, k := range t.kept {
+	for _, k := range t.results {
 		n += k.bytes
 	}
 	t.mu.Unlock()
@@ -120,14 +120,14 @@ func (t *Table) Resolve(segs []segment.Segment, q *Query) ([]segment.Segment, er
 	if err != nil || len(r.sources) == 0 {
 		return nil, err
 	}
-	a, err := r.answer()
+	a, err := r.run()
 	if err == nil && q.Known != (Span{}) && q.clips() {
-		a, err = r.asKnown(a)
+		a, err = r.clipToHorizon(a)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return r.show(a)
+	return r.outputSegments(a)
 }
 
 func (t *Table) resolver(segs []segment.Segment, q *Query) (*resolver, error) {
@@ -155,30 +155,30 @@ func (t *Table) resolver(segs []segment.Segment, q *Query) (*resolver, error) {
 }
 
 // run picks a strategy and uses the result cache where possible.
-func (r *resolver) answer() (*answer, error) {
+func (r *resolver) run() (*result, error) {
 	q, forward := r.q, r.t.cols.Forward()
 	if q.Keys != nil || q.System != nil || r.mixed || forward && q.needsEnds() {
 		return r.replay() // the general strategy; not cached
 	}
-	of := r.asked()
+	of := r.cacheKey()
 	if a := r.t.find(of, q); a != nil {
 		return a, nil
 	}
 	a, err := r.resolve(of)
 	if err == nil {
-		r.t.keep(of, q, a)
+		r.t.cacheResult(of, q, a)
 	}
 	return a, err
 }
 
 // resolve computes an all-keys result after a cache miss. of is nil if the input is not cacheable.
-func (r *resolver) resolve(of []asked) (*answer, error) {
+func (r *resolver) resolve(of []sourceKey) (*result, error) {
 	forward := r.t.cols.Forward()
 	switch {
 	case r.q.Valid.instant() && !forward:
 		return r.asOf(r.q.Valid.From)
 	case r.q.Valid == Always:
-		if base := r.t.nearest(of); base != nil {
+		if base := r.t.findBase(of); base != nil {
 			return r.advance(base, of)
 		}
 		return r.state()
@@ -186,7 +186,7 @@ func (r *resolver) resolve(of []asked) (*answer, error) {
 	always, whole := *r, *r.q
 	whole.Valid = Always
 	always.q = &whole
-	a, err := always.answer()
+	a, err := always.run()
 	switch {
 	case err != nil:
 		return nil, err

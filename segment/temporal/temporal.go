@@ -63,12 +63,12 @@ func ColumnsOf(def *schema.Table) Columns {
 func (c *Columns) Forward() bool { return c.To == 0 }
 
 // open opens the columns of valid time in a segment; the second is nil in FORWARD tables.
-func (c *Columns) open(seg segment.Segment) (from, to *numbers, err error) {
-	if from, err = openNumbers(seg, c.From, math.MinInt64); err != nil {
+func (c *Columns) open(seg segment.Segment) (from, to *intReader, err error) {
+	if from, err = openIntReader(seg, c.From, math.MinInt64); err != nil {
 		return nil, nil, err
 	}
 	if !c.Forward() {
-		if to, err = openNumbers(seg, c.To, c.forever()); err != nil {
+		if to, err = openIntReader(seg, c.To, c.forever()); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -232,7 +232,7 @@ func (q *Query) clips() bool {
 }
 
 // isInstantScan reports whether only events that cover a single instant can affect the result.
-func (q *Query) asksMoment() bool {
+func (q *Query) isInstantScan() bool {
 	return q.Valid.instant() && q.Keys == nil && q.System == nil && q.Unlike == nil && !q.clips()
 }
 

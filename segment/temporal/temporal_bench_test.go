@@ -65,7 +65,7 @@ func BenchmarkResolve(b *testing.B) {
 	run("next commit", func(i uint64) *Query { return &Query{Seen: []Rows{{0, end - 1000*(i%300)}}, Valid: Always} })
 	run("all valid time", func(i uint64) *Query {
 		t.mu.Lock()
-		t.kept = nil
+		t.results = nil
 		t.mu.Unlock()
 		return &Query{Seen: seen(i), Valid: Always}
 	})

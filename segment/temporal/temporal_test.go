@@ -295,7 +295,7 @@ func (h *history) CommitOf(seq uint64) uint64 { return h.Events[seq].Commit }
 func (h *history) Micros(commit uint64) int64 { return int64(commit) * 1000 }
 
 // query resolves q and checks the invariants of the output segments.
-func (h *history) ask(t *testing.T, q *Query, extra bool) []row {
+func (h *history) query(t *testing.T, q *Query, extra bool) []row {
 	t.Helper()
 	segs, err := h.table.Resolve(h.segs, q)
 	if err != nil {
@@ -445,7 +445,7 @@ func (h *history) checkPerCommit(t *testing.T) {
 	t.Helper()
 	head := uint64(len(h.Commits))
 	sys := &System{To: head + 1, Epochs: h.epochs(), PerCommit: true}
-	all := h.ask(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
+	all := h.query(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
 	for commit := range head + 1 {
 		var got []row
 		for _, r := range all {
@@ -489,14 +489,14 @@ func (h *history) checkCommit(t *testing.T, r *rand.Rand, commit uint64) {
 					want[i].to = -1
 				}
 			}
-			h.same(t, fmt.Sprintf("commit %d, valid %v, clip %v", commit, span, clip), h.ask(t, q, false), want)
+			h.same(t, fmt.Sprintf("commit %d, valid %v, clip %v", commit, span, clip), h.query(t, q, false), want)
 		}
 		q := &Query{Seen: h.seen(commit), Valid: span, Clip: true, Commits: h, Extra: extraColumns(h.def)}
 		want := h.rows(commit, span, true)
 		for i := range want {
 			want[i].since = h.Events[want[i].event].Commit
 		}
-		h.same(t, fmt.Sprintf("commit %d, valid %v with all columns", commit, span), h.ask(t, q, true), want)
+		h.same(t, fmt.Sprintf("commit %d, valid %v with all columns", commit, span), h.query(t, q, true), want)
 		h.checkKey(t, r, commit, span)
 	}
 	h.checkLookUp(t, r, commit)
@@ -510,8 +510,8 @@ func (h *history) checkChanged(t *testing.T, a, b uint64) {
 		t.Fatal(err)
 	}
 	for i, commit := range []uint64{a, b} {
-		all := h.ask(t, &Query{Seen: h.seen(commit), Valid: Always}, false)
-		some := h.ask(t, &Query{Seen: h.seen(commit), Valid: Always, Keys: keys}, false)
+		all := h.query(t, &Query{Seen: h.seen(commit), Valid: Always}, false)
+		some := h.query(t, &Query{Seen: h.seen(commit), Valid: Always, Keys: keys}, false)
 		for k := range h.keys {
 			if slices.Equal(h.of(k, all), h.of(k, some)) {
 				continue
@@ -538,7 +538,7 @@ func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	ask := func(parts [][]Span) []row {
 		sys := &System{From: a, To: b + 1, Epochs: h.epochs(), Changes: true}
 		sys.Epochs = slices.DeleteFunc(sys.Epochs, func(e Epoch) bool { return e.Commit > b })
-		return h.ask(t, &Query{Seen: []Rows{{0, uint64(h.EndAt(b))}}, System: sys, Valid: Always, Keys: keys, Parts: parts, Commits: h, Extra: extraColumns(h.def)}, true)
+		return h.query(t, &Query{Seen: []Rows{{0, uint64(h.EndAt(b))}}, System: sys, Valid: Always, Keys: keys, Parts: parts, Commits: h, Extra: extraColumns(h.def)}, true)
 	}
 	changes := ask(parts)
 	h.same(t, fmt.Sprintf("changes from %d to %d in %v", a, b, parts), changes, ask(nil))
@@ -567,7 +567,7 @@ func (h *history) checkUnlike(t *testing.T, commit, other uint64, keys []uint32,
 		if unlike != nil {
 			q.Parts = parts
 		}
-		return h.ask(t, q, true)
+		return h.query(t, q, true)
 	}
 	var want []row
 	also := ask(other, nil)
@@ -620,7 +620,7 @@ func (h *history) checkKey(t *testing.T, r *rand.Rand, commit uint64, span Span)
 			want[i].to = -1
 		}
 	}
-	h.same(t, fmt.Sprintf("commit %d, valid %v, key %d", commit, span, key), h.ask(t, q, false), want)
+	h.same(t, fmt.Sprintf("commit %d, valid %v, key %d", commit, span, key), h.query(t, q, false), want)
 }
 
 func one(code uint32, ok bool) column.Bitmap {
@@ -648,7 +648,7 @@ func (h *history) checkSystem(t *testing.T, r *rand.Rand) {
 		sys := &System{From: from, To: from + 1 + r.Uint64N(head+1-from), Epochs: h.epochs()}
 		last := min(sys.To-1, head)
 		q := &Query{Seen: []Rows{{0, uint64(h.EndAt(last))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}
-		got := h.ask(t, q, true)
+		got := h.query(t, q, true)
 		for _, x := range got {
 			if x.from >= x.to || x.until != 0 && x.since >= x.until || x.until != 0 && x.until <= from || x.since > last {
 				t.Errorf("commits %d to %d show %v", from, last, x)
@@ -669,7 +669,7 @@ func (h *history) checkSystem(t *testing.T, r *rand.Rand) {
 func (h *history) checkShadowed(t *testing.T) {
 	t.Helper()
 	sys := &System{To: uint64(len(h.Commits)) + 1, Epochs: h.epochs(), Shadowed: true}
-	got := h.ask(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
+	got := h.query(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
 	for i, e := range h.Events {
 		if h.Forward {
 			e.To = e.From + 1 // a FORWARD event can be shadowed only at its start
@@ -719,12 +719,12 @@ func TestMaskedRowsDoNotCount(t *testing.T) {
 	h.segs[0] = segment.MaskDead(h.segs[0], dead, new(segment.Identity))
 	want := []row{{event: 0, from: 1, to: 9}}
 	for _, span := range []Span{Always, At(3)} {
-		h.same(t, fmt.Sprint(span), h.ask(t, &Query{Seen: []Rows{{0, 2}}, Valid: span, Clip: true}, false), want)
+		h.same(t, fmt.Sprint(span), h.query(t, &Query{Seen: []Rows{{0, 2}}, Valid: span, Clip: true}, false), want)
 	}
 }
 
 // Memory for fragments must be reserved, including during incremental updates.
-func TestPartsTakeMemory(t *testing.T) {
+func TestFragmentsReserveMemory(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	h := newHistory(r)
 	for h.Forward || h.pair || h.sorted {
@@ -742,7 +742,7 @@ func TestPartsTakeMemory(t *testing.T) {
 		if _, err := h.table.Resolve(h.segs, q); err != nil {
 			t.Fatal(err)
 		}
-		if least := int64(parts-1) * (cutBytes + viewBytes); taken < least {
+		if least := int64(parts-1) * (fragmentBytes + viewBytes); taken < least {
 			t.Errorf("%d parts take %d bytes, want at least %d", parts, taken, least)
 		}
 	}

@@ -84,7 +84,7 @@ func (v *view) Column(id uint32) (segment.Column, error) {
 		return c, err
 	}
 	if c != nil {
-		return newPicked(c, v.docs), nil
+		return newGatherColumn(c, v.docs), nil
 	}
 	if id == segment.SeqColumnID { // sequence numbers are no longer consecutive
 		return newRowNumbers(v.of.Metadata().FirstSeq, v.docs), nil

@@ -89,39 +89,39 @@ func (c *changeBatch) admitTruncate(row int) bool {
 //
 // After a primary key change the values are in the row that was just deleted. With several
 // partitions that delete may be in another one, and the delete before the insert may be unrelated.
-func (m *Merger) keyChangeSource(row int, justDeleted before) before {
+func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 	c := &m.changes
 	o := c.Omissions[row]
-	if o.Insert && c.SolePartition && justDeleted.kind != nothing {
+	if o.Insert && c.SolePartition && justDeleted.kind != noPrior {
 		return justDeleted
 	}
 	c.rejected = append(c.rejected, Rejection{row, m.fields[o.Columns[0]].Name +
 		": the event omits this unchanged value and no stored row has it; set REPLICA IDENTITY FULL on the source table"})
-	return before{}
+	return priorRow{}
 }
 
 // precedes reports whether d was caused by the row immediately before the given one.
-func (d death) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
+func (d undoEntry) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
 
 // justDeleted returns the row that the last row of the index deleted, if any. A segment can end
 // between the two halves of a primary key change, so checkpoints and merges must preserve it.
-func (x *Index) justDeleted() before {
+func (x *Index) justDeleted() priorRow {
 	if d := x.lastDelete; d.precedes(x.next) && d.row >= x.begin {
-		return before{kind: takenUp, row: d.row}
+		return priorRow{kind: inSegment, row: d.row}
 	}
-	return before{}
+	return priorRow{}
 }
 
 // readDeletedValues reads the exact comparison values of the stored rows that deletes inherit from.
 // Index.compare may have substituted a bound of their block.
 func (m *Merger) readDeletedValues(x *Index, b *batch, rows *column.Batch) error {
-	var open []doubt
+	var open []valueRead
 	for i := range m.changes.Omissions {
 		if p := x.keys.find(b.keys.at(i)); m.deletes(rows, i) && p.found && p.row() >= x.begin {
 			if _, known := x.values.known(p.row()); !known {
-				open = append(open, doubt{p.row(), i})
+				open = append(open, valueRead{p.row(), i})
 			}
 		}
 	}
-	return x.settle(b, open)
+	return x.fetchValues(b, open)
 }

@@ -24,7 +24,7 @@ type lateRows struct {
 func (l *lateRows) isEmpty() bool { return l.bits == [len(l.bits)]uint64{} }
 
 // markLate records a late row, which must already be dead.
-func (d *dead) markLate(row, winner uint64) {
+func (d *deadSet) markLate(row, winner uint64) {
 	b := d.block(row / segment.BlockRows)
 	if b == nil {
 		return // the row no longer exists

@@ -19,12 +19,12 @@ type Merger struct {
 	out    []*column.Vector
 	keys   hasher
 	values []int64
-	before []before
+	before []priorRow
 	// several is true with multiple comparison columns. The index then orders rows by arrival, so a
 	// late row is rewritten as a copy of the current version. late is true if the batch has such a
 	// row.
 	several, late bool
-	erased        []erasedBy
+	erased        []erasureFilter
 	// void marks the previous versions that must not be merged because they are purged or about to
 	// be.
 	void []bool
@@ -34,13 +34,13 @@ type Merger struct {
 }
 
 // erasureFilter identifies the rows of erased data subjects by one column.
-type erasedBy struct {
+type erasureFilter struct {
 	field int
 	is    func(column.Value) bool
 }
 
 // priorRow locates the previous version of an incoming row, in the same batch or in a segment.
-type before struct {
+type priorRow struct {
 	kind priorKind
 	row  uint64 // sequence number, or index in the batch
 	old  int    // index among the fetched rows
@@ -54,9 +54,9 @@ type before struct {
 type priorKind uint8
 
 const (
-	nothing priorKind = iota
+	noPrior priorKind = iota
 	inBatch
-	takenUp
+	inSegment
 )
 
 // NewMerger returns a merger for t, or nil if its rows need no merging.
@@ -83,7 +83,7 @@ func NewMerger(t *schema.Table) *Merger {
 // Erased excludes stored rows from merging if their value in field satisfies is. Erased data thus
 // cannot propagate to new rows, and replicas agree whether or not they have applied the purge.
 func (m *Merger) Erased(field int, is func(column.Value) bool) {
-	m.erased = append(m.erased, erasedBy{field, is})
+	m.erased = append(m.erased, erasureFilter{field, is})
 }
 
 // Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
@@ -99,7 +99,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		find = m.findSeveral
 	}
 	old, err := find(x, &rows)
-	if err != nil || !slices.ContainsFunc(m.before, func(b before) bool { return b.kind != nothing }) {
+	if err != nil || !slices.ContainsFunc(m.before, func(b priorRow) bool { return b.kind != noPrior }) {
 		return rows, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
@@ -126,7 +126,7 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	for k := range fresh.N {
 		b := &m.before[k]
 		switch x := fresh.Value(k); {
-		case b.kind == nothing, b.kind == takenUp && m.void[b.old]:
+		case b.kind == noPrior, b.kind == inSegment && m.void[b.old]:
 			out.Append(x)
 		case b.kind == inBatch:
 			out.Append(b.merged(i, how, out.Value(int(b.row)), x))
@@ -137,7 +137,7 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	return out
 }
 
-func (b *before) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
+func (b *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
 	case b.late || slices.Contains(b.omitted, col):
 		return old
@@ -190,58 +190,58 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if deletes && x.isTruncate(h) {
 			if m.changes.admitTruncate(i) {
 				clear(latest)
-				justDeleted, truncated = before{}, true
+				justDeleted, truncated = priorRow{}, true
 				admit(i)
 			}
-			m.before = append(m.before, before{})
+			m.before = append(m.before, priorRow{})
 			continue
 		}
-		prior, late, value := before{}, false, int64(nullValue)
+		prior, late, value := priorRow{}, false, int64(nullValue)
 		if j, ok := latest[h]; ok {
-			prior = before{kind: inBatch, row: uint64(j)}
+			prior = priorRow{kind: inBatch, row: uint64(j)}
 			value = at(m.values, j)
 		} else if p := x.keys.find(h); !truncated && p.found && p.row() >= x.begin {
-			prior = before{kind: takenUp, row: p.row()}
+			prior = priorRow{kind: inSegment, row: p.row()}
 			if x.rule.Compare != 0 {
 				value = x.values.of(b, i, p.row())
 			}
 		}
-		omission, gone := m.changes.Omissions[i], m.gone(x, rows, prior)
+		omission, gone := m.changes.Omissions[i], m.isTombstone(x, rows, prior)
 		if x.rule.Compare != 0 {
-			if deletes && omission.Columns != nil && prior.kind != nothing && !gone && value >= x.rule.oldest(watermark.value, gone) {
+			if deletes && omission.Columns != nil && prior.kind != noPrior && !gone && value >= x.rule.oldest(watermark.value, gone) {
 				m.values[i] = value
 			}
 			if value < x.rule.oldest(watermark.value, gone) {
-				prior = before{} // expired by TTL
+				prior = priorRow{} // expired by TTL
 			}
-			late = prior.kind != nothing && m.values[i] < value
+			late = prior.kind != noPrior && m.values[i] < value
 		}
 		if late || gone {
-			prior = before{}
+			prior = priorRow{}
 		}
-		if omission.Columns != nil && prior.kind == nothing && !late && !deletes {
-			if prior = m.keyChangeSource(i, justDeleted); prior.kind == nothing {
+		if omission.Columns != nil && prior.kind == noPrior && !late && !deletes {
+			if prior = m.keyChangeSource(i, justDeleted); prior.kind == noPrior {
 				m.before = append(m.before, prior) // the row is rejected
 				continue
 			}
 		}
 		admit(i)
-		if justDeleted = (before{}); deletes {
+		if justDeleted = (priorRow{}); deletes {
 			justDeleted = prior
 		}
 		if omission.Columns == nil && (deletes || !m.partial) {
-			prior = before{}
+			prior = priorRow{}
 		}
 		prior.omitted, prior.deletes = omission.Columns, deletes
 		if !late {
 			latest[h] = i
 		}
-		if prior.kind == takenUp {
+		if prior.kind == inSegment {
 			old = append(old, prior.row)
 		}
 		m.before = append(m.before, prior)
 	}
-	return m.places(x, old)
+	return m.prepareFetch(x, old)
 }
 
 func at(values []int64, i int) int64 {
@@ -252,9 +252,9 @@ func at(values []int64, i int) int64 {
 }
 
 // isTombstone reports whether the previous version deleted its key.
-func (m *Merger) gone(x *Index, rows *column.Batch, b before) bool {
+func (m *Merger) isTombstone(x *Index, rows *column.Batch, b priorRow) bool {
 	switch b.kind {
-	case takenUp:
+	case inSegment:
 		return x.dead.has(b.row)
 	case inBatch:
 		return m.deletes(rows, int(b.row))
@@ -272,11 +272,11 @@ func (m *Merger) deletes(rows *column.Batch, i int) bool {
 }
 
 // prepareFetch sorts and deduplicates old, sets priorRow.old, and marks erased rows as void.
-func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
+func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
 	for i := range m.before {
-		if b := &m.before[i]; b.kind == takenUp {
+		if b := &m.before[i]; b.kind == inSegment {
 			b.old, _ = slices.BinarySearch(old, b.row)
 		}
 	}

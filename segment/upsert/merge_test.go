@@ -38,7 +38,7 @@ func TestMerger(t *testing.T) {
 }
 
 // Each producer's rows are ordered by its own comparison column.
-func TestSeveralClocks(t *testing.T) {
+func TestMultipleComparisonColumns(t *testing.T) {
 	def := &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
 		{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "a", Type: schema.Int64}, {ID: 3, Name: "b", Type: schema.Int64},
 		{ID: 4, Name: "x", Type: schema.Text}, {ID: 5, Name: "sum", Type: schema.Int64}, {ID: 6, Name: "gone", Type: schema.Bool},

@@ -87,7 +87,7 @@ func (m *model) add(e event) {
 }
 
 // visible reports whether a reader of the rows before end sees row.
-func (m *model) stands(row, end uint64) bool {
+func (m *model) visible(row, end uint64) bool {
 	return row >= uint64(m.begin) && row < end && m.rows[row].cause >= end
 }
 
@@ -317,7 +317,7 @@ func (p *partition) check(x *Index, end uint64) {
 			if err != nil {
 				p.t.Fatal(err)
 			}
-			got, want := docs == nil || docs.Contains(doc), p.model.stands(row, end)
+			got, want := docs == nil || docs.Contains(doc), p.model.visible(row, end)
 			if row < end && got != want {
 				p.t.Fatalf("config %+v %+v: row %d %+v before %d: visible %v", p.def.Config.Upsert, p.def.Config.Dedup, row, p.model.rows[row], end, got)
 			}
@@ -328,7 +328,7 @@ func (p *partition) check(x *Index, end uint64) {
 	}
 	all := 0
 	for row := range end {
-		if p.model.stands(row, end) {
+		if p.model.visible(row, end) {
 			all++
 		}
 	}
@@ -421,7 +421,7 @@ func TestFutureDatedRowExpiresNoKeys(t *testing.T) {
 	}
 }
 
-func TestForgottenMoments(t *testing.T) {
+func TestSnapshotTooOld(t *testing.T) {
 	p := newPartition(t, rand.New(rand.NewPCG(9, 9)))
 	p.def.Config = &schema.TableConfig{Upsert: &schema.UpsertConfig{}}
 	p.model.cfg = p.def.Config

@@ -39,7 +39,7 @@ func (p *partition) purge(named func(row uint64) bool) {
 }
 
 // visibleRows returns the rows visible at read position end.
-func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
+func (p *partition) visibleRows(x *Index, end uint64) (rows []uint64) {
 	for _, s := range p.segments() {
 		seen, err := x.Visible(s, end)
 		if err != nil {
@@ -74,19 +74,19 @@ func TestPurged(t *testing.T) {
 			p.follow(old)
 			end, from := old.Next(), p.files[1+rng.IntN(2)].Metadata().FirstSeq+uint64(rng.IntN(2)*rng.IntN(100))
 			named := func(row uint64) bool { return row%7 == s%7 || row >= from && s%2 == 0 }
-			want := slices.DeleteFunc(p.standing(old, end), named)
+			want := slices.DeleteFunc(p.visibleRows(old, end), named)
 			p.purge(named)
 
 			fresh := p.index()
 			defer fresh.Close()
 			p.follow(fresh)
 			fresh.Skip(end)
-			if got := p.standing(fresh, end); !slices.Equal(got, want) && RuleOf(p.def).ttl == 0 {
+			if got := p.visibleRows(fresh, end); !slices.Equal(got, want) && RuleOf(p.def).ttl == 0 {
 				t.Errorf("rows %v stand, want %v", got, want)
 			}
 			p.grow(200, 30)
 			p.follow(old)
-			if got := p.standing(old, end); !slices.Equal(got, want) {
+			if got := p.visibleRows(old, end); !slices.Equal(got, want) {
 				t.Errorf("rows %v stand for the old index, want %v", got, want)
 			}
 		})
@@ -94,7 +94,7 @@ func TestPurged(t *testing.T) {
 }
 
 // A partial upsert must not inherit values from erased or purged rows.
-func TestNothingIsCompletedByErased(t *testing.T) {
+func TestMergeSkipsErasedRows(t *testing.T) {
 	for _, u := range []*schema.UpsertConfig{{Compare: "at"}, {Comparisons: []string{"at", "other"}}} {
 		u.Partial, u.Default = true, schema.Overwrite
 		def := &schema.Table{Name: "t", Config: &schema.TableConfig{Upsert: u}, Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{

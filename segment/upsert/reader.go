@@ -92,7 +92,7 @@ func (r *reader) read(from uint64, b *batch) error {
 	if err != nil {
 		return err
 	}
-	if b.seqs, err = r.numbers(doc, int(min(takeRows, r.seg.NumDocs()-doc)), b); err != nil {
+	if b.seqs, err = r.numbers(doc, int(min(batchRows, r.seg.NumDocs()-doc)), b); err != nil {
 		return err
 	}
 	n := len(b.seqs)
@@ -119,7 +119,7 @@ func (r *reader) read(from uint64, b *batch) error {
 	for len(b.values) < n {
 		b.values = append(b.values, nullValue)
 	}
-	return r.marks(doc, n, b)
+	return r.readTombstones(doc, n, b)
 }
 
 // column reads a piece of a column into the batch's vector.
@@ -155,7 +155,7 @@ func (r *reader) numbers(doc uint32, n int, b *batch) ([]uint64, error) {
 }
 
 // readTombstones reads the delete column.
-func (r *reader) marks(doc uint32, n int, b *batch) error {
+func (r *reader) readTombstones(doc uint32, n int, b *batch) error {
 	b.deleted = b.deleted[:0]
 	if r.deleted == nil {
 		return nil

@@ -111,10 +111,10 @@ func (s *shard) insert(at int, h hash, row uint64) bool {
 }
 
 // capacityFor returns the slot count for n keys at a load factor of 0.7.
-func roomFor(n int) int { return n + n*3/7 }
+func capacityFor(n int) int { return n + n*3/7 }
 
 // countRetained counts the keys for which drop returns false.
-func (s *shard) kept(drop func(row uint64) bool) (n int) {
+func (s *shard) countRetained(drop func(row uint64) bool) (n int) {
 	for i := range s.slots + spareSlots {
 		if w := s.wordAt(i); w != 0 && !drop(rowOf(w)) {
 			n++

@@ -24,7 +24,7 @@ func (x *Index) isTruncate(key hash) bool { return x.rule.Truncates && key == x.
 // truncate applies the TRUNCATE marker with the given row number.
 func (x *Index) truncate(marker uint64, now time.Time) error {
 	from := max(x.begin, x.truncated)
-	if marker-from > maxDeaths { // too many to log: earlier snapshots become too old
+	if marker-from > maxUndoEntries { // too many to log: earlier snapshots become too old
 		now = time.Time{}
 	}
 	for row := from; row < marker; row++ {
@@ -33,6 +33,6 @@ func (x *Index) truncate(marker uint64, now time.Time) error {
 		}
 	}
 	x.dead.kill(marker, marker, now)
-	x.truncated, x.forgot = marker, marker+1
-	return x.keys.forget(func(uint64) bool { return true })
+	x.truncated, x.evictedAt = marker, marker+1
+	return x.keys.deleteFunc(func(uint64) bool { return true })
 }

@@ -42,27 +42,27 @@ type Index struct {
 	begin  uint64     // earlier rows have been deleted
 	next   uint64     // next row to index
 	keys   *keyMap
-	dead   dead
-	values values
+	dead   deadSet
+	values comparisonCache
 	// watermark advances only if the rule has a TTL.
 	watermark watermark
 	rows      batch
-	masks     map[string]*masked // by segment
+	masks     map[string]*cachedMask // by segment
 	// marks holds recent segment boundaries. evictedAt is the position of the last key eviction,
 	// before which Save is impossible.
-	marks  []mark
-	forgot uint64
+	marks     []mark
+	evictedAt uint64
 	// truncated is the latest TRUNCATE marker since the index was created or restored.
 	truncated uint64
 	// lastDelete is the latest row that a change event deleted: see justDeleted.
-	lastDelete death
+	lastDelete undoEntry
 	err        error // sticky error
 }
 
 // New returns an empty index for a partition that starts at sequence number first. find fetches
 // previously indexed rows. arena allocates the key map, and nil means no limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
-	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*masked{}, watermark: newWatermark()}
+	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*cachedMask{}, watermark: newWatermark()}
 	x.Begin(first)
 	return x
 }
@@ -101,7 +101,7 @@ func (x *Index) Skip(row uint64) {
 func (x *Index) Forget(before time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.dead.forget(before)
+	x.dead.trimLog(before)
 }
 
 // Close frees the key map. Later indexing and visibility requests return ErrClosed.
@@ -118,10 +118,10 @@ func (x *Index) Close() {
 var ErrClosed = errors.New("the primary key index is closed")
 
 // batchRows is the number of rows indexed per lock acquisition.
-const takeRows = 4096
+const batchRows = 4096
 
 // prefetchRows is the number of slots prefetched at once, sized to fit in the L1 cache.
-const touchRows = 256
+const prefetchRows = 256
 
 // Take indexes the rows of seg from Next onward. Rows between Next and the start of seg count as
 // deleted. now is the ingestion time, or zero if no reader needs a snapshot from before these rows.
@@ -163,7 +163,7 @@ func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (mo
 		return false, err
 	}
 	x.rows.first, x.rows.rejected = r.first, rejected
-	if err := x.take(&x.rows, now); err != nil {
+	if err := x.apply(&x.rows, now); err != nil {
 		x.err = err
 		return false, err
 	}
@@ -172,7 +172,7 @@ func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (mo
 }
 
 // apply indexes a batch.
-func (x *Index) take(b *batch, now time.Time) error {
+func (x *Index) apply(b *batch, now time.Time) error {
 	if x.rule.Compare != 0 {
 		if err := x.compare(b); err != nil {
 			return err
@@ -180,8 +180,8 @@ func (x *Index) take(b *batch, now time.Time) error {
 	}
 	expires := x.rule.expires()
 	for i, row := range b.seqs {
-		if i%touchRows == 0 {
-			x.keys.touch(b.keys.a[i:min(i+touchRows, len(b.seqs))])
+		if i%prefetchRows == 0 {
+			x.keys.prefetch(b.keys.a[i:min(i+prefetchRows, len(b.seqs))])
 		}
 		if x.rule.Compare != 0 {
 			x.values.note(row, b.values[i])
@@ -225,30 +225,30 @@ func (x *Index) take(b *batch, now time.Time) error {
 		case replaces && !x.dead.has(old): // a tombstone is already dead
 			x.dead.kill(old, row, now)
 			if deletes && x.rule.Changes {
-				x.lastDelete = death{cause: row, row: old}
+				x.lastDelete = undoEntry{cause: row, row: old}
 			}
 		case there:
-			x.dead.pass(old, row, now)
+			x.dead.logKeyUpdate(old, row, now)
 		}
 		if deletes {
 			x.dead.kill(row, row, now)
 		}
 	}
-	return x.forget()
+	return x.evictExpired()
 }
 
 // evictExpired removes expired keys once the expired rows reach a quarter of the key count.
-func (x *Index) forget() error {
+func (x *Index) evictExpired() error {
 	if x.rule.ttl == 0 {
 		return nil
 	}
 	limit := x.rule.before(x.watermark.value, x.rule.ttl)
-	if x.values.passed(limit) < x.keys.n/4 {
+	if x.values.countExpired(limit) < x.keys.n/4 {
 		return nil
 	}
-	x.values.forget(limit)
-	x.forgot = x.rows.end
-	return x.keys.forget(func(row uint64) bool { return x.values.below(row, limit) })
+	x.values.markEvicted(limit)
+	x.evictedAt = x.rows.end
+	return x.keys.deleteFunc(func(row uint64) bool { return x.values.below(row, limit) })
 }
 
 // Stats describes the size of an index.

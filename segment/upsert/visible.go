@@ -10,7 +10,7 @@ import (
 )
 
 // cachedMask holds the visible documents of a segment at read position end.
-type masked struct {
+type cachedMask struct {
 	rows uint32
 	end  uint64
 	docs *roaring.Bitmap
@@ -42,12 +42,12 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	name, grows := seg.Metadata().Name, seg.Metadata().Consuming
 	m := x.masks[name]
 	if m == nil || m.rows != seg.NumDocs() || m.end != end && changed > min(end, m.end) {
-		docs, err := x.standing(r, end, changed > end)
+		docs, err := x.visibleDocs(r, end, changed > end)
 		if err != nil {
 			return nil, err
 		}
 		newest := m == nil || m.end <= end
-		if m = (&masked{rows: seg.NumDocs(), end: end, docs: docs}); newest {
+		if m = (&cachedMask{rows: seg.NumDocs(), end: end, docs: docs}); newest {
 			x.masks[name] = m
 		}
 	}
@@ -100,7 +100,7 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 	case r.end-r.first == uint64(count.docs):
 		count.Rows = x.dead.count(r.first, r.end)
 	default: // a purge has left gaps in the row numbers
-		docs, err := x.standing(r, x.next, false)
+		docs, err := x.visibleDocs(r, x.next, false)
 		if err != nil {
 			return SupersededCount{}, err
 		}
@@ -113,11 +113,11 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 func (x *Index) Keep(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	maps.DeleteFunc(x.masks, func(name string, _ *masked) bool { return !there(name) })
+	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })
 }
 
 // visibleDocs returns the documents visible at end. back must be true if any were superseded later.
-func (x *Index) standing(r *reader, end uint64, back bool) (*roaring.Bitmap, error) {
+func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, error) {
 	n := r.seg.NumDocs()
 	words := make([]uint64, (n+63)/64)
 	if r.seqs == nil {
@@ -152,7 +152,7 @@ func (x *Index) standing(r *reader, end uint64, back bool) (*roaring.Bitmap, err
 func (x *Index) gather(r *reader, words []uint64) error {
 	b := &x.rows
 	for doc, n := uint32(0), r.seg.NumDocs(); doc < n; {
-		list, err := r.numbers(doc, int(min(takeRows, n-doc)), b)
+		list, err := r.numbers(doc, int(min(batchRows, n-doc)), b)
 		if err != nil {
 			return err
 		}

@@ -65,15 +65,15 @@ type Store struct {
 	compacting sync.Mutex
 
 	mu      sync.Mutex // guards the fields below
-	known   map[string]*block
+	byID    map[string]*block
 	files   map[*file]bool // files not yet removed
 	waiting []*write
 	writing bool
 	next    int // number of the next file
 
-	turn sync.Mutex // held by the leader; guards the fields below
-	file *file
-	buf  []byte
+	writeMu sync.Mutex // held by the leader; guards the fields below
+	file    *file
+	buf     []byte
 }
 
 type block struct {
@@ -124,7 +124,7 @@ func Open(fs vfs.FS, dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{fs: fs, dir: dir, known: map[string]*block{}, files: map[*file]bool{}}
+	s := &Store{fs: fs, dir: dir, byID: map[string]*block{}, files: map[*file]bool{}}
 	for _, name := range names {
 		n, err := strconv.Atoi(strings.TrimSuffix(name, suffix))
 		if err != nil || !strings.HasSuffix(name, suffix) {
@@ -158,8 +158,8 @@ func (s *Store) read(name string) error {
 			break
 		}
 		b.in = f
-		if s.known[id] == nil {
-			s.known[id] = b
+		if s.byID[id] == nil {
+			s.byID[id] = b
 			f.live++
 		} else {
 			f.stale = true
@@ -200,7 +200,7 @@ func (s *Store) Put(blocks ...Block) error {
 	var w *write // this call's first queued block
 	s.mu.Lock()
 	for _, b := range blocks {
-		if s.known[b.ID] != nil {
+		if s.byID[b.ID] != nil {
 			continue
 		}
 		next := &write{Block: b}
@@ -243,10 +243,10 @@ func (s *Store) Put(blocks ...Block) error {
 // write appends a group of blocks with one fsync. After a failure it rotates the file, whose tail
 // is then undefined.
 func (s *Store) write(group []*write) error {
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.file == nil {
-		f, err := s.begin()
+		f, err := s.createFile()
 		if err != nil {
 			return err
 		}
@@ -266,8 +266,8 @@ func (s *Store) write(group []*write) error {
 	if err == nil {
 		f.size = size
 		for i, w := range group {
-			if s.known[w.ID] == nil {
-				s.known[w.ID] = placed[i]
+			if s.byID[w.ID] == nil {
+				s.byID[w.ID] = placed[i]
 				f.live++
 			} else {
 				f.stale = true
@@ -323,7 +323,7 @@ func appendHead(dst []byte, w *write) []byte {
 }
 
 // createFile creates the next log file and syncs the directory.
-func (s *Store) begin() (*file, error) {
+func (s *Store) createFile() (*file, error) {
 	s.mu.Lock()
 	name := filepath.Join(s.dir, fmt.Sprintf("%08d%s", s.next, suffix))
 	s.next++
@@ -347,7 +347,7 @@ func (s *Store) Get(id string) ([]byte, error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	s.mu.Lock()
-	b := s.known[id]
+	b := s.byID[id]
 	s.mu.Unlock()
 	if b == nil {
 		return nil, ErrNone
@@ -368,7 +368,7 @@ func (s *Store) Get(id string) ([]byte, error) {
 func (s *Store) Committed(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if b := s.known[id]; b != nil {
+	if b := s.byID[id]; b != nil {
 		b.committed = true
 	}
 }
@@ -378,11 +378,11 @@ func (s *Store) Drop(ids ...string) {
 	s.mu.Lock()
 	var gone []*file
 	for _, id := range ids {
-		b := s.known[id]
+		b := s.byID[id]
 		if b == nil {
 			continue
 		}
-		delete(s.known, id)
+		delete(s.byID, id)
 		b.in.stale = true
 		if b.in.live--; b.in.live == 0 && !b.in.open {
 			gone = append(gone, b.in)
@@ -397,16 +397,16 @@ func (s *Store) Drop(ids ...string) {
 // Sweep drops unreferenced blocks that are committed or were staged before the given time.
 // referenced returns the IDs in use, or false to skip the sweep. It is called after the candidates
 // are chosen, so a concurrently committed block is not lost.
-func (s *Store) Sweep(look func() (wanted map[string]bool, known bool), before time.Time) {
+func (s *Store) Sweep(referenced func() (wanted map[string]bool, known bool), before time.Time) {
 	var may []string
 	s.mu.Lock()
-	for id, b := range s.known {
+	for id, b := range s.byID {
 		if b.committed || b.staged < before.UnixMicro() {
 			may = append(may, id)
 		}
 	}
 	s.mu.Unlock()
-	wanted, known := look()
+	wanted, known := referenced()
 	if !known {
 		return
 	}
@@ -414,7 +414,7 @@ func (s *Store) Sweep(look func() (wanted map[string]bool, known bool), before t
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range wanted {
-		if b := s.known[id]; b != nil {
+		if b := s.byID[id]; b != nil {
 			b.committed = true
 		}
 	}
@@ -424,7 +424,7 @@ func (s *Store) Sweep(look func() (wanted map[string]bool, known bool), before t
 func (s *Store) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.known)
+	return len(s.byID)
 }
 
 // remove deletes a file. After a failure, Compact or the next startup finds the file again.

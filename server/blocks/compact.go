@@ -9,7 +9,7 @@ import (
 func (s *Store) DropWhere(gone func(id string, staged time.Time) bool) {
 	var ids []string
 	s.mu.Lock()
-	for id, b := range s.known {
+	for id, b := range s.byID {
 		if gone(id, time.UnixMicro(b.staged)) {
 			ids = append(ids, id)
 		}
@@ -34,8 +34,8 @@ func (s *Store) Compact() error {
 
 // closeStale returns the stale files, after rotating the active file if it is one of them.
 func (s *Store) closeStale() (stale []*file) {
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.file; f != nil && f.stale {
@@ -53,22 +53,22 @@ func (s *Store) closeStale() (stale []*file) {
 func (s *Store) evacuate(from *file) error {
 	was := map[string]*block{}
 	s.mu.Lock()
-	for id, b := range s.known {
+	for id, b := range s.byID {
 		if b.in == from {
 			was[id] = b
 		}
 	}
 	s.mu.Unlock()
 	if len(was) > 0 {
-		to, err := s.begin()
+		to, err := s.createFile()
 		if err != nil {
 			return err
 		}
 		copies, err := s.copyInto(to, was)
 		if err != nil {
-			return errors.Join(err, s.settle(to, nil, nil))
+			return errors.Join(err, s.installCopies(to, nil, nil))
 		}
-		if err := s.settle(to, was, copies); err != nil {
+		if err := s.installCopies(to, was, copies); err != nil {
 			return err
 		}
 	}
@@ -103,15 +103,15 @@ func (s *Store) copyInto(to *file, blocks map[string]*block) (map[string]*block,
 
 // installCopies points the blocks that are still live at their copies. It deletes the new file if
 // there are none.
-func (s *Store) settle(to *file, was, copies map[string]*block) error {
+func (s *Store) installCopies(to *file, was, copies map[string]*block) error {
 	s.mu.Lock()
 	for id, b := range was {
 		switch c := copies[id]; {
-		case s.known[id] != b:
+		case s.byID[id] != b:
 		case c == nil:
-			delete(s.known, id)
+			delete(s.byID, id)
 		default:
-			s.known[id], c.committed = c, b.committed
+			s.byID[id], c.committed = c, b.committed
 			to.live++
 		}
 	}

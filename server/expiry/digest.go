@@ -23,7 +23,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 	d := digests{}
 	out.End = end
 	for i, seg := range segs {
-		s := &numbered{seg: seg, gone: gone[i]}
+		s := &seqIndex{seg: seg, gone: gone[i]}
 		if err := s.number(); err != nil {
 			return out, err
 		}
@@ -60,7 +60,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 }
 
 // seqIndex locates the rows of a segment by sequence number.
-type numbered struct {
+type seqIndex struct {
 	seg  segment.Segment
 	gone *roaring.Bitmap
 	// seqs holds the sorted sequence numbers, or is nil if they are consecutive from first. docs
@@ -77,7 +77,7 @@ type row struct {
 	of  int // segment index
 }
 
-func (s *numbered) number() (err error) {
+func (s *seqIndex) number() (err error) {
 	s.first = s.seg.Metadata().FirstSeq
 	if s.seqs, err = readNumbers(s.seg); err != nil || slices.IsSorted(s.seqs) {
 		return err
@@ -92,7 +92,7 @@ func (s *numbered) number() (err error) {
 }
 
 // at returns the i-th row in sequence order.
-func (s *numbered) at(i uint32) row {
+func (s *seqIndex) at(i uint32) row {
 	r := row{seq: s.first + uint64(i), doc: i}
 	if s.seqs != nil {
 		r.seq = uint64(s.seqs[i])
@@ -133,7 +133,7 @@ func numbersOf(seg segment.Segment) (func(doc uint32) uint64, error) {
 }
 
 // within returns the positions of the rows with sequence numbers in [from, to).
-func (s *numbered) within(from, to uint64) (first, end uint32) {
+func (s *seqIndex) within(from, to uint64) (first, end uint32) {
 	if s.seqs == nil {
 		from, to = max(from, s.first), min(to, s.first+uint64(s.seg.NumDocs()))
 		if from >= to {
@@ -147,7 +147,7 @@ func (s *numbered) within(from, to uint64) (first, end uint32) {
 }
 
 // countRetained counts the rows at positions [first, end) that are not being removed.
-func (s *numbered) staying(first, end uint32) (n uint64) {
+func (s *seqIndex) countRetained(first, end uint32) (n uint64) {
 	if s.docs == nil && end > first {
 		n = uint64(end-first) - s.gone.Rank(end-1)
 		if first > 0 {
@@ -164,15 +164,15 @@ func (s *numbered) staying(first, end uint32) (n uint64) {
 }
 
 type digests struct {
-	segs        []*numbered
-	def         *schema.Table // as of the current commit
-	stay, leave []row
+	segs              []*seqIndex
+	def               *schema.Table // as of the current commit
+	retained, removed []row
 }
 
 // count returns the number of retained rows with sequence numbers in [from, to).
 func (d *digests) count(from, to uint64) (n uint64) {
 	for _, s := range d.segs {
-		n += s.staying(s.within(from, to))
+		n += s.countRetained(s.within(from, to))
 	}
 	return n
 }
@@ -188,7 +188,7 @@ func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []by
 			return nil, nil, err
 		}
 		d.gather(from, min(from+readRows, to))
-		for i, rows := range [][]row{d.stay, d.leave} {
+		for i, rows := range [][]row{d.retained, d.removed} {
 			if len(rows) == 0 {
 				continue
 			}
@@ -204,19 +204,19 @@ func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []by
 
 // gather splits the rows in [from, to) into retained and removed rows, in sequence order.
 func (d *digests) gather(from, to uint64) {
-	d.stay, d.leave = d.stay[:0], d.leave[:0]
+	d.retained, d.removed = d.retained[:0], d.removed[:0]
 	for of, s := range d.segs {
 		first, end := s.within(from, to)
 		for i := first; i < end; i++ {
 			r := s.at(i)
 			if r.of = of; s.gone.Contains(r.doc) {
-				d.leave = append(d.leave, r)
+				d.removed = append(d.removed, r)
 			} else {
-				d.stay = append(d.stay, r)
+				d.retained = append(d.retained, r)
 			}
 		}
 	}
-	for _, rows := range [][]row{d.stay, d.leave} {
+	for _, rows := range [][]row{d.retained, d.removed} {
 		if !slices.IsSortedFunc(rows, bySeq) {
 			slices.SortFunc(rows, bySeq)
 		}

@@ -23,18 +23,18 @@ import (
 // hold a complete prefix of the table. reserve, if not nil, is called before memory is allocated.
 func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	if h == nil {
-		return nothing(len(segs)), nil
+		return emptyBitmaps(len(segs)), nil
 	}
-	kept := []temporal.Kept{stretch(t, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
+	kept := []temporal.Kept{retainedRange(t, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
-		k := stretch(t, p.From, p.To, p.HasValid, p.Valid)
+		k := retainedRange(t, p.From, p.To, p.HasValid, p.Valid)
 		if p.Hold != 0 {
 			_, hold := api.Names(st.Objects[p.Hold])
 			if hold == nil {
 				continue // the hold was dropped
 			}
 			var err error
-			if err = limit(ctx, &k, t, hold, segs); err != nil {
+			if err = restrictToHold(ctx, &k, t, hold, segs); err != nil {
 				return nil, err
 			}
 		}
@@ -43,7 +43,7 @@ func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table,
 	return temporal.NewTable(temporal.ColumnsOf(t.Def)).Forgotten(ctx, segs, kept, reserve)
 }
 
-func nothing(n int) []*roaring.Bitmap {
+func emptyBitmaps(n int) []*roaring.Bitmap {
 	out := make([]*roaring.Bitmap, n)
 	for i := range out {
 		out[i] = roaring.New()
@@ -52,7 +52,7 @@ func nothing(n int) []*roaring.Bitmap {
 }
 
 // retainedRange returns the range that retains commits from through to.
-func stretch(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.Kept {
+func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.Kept {
 	k := temporal.Kept{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: t.RowsAt(from), To: t.RowsAt(to)}
 	if to == math.MaxUint64 {
@@ -78,7 +78,7 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // restrictToHold narrows k to the keys and valid time of a legal hold.
-func limit(ctx context.Context, k *temporal.Kept, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
+func restrictToHold(ctx context.Context, k *temporal.Kept, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
 	k.Whole = true
 	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // in a FORWARD table, earlier events can extend into the hold
 		k.Valid.From = max(k.Valid.From, *h.ValidFrom)

@@ -10,12 +10,12 @@ import (
 )
 
 // A valid-time hold on a FORWARD table must also retain events that start before the held range.
-func TestHoldOfTime(t *testing.T) {
+func TestValidTimeHold(t *testing.T) {
 	from, to := int64(10), int64(20)
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {
 		def := &schema.Table{Config: &schema.TableConfig{Temporal: &schema.Temporal{Forward: forward}}}
 		k := temporal.Kept{Valid: temporal.Always}
-		if err := limit(t.Context(), &k, &clusterview.Table{Def: def}, &api.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || k.Valid != want {
+		if err := restrictToHold(t.Context(), &k, &clusterview.Table{Def: def}, &api.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || k.Valid != want {
 			t.Errorf("forward %v: it keeps what begins in %v, want %v: %v", forward, k.Valid, want, err)
 		}
 	}

@@ -160,10 +160,10 @@ func TestUnitsAreBalanced(t *testing.T) {
 	f := func(limit int, groups []int64, want int) {
 		t.Helper()
 		p := &planner{opt: &Options{RowsPerSegment: limit}, inputs: make([]file.Input, 1), rows: []int64{1}}
-		var all []piece
+		var all []rowGroupSlice
 		var total, got int64
 		for i, n := range groups {
-			all = append(all, piece{group: i, to: n})
+			all = append(all, rowGroupSlice{group: i, to: n})
 			total += n
 		}
 		p.balance(all, total)

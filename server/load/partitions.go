@@ -10,7 +10,7 @@ import (
 
 // maxPartitionWriters limits the open segments of a unit, which share its memory budget. Beyond it,
 // partitions share segments.
-const maxLanes = 128
+const maxPartitionWriters = 128
 
 // partitioning assigns rows to partition writers. The zero value uses a single writer.
 type partitioning struct {
@@ -33,32 +33,32 @@ func (o *Options) partitioning() partitioning {
 
 func (p partitioning) divides() bool { return p.Count > 1 }
 
-func (p partitioning) lanes() int { return min(max(p.Count, 1), maxLanes) }
+func (p partitioning) writerCount() int { return min(max(p.Count, 1), maxPartitionWriters) }
 
 // writerIndex returns the writer for row i. NULL goes to writer 0.
-func (p partitioning) lane(batch *column.Batch, i int) int {
+func (p partitioning) writerIndex(batch *column.Batch, i int) int {
 	x := batch.Cols[p.column].Value(i)
 	if x.Null {
 		return 0
 	}
-	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxLanes)
+	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxPartitionWriters)
 }
 
 // add routes each row to its partition's writer.
-func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
+func (t *rowLoader) add(ctx context.Context, batch *column.Batch) error {
 	if !t.by.divides() {
-		return t.addTo(ctx, &t.lanes[0], batch)
+		return t.addTo(ctx, &t.writers[0], batch)
 	}
 	for i := range batch.N {
-		l := &t.lanes[t.by.lane(batch, i)]
+		l := &t.writers[t.by.writerIndex(batch, i)]
 		l.picked = append(l.picked, uint32(i))
 	}
 	part := column.Batch{Cols: make([]*column.Vector, len(batch.Cols))}
 	for k, v := range batch.Cols {
 		part.Cols[k] = column.New(v.Type, 0)
 	}
-	for i := range t.lanes {
-		l := &t.lanes[i]
+	for i := range t.writers {
+		l := &t.writers[i]
 		if part.N = len(l.picked); part.N == 0 {
 			continue
 		}
@@ -70,16 +70,16 @@ func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
 			return err
 		}
 	}
-	return t.relieve(ctx, segmentMemory)
+	return t.flushLargest(ctx, segmentMemory)
 }
 
 // flushLargest flushes the largest writers until their total memory is below limit.
-func (t *textUnit) relieve(ctx context.Context, limit int64) error {
+func (t *rowLoader) flushLargest(ctx context.Context, limit int64) error {
 	for {
-		var largest *lane
+		var largest *partitionWriter
 		var most, sum int64
-		for i := range t.lanes {
-			if l := &t.lanes[i]; l.b != nil {
+		for i := range t.writers {
+			if l := &t.writers[i]; l.b != nil {
 				n := l.b.MemoryBytes()
 				if sum += n; n > most {
 					largest, most = l, n

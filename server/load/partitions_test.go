@@ -26,7 +26,7 @@ func keyedTable(count int) *schema.Table {
 }
 
 // loadPartitioned loads a file and returns each segment's partitions and the total row checksum.
-func loadApart(t *testing.T, opt Options, path string) (sum Summary, has [][]uint32, rowSum uint64) {
+func loadPartitioned(t *testing.T, opt Options, path string) (sum Summary, has [][]uint32, rowSum uint64) {
 	t.Helper()
 	got, emit := collect()
 	opt.Dir = t.TempDir()
@@ -55,23 +55,23 @@ func loadApart(t *testing.T, opt Options, path string) (sum Summary, has [][]uin
 	return sum, has, rowSum
 }
 
-func TestPartitionsStayApart(t *testing.T) {
+func TestSegmentsArePartitioned(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("n,key\n-1,\nwrong,1\n")
-	for _, key := range []int{0, 1, 2, 3, 1, 1, 1, maxLanes + 1} {
+	for _, key := range []int{0, 1, 2, 3, 1, 1, 1, maxPartitionWriters + 1} {
 		fmt.Fprintf(&text, "%d,%d\n", text.Len(), key)
 	}
 	path := filepath.Join(t.TempDir(), "rows.csv")
 	if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	whole, _, wantSum := loadApart(t, Options{Table: keyedTable(1)}, path)
+	whole, _, wantSum := loadPartitioned(t, Options{Table: keyedTable(1)}, path)
 	if whole.Segments != 1 {
 		t.Fatalf("of one partition: %+v", whole)
 	}
 	f := func(opt Options, want ...[]uint32) []string {
 		t.Helper()
-		sum, has, rowSum := loadApart(t, opt, path)
+		sum, has, rowSum := loadPartitioned(t, opt, path)
 		if !slices.EqualFunc(has, want, slices.Equal) || rowSum != wantSum || sum.Rows != 9 || sum.Rejected.Rows != 1 {
 			t.Errorf("partitions %v, want %v; %+v", has, want, sum)
 		}
@@ -80,8 +80,8 @@ func TestPartitionsStayApart(t *testing.T) {
 	type ps = []uint32
 	four := f(Options{Table: keyedTable(4)}, ps{0}, ps{1}, ps{2}, ps{3})
 	f(Options{Table: keyedTable(4), RowsPerSegment: 3}, ps{1}, ps{0}, ps{1}, ps{2}, ps{3})
-	f(Options{Table: keyedTable(1000), Name: "one"}, ps{0, 1, 2, 3, maxLanes + 1})
-	many := f(Options{Table: keyedTable(1000)}, ps{0}, ps{1, maxLanes + 1}, ps{2}, ps{3})
+	f(Options{Table: keyedTable(1000), Name: "one"}, ps{0, 1, 2, 3, maxPartitionWriters + 1})
+	many := f(Options{Table: keyedTable(1000)}, ps{0}, ps{1, maxPartitionWriters + 1}, ps{2}, ps{3})
 	if slices.Contains(many, four[0]) {
 		t.Errorf("a load that is resumed after a change of the config would keep %s", four[0])
 	}
@@ -89,8 +89,8 @@ func TestPartitionsStayApart(t *testing.T) {
 
 func TestPartitionsOfParquet(t *testing.T) {
 	path := ssbFile(t, 2000)
-	_, _, wantSum := loadApart(t, Options{Table: ssbTable()}, path)
-	_, has, rowSum := loadApart(t, Options{Table: partitioned(ssbTable(), "c_city", schema.PartitionMurmur, 3)}, path)
+	_, _, wantSum := loadPartitioned(t, Options{Table: ssbTable()}, path)
+	_, has, rowSum := loadPartitioned(t, Options{Table: partitioned(ssbTable(), "c_city", schema.PartitionMurmur, 3)}, path)
 	if !slices.EqualFunc(has, [][]uint32{{0}, {1}, {2}}, slices.Equal) || rowSum != wantSum {
 		t.Errorf("partitions %v, checksum %x, want %x", has, rowSum, wantSum)
 	}
@@ -99,14 +99,14 @@ func TestPartitionsOfParquet(t *testing.T) {
 func TestPartitionsShareMemory(t *testing.T) {
 	got, emit := collect()
 	l := &loader{opt: Options{Table: keyedTable(4), Dir: t.TempDir(), FS: vfs.OS, RowsPerSegment: 100}, emit: emit, plan: &planner{}, names: make([][]string, 1)}
-	u, keys := l.newTextUnit(0, &unit{name: "u"}), column.New(schema.Int64, 0)
+	u, keys := l.newRowLoader(0, &unit{name: "u"}), column.New(schema.Int64, 0)
 	for _, key := range []int64{0, 2, 6, 10, 3} {
 		keys.Append(column.IntValue(schema.Int64, key))
 	}
 	if err := u.add(t.Context(), &column.Batch{N: keys.N, Cols: []*column.Vector{keys, keys}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := u.relieve(t.Context(), u.lanes[0].b.MemoryBytes()+u.lanes[3].b.MemoryBytes()+1); err != nil {
+	if err := u.flushLargest(t.Context(), u.writers[0].b.MemoryBytes()+u.writers[3].b.MemoryBytes()+1); err != nil {
 		t.Fatal(err)
 	}
 	if b, ok := got["u_p2_0"]; !ok || len(got) != 1 || b.Metadata.NumDocs != 3 {

@@ -17,7 +17,7 @@ import (
 )
 
 // rowGroupSlice is the row range [from, to) of a Parquet row group.
-type piece struct {
+type rowGroupSlice struct {
 	input    int // index in the inputs
 	group    int
 	from, to int64
@@ -27,7 +27,7 @@ type piece struct {
 // that are read by row into one or more segments.
 type unit struct {
 	name   string
-	pieces []piece
+	pieces []rowGroupSlice
 	files  []int // indexes in the inputs
 	rows   int64 // 0 if unknown
 	bytes  int64 // of the inputs
@@ -86,7 +86,7 @@ func plan(ctx context.Context, opt *Options, inputs []file.Input) (*planner, err
 				return nil, err
 			}
 		} else {
-			p.texts(i, j)
+			p.groupFiles(i, j)
 		}
 		i = j
 	}
@@ -110,7 +110,7 @@ func (p *planner) byColumns(in file.Input) bool {
 }
 
 // groupFiles packs inputs [from, to) into units of about unitBytes.
-func (p *planner) texts(from, to int) {
+func (p *planner) groupFiles(from, to int) {
 	u := unit{}
 	for i := from; i < to; i++ {
 		u.files = append(u.files, i)
@@ -129,11 +129,11 @@ func (p *planner) parquet(ctx context.Context, from, to int) error {
 	if err != nil {
 		return err
 	}
-	var all []piece
+	var all []rowGroupSlice
 	var total int64
 	for i, list := range groups {
 		for g, n := range list {
-			all = append(all, piece{input: from + i, group: g, to: n})
+			all = append(all, rowGroupSlice{input: from + i, group: g, to: n})
 			p.rows[from+i] += n
 			total += n
 		}
@@ -167,7 +167,7 @@ func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 }
 
 // balance splits the row groups into the fewest evenly sized units that respect RowsPerSegment.
-func (p *planner) balance(all []piece, total int64) {
+func (p *planner) balance(all []rowGroupSlice, total int64) {
 	limit, before := int64(p.opt.RowsPerSegment), len(p.units)
 	for n := (total + limit - 1) / limit; ; n++ {
 		p.cut(all, total, n)
@@ -180,7 +180,7 @@ func (p *planner) balance(all []piece, total int64) {
 
 // cut ends unit k at the row group boundary nearest to k/n of the rows. It splits row groups larger
 // than an eighth of a segment.
-func (p *planner) cut(all []piece, total, n int64) {
+func (p *planner) cut(all []rowGroupSlice, total, n int64) {
 	limit := int64(p.opt.RowsPerSegment)
 	u, done, k := unit{}, int64(0), int64(1)
 	flush := func() {
@@ -190,7 +190,7 @@ func (p *planner) cut(all []piece, total, n int64) {
 		}
 		u = unit{}
 	}
-	add := func(c piece) {
+	add := func(c rowGroupSlice) {
 		u.pieces = append(u.pieces, c)
 		u.rows += c.to - c.from
 		u.bytes += p.share(c)
@@ -223,7 +223,7 @@ func (p *planner) cut(all []piece, total, n int64) {
 }
 
 // share estimates the input bytes of a slice from its row count.
-func (p *planner) share(c piece) int64 {
+func (p *planner) share(c rowGroupSlice) int64 {
 	rows := p.rows[c.input]
 	if rows == 0 {
 		return 0

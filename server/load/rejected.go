@@ -50,11 +50,11 @@ func (r *Rejected) Check(taken int64) error {
 
 // retryByRows rebuilds a Parquet unit that has invalid rows. The columnar path cannot skip them,
 // because it builds each column independently.
-func (l *loader) sieve(ctx context.Context, i int, u *unit) error {
+func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
 	l.names[i] = nil // the row path uses different segment names
 	l.mu.Unlock()
-	t := l.newTextUnit(i, u)
+	t := l.newRowLoader(i, u)
 	for _, c := range u.pieces {
 		if err := t.piece(ctx, c); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (l *loader) sieve(ctx context.Context, i int, u *unit) error {
 }
 
 // options returns reader options that record rejected rows, unless the load is strict.
-func (t *textUnit) options(in file.Input) file.Options {
+func (t *rowLoader) options(in file.Input) file.Options {
 	opt := t.l.opt.File
 	if opt.Rejected = nil; t.l.opt.Strict {
 		return opt
@@ -86,7 +86,7 @@ func (t *textUnit) options(in file.Input) file.Options {
 	return opt
 }
 
-func (t *textUnit) piece(ctx context.Context, c piece) error {
+func (t *rowLoader) piece(ctx context.Context, c rowGroupSlice) error {
 	in, table := t.l.inputs[c.input], t.l.opt.Table
 	f, err := file.OpenParquet(ctx, in, table.Schema, transform.FileOptions(table, t.options(in)))
 	if err != nil {

@@ -38,10 +38,10 @@ func merge(ctx context.Context, w *Work) error {
 	if err := w.dropReplaced(pieces); err != nil {
 		return err
 	}
-	seg, meta := w.joined(w.Unit.Replaces, pieces)
+	seg, meta := w.mergedMetadata(w.Unit.Replaces, pieces)
 	seg.MergeLevel = how.Level
 	if len(how.Round) > 0 {
-		reach(seg, w.Unit.Replaces)
+		extendMaxTime(seg, w.Unit.Replaces)
 	}
 	cfg, err := w.Config(seg.SchemaVersion, meta)
 	if err != nil {
@@ -177,7 +177,7 @@ func release(pieces []build.Piece) {
 // extendMaxTime raises seg.MaxTime to that of its inputs, whose times were rounded down. A hybrid
 // table's time boundary derives from MaxTime. With the rounded value, the REALTIME table would
 // return the same rows again.
-func reach(seg *pb.Segment, of []*pb.Segment) {
+func extendMaxTime(seg *pb.Segment, of []*pb.Segment) {
 	for _, s := range of {
 		if s.HasTime && (!seg.HasTime || s.MaxTime > seg.MaxTime) {
 			seg.HasTime, seg.MaxTime = true, s.MaxTime
@@ -186,7 +186,7 @@ func reach(seg *pb.Segment, of []*pb.Segment) {
 }
 
 // mergedMetadata describes the segment that replaces consecutive input segments.
-func (w *Work) joined(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *segment.Metadata) {
+func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *segment.Metadata) {
 	first, last := of[0], of[len(of)-1]
 	seg := &pb.Segment{SchemaVersion: first.SchemaVersion, CreatedMicros: first.CreatedMicros, EndedMicros: last.EndedMicros}
 	meta := &segment.Metadata{CreatedMicros: first.CreatedMicros, SealedMicros: last.EndedMicros}
@@ -195,7 +195,7 @@ func (w *Work) joined(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *seg
 		seg.Purged, seg.RolledUp = seg.Purged+s.Purged, seg.RolledUp+s.RolledUp
 		meta.Records, meta.Rejected = meta.Records+s.Records, meta.Rejected+s.Rejected
 		if m.HasTime && s.MaxTime > m.MaxTime { // its times were rounded
-			reach(seg, of[i:i+1])
+			extendMaxTime(seg, of[i:i+1])
 		}
 		meta.SeqMarks = append(meta.SeqMarks, m.SeqMarks...)
 		meta.Errors = append(meta.Errors, m.Errors[:min(len(m.Errors), maxRowErrors-len(meta.Errors))]...)
@@ -213,9 +213,9 @@ func (w *Work) joined(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *seg
 	seg.Stream, seg.Generation, seg.FirstSeq = first.Stream, first.Generation, first.FirstSeq
 	meta.Streamed, meta.Partition, meta.FirstSeq = true, first.Partition, first.FirstSeq
 	meta.StartOffset, meta.EndOffset = string(first.StartOffset), string(last.EndOffset)
-	meta.Name = segment.Name(w.Unit.Table.Name, first.Partition, first.Sequence, madeAt())
+	meta.Name = segment.Name(w.Unit.Table.Name, first.Partition, first.Sequence, nameTimestamp())
 	return seg, meta
 }
 
 // nameTimestamp returns the name suffix that distinguishes a segment from the one it replaces.
-func madeAt() string { return time.Now().UTC().Format("20060102T150405.000Z") }
+func nameTimestamp() string { return time.Now().UTC().Format("20060102T150405.000Z") }

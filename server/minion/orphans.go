@@ -13,8 +13,8 @@ import (
 
 // The number of keys per controller request, and the maximum listed in the result.
 const (
-	askedKeys = 500
-	toldKeys  = 200
+	orphanBatchSize = 500
+	maxReportedKeys = 200
 )
 
 // deleteOrphans deletes the segments, manifests and ledgers in the deep store that the cluster does
@@ -30,12 +30,12 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 	if err := w.onlyCluster(ctx); err != nil {
 		return err
 	}
-	o := orphans{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
+	o := orphanScanner{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
 	for _, prefix := range []string{"segments/", "loads/", "backups/", api.LedgerPrefix} {
-		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.look(ctx, i) }); err != nil {
+		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.visit(ctx, i) }); err != nil {
 			return err
 		}
-		if err := o.ask(ctx); err != nil {
+		if err := o.flush(ctx); err != nil {
 			return err
 		}
 	}
@@ -43,13 +43,13 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 }
 
 // orphanScanner holds the state of an orphan search.
-type orphans struct {
-	w      *Work
-	dry    bool
-	before time.Time
-	asked  []objstore.Info
-	looked uint64
-	found  orphansFound
+type orphanScanner struct {
+	w       *Work
+	dry     bool
+	before  time.Time
+	pending []objstore.Info
+	scanned uint64
+	found   orphansFound
 }
 
 // orphansFound is the result of the task.
@@ -60,23 +60,23 @@ type orphansFound struct {
 	Keys    []string `json:"keys"` // at most maxReportedKeys
 }
 
-func (o *orphans) look(ctx context.Context, i objstore.Info) error {
-	o.looked++
-	o.w.Progress(o.looked, 0, "checking "+i.Key)
+func (o *orphanScanner) visit(ctx context.Context, i objstore.Info) error {
+	o.scanned++
+	o.w.Progress(o.scanned, 0, "checking "+i.Key)
 	if i.Modified.IsZero() || i.Modified.After(o.before) {
 		return nil
 	}
-	o.asked = append(o.asked, i)
-	if len(o.asked) < askedKeys {
+	o.pending = append(o.pending, i)
+	if len(o.pending) < orphanBatchSize {
 		return nil
 	}
-	return o.ask(ctx)
+	return o.flush(ctx)
 }
 
 // flush deletes the pending objects that the controller reports as unreferenced.
-func (o *orphans) ask(ctx context.Context) error {
-	asked := o.asked
-	o.asked = nil
+func (o *orphanScanner) flush(ctx context.Context) error {
+	asked := o.pending
+	o.pending = nil
 	if len(asked) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (o *orphans) ask(ctx context.Context) error {
 			o.w.m.log.Info("orphaned file deleted", "key", key, "bytes", sizes[key])
 		}
 		o.found.Objects, o.found.Bytes, o.found.Deleted = o.found.Objects+1, o.found.Bytes+sizes[key], !o.dry
-		if len(o.found.Keys) < toldKeys {
+		if len(o.found.Keys) < maxReportedKeys {
 			o.found.Keys = append(o.found.Keys, key)
 		}
 	}

@@ -77,7 +77,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	for _, docs := range gone {
 		purged += docs.GetCardinality()
 	}
-	if err := w.without(ctx, pieces, gone); err != nil {
+	if err := w.rewriteWithout(ctx, pieces, gone); err != nil {
 		return err
 	}
 	return w.Result(map[string]uint64{"rowsPurged": purged})
@@ -85,7 +85,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 
 // rewriteWithout rewrites each input segment without its documents in gone and its dead rows. It
 // skips segments with nothing to remove.
-func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
+func (w *Work) rewriteWithout(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
 		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) {
@@ -96,7 +96,7 @@ func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roarin
 			gone[i].Or(dead)
 		}
 		pieces[i].Drop = gone[i]
-		if err := w.anew(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {
+		if err := w.buildReplacement(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {
 			return err
 		}
 	}
@@ -148,7 +148,7 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 		}
 		piece.Drop = found
 	}
-	return purged, w.anew(ctx, seg, piece, version, drop != nil)
+	return purged, w.buildReplacement(ctx, seg, piece, version, drop != nil)
 }
 
 // mustDiscardRejected reports whether an erasure has to rewrite a segment without matching rows,
@@ -159,11 +159,11 @@ func (w *Work) mustDiscardRejected(piece build.Piece) bool {
 
 // buildReplacement builds and uploads a segment from piece. If purging is true, it also discards
 // the samples of rejected records.
-func (w *Work) anew(ctx context.Context, seg *pb.Segment, piece build.Piece, version uint32, lessens bool) error {
-	made, meta := w.joined([]*pb.Segment{seg}, []build.Piece{piece})
+func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece build.Piece, version uint32, purging bool) error {
+	made, meta := w.mergedMetadata([]*pb.Segment{seg}, []build.Piece{piece})
 	made.MergeLevel = seg.MergeLevel
 	made.Purged += dropped(piece)
-	if lessens {
+	if purging {
 		meta.Errors = nil // they contain raw record data
 	}
 	cfg, err := w.Config(version, meta)

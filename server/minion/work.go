@@ -34,7 +34,7 @@ type Executor func(ctx context.Context, w *Work) error
 // executors maps task types to their implementations.
 var executors = map[string]Executor{
 	schema.TaskErase:   erase,
-	schema.TaskForget:  forget,
+	schema.TaskForget:  expire,
 	schema.TaskMerge:   merge,
 	schema.TaskOrphans: deleteOrphans,
 	schema.TaskPurge:   purge,

@@ -77,7 +77,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	for _, r := range c.rules {
 		if !r.emitted {
-			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: column %q does not exist in the schema, and no other expression uses it", r.where, r.name))
+			c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: column %q does not exist in the schema, and no other expression uses it", r.where, r.name))
 		}
 	}
 	return c.p, errors.Join(c.errs...)
@@ -267,7 +267,7 @@ func (c *compiler) column(f *schema.Field, opt decode.Options) output {
 		return out
 	}
 	if out.required = fill.Null(); out.required == "" && !fill.Finish().HasNulls() {
-		out.standIn = fill.Finish()
+		out.defaultValue = fill.Finish()
 	}
 	return out
 }

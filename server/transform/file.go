@@ -55,7 +55,7 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	if opt.Decode = r.p.readOptions; r.rejected != nil {
 		opt.Rejected = func(e *file.Error) {
 			r.gaps = append(r.gaps, e.Row)
-			r.rejected(r.p.withheldRow(e))
+			r.rejected(r.p.redactRowError(e))
 		}
 	}
 	if r.Reader, err = file.Open(ctx, in, r.p.read, opt); err != nil {
@@ -81,8 +81,8 @@ func (r *fileReader) Next(ctx context.Context) (*column.Batch, error) {
 	for {
 		if len(r.todo) == 0 {
 			b, err := r.Reader.Next(ctx)
-			if e, ok := errors.AsType[*file.Error](err); ok && r.p.withholds {
-				return nil, r.p.withheldRow(e)
+			if e, ok := errors.AsType[*file.Error](err); ok && r.p.redactErrors {
+				return nil, r.p.redactRowError(e)
 			} else if err != nil {
 				return nil, err
 			}
@@ -94,14 +94,14 @@ func (r *fileReader) Next(ctx context.Context) (*column.Batch, error) {
 			r.todo = append(r.todo, b.Slice(b.N/2, b.N), b.Slice(0, b.N/2))
 			continue
 		}
-		if err := r.tell(b.N); err != nil || r.out.Rows.N > 0 {
+		if err := r.reportRejected(b.N); err != nil || r.out.Rows.N > 0 {
 			return &r.out.Rows, err
 		}
 	}
 }
 
 // reportRejected reports the rejections among the next n rows with their file row numbers.
-func (r *fileReader) tell(n int) error {
+func (r *fileReader) reportRejected(n int) error {
 	counted := 0
 	for _, x := range r.out.Rejected {
 		r.count(x.Record + 1 - counted)

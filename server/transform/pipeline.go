@@ -26,13 +26,13 @@ type pipeline struct {
 	private     []*privacy.Column
 	changes     *changeRules // nil unless the records are change events
 	// redactErrors is true if rejection reasons must not contain record data.
-	withholds bool
+	redactErrors bool
 	// ineffective lists config entries that have no effect. Check reports them.
-	pointless []error
+	ineffective []error
 
 	// Per-batch state.
 	origin, spare []uint32 // the record of each row
-	faults        []fault
+	rowErrors     []rowError
 	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
 	rowsPer       []uint32
@@ -60,13 +60,13 @@ type value struct {
 // output is a column of the table.
 type output struct {
 	*value
-	field    *schema.Field
-	required string         // rejection reason for NULL, or "" if NULL is allowed
-	standIn  *column.Vector // single-row default value, or nil
+	field        *schema.Field
+	required     string         // rejection reason for NULL, or "" if NULL is allowed
+	defaultValue *column.Vector // single-row default value, or nil
 }
 
 // rowError is an error in one row.
-type fault struct {
+type rowError struct {
 	row    int
 	reason string
 }
@@ -120,7 +120,7 @@ func (p *pipeline) begin(count int, out *ingest.Decoded) {
 	for i, v := range p.levels[0].read {
 		v.vec = out.Rows.Cols[i]
 	}
-	p.origin, p.faults = p.origin[:0], p.faults[:0]
+	p.origin, p.rowErrors = p.origin[:0], p.rowErrors[:0]
 	clear(p.reasons)
 	for i := range uint32(count) {
 		p.origin = append(p.origin, i)
@@ -177,7 +177,7 @@ func (v *value) repeat(times []uint32) {
 // fail records that a value could not be computed for a row. A marker does without the value.
 func (p *pipeline) fail(row int, v *value, reason string) {
 	if !p.changes.isMarker(p.origin[row]) {
-		p.faults = append(p.faults, fault{row, v.name + ": " + reason})
+		p.rowErrors = append(p.rowErrors, rowError{row, v.name + ": " + reason})
 	}
 }
 
@@ -192,13 +192,13 @@ func (p *pipeline) reject(record uint32, reason string) {
 }
 
 // rejectFailedRows rejects the records of failed rows that the optional filter does not drop.
-func (p *pipeline) settleFaults(filter *column.Vector) {
-	for _, f := range p.faults {
+func (p *pipeline) rejectFailedRows(filter *column.Vector) {
+	for _, f := range p.rowErrors {
 		if !isTrue(filter, f.row) {
 			p.reject(p.origin[f.row], f.reason)
 		}
 	}
-	p.faults = p.faults[:0]
+	p.rowErrors = p.rowErrors[:0]
 }
 
 func isTrue(v *column.Vector, i int) bool { return v != nil && v.Bools[i] && !v.Nulls.Get(i) }
@@ -215,13 +215,13 @@ func (p *pipeline) kept(row int) uint32 {
 func (p *pipeline) complete(col int) {
 	c := &p.columns[col]
 	from := c.vec
-	if c.required == "" && c.standIn == nil || !from.HasNulls() {
+	if c.required == "" && c.defaultValue == nil || !from.HasNulls() {
 		return
 	}
-	if c.standIn == nil {
+	if c.defaultValue == nil {
 		for i := range from.N {
 			if from.Nulls.Get(i) && !p.changes.mayLack(p.origin[i], col) {
-				p.faults = append(p.faults, fault{i, c.name + ": " + c.required})
+				p.rowErrors = append(p.rowErrors, rowError{i, c.name + ": " + c.required})
 			}
 		}
 		return
@@ -229,7 +229,7 @@ func (p *pipeline) complete(col int) {
 	to := c.next()
 	for i := range from.N {
 		if from.Nulls.Get(i) {
-			to.AppendFrom(c.standIn, 0)
+			to.AppendFrom(c.defaultValue, 0)
 		} else {
 			to.AppendFrom(from, i)
 		}
@@ -239,7 +239,7 @@ func (p *pipeline) complete(col int) {
 
 // drop removes the rows of rejected records and the rows for which the optional filter is true.
 func (p *pipeline) drop(filter *column.Vector) {
-	p.settleFaults(filter)
+	p.rejectFailedRows(filter)
 	if len(p.reasons) == 0 && (filter == nil || !slices.Contains(filter.Bools[:filter.N], true)) {
 		return
 	}
@@ -259,7 +259,7 @@ func (p *pipeline) drop(filter *column.Vector) {
 
 func (p *pipeline) report(count int, out *ingest.Decoded) {
 	out.Rows, out.RecordRows = column.Batch{N: len(p.origin), Cols: p.cols}, nil
-	if out.Filled = p.filled; p.withholds { // a key can be personal data
+	if out.Filled = p.filled; p.redactErrors { // a key can be personal data
 		out.Unmatched = nil
 	}
 	p.rowsPer = slices.Grow(p.rowsPer[:0], count)[:count]
@@ -273,8 +273,8 @@ func (p *pipeline) report(count int, out *ingest.Decoded) {
 	for record, reason := range p.reasons {
 		out.Rejected = append(out.Rejected, ingest.Rejected{Record: int(record), Reason: reason})
 	}
-	for i := 0; p.withholds && i < len(out.Rejected); i++ {
-		out.Rejected[i].Reason = p.withheld(out.Rejected[i].Reason)
+	for i := 0; p.redactErrors && i < len(out.Rejected); i++ {
+		out.Rejected[i].Reason = p.redactReason(out.Rejected[i].Reason)
 	}
 	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 }

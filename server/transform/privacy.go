@@ -20,7 +20,7 @@ func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options,
 	if err != nil {
 		return nil, err
 	}
-	p.withholds = privacy.Withholds(cfg)
+	p.redactErrors = privacy.Withholds(cfg)
 	p.private, err = privacy.Columns(cfg, s)
 	return p, err
 }
@@ -52,7 +52,7 @@ func (p *pipeline) protect() (unwanted *column.Vector) {
 
 // redactReason keeps only the column name of a rejection reason, because the rest may quote the
 // record.
-func (p *pipeline) withheld(reason string) string {
+func (p *pipeline) redactReason(reason string) string {
 	name, _, _ := strings.Cut(reason, ": ")
 	if p.read.Index(name) >= 0 || slices.ContainsFunc(p.columns, func(c output) bool { return c.name == name }) {
 		return name + ": the value is missing or invalid " + privacy.Withheld
@@ -61,8 +61,8 @@ func (p *pipeline) withheld(reason string) string {
 }
 
 // redactRowError applies redactReason to a file row error.
-func (p *pipeline) withheldRow(e *file.Error) *file.Error {
-	if !p.withholds || e.Row == 0 {
+func (p *pipeline) redactRowError(e *file.Error) *file.Error {
+	if !p.redactErrors || e.Row == 0 {
 		return e
 	}
 	own, kind := *e, file.ErrMismatch
@@ -70,7 +70,7 @@ func (p *pipeline) withheldRow(e *file.Error) *file.Error {
 		kind = file.ErrCorrupt
 	}
 	if own.Err = fmt.Errorf("%w %s", kind, privacy.Withheld); e.Column == "" {
-		own.Err = fmt.Errorf("%w: %s", kind, p.withheld(strings.TrimPrefix(e.Err.Error(), kind.Error()+": ")))
+		own.Err = fmt.Errorf("%w: %s", kind, p.redactReason(strings.TrimPrefix(e.Err.Error(), kind.Error()+": ")))
 	}
 	return &own
 }

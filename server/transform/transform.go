@@ -71,7 +71,7 @@ func Check(t *schema.Table) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(p.pointless...); err != nil {
+		if err := errors.Join(p.ineffective...); err != nil {
 			return err
 		}
 		s, opt = p.read, p.readOptions

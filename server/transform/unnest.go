@@ -167,7 +167,7 @@ const maxRepeatedBytes = 32 << 20
 func (p *pipeline) unnest(at int, several bool) (done bool) {
 	l := p.levels[at]
 	if p.filter == nil {
-		p.settleFaults(nil)
+		p.rejectFailedRows(nil)
 	}
 	l.decode(l.array.vec)
 	for _, x := range l.out.Rejected {
@@ -180,7 +180,7 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 		return true
 	}
 	times := l.out.RecordRows
-	some, size := p.refuseWide(at, times)
+	some, size := p.rejectOversized(at, times)
 	if several && size > ingest.MaxRepeatedBytes {
 		return false
 	}
@@ -207,23 +207,23 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 		}
 	}
 	p.repeatRows(times)
-	p.repeatFaults(times)
+	p.repeatRowErrors(times)
 	return true
 }
 
 // repeatRowErrors copies row errors to the unnested rows, which the filter may still drop.
-func (p *pipeline) repeatFaults(times []uint32) {
-	if len(p.faults) == 0 {
+func (p *pipeline) repeatRowErrors(times []uint32) {
+	if len(p.rowErrors) == 0 {
 		return
 	}
-	first, before := make([]int, len(times)+1), p.faults
+	first, before := make([]int, len(times)+1), p.rowErrors
 	for i, n := range times {
 		first[i+1] = first[i] + int(n)
 	}
-	p.faults = nil
+	p.rowErrors = nil
 	for _, f := range before {
 		for row := first[f.row]; row < first[f.row+1]; row++ {
-			p.faults = append(p.faults, fault{row, f.reason})
+			p.rowErrors = append(p.rowErrors, rowError{row, f.reason})
 		}
 	}
 }
@@ -244,7 +244,7 @@ func (p *pipeline) uses(v *value) bool {
 
 // rejectOversized rejects the records that unnesting would make too large. It reports whether there
 // were any, and the total size of the rest.
-func (p *pipeline) refuseWide(at int, times []uint32) (some bool, total int) {
+func (p *pipeline) rejectOversized(at int, times []uint32) (some bool, total int) {
 	var held []*column.Vector
 	for _, l := range p.levels[:at] {
 		for _, v := range l.values {

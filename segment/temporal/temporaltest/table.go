@@ -49,7 +49,7 @@ func NewTable(t testing.TB, conn *pgx.Conn, name string, seed uint64, again func
 	if len(options) > 0 {
 		tail += " WITH (" + strings.Join(options, ", ") + ")"
 	}
-	h.until(t, "SELECT to_regclass('"+name+"') IS NOT NULL", "CREATE TABLE "+name+" (k int, f text, event int, pad text, vf date, "+columns+") WITH SYSTEM VERSIONING"+tail)
+	h.execOnce(t, "SELECT to_regclass('"+name+"') IS NOT NULL", "CREATE TABLE "+name+" (k int, f text, event int, pad text, vf date, "+columns+") WITH SYSTEM VERSIONING"+tail)
 	return h
 }
 
@@ -78,7 +78,7 @@ func (h *Table) Step(t testing.TB) {
 	h.Versions = append(h.Versions, one[int64](t, h, "SELECT coalesce(max(commit), 0) FROM system.commits"))
 	if head := uint64(len(h.Commits)); h.rng.IntN(3) == 0 && h.Versions[head] > 0 {
 		p, name := point{head, h.rng.Int64N(Days)}, h.tag(len(h.tags))
-		h.until(t, "SELECT count(*) > 0 FROM system.tags WHERE tag = '"+name+"'",
+		h.execOnce(t, "SELECT count(*) > 0 FROM system.tags WHERE tag = '"+name+"'",
 			fmt.Sprintf("CREATE TAG '%s' ON %s AT VERSION %d VALID_TIME %s", name, h.Name, h.Versions[head], Day(p.day)))
 		h.tags = append(h.tags, p)
 	}
@@ -94,7 +94,7 @@ func (h *Table) goBack(t testing.TB) {
 	if h.Versions[to] == 0 || h.rng.IntN(4) == 0 {
 		to, list = Nothing, []string{"BEGIN", "TRUNCATE " + h.Name, "COMMIT MESSAGE '" + message + "'"}
 	}
-	h.until(t, "SELECT count(*) > 0 FROM system.commits WHERE message = '"+message+"'", list...)
+	h.execOnce(t, "SELECT count(*) > 0 FROM system.commits WHERE message = '"+message+"'", list...)
 	h.Rollback(to)
 }
 
@@ -102,7 +102,7 @@ func (h *Table) tag(i int) string { return fmt.Sprint(h.Name, "-", i) }
 
 // execOnce applies statements exactly once. After a retryable error, the query done determines
 // whether they took effect.
-func (h *Table) until(t testing.TB, done string, statements ...string) {
+func (h *Table) execOnce(t testing.TB, done string, statements ...string) {
 	t.Helper()
 	for {
 		var err error
@@ -115,7 +115,7 @@ func (h *Table) until(t testing.TB, done string, statements ...string) {
 		if err == nil {
 			return
 		}
-		h.again(t, err)
+		h.requireRetryable(t, err)
 		if len(statements) > 1 {
 			h.Conn.Exec(context.Background(), "ROLLBACK")
 		}
@@ -126,7 +126,7 @@ func (h *Table) until(t testing.TB, done string, statements ...string) {
 }
 
 // requireRetryable fails the test unless err is retryable.
-func (h *Table) again(t testing.TB, err error) {
+func (h *Table) requireRetryable(t testing.TB, err error) {
 	t.Helper()
 	if h.Again == nil || !h.Again(err) {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func collect[T any](t testing.TB, h *Table, sql string, to pgx.RowToFunc[T]) []T
 		if err == nil {
 			return out
 		}
-		h.again(t, fmt.Errorf("%s: %w", sql, err))
+		h.requireRetryable(t, fmt.Errorf("%s: %w", sql, err))
 	}
 }
 
@@ -203,9 +203,9 @@ func (h *Table) write(t testing.TB) {
 	token := fmt.Sprint(h.Name, " ", h.done)
 	list = append(list, "COMMIT TOKEN '"+token+"'")
 	committed := "SELECT count(*) > 0 FROM system.commits WHERE token = '" + token + "'"
-	h.until(t, committed, list...)
+	h.execOnce(t, committed, list...)
 	if blind && h.rng.IntN(3) == 0 {
-		h.until(t, committed, list...)
+		h.execOnce(t, committed, list...)
 	}
 }
 
@@ -262,7 +262,7 @@ func (h *Table) CheckAll(t testing.TB) {
 		h.same(t, h.Name+" FOR TAG '"+h.tag(i)+"'", h.True(p.commit, h.Keys, p.day, p.day+1))
 	}
 	h.diff(t, h.rng.IntN(len(h.Versions)), h.rng.IntN(len(h.Versions)))
-	h.nearest(t)
+	h.checkAsOfJoin(t)
 	h.backtest(t)
 	h.sampledJoin(t)
 	h.rectangles(t)
@@ -339,7 +339,7 @@ func (h *Table) diff(t testing.TB, a, b int) {
 }
 
 // checkAsOfJoin checks an ASOF JOIN in which each probe row has its own system time.
-func (h *Table) nearest(t testing.TB) {
+func (h *Table) checkAsOfJoin(t testing.TB) {
 	t.Helper()
 	var probes []string
 	var want []int64

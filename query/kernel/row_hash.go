@@ -1,0 +1,114 @@
+package kernel
+
+import (
+	"bytes"
+	"hash/maphash"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// rowSeed seeds HashRows. It is random, so the hashes must not leave the process.
+var rowSeed = maphash.MakeSeed()
+
+// nullWord stands for NULL in hashes.
+const nullWord = 0x6E756C6C6E756C6C
+
+// HashRows mixes row from+i of v into h[i]. Call it once per column to hash a composite key. Equal
+// keys (see AppendKey) have equal hashes, even across integer widths.
+func HashRows(h []uint64, v *column.Vector, from int) {
+	if v.Const {
+		w := hashValue(v, 0)
+		for i := range h {
+			h[i] = HashWord(h[i] ^ w)
+		}
+		return
+	}
+	if !anySet(v.Nulls, from, len(h)) && hashPlain(h, v, from) {
+		return
+	}
+	for i := range h {
+		h[i] = HashWord(h[i] ^ hashValue(v, from+i))
+	}
+}
+
+// anySet reports whether any bit in [from, from+n) may be set. It tests whole words, so false
+// positives are possible.
+func anySet(b column.Bitmap, from, n int) bool {
+	for w := from >> 6; w < min((from+n+63)>>6, len(b)); w++ {
+		if b[w] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// hashPlain is the fast path for integers and strings without NULLs. It returns false for other
+// kinds.
+func hashPlain(h []uint64, v *column.Vector, from int) bool {
+	switch v.Kind() {
+	case schema.KindInt32:
+		for i, x := range v.Int32s[from : from+len(h)] {
+			h[i] = HashWord(h[i] ^ uint64(int64(x)))
+		}
+	case schema.KindInt64:
+		for i, x := range v.Int64s[from : from+len(h)] {
+			h[i] = HashWord(h[i] ^ uint64(x))
+		}
+	case schema.KindBytes:
+		if IsStructured(v.Type) {
+			return false
+		}
+		start := v.Offsets[from]
+		for i, end := range v.Offsets[from+1 : from+1+len(h)] {
+			h[i] = HashWord(h[i] ^ maphash.Bytes(rowSeed, v.Data[start:end]))
+			start = end
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func hashValue(v *column.Vector, i int) uint64 {
+	if v.Nulls.Get(i) {
+		return nullWord
+	}
+	if k, ok := WordKey(v, i); ok {
+		return uint64(k)
+	}
+	if IsBytewise(v.Type) {
+		return maphash.Bytes(rowSeed, v.Bytes(i))
+	}
+	var buf [64]byte
+	return maphash.Bytes(rowSeed, AppendKey(buf[:0], v, i))
+}
+
+// SameKey reports whether row i of a and row j of b, which have the same kind, are
+// the same key: NULL equals NULL, as in GROUP BY.
+func SameKey(a *column.Vector, i int, b *column.Vector, j int) bool {
+	if a.Const {
+		i = 0
+	}
+	if b.Const {
+		j = 0
+	}
+	if an, bn := a.Nulls.Get(i), b.Nulls.Get(j); an || bn {
+		return an && bn
+	}
+	switch a.Kind() {
+	case schema.KindInt32:
+		return a.Int32s[i] == b.Int32s[j]
+	case schema.KindInt64:
+		return a.Int64s[i] == b.Int64s[j]
+	case schema.KindBytes:
+		if !IsStructured(a.Type) {
+			return bytes.Equal(a.Data[a.Offsets[i]:a.Offsets[i+1]], b.Data[b.Offsets[j]:b.Offsets[j+1]])
+		}
+	case schema.KindDecimal:
+		if x, y := a.Decimals[i], b.Decimals[j]; !x.IsWide() && !y.IsWide() {
+			return x == y || Canonical(x) == Canonical(y)
+		}
+	}
+	return CompareRows(a, i, b, j) == 0
+}

@@ -1,0 +1,244 @@
+package kernel
+
+import (
+	"bytes"
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// RowTable assigns dense IDs to distinct rows in insertion order and stores the rows as vectors.
+// NULLs compare equal. It is a vectorized open-addressing hash table: it hashes a batch and
+// verifies the candidate matches one column at a time. Create one with NewRowTable.
+type RowTable struct {
+	keys []*column.Vector // indexed by ID
+	n    int
+	// slots holds hash<<32 | (ID + 1), or 0 if empty.
+	slots  []uint64
+	hashes []uint64 // indexed by ID
+}
+
+// rowChunk is the number of rows that are looked up together.
+const rowChunk = 512
+
+// NewRowTable returns an empty table of rows with columns of these types.
+func NewRowTable(types []schema.Type) *RowTable {
+	t := &RowTable{slots: make([]uint64, 64)}
+	for _, typ := range types {
+		t.keys = append(t.keys, column.New(typ, 0))
+	}
+	return t
+}
+
+// Len returns the number of rows.
+func (t *RowTable) Len() int { return t.n }
+
+// Rows returns the key columns, indexed by ID. The table owns the vectors.
+func (t *RowTable) Rows() []*column.Vector { return t.keys }
+
+// Bytes returns the memory that the table holds.
+func (t *RowTable) Bytes() int64 {
+	n := int64(len(t.slots)+cap(t.hashes)) * 8
+	for _, v := range t.keys {
+		n += v.MemoryBytes()
+	}
+	return n
+}
+
+// Growth estimates the bytes allocated by adding rows of the current average length.
+func (t *RowTable) Growth(rows int) int64 {
+	n := AppendGrowth(t.n, cap(t.hashes), rows, 8)
+	if size := t.sizeFor(t.n + rows); size > len(t.slots) {
+		n += int64(size) * 8
+	}
+	for _, v := range t.keys {
+		n += VectorGrowth(v, rows)
+	}
+	return n
+}
+
+// sizeFor returns the size of the table with n rows: at least a third is free.
+func (t *RowTable) sizeFor(n int) int {
+	size := len(t.slots)
+	for n*3 > size*2 {
+		size *= 2
+	}
+	return size
+}
+
+// Number sets ids[i] to the ID of row i of cols, inserting new rows. cols must have the table's
+// kinds and len(ids) rows. New rows get consecutive IDs in input order.
+func (t *RowTable) Number(cols []*column.Vector, ids []uint32) { t.number(cols, ids, true) }
+
+// Find sets ids[i] to the ID of row i of cols, or to NoRow if the row is absent.
+func (t *RowTable) Find(cols []*column.Vector, ids []uint32) { t.number(cols, ids, false) }
+
+func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
+	var buf [rowChunk]uint64
+	for from := 0; from < len(ids); from += rowChunk {
+		part := ids[from:min(from+rowChunk, len(ids))]
+		h := buf[:len(part)]
+		clear(h)
+		for _, v := range cols {
+			HashRows(h, v, from)
+		}
+		if insert {
+			t.grow(len(part))
+		}
+		t.candidates(h, part)
+		for k, v := range cols {
+			clearMismatches(t.keys[k], v, from, part)
+		}
+		for i, c := range part {
+			if c == 0 {
+				at := uint64(0)
+				if c, at = t.search(h[i], cols, from+i); c == 0 && insert {
+					c = t.insert(h[i], at, cols, from+i)
+				}
+			}
+			part[i] = c - 1
+		}
+	}
+}
+
+// home returns the first slot to probe. It rehashes because input from another hash table or from a
+// hash partition is ordered by hash, which would cause clustering and quadratic insertion time.
+func (t *RowTable) home(hash uint64) uint64 {
+	at, _ := bits.Mul64(HashWord(hash^homeSalt), uint64(len(t.slots)))
+	return at
+}
+
+// homeSalt decorrelates slot positions from other uses of the hash.
+const homeSalt = 0x3C79AC492BA7B653
+
+func (t *RowTable) after(at uint64) uint64 { return (at + 1) & uint64(len(t.slots)-1) }
+
+// grow ensures capacity for the given number of additional rows.
+func (t *RowTable) grow(rows int) {
+	size := t.sizeFor(t.n + rows)
+	if size == len(t.slots) {
+		return
+	}
+	t.slots = make([]uint64, size)
+	for i, h := range t.hashes {
+		at := t.home(h)
+		for t.slots[at] != 0 {
+			at = t.after(at)
+		}
+		t.slots[at] = h<<32 | uint64(i+1)
+	}
+}
+
+// candidates sets ids[i] to ID + 1 of the first entry that matches the low 32 bits of h[i], or to
+// 0.
+func (t *RowTable) candidates(h []uint64, ids []uint32) {
+	for i, hash := range h {
+		at := t.home(hash)
+		s := t.slots[at]
+		for s != 0 && s>>32 != hash&(1<<32-1) {
+			at = t.after(at)
+			s = t.slots[at]
+		}
+		ids[i] = uint32(s)
+	}
+}
+
+// clearMismatches zeroes the candidates that differ from their probe row in column v.
+func clearMismatches(keys, v *column.Vector, from int, ids []uint32) {
+	plain := !v.Const && len(keys.Nulls) == 0 && !anySet(v.Nulls, from, len(ids))
+	switch {
+	case plain && v.Kind() == schema.KindInt32:
+		clearIntMismatches(keys.Int32s, v.Int32s[from:], ids)
+	case plain && v.Kind() == schema.KindInt64:
+		clearIntMismatches(keys.Int64s, v.Int64s[from:], ids)
+	case plain && IsBytewise(v.Type):
+		for i, c := range ids {
+			if c != 0 && !bytes.Equal(keys.Data[keys.Offsets[c-1]:keys.Offsets[c]], v.Data[v.Offsets[from+i]:v.Offsets[from+i+1]]) {
+				ids[i] = 0
+			}
+		}
+	default:
+		for i, c := range ids {
+			if c != 0 && !SameKey(keys, int(c-1), v, from+i) {
+				ids[i] = 0
+			}
+		}
+	}
+}
+
+func clearIntMismatches[T int32 | int64](keys, v []T, ids []uint32) {
+	for i, c := range ids {
+		if c != 0 && keys[c-1] != v[i] {
+			ids[i] = 0
+		}
+	}
+}
+
+// search returns the row's ID + 1, or 0 and the slot in which to insert the row.
+func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, at uint64) {
+	at = t.home(hash)
+	for ; t.slots[at] != 0; at = t.after(at) {
+		s := t.slots[at]
+		if s>>32 == hash&(1<<32-1) && t.same(int(uint32(s))-1, cols, i) {
+			return uint32(s), at
+		}
+	}
+	return 0, at
+}
+
+// insert stores a new row in slot at and returns its ID + 1.
+func (t *RowTable) insert(hash, at uint64, cols []*column.Vector, i int) uint32 {
+	for k, v := range cols {
+		AppendRow(t.keys[k], v, i)
+	}
+	t.hashes = append(t.hashes, hash)
+	t.n++
+	t.slots[at] = hash<<32 | uint64(t.n)
+	return uint32(t.n)
+}
+
+func (t *RowTable) same(n int, cols []*column.Vector, i int) bool {
+	for k, v := range cols {
+		if !SameKey(t.keys[k], n, v, i) {
+			return false
+		}
+	}
+	return true
+}
+
+// AppendRow appends row i of src, which has the same kind, to dst.
+func AppendRow(dst, src *column.Vector, i int) {
+	if src.Const {
+		i = 0
+	}
+	switch {
+	case src.Nulls.Get(i):
+		dst.AppendNull()
+		return
+	case src.Kind() == schema.KindInt32:
+		dst.Int32s = append(dst.Int32s, src.Int32s[i])
+	case src.Kind() == schema.KindInt64:
+		dst.Int64s = append(dst.Int64s, src.Int64s[i])
+	case src.Kind() == schema.KindBytes:
+		dst.AppendBytes(src.Data[src.Offsets[i]:src.Offsets[i+1]])
+		return
+	default:
+		dst.AppendFrom(src, i)
+		return
+	}
+	dst.N++
+}
+
+// Fresh appends the positions of the rows that RowTable.Number inserted. ids is the output of
+// Number, and before is the table's length before that call.
+func Fresh(ids []uint32, before int, dst []uint32) []uint32 {
+	next := uint32(before)
+	for i, id := range ids {
+		if id == next {
+			dst = append(dst, uint32(i))
+			next++
+		}
+	}
+	return dst
+}

@@ -1,0 +1,41 @@
+package kernel
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// StableHashRows is like HashRows, but its hashes are identical across processes. They assign rows
+// to servers, so the function must never change.
+func SpreadRows(h []uint64, v *column.Vector) {
+	if v.Const {
+		w := stableHashValue(v, 0)
+		for i := range h {
+			h[i] = HashWord(h[i] ^ w)
+		}
+		return
+	}
+	if k := v.Kind(); (k == schema.KindInt32 || k == schema.KindInt64) && !anySet(v.Nulls, 0, len(h)) {
+		hashPlain(h, v, 0)
+		return
+	}
+	for i := range h {
+		h[i] = HashWord(h[i] ^ stableHashValue(v, i))
+	}
+}
+
+func stableHashValue(v *column.Vector, i int) uint64 {
+	if v.Nulls.Get(i) {
+		return nullWord
+	}
+	if k, ok := WordKey(v, i); ok {
+		return uint64(k)
+	}
+	if IsBytewise(v.Type) {
+		return xxhash.Sum64(v.Bytes(i))
+	}
+	var buf [64]byte
+	return xxhash.Sum64(AppendKey(buf[:0], v, i))
+}

@@ -1,0 +1,388 @@
+package temporal
+
+import (
+	"errors"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Probes are the probe rows of an ASOF JOIN. Each looks up one key at one instant of valid time.
+type Looks struct {
+	N int
+	// Key holds the key columns, in the table's types except for integer width. At holds the
+	// instants, in the valid-time type.
+	Key []*column.Vector
+	At  *column.Vector
+	// If each row has its own system time, Seen[Of[i]] lists the rows visible to probe i, and
+	// Query.Seen must include all of them. If Seen is nil, all probes use Query.Seen.
+	Seen [][]Rows
+	Of   []uint32
+}
+
+// LookUp executes an ASOF JOIN. It returns segments with one row per matched probe, whose index is
+// in the ProbeIndex column. Other columns are as in Resolve, but system-time intervals are not
+// computed.
+//
+// It groups the probes by key and scans the events once, newest first. The first event that covers
+// a probe's instant resolves that probe.
+//
+// If ok is false, the caller must use Resolve. That happens for FORWARD tables, single-instant
+// queries, segments with interleaved sequence numbers, and when the comparison budget runs out.
+func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Looks) (out []segment.Segment, ok bool, err error) {
+	if t.cols.Forward() || q.isInstantScan() {
+		return nil, false, nil
+	}
+	r, err := t.resolver(segs, q)
+	if err != nil || r.mixed {
+		return nil, false, err
+	}
+	l, err := r.lookup(probes)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, s := range r.sources {
+		found, err := l.source(s)
+		if err != nil || l.tests < 0 {
+			return nil, false, err
+		}
+		if len(found.docs) > 0 {
+			v, err := r.matchesView(s, found)
+			if err != nil {
+				return nil, false, err
+			}
+			out = append(out, maskedView(v, nil))
+		}
+	}
+	return out, true, nil
+}
+
+// lookup is the state of a LookUp.
+type lookup struct {
+	r      *resolver
+	seen   [][]Rows
+	groups []probeGroup // by key
+	// near has, per key, one bit for each of 64 time buckets, set if a probe may fall in that
+	// bucket.
+	near     []uint64
+	probes   []probe // grouped by key
+	instants []int64 // parallel to probes; separate for cache locality
+	// gaps holds, per probe, the span around its instant that no newer event covers. It is nil if
+	// the query needs no intervals.
+	gaps []Span
+	// least and last are the earliest and latest probed instants. A bucket of near is 1<<shift
+	// wide.
+	least, last int64
+	shift       int
+	wait        int // number of unresolved probes
+	tests       int // remaining comparison budget
+	matches     *joinMatches
+	// Buffers for the current batch of events.
+	docs                [probeBatchRows]uint32
+	from, to, ops, seqs []int64
+}
+
+// probeGroup locates the unresolved probes of one key.
+type probeGroup struct {
+	at, n uint32 // offset and length in lookup.probes
+}
+
+// probe is an unresolved probe row.
+type probe struct {
+	end uint64 // exclusive upper bound of visible sequence numbers
+	row uint32
+	// seen is 1 + an index into lookup.seen, or 0 if all rows before end are visible.
+	seen uint32
+}
+
+// joinMatches pairs documents of a source with probe rows and, if needed, their visible intervals.
+type joinMatches struct {
+	docs     []uint32
+	rows     []int64
+	from, to []int64
+}
+
+const (
+	probeBytes = 24 + 16 + 8 // including the gap and the key ID
+	// The comparison budget is testsAtLeast plus testsPerRow for each event.
+	testsPerRow, testsAtLeast = 16, 1 << 24
+)
+
+// lookup groups the probes by key with a counting sort.
+func (r *resolver) lookup(probes *Looks) (*lookup, error) {
+	l := &lookup{r: r, seen: probes.Seen, least: math.MaxInt64, last: math.MinInt64, tests: testsAtLeast}
+	for _, s := range r.sources {
+		l.tests += testsPerRow * int(s.docs)
+	}
+	if err := r.reserve(int64(probes.N)*probeBytes + 16*int64(r.keys) + r.mostReordered()*orderBytes); err != nil {
+		return nil, err
+	}
+	keys, err := r.t.keys.find(probes.Key, probes.N)
+	if err != nil {
+		return nil, err
+	}
+	known, when := r.q.Known, probes.At.Flatten()
+	if known == (Span{}) {
+		known = Always
+	}
+	l.groups, l.near = make([]probeGroup, r.keys), make([]uint64, r.keys)
+	for i, k := range keys {
+		if k == noKey || int(k) >= r.keys || when.IsNull(i) || !known.overlaps(numberAt(when, i), numberAt(when, i)+1) {
+			keys[i] = noKey
+			continue
+		}
+		at := numberAt(when, i)
+		l.least, l.last = min(l.least, at), max(l.last, at)
+		l.groups[k].n++
+		l.wait++
+	}
+	l.shift = max(bits.Len64(uint64(l.last)-uint64(l.least))-6, 0)
+	next := uint32(0)
+	for k := range l.groups {
+		g := &l.groups[k]
+		g.at, next, g.n = next, next+g.n, 0
+	}
+	l.probes, l.instants = make([]probe, l.wait), make([]int64, l.wait)
+	for i, k := range keys {
+		if k == noKey {
+			continue
+		}
+		g, at := &l.groups[k], numberAt(when, i)
+		a := probe{end: math.MaxUint64, row: uint32(i)}
+		if probes.Seen != nil {
+			a.setVisibility(probes.Seen, probes.Of[i])
+		}
+		l.probes[g.at+g.n], l.instants[g.at+g.n] = a, at
+		l.near[k] |= l.bits(at, at+1)
+		g.n++
+	}
+	if r.q.clips() || r.q.Valid != Always {
+		l.gaps = slices.Repeat([]Span{known}, l.wait)
+	}
+	return l, nil
+}
+
+// setVisibility restricts the probe to the rows in seen[of].
+func (a *probe) setVisibility(seen [][]Rows, of uint32) {
+	switch rows := seen[of]; {
+	case len(rows) == 0:
+		a.end = 0
+	default:
+		a.end = rows[len(rows)-1].To
+		if len(rows) > 1 || rows[0].From > 0 {
+			a.seen = of + 1
+		}
+	}
+}
+
+// bits returns the mask of the time buckets that overlap [from, to).
+func (l *lookup) bits(from, to int64) uint64 {
+	if from > l.last || to <= l.least {
+		return 0
+	}
+	lo := (uint64(max(from, l.least)) - uint64(l.least)) >> (l.shift & 63)
+	hi := (uint64(min(to-1, l.last)) - uint64(l.least)) >> (l.shift & 63)
+	return math.MaxUint64 << (lo & 63) & (math.MaxUint64 >> (63 - hi&63))
+}
+
+// source matches the events of s against the unresolved probes.
+func (l *lookup) source(s *source) (*joinMatches, error) {
+	l.matches = &joinMatches{}
+	if s.reordered() {
+		return l.matches, l.reordered(s)
+	}
+	asked := touching(Span{l.least, l.last + 1})
+	for b := s.blocks() - 1; b >= 0 && l.wait > 0 && l.tests >= 0; b-- {
+		if l.gaps == nil && !s.mayMatch(&s.times[b].zone, &asked) {
+			continue
+		}
+		first, n := s.block(b)
+		for hi := n; hi > 0 && l.tests >= 0; {
+			lo := (hi - 1) / probeBatchRows * probeBatchRows
+			if err := l.read(s, first+uint32(lo), hi-lo); err != nil {
+				return nil, err
+			}
+			hi = lo
+		}
+	}
+	slices.Reverse(l.matches.docs)
+	slices.Reverse(l.matches.rows)
+	slices.Reverse(l.matches.from)
+	slices.Reverse(l.matches.to)
+	return l.matches, nil
+}
+
+// reordered scans a source whose documents are not in sequence order.
+func (l *lookup) reordered(s *source) error {
+	if l.wait == 0 {
+		return nil
+	}
+	order, seqs, err := s.newestFirst()
+	if err != nil {
+		return err
+	}
+	l.from, l.to, l.seqs = sized(l.from, len(order)), sized(l.to, len(order)), seqs
+	if err := errors.Join(s.from.read(0, l.from), s.to.read(0, l.to)); err != nil {
+		return err
+	}
+	if s.op != nil {
+		l.ops = sized(l.ops, len(order))
+		if err := s.op.read(0, l.ops); err != nil {
+			return err
+		}
+	}
+	for i := 0; i < len(order) && l.tests >= 0; i++ {
+		l.event(s, order[i], int(order[i]))
+	}
+	l.matches.sort()
+	return nil
+}
+
+// sort orders the matches by document.
+func (a *joinMatches) sort() {
+	places := make([]uint64, len(a.docs))
+	for i, doc := range a.docs {
+		places[i] = uint64(doc)<<32 | uint64(i)
+	}
+	slices.Sort(places)
+	for i, p := range places {
+		a.docs[i] = uint32(p >> 32)
+	}
+	for _, list := range [][]int64{a.rows, a.from, a.to} {
+		was := slices.Clone(list)
+		for i := range list {
+			list[i] = was[uint32(places[i])]
+		}
+	}
+}
+
+// probeBatchRows is the number of events read at once.
+const probeBatchRows = 4096
+
+// read processes n events of one block, starting at document first. It decodes only events whose
+// key has an unresolved probe in a nearby time bucket.
+func (l *lookup) read(s *source, first uint32, n int) error {
+	near := uint64(math.MaxUint64) // gaps also depend on events in other buckets
+	if l.gaps == nil {
+		z := s.times[first/segment.BlockRows].around(int(first%segment.BlockRows), n)
+		near = l.bits(z.first, z.end)
+	}
+	docs, m := l.docs[:n], 0
+	for i, k := range s.keys[first:][:n] {
+		docs[m] = first + uint32(i)
+		m += b2i(l.near[k]&near != 0)
+	}
+	if m == 0 {
+		return nil
+	}
+	docs = docs[:m]
+	l.from, l.to, l.seqs, l.ops = sized(l.from, m), sized(l.to, m), sized(l.seqs, m), sized(l.ops, m)
+	if err := s.interval(docs, l.from, l.to, l.seqs); err != nil {
+		return err
+	}
+	if s.op != nil {
+		if err := s.op.gather(docs, l.ops); err != nil {
+			return err
+		}
+	}
+	for i := m - 1; i >= 0 && l.tests >= 0; i-- {
+		l.event(s, docs[i], i)
+	}
+	return nil
+}
+
+// sized returns a buffer for n values.
+func sized(buf []int64, n int) []int64 { return slices.Grow(buf[:0], n)[:n] }
+
+// event resolves the probes whose instant the event covers. A Put matches them, and a Delete leaves
+// them unmatched. read is the event's index in the current batch.
+func (l *lookup) event(s *source, doc uint32, read int) {
+	key, span := s.keys[doc], Span{l.from[read], l.to[read]}
+	if l.gaps == nil && l.near[key]&l.bits(span.From, span.To) == 0 || s.live != nil && !s.live.Get(int(doc)) || s.hidden(l.seqs[read]) {
+		return
+	}
+	g, seq, put := &l.groups[key], uint64(l.seqs[read]), s.op == nil || l.ops[read] == Put
+	l.tests -= int(g.n)
+	for i := int(g.at); i < int(g.at+g.n); i++ {
+		at := l.instants[i]
+		covers := span.From <= at && at < span.To
+		switch a := &l.probes[i]; {
+		case !covers && l.gaps == nil || !l.sees(a, seq):
+		case !covers:
+			l.gaps[i].exclude(span, at)
+		default:
+			if put {
+				l.addMatch(doc, a.row, i, span)
+			}
+			l.drop(key, i)
+			i-- // drop moved another probe to index i
+		}
+	}
+}
+
+// drop removes probe i by overwriting it with the last probe of its key.
+func (l *lookup) drop(key uint32, i int) {
+	g := &l.groups[key]
+	last := int(g.at+g.n) - 1
+	l.probes[i], l.instants[i] = l.probes[last], l.instants[last]
+	if l.gaps != nil {
+		l.gaps[i] = l.gaps[last]
+	}
+	l.wait--
+	if g.n--; g.n == 0 {
+		l.near[key] = 0
+	}
+}
+
+func (l *lookup) sees(a *probe, seq uint64) bool {
+	return seq < a.end && (a.seen == 0 || within(l.seen[a.seen-1], seq))
+}
+
+// exclude shrinks s around the instant at so that it does not overlap event, which must not contain
+// at.
+func (s *Span) exclude(event Span, at int64) {
+	switch {
+	case event.From >= event.To: // empty intervals are never written
+	case event.From > at:
+		s.To = min(s.To, event.From)
+	default:
+		s.From = max(s.From, event.To)
+	}
+}
+
+// addMatch records that doc matches a probe row. place is the probe's index in gaps.
+func (l *lookup) addMatch(doc, row uint32, place int, span Span) {
+	if l.gaps != nil {
+		span.From, span.To = l.gaps[place].clip(span.From, span.To)
+		if !l.r.q.Valid.overlaps(span.From, span.To) {
+			return
+		}
+		l.matches.from, l.matches.to = append(l.matches.from, span.From), append(l.matches.to, span.To)
+	}
+	l.matches.docs, l.matches.rows = append(l.matches.docs, doc), append(l.matches.rows, int64(row))
+}
+
+// matchesView exposes join matches as a segment.
+func (r *resolver) matchesView(s *source, a *joinMatches) (*view, error) {
+	if err := r.reserve(int64(len(a.docs)) * (viewBytes + 8)); err != nil {
+		return nil, err
+	}
+	v := newView(s.seg, a.docs)
+	if len(a.from) > 0 {
+		v = r.partsView(s, a.docs, a.from, a.to)
+	}
+	for _, x := range r.q.Extra {
+		switch x.Kind {
+		case Asker:
+			meta := metaOf(x.ID(), x.Type)
+			v.add(meta.ID, newIntColumn(&meta, a.rows))
+		case SystemTo: // a missing column reads as NULL
+		default:
+			v.add(x.ID(), r.extra(s, x, a.docs, a.from, a.to))
+		}
+	}
+	return v, nil
+}

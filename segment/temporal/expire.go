@@ -1,0 +1,197 @@
+package temporal
+
+import (
+	"context"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// RetainedRange is a range of commits that must remain queryable.
+type Kept struct {
+	// States holds the visible rows of the range's first commit and of each rollback target within
+	// the range. Written holds the rows written during the range. Every state in the range consists
+	// of these rows.
+	States  [][]Rows
+	Written Rows
+	Valid   Span
+	// Of restricts the range to the keys of these documents, indexed by segment. Nil means all
+	// keys.
+	Of []*roaring.Bitmap
+	// Whole retains Deletes even if they no longer hide any event.
+	Whole bool
+}
+
+// Expired returns, per segment, the documents that affect no state in the retained ranges. segs
+// must hold a complete prefix of the table, so that dropping a Delete cannot resurrect an older
+// row. reserve is as in Query.
+//
+// Expired alone decides which rows of a temporal table can be garbage-collected. Removing them
+// preserves all query results in the retained ranges, and a second call finds nothing more.
+func (t *Table) Forgotten(ctx context.Context, segs []segment.Segment, kept []Kept, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+	r, err := t.resolver(segs, &Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
+	if err != nil {
+		return nil, err
+	}
+	f := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
+	at := make([]int, len(r.sources)) // the segment of each source
+	for i, s := range r.sources {
+		f.expired[i] = roaring.New()
+		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return bare(seg) == s.seg })
+	}
+	for i := range kept {
+		if kept[i].Of != nil {
+			f.keys[i] = r.keysOf(kept[i].Of, at)
+		}
+	}
+	err = r.eachBatch(func(events []event) error {
+		f.scanBatch(events)
+		return ctx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := make([]*roaring.Bitmap, len(segs))
+	for i := range out {
+		out[i] = roaring.New()
+	}
+	for i, gone := range f.expired {
+		out[at[i]] = gone
+	}
+	return out, nil
+}
+
+// bare returns a segment without its mask.
+func bare(seg segment.Segment) segment.Segment {
+	if m, ok := seg.(*segment.Masked); ok {
+		return m.Segment
+	}
+	return seg
+}
+
+// keysOf returns the keys of rows, which are given by segment; at has the segment of each source.
+func (r *resolver) keysOf(rows []*roaring.Bitmap, at []int) column.Bitmap {
+	keys := column.NewBitmap(r.keys)
+	for i, s := range r.sources {
+		for it := rows[at[i]].Iterator(); it.HasNext(); {
+			if doc := it.Next(); doc < s.docs {
+				keys.Set(int(s.keys[doc]))
+			}
+		}
+	}
+	return keys
+}
+
+// collector finds expired events, one key at a time.
+type collector struct {
+	r       *resolver
+	kept    []Kept
+	keys    []column.Bitmap   // per retained range; nil for all keys
+	expired []*roaring.Bitmap // by source
+
+	stays, firm []bool // per event of the current key: retained; retained even as a redundant Delete
+	parts       []Span
+}
+
+func (f *collector) scanBatch(events []event) {
+	for len(events) > 0 {
+		n := 1
+		for n < len(events) && events[n].key == events[0].key {
+			n++
+		}
+		f.key(events[:n])
+		events = events[n:]
+	}
+}
+
+// key records the expired events of one key. events must be in sequence order.
+func (f *collector) key(events []event) {
+	f.stays, f.firm = slices.Grow(f.stays[:0], len(events))[:len(events)], slices.Grow(f.firm[:0], len(events))[:len(events)]
+	clear(f.stays)
+	clear(f.firm)
+	for i := range f.kept {
+		if f.keys[i] != nil && !f.keys[i].Get(int(events[0].key)) {
+			continue
+		}
+		k := &f.kept[i]
+		for j := range events {
+			if e := &events[j]; k.Written.From <= uint64(e.seq) && uint64(e.seq) < k.Written.To && k.Valid.intersects(f.span(e)) {
+				f.stay(j, k)
+			}
+		}
+		for _, state := range k.States {
+			f.decide(events, state, k)
+		}
+	}
+	f.dropDeletes(events)
+	for i, stays := range f.stays {
+		if !stays {
+			f.expired[events[i].source].Add(events[i].doc)
+		}
+	}
+}
+
+func (f *collector) stay(event int, k *Kept) {
+	f.stays[event] = true
+	f.firm[event] = f.firm[event] || k.Whole
+}
+
+// span returns the interval of an event. In a FORWARD table, that is only its start instant.
+func (f *collector) span(e *event) Span {
+	if f.r.t.cols.Forward() {
+		return Span{e.from, e.from + 1}
+	}
+	return Span{e.from, e.to}
+}
+
+// decide retains each event that is the newest in state for some instant of k.Valid.
+func (f *collector) decide(events []event, state []Rows, k *Kept) {
+	var c cover
+	for i, e := range slices.Backward(events) {
+		if !within(state, uint64(e.seq)) {
+			continue
+		}
+		s := f.span(&e)
+		if s.From >= s.To {
+			continue // empty intervals are never written
+		}
+		f.parts = c.take(s, f.parts[:0])
+		if slices.ContainsFunc(f.parts, k.Valid.intersects) {
+			f.stay(i, k)
+		}
+	}
+}
+
+// dropDeletes expires the Deletes that overlap no older retained event.
+func (f *collector) dropDeletes(events []event) {
+	var below cover
+	for i := range events {
+		e := &events[i]
+		switch s := f.span(e); {
+		case !f.stays[i] || s.From >= s.To:
+		case e.op != Delete:
+			f.parts = below.take(s, f.parts[:0])
+		case !f.firm[i] && !below.intersects(s):
+			f.stays[i] = false
+		}
+	}
+}
+
+// intersects reports whether two spans overlap.
+func (s Span) intersects(o Span) bool { return s.overlaps(o.From, o.To) }
+
+// intersects reports whether any part of s is covered.
+func (c *cover) intersects(s Span) bool {
+	if len(c.more) == 0 {
+		return c.one.From < c.one.To && c.one.intersects(s)
+	}
+	for i := c.find(s.From); i < len(c.more) && c.more[i].From < s.To; i++ {
+		if c.more[i].intersects(s) {
+			return true
+		}
+	}
+	return false
+}

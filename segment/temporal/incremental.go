@@ -1,0 +1,141 @@
+package temporal
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+)
+
+// A cached result is updated incrementally if at most 1/advanceShare of its input rows changed.
+const advanceShare = 32
+
+// findBase returns the most recently used cached result for all valid time whose input is nearly
+// the same as of, or nil. The result may be for an earlier or a later commit.
+func (t *Table) findBase(of []sourceKey) *cacheEntry {
+	if of == nil {
+		return nil
+	}
+	total := 0
+	for _, a := range of {
+		total += int(a.docs)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, k := range slices.Backward(t.results) {
+		if k.valid == Always && difference(k.of, of) <= total/t.share {
+			return k
+		}
+	}
+	return nil
+}
+
+// difference counts the rows that are in only one of two inputs. Sources with different masks or
+// visible ranges count as entirely different.
+func difference(a, b []sourceKey) int {
+	n := 0
+	for _, x := range a {
+		i := slices.IndexFunc(b, func(y sourceKey) bool { return x.sameSource(&y) })
+		if i < 0 {
+			n += int(x.docs)
+			continue
+		}
+		n += max(int(x.docs), int(b[i].docs)) - min(int(x.docs), int(b[i].docs))
+	}
+	for _, y := range b {
+		if !slices.ContainsFunc(a, func(x sourceKey) bool { return x.sameSource(&y) }) {
+			n += int(y.docs)
+		}
+	}
+	return n
+}
+
+// advance derives a result from base by re-resolving only the keys whose input rows differ.
+func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
+	keys, ok := r.changed(base, of)
+	if !ok {
+		return r.state()
+	}
+	list, walks := keys.Positions(0, nil), make([]walk, len(r.sources))
+	for i, s := range r.sources {
+		w := &walks[i]
+		at := slices.IndexFunc(base.of, func(a sourceKey) bool { return a.sameSource(&of[i]) })
+		if at < 0 {
+			w.open(s, nil)
+			continue
+		}
+		if err := r.reserve(int64(len(base.result.of[at].cuts)) * fragmentBytes); err != nil {
+			return nil, err
+		}
+		w.open(s, &base.result.of[at])
+		w.invalidate(keys, list, base.result.of[at].cuts)
+	}
+	events, err := r.eventsOf(list, nil)
+	if err != nil {
+		return nil, err
+	}
+	events = sortEvents(events)
+	var c cover
+	for i, e := range slices.Backward(events) {
+		if i == len(events)-1 || events[i+1].key != e.key {
+			c = cover{more: c.more[:0]} // reuse the previous key's buffer
+		}
+		walks[e.source].event(&c, e.doc, Span{e.from, e.to}, int64(e.op))
+	}
+	return resultOf(walks), nil
+}
+
+// invalidate removes the given keys, and documents beyond the visible range, from the base result.
+// keys and list hold the same keys, and cuts are the base result's fragments.
+func (w *walk) invalidate(keys column.Bitmap, list []uint32, cuts []fragment) {
+	w.known = make([]fragment, 0, len(cuts))
+	for _, c := range cuts {
+		if c.doc < w.s.docs && !keys.Get(int(w.s.keys[c.doc])) {
+			w.known = append(w.known, c)
+		}
+	}
+	trim(w.whole, int(w.s.docs))
+	trim(w.closed, int(w.s.docs))
+	var docs []uint32
+	for _, k := range list {
+		docs = w.s.ix.appendDocs(docs[:0], k, w.s.docs)
+		for _, d := range docs {
+			w.whole.Clear(int(d))
+			if w.closed != nil {
+				w.closed.Clear(int(d))
+			}
+		}
+	}
+}
+
+// trim clears the bits at and after n in the last word.
+func trim(b column.Bitmap, n int) {
+	if n&63 != 0 && len(b) > 0 {
+		b[len(b)-1] &= 1<<(n&63) - 1
+	}
+}
+
+// changed returns the keys of the rows that are in only one of the two inputs. It returns false if
+// a required index has been evicted.
+func (r *resolver) changed(base *cacheEntry, of []sourceKey) (keys column.Bitmap, ok bool) {
+	keys, ok = column.NewBitmap(r.t.keys.Len()), true
+	add := func(p indexKey, lo, hi uint32) {
+		list := r.t.indexOf(p, true).between(lo, hi)
+		ok = ok && len(list) == int(hi-lo)
+		for _, k := range list {
+			keys.Set(int(k))
+		}
+	}
+	for _, a := range base.of {
+		if !slices.ContainsFunc(of, func(b sourceKey) bool { return a.sameSource(&b) }) {
+			add(a.indexKey, 0, a.docs)
+		}
+	}
+	for _, b := range of {
+		known := uint32(0)
+		if i := slices.IndexFunc(base.of, func(a sourceKey) bool { return a.sameSource(&b) }); i >= 0 {
+			known = base.of[i].docs
+		}
+		add(b.indexKey, min(known, b.docs), max(known, b.docs))
+	}
+	return keys, ok
+}

@@ -1,0 +1,234 @@
+package temporal
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// The state of a key during a span depends only on the events that overlap the span, and their
+// visible intervals depend only on the events that overlap them. This file uses that to avoid
+// reading the full history of a key.
+
+// relevantSpans returns the valid-time spans to read for each queried key, or nil to read all
+// events.
+func (r *resolver) relevantSpans() [][]Span {
+	q := r.q
+	switch {
+	case r.t.cols.Forward() || q.System != nil && q.System.Changes && len(q.System.Epochs) > 1:
+		return nil
+	case q.Parts != nil:
+		return q.Parts
+	case q.Valid == Always || q.System != nil:
+		return nil
+	}
+	out, one := make([][]Span, len(q.Keys)), []Span{q.Valid}
+	for i := range out {
+		out[i] = one
+	}
+	return out
+}
+
+// queriedEvents reads the events needed to resolve Query.Keys.
+func (r *resolver) queriedEvents() ([]event, error) {
+	parts := r.relevantSpans()
+	events, err := r.eventsOf(r.q.Keys, parts)
+	changes := r.q.System != nil && r.q.System.Changes // change queries do not need the full intervals
+	if err != nil || parts == nil || changes || r.q.Unlike == nil && !r.q.clips() {
+		return events, err
+	}
+	// Also read the events that can clip the ones just found.
+	wider := newKeySpans(r.q.Keys, len(events))
+	for i := range events {
+		e := &events[i]
+		if anyOverlaps(parts[wider.indexOf(e.key)], e.from, e.to) {
+			wider.add(e.key, Span{e.from, e.to})
+		}
+	}
+	return r.eventsOf(r.q.Keys, wider.list())
+}
+
+func anyOverlaps(parts []Span, from, to int64) bool {
+	for _, p := range parts {
+		if p.overlaps(from, to) {
+			return true
+		}
+	}
+	return false
+}
+
+// appendNear appends the documents of key whose zones overlap any of the spans in parts.
+func (s *source) appendNear(dst []uint32, key uint32, parts []Span) []uint32 {
+	at := len(dst)
+	dst = s.ix.appendDocs(dst, key, s.docs)
+	near := dst[:at]
+	for _, d := range dst[at:] {
+		t := s.times[d/segment.BlockRows]
+		z := &t.zone
+		if t.order == nil {
+			z = &t.parts[d%segment.BlockRows/partRows]
+		}
+		for _, p := range parts {
+			if w := touching(p); s.mayMatch(z, &w) {
+				near = append(near, d)
+				break
+			}
+		}
+	}
+	return near
+}
+
+// keySpans collects valid-time spans per key.
+type keySpans struct {
+	keys []uint32
+	// places maps key - keys[0] to the key's index. It is nil for sparse keys, which use binary
+	// search.
+	places []uint32
+	of     []uint32 // key index of each span
+	spans  []Span
+}
+
+// newKeySpans returns a collector for sorted keys, with capacity for n spans.
+func newKeySpans(keys []uint32, n int) *keySpans {
+	p := &keySpans{keys: keys, of: make([]uint32, 0, n), spans: make([]Span, 0, n)}
+	if n := len(keys); n > 0 && int(keys[n-1]-keys[0]) < sparse*n {
+		p.places = make([]uint32, keys[n-1]-keys[0]+1)
+		for i, k := range keys {
+			p.places[k-keys[0]] = uint32(i)
+		}
+	}
+	return p
+}
+
+// indexOf returns the index of key, which must be in p.keys.
+func (p *keySpans) indexOf(key uint32) int {
+	if p.places != nil {
+		return int(p.places[key-p.keys[0]])
+	}
+	i, _ := slices.BinarySearch(p.keys, key)
+	return i
+}
+
+func (p *keySpans) add(key uint32, s Span) {
+	p.of, p.spans = append(p.of, uint32(p.indexOf(key))), append(p.spans, s)
+}
+
+// maxSpansPerKey is the number of spans beyond which a key's spans are replaced by their bounding
+// span.
+const maxSpansPerKey = 16
+
+// list returns the spans of each key.
+func (p *keySpans) list() [][]Span {
+	ends := make([]uint32, len(p.keys)+1)
+	for _, i := range p.of {
+		ends[i+1]++
+	}
+	for i := range p.keys {
+		ends[i+1] += ends[i]
+	}
+	all, next := make([]Span, len(p.spans)), slices.Clone(ends)
+	for i, s := range p.spans {
+		at := &next[p.of[i]]
+		all[*at] = s
+		*at++
+	}
+	out := make([][]Span, len(p.keys))
+	for i := range out {
+		list := all[ends[i]:ends[i+1]:ends[i+1]]
+		if len(list) > maxSpansPerKey {
+			whole := list[0]
+			for _, s := range list {
+				whole = Span{min(whole.From, s.From), max(whole.To, s.To)}
+			}
+			list = append(list[:0], whole)
+		}
+		out[i] = list
+	}
+	return out
+}
+
+// partsOf groups the intervals of docs, which is indexed by source, by the sorted keys. It returns
+// nil for FORWARD tables and for too many documents.
+func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
+	n := 0
+	for _, list := range docs {
+		n += len(list)
+	}
+	if r.t.cols.Forward() || n > maxSpanRows {
+		return nil, nil
+	}
+	out := newKeySpans(keys, n)
+	for i, list := range docs {
+		s, from, to := r.sources[i], make([]int64, len(list)), make([]int64, len(list))
+		if err := s.from.gather(list, from); err != nil {
+			return nil, err
+		}
+		if err := s.to.gather(list, to); err != nil {
+			return nil, err
+		}
+		for j, d := range list {
+			out.add(s.keys[d], Span{from[j], to[j]})
+		}
+	}
+	return out.list(), nil
+}
+
+// maxSpanRows limits the number of rows that partsOf reads.
+const maxSpanRows = 100_000
+
+// ProbeSpans converts n probe rows to values for Query.Keys and Query.Parts: the sorted key IDs and
+// the instants probed for each. It skips rows with a NULL or an unknown key. cols must have the
+// key's types, except for integer width, and at must have the valid-time type.
+func (t *Table) Moments(cols []*column.Vector, at *column.Vector, n int) ([]uint32, [][]Span, error) {
+	numbers, err := t.keys.find(cols, n)
+	if err != nil {
+		return nil, nil, err
+	}
+	set, when := column.NewBitmap(t.keys.Len()), at.Flatten()
+	for i, k := range numbers {
+		if when.IsNull(i) {
+			numbers[i] = noKey
+		} else if k != noKey {
+			set.Set(int(k))
+		}
+	}
+	out := newKeySpans(set.Positions(0, []uint32{}), n)
+	for i, k := range numbers {
+		if k != noKey {
+			out.add(k, At(numberAt(when, i)))
+		}
+	}
+	return out.keys, out.list(), nil
+}
+
+// noKey is the ID of an unknown key.
+const noKey = ^uint32(0)
+
+// find returns the key ID of each of n rows, or noKey.
+func (k *Keys) find(cols []*column.Vector, n int) ([]uint32, error) {
+	if len(cols) != len(k.cols) {
+		return nil, fmt.Errorf("key has %d columns, but the table's key has %d", len(cols), len(k.cols))
+	}
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	out, next := make([]uint32, n), []uint32(nil)
+	k.cols[0].findEach(cols[0].Flatten(), out)
+	for c, v := range cols[1:] {
+		if next == nil {
+			next = make([]uint32, n)
+		}
+		k.cols[c+1].findEach(v.Flatten(), next)
+		for i, code := range next {
+			if out[i] == noKey || code == noKey {
+				out[i] = noKey
+			} else if key, ok := k.pairs[c].words.find(uint64(out[i])<<32 | uint64(code)); ok {
+				out[i] = key
+			} else {
+				out[i] = noKey
+			}
+		}
+	}
+	return out, nil
+}

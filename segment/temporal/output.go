@@ -1,0 +1,177 @@
+package temporal
+
+import (
+	"fmt"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// outputSegments converts a result to segments. Fully visible events are exposed by masking their
+// segment, which keeps its indexes and statistics usable. Fragments become a view.
+func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
+	var out []segment.Segment
+	for i, s := range r.sources {
+		x := &a.of[i]
+		wholeID, cutsID := r.identities(s, x)
+		if x.whole != nil {
+			seg := s.seg
+			if len(r.q.Extra) > 0 {
+				v, err := r.extended(s)
+				if err != nil {
+					return nil, err
+				}
+				seg = v
+			}
+			if x.whole.GetCardinality() < uint64(seg.NumDocs()) {
+				seg = segment.Mask(seg, x.whole, wholeID)
+			}
+			out = append(out, seg)
+		}
+		if len(x.cuts) > 0 {
+			v, err := r.fragmentView(s, x.cuts)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, maskedView(v, cutsID))
+		}
+	}
+	return out, nil
+}
+
+// maskedView wraps v in a full mask, to signal that its dictionaries and bounds include values of
+// other rows.
+func maskedView(v *view, id *segment.Identity) segment.Segment {
+	all := roaring.New()
+	all.AddRange(0, uint64(v.NumDocs()))
+	return segment.Mask(v, all, id)
+}
+
+// identities returns the cache identities of a source's two outputs. They are nil if the segment is
+// growing or has no identity, or if the query adds columns.
+func (r *resolver) identities(s *source, x *sourceResult) (whole, cuts *segment.Identity) {
+	if _, grows := s.seg.(segment.Growing); grows || s.id == nil || len(r.q.Extra) > 0 {
+		return nil, nil
+	}
+	r.t.mu.Lock()
+	defer r.t.mu.Unlock()
+	if x.of != s.id {
+		x.of, x.wholeID, x.cutsID = s.id, new(segment.Identity), new(segment.Identity)
+	}
+	return x.wholeID, x.cutsID
+}
+
+// extended returns the source's segment with the Query.Extra columns for fully visible events.
+func (r *resolver) extended(s *source) (segment.Segment, error) {
+	v := newView(s.seg, nil)
+	for _, x := range r.q.Extra {
+		switch x.Kind {
+		case ValidFrom, ValidTo:
+			col := s.from.col
+			if x.Kind == ValidTo {
+				if s.to == nil {
+					return nil, fmt.Errorf("segment %s: the end times of its valid-time periods are not available", s.seg.Metadata().Name)
+				}
+				col = s.to.col
+			}
+			v.add(x.ID(), col)
+		case SystemFrom, AssertedAt, Commit:
+			v.add(x.ID(), r.commits(s, x, nil))
+		case SystemTo: // a missing column reads as NULL
+		default:
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
+		}
+	}
+	return v, nil
+}
+
+// commits returns a column of the commits of rows.
+func (r *resolver) commits(s *source, x Extra, docs []uint32) segment.Column {
+	of := r.q.Commits
+	value := of.CommitOf
+	if isTime(x.Type) {
+		value = func(seq uint64) uint64 { return uint64(of.Micros(of.CommitOf(seq))) }
+	}
+	return &seqColumn{meta: metaOf(x.ID(), x.Type), s: s, docs: docs, value: value}
+}
+
+func isTime(t schema.Type) bool {
+	return t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ
+}
+
+func metaOf(id uint32, t schema.Type) segment.ColumnMeta {
+	return segment.ColumnMeta{ID: id, Type: t, Encoding: segment.EncodingRaw}
+}
+
+// viewBytes is the size of a fragment in a view: its document and interval.
+const viewBytes = 20
+
+// fragmentView exposes fragments as a segment.
+func (r *resolver) fragmentView(s *source, cuts []fragment) (*view, error) {
+	if err := r.reserve(int64(len(cuts)) * viewBytes); err != nil {
+		return nil, err
+	}
+	docs, from, to := make([]uint32, len(cuts)), make([]int64, len(cuts)), make([]int64, len(cuts))
+	for i, c := range cuts {
+		docs[i], from[i], to[i] = c.doc, c.from, c.to
+	}
+	v := r.partsView(s, docs, from, to)
+	for _, x := range r.q.Extra {
+		id := x.ID()
+		switch {
+		case x.Kind == SystemFrom && r.q.System != nil:
+			v.add(id, r.systemTimeColumn(x, cuts, func(c *fragment) uint64 { return c.since }))
+		case x.Kind == SystemTo:
+			v.add(id, r.systemTimeColumn(x, cuts, func(c *fragment) uint64 { return c.until }))
+		case x.Kind > Commit:
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
+		default:
+			v.add(id, r.extra(s, x, docs, from, to))
+		}
+	}
+	return v, nil
+}
+
+// partsView returns documents, each with its interval, as a segment without extra columns.
+func (r *resolver) partsView(s *source, docs []uint32, from, to []int64) *view {
+	v := newView(s.seg, docs)
+	v.add(r.t.cols.From, newIntColumn(s.from.meta, from))
+	if s.to != nil {
+		v.add(r.t.cols.To, newIntColumn(s.to.meta, to))
+	}
+	return v
+}
+
+// extra computes a system column from documents and their intervals.
+func (r *resolver) extra(s *source, x Extra, docs []uint32, from, to []int64) segment.Column {
+	meta := metaOf(x.ID(), x.Type)
+	switch x.Kind {
+	case ValidFrom:
+		return newIntColumn(&meta, from)
+	case ValidTo:
+		return newIntColumn(&meta, to)
+	}
+	return r.commits(s, x, docs)
+}
+
+// systemTimeColumn returns a column of commit numbers or timestamps, with NULL for commit 0.
+func (r *resolver) systemTimeColumn(x Extra, cuts []fragment, of func(*fragment) uint64) *intColumn {
+	out, none := make([]int64, len(cuts)), (*roaring.Bitmap)(nil)
+	for i := range cuts {
+		switch c := of(&cuts[i]); {
+		case c == 0:
+			if none == nil {
+				none = roaring.New()
+			}
+			none.Add(uint32(i))
+		case isTime(x.Type):
+			out[i] = r.q.Commits.Micros(c)
+		default:
+			out[i] = int64(c)
+		}
+	}
+	meta := metaOf(x.ID(), x.Type)
+	return newNullable(&meta, out, none)
+}

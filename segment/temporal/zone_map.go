@@ -1,0 +1,299 @@
+package temporal
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// partRows is the number of rows per zone. It is a multiple of 64 to align zones with bitmap words.
+const partRows = 512
+
+// zone bounds a set of events: they start in [first, last] and end in [soon, end].
+type zone struct{ first, last, soon, end int64 }
+
+var noZone = zone{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64}
+
+// window selects events by inclusive ranges of start and end time.
+type window struct{ begin, end [2]int64 }
+
+var anytime = [2]int64{math.MinInt64, math.MaxInt64}
+
+// touching returns the window of the events that overlap s.
+func touching(s Span) window {
+	return window{[2]int64{math.MinInt64, s.To - 1}, [2]int64{s.From + 1, math.MaxInt64}}
+}
+
+func (w *window) has(from, to int64) bool {
+	return w.begin[0] <= from && from <= w.begin[1] && w.end[0] <= to && to <= w.end[1]
+}
+
+// zoneOf returns the zone of events; to is nil in FORWARD tables.
+func zoneOf(from, to []int64) zone {
+	z := noZone
+	for _, t := range from {
+		z.first, z.last = min(z.first, t), max(z.last, t)
+	}
+	for _, t := range to {
+		z.soon, z.end = min(z.soon, t), max(z.end, t)
+	}
+	return z
+}
+
+func (z zone) and(o zone) zone {
+	return zone{min(z.first, o.first), max(z.last, o.last), min(z.soon, o.soon), max(z.end, o.end)}
+}
+
+// zoneMap is the valid-time zone map of one block. It is immutable once published.
+type zoneMap struct {
+	zone
+	// parts are the zones of partRows documents each.
+	parts []zone
+	// order, if not nil, is a permutation that clusters the block's documents by valid time, and
+	// parts follows that order. It keeps pruning effective for corrections scattered over the past.
+	order []uint16
+}
+
+// grown returns a copy of t, which may be nil, extended with documents from block offset at.
+func (t *zoneMap) grown(at int, from, to []int64) *zoneMap {
+	out := &zoneMap{zone: noZone}
+	if t != nil {
+		out.zone, out.parts = t.zone, slices.Clone(t.parts)
+	}
+	for len(from) > 0 {
+		n := min(partRows-at%partRows, len(from))
+		z := zoneOf(from[:n], to[:min(n, len(to))])
+		if at%partRows == 0 {
+			out.parts = append(out.parts, z)
+		} else {
+			last := &out.parts[len(out.parts)-1]
+			*last = last.and(z)
+		}
+		out.zone = out.and(z)
+		at, from, to = at+n, from[n:], to[min(n, len(to)):]
+	}
+	return out
+}
+
+// around returns a zone that bounds the documents at block offsets [at, at+n).
+func (t *zoneMap) around(at, n int) zone {
+	if t.order != nil {
+		return t.zone
+	}
+	z := noZone
+	for _, p := range t.parts[at/partRows : (at+n-1)/partRows+1] {
+		z = z.and(p)
+	}
+	return z
+}
+
+// scattered reports whether the zones of a complete block are much wider than its events.
+func (t *zoneMap) scattered(from, to []int64) bool {
+	if to == nil || t.first == t.last {
+		return false
+	}
+	reach := func(from, to int64) float64 { return float64(min(to, t.last+1)) - float64(from) }
+	events, parts := 0.0, 0.0
+	for i := range from {
+		events += reach(from[i], to[i])
+	}
+	for _, p := range t.parts {
+		parts += reach(p.first, p.end)
+	}
+	all := reach(t.first, t.end)
+	return parts/float64(len(t.parts)) > 2*events/float64(len(from))+all/64
+}
+
+// sort clusters the block by interval length and then by start time, so that a few long events do
+// not widen every zone.
+func (t *zoneMap) sort(from, to []int64) {
+	const placeBits = 42 // leaves 6 bits for the length and 16 for the document
+	coarse := max(bits.Len64(uint64(t.last-t.first))-placeBits, 0)
+	keys := make([]uint64, len(from))
+	for i := range keys {
+		length := (bits.Len64(uint64(to[i]-from[i])) + 1) / 2
+		keys[i] = uint64(length)<<58 | uint64(from[i]-t.first)>>coarse<<16 | uint64(i)
+	}
+	keys = sortKeys(keys, make([]uint64, len(keys)))
+	t.order, t.parts = make([]uint16, len(keys)), t.parts[:0]
+	for i, k := range keys {
+		if i%partRows == 0 {
+			t.parts = append(t.parts, noZone)
+		}
+		d := uint16(k)
+		t.order[i] = d
+		p := &t.parts[len(t.parts)-1]
+		*p = p.and(zone{from[d], from[d], to[d], to[d]})
+	}
+}
+
+// sortKeys radix-sorts keys by their upper 48 bits. buf must have the same length, and the result
+// is one of the two slices.
+func sortKeys(keys, buf []uint64) []uint64 {
+	for shift := 16; shift < 64; shift += 8 {
+		var next [256]uint32
+		for _, k := range keys {
+			next[uint8(k>>shift)]++
+		}
+		if int(next[uint8(keys[0]>>shift)]) == len(keys) {
+			continue // this byte is constant
+		}
+		at := uint32(0)
+		for b, n := range next {
+			next[b] = at
+			at += n
+		}
+		for _, k := range keys {
+			b := uint8(k >> shift)
+			buf[next[b]] = k
+			next[b]++
+		}
+		keys, buf = buf, keys
+	}
+	return keys
+}
+
+// addTimes extends the zone maps to the first n documents.
+func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
+	starts, ends, err := c.open(seg)
+	if err != nil {
+		return err
+	}
+	_, grows := seg.(segment.Growing)
+	last := !grows && n == seg.NumDocs()
+	list, from, rows := slices.Clone(x.times), x.timed, min(n, segment.BlockRows)
+	buf := make([]int64, 2*rows)
+	for from < n {
+		b := from / segment.BlockRows
+		first := b * segment.BlockRows
+		end := min(n, first+segment.BlockRows)
+		whole := last || end == first+segment.BlockRows
+		var known *zoneMap
+		switch {
+		case whole || from > first && list[b].order != nil: // a clustered last block can grow when its segment is merged
+			from = first
+		case from > first:
+			known = list[b]
+		}
+		begin, until := buf[:end-from], []int64(nil)
+		if err := starts.read(from, begin); err != nil {
+			return err
+		}
+		if ends != nil {
+			until = buf[rows:][:end-from]
+			if err := ends.read(from, until); err != nil {
+				return err
+			}
+		}
+		t := known.grown(int(from-first), begin, until)
+		if whole && t.scattered(begin, until) {
+			t.sort(begin, until)
+		}
+		if int(b) == len(list) {
+			list = append(list, nil)
+		}
+		list[b], from = t, end
+	}
+	x.times, x.timed = list, max(x.timed, n)
+	return nil
+}
+
+// find sets sel to the live documents of block b that match w. It returns false, leaving sel
+// unchanged, if the zone map excludes the block.
+func (s *source) find(b int, w *window, sel, tmp column.Bitmap) (bool, error) {
+	t := s.times[b]
+	if !s.mayMatch(&t.zone, w) {
+		return false, nil
+	}
+	clear(sel)
+	from, n := s.block(b)
+	if t.order != nil {
+		if err := s.pick(from, n, t, w, sel, tmp); err != nil {
+			return false, err
+		}
+		s.liveIn(from, sel)
+		return true, nil
+	}
+	for i := 0; i < len(t.parts); i++ {
+		if !s.mayMatch(&t.parts[i], w) {
+			continue
+		}
+		first := i
+		for i+1 < len(t.parts) && s.mayMatch(&t.parts[i+1], w) {
+			i++
+		}
+		if lo, hi := first*partRows, min((i+1)*partRows, n); lo < hi {
+			if err := s.match(from+uint32(lo), hi-lo, w, sel[lo>>6:column.Words(hi)], tmp); err != nil {
+				return false, err
+			}
+		}
+	}
+	s.liveIn(from, sel)
+	return true, nil
+}
+
+// mayMatch reports whether an event in z can match w.
+func (s *source) mayMatch(z *zone, w *window) bool {
+	return z.first <= w.begin[1] && z.last >= w.begin[0] && (s.to == nil || z.end >= w.end[0] && z.soon <= w.end[1])
+}
+
+// match sets the bits of the documents from+i (i < n) whose events lie in a window.
+func (s *source) match(from uint32, n int, w *window, sel, tmp column.Bitmap) error {
+	if w.begin == anytime {
+		sel.SetAll(n)
+	} else if err := s.from.match(from, n, w.begin[0], w.begin[1], sel); err != nil {
+		return err
+	}
+	if s.to == nil || w.end == anytime {
+		return nil
+	}
+	tmp = tmp[:len(sel)]
+	if err := s.to.match(from, n, w.end[0], w.end[1], tmp); err != nil {
+		return err
+	}
+	for i := range sel {
+		sel[i] &= tmp[i]
+	}
+	return nil
+}
+
+// pick is like match for a clustered block.
+func (s *source) pick(from uint32, n int, t *zoneMap, w *window, sel, tmp column.Bitmap) error {
+	rows := 0
+	for i := range t.parts {
+		if s.mayMatch(&t.parts[i], w) {
+			rows += partRows
+		}
+	}
+	if 4*rows > n {
+		return s.match(from, n, w, sel, tmp)
+	}
+	clear(tmp)
+	for i := range t.parts {
+		if !s.mayMatch(&t.parts[i], w) {
+			continue
+		}
+		for _, d := range t.order[i*partRows : min((i+1)*partRows, len(t.order))] {
+			if int(d) < n {
+				tmp.Set(int(d))
+			}
+		}
+	}
+	docs := tmp.Positions(from, make([]uint32, 0, rows))
+	begin, until := make([]int64, len(docs)), make([]int64, len(docs))
+	if err := s.from.gather(docs, begin); err != nil {
+		return err
+	}
+	if err := s.to.gather(docs, until); err != nil {
+		return err
+	}
+	for i, d := range docs {
+		if w.has(begin[i], until[i]) {
+			sel.Set(int(d - from))
+		}
+	}
+	return nil
+}

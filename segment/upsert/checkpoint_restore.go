@@ -1,0 +1,276 @@
+package upsert
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// restorer loads a checkpoint, decoding the key sections in parallel.
+type restorer struct {
+	r io.Reader
+	x *Index
+
+	wg     sync.WaitGroup
+	slots  chan []byte // one buffer per worker
+	mu     sync.Mutex  // guards the fields below
+	shards []*shard    // in hash order; nil until decoded
+	err    error
+}
+
+func (s *restorer) run() error {
+	s.slots = make(chan []byte, runtime.GOMAXPROCS(0))
+	for range cap(s.slots) {
+		s.slots <- nil
+	}
+	err := s.sections()
+	s.wg.Wait()
+	if err == nil {
+		err = s.err
+	}
+	if err == nil {
+		err = s.directory()
+	}
+	if err != nil {
+		for _, one := range s.shards {
+			if one != nil {
+				one.free()
+			}
+		}
+	}
+	return err
+}
+
+// next reads a section.
+func (s *restorer) next() (sectionKind, []byte, error) { return s.into(nil) }
+
+func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
+	var head [sectionHeadBytes]byte
+	if _, err := io.ReadFull(s.r, head[:]); err != nil {
+		return 0, nil, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	n := int(binary.LittleEndian.Uint32(head[8:]))
+	if n > maxSectionBytes || n%8 != 0 {
+		return 0, nil, errDamaged
+	}
+	if cap(buf) < n {
+		buf = make([]byte, n)
+	}
+	buf = buf[:n]
+	if _, err := io.ReadFull(s.r, buf); err != nil {
+		return 0, nil, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	kind := sectionKind(binary.LittleEndian.Uint32(head[:]))
+	if kind != sectionKeys && crc32.Checksum(buf, castagnoli) != binary.LittleEndian.Uint32(head[4:]) {
+		return 0, nil, errDamaged
+	}
+	if kind == sectionKeys { // the worker verifies the checksum
+		buf = binary.LittleEndian.AppendUint32(buf, binary.LittleEndian.Uint32(head[4:]))
+	}
+	return kind, buf, nil
+}
+
+func (s *restorer) sections() error {
+	headed := false
+	for {
+		buf := <-s.slots
+		kind, data, err := s.into(buf)
+		if err != nil {
+			return err
+		}
+		if kind == sectionKeys && headed {
+			at := s.add()
+			var one *shard
+			safego.Go(&s.wg, func() (err error) {
+				one, err = s.x.keys.shardOf(data)
+				return err
+			}, func(err error) {
+				s.setShard(at, one, err)
+				s.slots <- data
+			})
+			continue
+		}
+		s.slots <- data
+		switch n := words(data); {
+		case kind == sectionHead && !headed:
+			headed = true
+			err = s.head(n)
+		case !headed:
+			err = errDamaged
+		case kind == sectionDelete && len(n) == 2:
+			s.x.lastDelete = undoEntry{cause: n[0], row: n[1]}
+		case kind == sectionBounds && len(n) >= 2:
+			s.bounds(n)
+		case kind == sectionBlock && len(n) == 2+segment.BlockRows/64:
+			err = s.block(n)
+		case kind == sectionLate && len(n) == 2+segment.BlockRows/64:
+			s.late(n)
+		case kind == sectionWatermark && len(n) >= 2:
+			s.watermark(n)
+		case kind == sectionLog && len(n)%2 == 1:
+			s.log(n)
+		case kind == sectionKnown && len(n) == 1:
+			s.x.dead.known = n[0]
+			return nil
+		default:
+			err = errDamaged
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// words returns the numbers of a section.
+func words(data []byte) []uint64 {
+	out := make([]uint64, len(data)/8)
+	for i := range out {
+		out[i] = binary.LittleEndian.Uint64(data[i*8:])
+	}
+	return out
+}
+
+func (s *restorer) head(n []uint64) error {
+	if len(n) != headNumbers || n[0] != saveVersion {
+		return errDamaged
+	}
+	x := s.x
+	if n[1] != x.rule.id() {
+		return fmt.Errorf("the key checkpoint was written with a different upsert configuration")
+	}
+	x.begin, x.next, x.dead.base = n[2], n[3], n[6]
+	x.values.highest, x.values.any, x.values.first = int64(n[4]), n[5] != 0, n[3]
+	return nil
+}
+
+func (s *restorer) add() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shards = append(s.shards, nil)
+	return len(s.shards) - 1
+}
+
+// setShard records a worker's result.
+func (s *restorer) setShard(at int, one *shard, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.shards[at] = one; err != nil && s.err == nil {
+		s.err = err
+	}
+}
+
+// shardOf decodes a key section that has its checksum appended.
+func (m *keyMap) shardOf(data []byte) (*shard, error) {
+	data, sum := data[:len(data)-4], data[len(data)-4:]
+	if len(data) < 16 || len(data)%slotBytes != 0 || crc32.Checksum(data, castagnoli) != binary.LittleEndian.Uint32(sum) {
+		return nil, errDamaged
+	}
+	depth := uint(binary.LittleEndian.Uint64(data[8:]))
+	if depth > 32 {
+		return nil, errDamaged
+	}
+	keys := data[16:]
+	n := len(keys) / slotBytes
+	for slots := capacityFor(n); ; slots += slots/4 + firstSlots {
+		s, err := newShard(m.arena, slots, depth)
+		if err != nil {
+			return nil, fmt.Errorf("could not allocate memory for the primary key index: %w", err)
+		}
+		if s.fill(keys) {
+			return s, nil
+		}
+		s.free()
+	}
+}
+
+// fill loads keys, sorted by hash, into an empty shard and reports whether they fit.
+func (s *shard) fill(keys []byte) bool {
+	free := 0
+	for ; len(keys) > 0; keys = keys[slotBytes:] {
+		free = max(free, s.home(binary.LittleEndian.Uint64(keys)))
+		if free >= s.slots+spareSlots-1 {
+			return false
+		}
+		copy(s.mem[free*slotBytes:], keys[:slotBytes])
+		free++
+		s.n++
+	}
+	return true
+}
+
+// directory builds the key map from the shards, which must cover the whole hash space.
+func (s *restorer) directory() error {
+	m := &keyMap{arena: s.x.keys.arena, most: maxSlots}
+	for _, one := range s.shards {
+		m.depth = max(m.depth, one.depth)
+		m.n += one.n
+	}
+	for _, one := range s.shards {
+		run := 1 << (m.depth - one.depth)
+		if len(m.dir)%run != 0 || len(m.dir)+run > 1<<m.depth {
+			return errDamaged
+		}
+		for range run {
+			m.dir = append(m.dir, one)
+		}
+	}
+	if len(m.dir) != 1<<m.depth {
+		return errDamaged
+	}
+	s.x.keys.free()
+	s.x.keys = m
+	return nil
+}
+
+func (s *restorer) bounds(n []uint64) {
+	v := &s.x.values
+	v.base, v.swept = n[0], int(n[1])
+	for n = n[2:]; len(n) >= 3; n = n[3:] {
+		v.blocks = append(v.blocks, bounds{lo: int64(n[0]), hi: int64(n[1]), rows: int(n[2])})
+	}
+}
+
+func (s *restorer) block(n []uint64) error {
+	d := &s.x.dead
+	if n[0] < d.base+uint64(len(d.blocks)) || n[0]*segment.BlockRows >= s.x.next {
+		return errDamaged
+	}
+	for uint64(len(d.blocks)) < n[0]-d.base {
+		d.blocks = append(d.blocks, nil)
+	}
+	b := &deadBlock{changed: n[1]}
+	copy(b.bits[:], n[2:])
+	d.blocks = append(d.blocks, b)
+	return nil
+}
+
+func (s *restorer) late(n []uint64) {
+	b, late := s.x.dead.block(n[0]), &lateRows{lowestWinner: n[1]}
+	if copy(late.bits[:], n[2:]); b != nil && !late.isEmpty() {
+		b.late = late
+	}
+}
+
+func (s *restorer) watermark(n []uint64) {
+	w := &s.x.watermark
+	w.value, w.window = int64(n[0]), n[1]
+	for _, value := range n[2:] {
+		w.pending = append(w.pending, int64(value))
+	}
+}
+
+func (s *restorer) log(n []uint64) {
+	d := &s.x.dead
+	x := undoChunk{at: time.UnixMicro(int64(n[0]))}
+	for n = n[1:]; len(n) > 0; n = n[2:] {
+		x.list = append(x.list, undoEntry{n[0], n[1]})
+	}
+	d.log, d.n = append(d.log, x), d.n+len(x.list)
+}

@@ -1,0 +1,152 @@
+package upsert
+
+import (
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// End returns one past the last sequence number of seg.
+func End(seg segment.Segment) (uint64, error) {
+	r, err := newReader(seg, &Rule{})
+	if err != nil {
+		return 0, err
+	}
+	return r.end, nil
+}
+
+// Replaced returns the documents that compaction can drop from consecutive segments of a partition
+// without changing the result of a replay. With a TTL it returns none, because expiry depends on
+// earlier rows. The last row is always kept, to preserve the end of the sequence range. late is nil
+// or holds each segment's recorded late rows, as for TakeExcept.
+func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roaring.Bitmap, error) {
+	out := make([]*roaring.Bitmap, len(segs))
+	if rule.expires() || len(segs) == 0 {
+		return out, nil
+	}
+	x, err := indexOf(rule, segs, late)
+	if err != nil {
+		return nil, err
+	}
+	defer x.Close()
+	needed := x.justDeleted()
+	for i, s := range segs {
+		out[i] = roaring.New()
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if needed.kind != noPrior && row == needed.row {
+				return
+			}
+			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // the latest tombstone of a key is kept
+				out[i].Add(doc)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for i, s := range slices.Backward(segs) {
+		if n := s.NumDocs(); n > 0 { // skip trailing empty segments
+			out[i].Remove(n - 1)
+			break
+		}
+	}
+	return out, nil
+}
+
+// Purged extends gone, the documents to purge from each segment of a partition, with the dead
+// versions of the same keys, which a replay would otherwise resurrect. It does not add visible rows
+// or a key's latest tombstone. late is as for Replaced.
+func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) error {
+	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
+		return nil
+	}
+	x, err := indexOf(rule, segs, late)
+	if err != nil {
+		return err
+	}
+	defer x.Close()
+	keys, truncated := map[hash]bool{}, uint64(0) // the rows before a TRUNCATE marker go with the marker
+	for i, s := range segs {
+		if gone[i].IsEmpty() {
+			continue
+		}
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if !gone[i].Contains(doc) {
+				return
+			}
+			if keys[key] = true; x.isTruncate(key) {
+				truncated = row
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i, s := range segs {
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if row < truncated {
+				gone[i].Add(doc)
+			}
+			if !x.dead.has(row) || !keys[key] {
+				return
+			}
+			if at := x.keys.find(key); !at.found || at.row() != row {
+				gone[i].Add(doc)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexOf builds an index over consecutive segments of a partition.
+func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index, error) {
+	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
+		for _, s := range segs {
+			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
+				s.Retain()
+				return s
+			}
+		}
+		return nil
+	}, nil)
+	if late == nil {
+		late = make([]*roaring.Bitmap, len(segs))
+	}
+	for i, s := range segs {
+		if err := x.TakeExcept(s, time.Time{}, late[i]); err != nil {
+			x.Close()
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// each calls a function, with the index locked, for every row of a segment.
+func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key hash)) error {
+	r, err := newReader(seg, &x.rule)
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	b := &x.rows
+	for doc, n := uint32(0), seg.NumDocs(); doc < n; doc += uint32(len(b.seqs)) {
+		seq, err := r.seq(doc)
+		if err == nil {
+			err = r.read(seq, b)
+		}
+		if err != nil {
+			return err
+		}
+		for i, row := range b.seqs {
+			f(doc+uint32(i), row, b.keys.at(i))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+package upsert
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// comparisonCache holds the comparison values of recent rows and a zone map of all rows. A new row
+// usually exceeds the maximum of its predecessor's block, so old values rarely have to be read.
+type comparisonCache struct {
+	highest int64 // of all rows
+	any     bool
+	blocks  []bounds // by row / segment.BlockRows, from base on
+	base    uint64
+	latest  []int64 // values of the latest rows, from first on
+	first   uint64
+	swept   int // number of leading blocks already evicted
+}
+
+// nullValue is the comparison value of NULL, which is lower than all others.
+const nullValue = math.MinInt64
+
+type bounds struct {
+	lo, hi int64
+	rows   int // rows not yet evicted
+}
+
+// latestRows is the minimum number of recent values cached. It must cover a batch.
+const latestRows = 4 * batchRows
+
+// note records the value of the next row.
+func (v *comparisonCache) note(row uint64, x int64) {
+	if !v.any {
+		v.any, v.highest, v.base, v.first = true, x, row/segment.BlockRows, row
+	}
+	v.highest = max(v.highest, x)
+	k := int(row/segment.BlockRows - v.base)
+	for len(v.blocks) <= k {
+		v.blocks = append(v.blocks, bounds{lo: math.MaxInt64, hi: math.MinInt64})
+	}
+	b := &v.blocks[k]
+	b.lo, b.hi, b.rows = min(b.lo, x), max(b.hi, x), b.rows+1
+	if gap := row - v.first - uint64(len(v.latest)); gap > latestRows {
+		v.latest, v.first = v.latest[:0], row
+	} else {
+		for range gap { // removed rows
+			v.latest = append(v.latest, 0)
+		}
+	}
+	if len(v.latest) >= 2*latestRows {
+		v.latest = append(v.latest[:0], v.latest[len(v.latest)-latestRows:]...)
+		v.first = row - latestRows
+	}
+	v.latest = append(v.latest, x)
+}
+
+// known returns the cached value of a recent row.
+func (v *comparisonCache) known(row uint64) (int64, bool) {
+	if row < v.first || row-v.first >= uint64(len(v.latest)) {
+		return 0, false
+	}
+	return v.latest[row-v.first], true
+}
+
+// of returns the comparison value of old, the previous version of batch row i.
+func (v *comparisonCache) of(b *batch, i int, old uint64) int64 {
+	if x, ok := v.known(old); ok {
+		return x
+	}
+	return b.was[i]
+}
+
+func (v *comparisonCache) block(row uint64) *bounds {
+	k := row/segment.BlockRows - v.base
+	if row/segment.BlockRows < v.base || k >= uint64(len(v.blocks)) {
+		return nil
+	}
+	return &v.blocks[k]
+}
+
+// below reports whether all values in row's block are less than limit.
+func (v *comparisonCache) below(row uint64, limit int64) bool {
+	b := v.block(row)
+	return b == nil || b.hi < limit
+}
+
+// countExpired counts the unevicted rows in blocks entirely below limit. A block with a
+// future-dated row does not hold back later blocks.
+func (v *comparisonCache) countExpired(limit int64) (rows int) {
+	for _, b := range v.blocks[min(v.swept, len(v.blocks)):] {
+		if b.hi < limit {
+			rows += b.rows
+		}
+	}
+	return rows
+}
+
+func (v *comparisonCache) markEvicted(limit int64) {
+	for i := v.swept; i < len(v.blocks); i++ {
+		if v.blocks[i].hi < limit {
+			v.blocks[i].rows = 0
+		}
+	}
+	for v.swept < len(v.blocks)-1 && v.blocks[v.swept].rows == 0 {
+		v.swept++
+	}
+}
+
+func (v *comparisonCache) bytes() int64 { return int64(cap(v.blocks))*24 + int64(cap(v.latest))*8 }
+
+// valueRead requests the comparison value of row, the previous version of batch row i.
+type valueRead struct {
+	row uint64
+	i   int
+}
+
+// compare fills b.was with the comparison values of the previous versions. If a block's bounds
+// determine the outcome, it substitutes a bound for the exact value.
+func (x *Index) compare(b *batch) error {
+	b.was = slices.Grow(b.was[:0], len(b.seqs))[:len(b.seqs)]
+	if !x.rule.expires() && x.values.any && slices.Min(b.values) >= x.values.highest {
+		for i := range b.was { // all are newer than any row before them
+			b.was[i] = nullValue
+		}
+		return nil
+	}
+	// The watermark stays between its current value and highest while the batch is applied.
+	highest := max(x.watermark.value, slices.Max(b.values))
+	for _, value := range x.watermark.pending {
+		highest = max(highest, value)
+	}
+	var open []valueRead
+	for i := range b.seqs {
+		at := x.keys.find(b.keys.at(i))
+		if !at.found {
+			continue
+		}
+		row := at.row()
+		if value, known := x.values.known(row); known {
+			b.was[i] = value
+			continue
+		}
+		known := x.values.block(row)
+		switch {
+		case known == nil || row < x.begin:
+			b.was[i] = nullValue
+		case known.hi < x.rule.before(x.watermark.value, x.rule.ttl): // the whole block has expired
+			b.was[i] = known.hi
+		case known.lo < x.rule.before(highest, x.rule.ttl), x.rule.deletedTTL > 0 && x.dead.has(row),
+			!x.rule.First && b.values[i] < known.hi && b.values[i] >= known.lo:
+			open = append(open, valueRead{row, i})
+		default: // unexpired, and every value in the block gives the same outcome
+			b.was[i] = known.lo
+		}
+	}
+	return x.fetchValues(b, open)
+}
+
+// fetchValues reads the requested comparison values into b.was.
+func (x *Index) fetchValues(b *batch, open []valueRead) error {
+	slices.SortFunc(open, func(a, b valueRead) int { return cmp.Compare(a.row, b.row) })
+	for len(open) > 0 {
+		n, err := x.read(b, open)
+		if err != nil {
+			return err
+		}
+		open = open[n:]
+	}
+	return nil
+}
+
+// read serves the leading requests that fall in one segment and returns their count. A row removed
+// by compaction gets nullValue, because its successor has yet to be indexed.
+func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
+	seg := x.find(open[0].row)
+	if seg == nil {
+		return 0, fmt.Errorf("could not read the upsert comparison value of row %d: the row is no longer in any segment", open[0].row)
+	}
+	defer seg.Release()
+	r, err := newReader(seg, &x.rule)
+	if err != nil {
+		return 0, err
+	}
+	docs, there := make([]uint32, 0, len(open)), make([]int, 0, len(open))
+	for ; n == 0 || n < len(open) && open[n].row < r.end; n++ {
+		b.was[open[n].i] = nullValue
+		doc, is, err := r.locate(open[n].row)
+		if err != nil {
+			return 0, err
+		}
+		if is {
+			docs, there = append(docs, doc), append(there, open[n].i)
+		}
+	}
+	if r.compare == nil || len(docs) == 0 {
+		return n, nil
+	}
+	b.vec.Reset(r.compare.Meta().Type)
+	if err := r.compare.Gather(docs, &b.vec); err != nil {
+		return 0, err
+	}
+	for k, value := range ordered(&b.vec, nil) {
+		b.was[there[k]] = value
+	}
+	return n, nil
+}

@@ -1,0 +1,172 @@
+package upsert
+
+import (
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// keyMap maps key hashes to the sequence number of the current row, using extendible hashing: the
+// top bits select a shard, and shards grow or split independently. Large shards are off-heap, so
+// they do not affect GC pacing. A key costs 18 to 23 bytes, including empty slots.
+type keyMap struct {
+	dir   []*shard // a shard of lower depth occupies several adjacent entries
+	arena *vfs.Arena
+	depth uint
+	n     int
+	most  int // slot count at which a shard splits
+	// touched keeps the compiler from eliminating the loads in prefetch.
+	touched uint64
+}
+
+func newKeyMap(arena *vfs.Arena) *keyMap {
+	s, _ := newShard(arena, 0, 0) // a heap allocation cannot fail
+	return &keyMap{dir: []*shard{s}, arena: arena, most: maxSlots}
+}
+
+func (m *keyMap) index(a uint64) int { return int(a >> (64 - m.depth)) }
+
+// prefetch loads the home slots of hashes. The loads are independent, so their cache misses
+// overlap.
+func (m *keyMap) prefetch(hashes []uint64) {
+	var sum uint64
+	for _, a := range hashes {
+		s := m.dir[m.index(a)]
+		sum += s.hashAt(s.home(a))
+	}
+	m.touched = sum
+}
+
+// slotRef is a key's slot or insertion point. It is valid until the map changes.
+type slotRef struct {
+	shard *shard
+	at    int
+	found bool
+}
+
+func (m *keyMap) find(h hash) slotRef {
+	s := m.dir[m.index(h.a)]
+	at, found := s.find(h)
+	return slotRef{s, at, found}
+}
+
+// row returns the row of a key that was found.
+func (p slotRef) row() uint64 { return rowOf(p.shard.wordAt(p.at)) }
+
+// put maps h to row. p must be the result of find(h).
+func (m *keyMap) put(p slotRef, h hash, row uint64) error {
+	if row > maxRow {
+		return fmt.Errorf("row number %d exceeds the range of the primary key index", row)
+	}
+	for !p.found {
+		if !p.shard.full() && p.shard.insert(p.at, h, row) {
+			m.n++
+			return nil
+		}
+		if err := m.grow(m.index(h.a)); err != nil {
+			return err
+		}
+		p = m.find(h)
+	}
+	p.shard.set(p.at, h.a, word(row, h.tag))
+	return nil
+}
+
+// grow enlarges or splits the shard at directory index i.
+func (m *keyMap) grow(i int) error {
+	s := m.dir[i]
+	if s.slots < m.most {
+		return m.replace(i, nil, s.slots+s.slots/4)
+	}
+	if s.depth == m.depth {
+		m.widen()
+		i *= 2
+	}
+	// A shard occupies an aligned power-of-two run of directory entries.
+	run := 1 << (m.depth - s.depth)
+	first := i &^ (run - 1)
+	middle := uint64(first+run/2) << (64 - m.depth) // the lowest hash of the second half
+	var halves [2]*shard
+	for k := range halves {
+		half, err := newShard(m.arena, capacityFor(s.n/2), s.depth+1)
+		if err != nil {
+			if k > 0 {
+				halves[0].free()
+			}
+			return fmt.Errorf("could not allocate memory for the primary key index: %w", err)
+		}
+		halves[k] = half
+	}
+	next, fits := s.moveTo(halves[0], 0, middle-1, nil)
+	if fits {
+		_, fits = s.moveTo(halves[1], next, ^uint64(0), nil)
+	}
+	if !fits {
+		return fmt.Errorf("too many primary key hash collisions: %d keys in one shard", s.n)
+	}
+	for k := range run {
+		m.dir[first+k] = halves[k*2/run]
+	}
+	s.free()
+	return nil
+}
+
+// widen doubles the directory.
+func (m *keyMap) widen() {
+	dir := make([]*shard, 0, 2*len(m.dir))
+	for _, s := range m.dir {
+		dir = append(dir, s, s)
+	}
+	m.dir, m.depth = dir, m.depth+1
+}
+
+// replace rebuilds a shard with at least the given slot count, omitting rows for which drop returns
+// true.
+func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
+	s := m.dir[i]
+	for ; ; slots += slots/4 + firstSlots {
+		next, err := newShard(m.arena, slots, s.depth)
+		if err != nil {
+			return fmt.Errorf("could not allocate memory for the primary key index: %w", err)
+		}
+		if _, fits := s.moveTo(next, 0, ^uint64(0), drop); !fits {
+			next.free()
+			continue
+		}
+		m.n += next.n - s.n
+		run := 1 << (m.depth - s.depth)
+		first := i &^ (run - 1)
+		for k := range run {
+			m.dir[first+k] = next
+		}
+		s.free()
+		return nil
+	}
+}
+
+// deleteFunc removes the keys for whose rows drop returns true.
+func (m *keyMap) deleteFunc(drop func(row uint64) bool) error {
+	for i := 0; i < len(m.dir); i += 1 << (m.depth - m.dir[i].depth) {
+		if err := m.replace(i, drop, capacityFor(m.dir[i].countRetained(drop))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bytes returns the memory that the map holds.
+func (m *keyMap) bytes() (n int64) {
+	for i := 0; i < len(m.dir); i += 1 << (m.depth - m.dir[i].depth) {
+		n += int64(len(m.dir[i].mem))
+	}
+	return n + int64(len(m.dir))*8
+}
+
+func (m *keyMap) free() {
+	for i := 0; i < len(m.dir); {
+		s := m.dir[i]
+		i += 1 << (m.depth - s.depth)
+		s.free()
+	}
+	m.dir = nil
+}

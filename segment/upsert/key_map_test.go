@@ -1,0 +1,106 @@
+package upsert
+
+import (
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// TestKeyMap checks keyMap against a Go map through growth, splits and deletion.
+func TestKeyMap(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	m, want := newKeyMap(nil), map[hash]uint64{}
+	defer m.free()
+	m.most = 1 << 10
+	keys := make([]hash, 40_000)
+	for i := range keys {
+		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)} // pairs of keys differ only in the tag
+	}
+	for row := range uint64(60_000) {
+		h := keys[rng.IntN(len(keys))]
+		at := m.find(h)
+		if old, had := want[h]; had != at.found || had && at.row() != old {
+			t.Fatalf("row %d: found %v, want %d %v", row, at.found, old, had)
+		}
+		if err := m.put(at, h, row); err != nil {
+			t.Fatal(err)
+		}
+		want[h] = row
+	}
+	if per := float64(m.bytes()) / float64(m.n); m.n != len(want) || per > 24 {
+		t.Errorf("%d keys of %d, %.1f bytes each", m.n, len(want), per)
+	}
+	if err := m.deleteFunc(func(row uint64) bool { return row < 50_000 }); err != nil {
+		t.Fatal(err)
+	}
+	for h, row := range want {
+		if at := m.find(h); at.found != (row >= 50_000) || at.found && at.row() != row {
+			t.Fatalf("row %d after forgetting: found %v", row, at.found)
+		}
+	}
+	if per := float64(m.bytes()) / float64(m.n); per > 30 {
+		t.Errorf("%.1f bytes a key after forgetting", per)
+	}
+}
+
+// A number must not collide with NULL.
+func TestHashes(t *testing.T) {
+	v := column.New(schema.Int64, 2)
+	v.Append(column.IntValue(schema.Int64, nullHash))
+	v.AppendNull()
+	var h hasher
+	h.reset(2)
+	h.column(v)
+	if h.at(0) == h.at(1) {
+		t.Error("a number has the hash of NULL")
+	}
+	for _, f := range []float64{-1e300, -1, -0.5, 0, 1e-9, 7, 1e300} {
+		if got := unordered(orderedFloat(f)); got != f {
+			t.Errorf("%v comes back as %v", f, got)
+		}
+		if orderedFloat(f) >= orderedFloat(f+max(1, f/2)) && f > 0 || orderedFloat(f-1e290) > orderedFloat(f) {
+			t.Errorf("%v is out of order", f)
+		}
+	}
+}
+
+// Keys beyond the memory limit spill to files and remain accessible.
+func TestKeysBeyondMemory(t *testing.T) {
+	const keys, limit = 200_000, 1 << 20
+	before, arena := vfs.Beside(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}
+	m := newKeyMap(arena)
+	m.most = 1 << 13
+	for row := range uint64(keys) {
+		h := hash{a: mix(row)}
+		if err := m.put(m.find(h), h, row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for row := range uint64(keys) {
+		if at := m.find(hash{a: mix(row)}); !at.found || at.row() != row {
+			t.Fatalf("the key of row %d is lost", row)
+		}
+	}
+	if held := vfs.Beside() - before; held > limit || arena.Filed() < keys*slotBytes-limit {
+		t.Errorf("%d bytes in memory, %d in files", held, arena.Filed())
+	}
+	if m.free(); arena.Filed() != 0 || vfs.Beside() != before {
+		t.Errorf("%d bytes in memory and %d in files are left", vfs.Beside()-before, arena.Filed())
+	}
+
+	m = newKeyMap(&vfs.Arena{Dir: filepath.Join(t.TempDir(), "gone")})
+	defer m.free()
+	for row := uint64(0); row < keys; row++ {
+		h := hash{a: mix(row)}
+		if err := m.put(m.find(h), h, row); errors.Is(err, fs.ErrNotExist) {
+			return
+		}
+	}
+	t.Error("keys that fit nowhere are no error")
+}

@@ -1,0 +1,82 @@
+package upsert
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// findSeveral is Merger.find for multiple comparison columns, where each producer sets its own
+// column and inherits the others.
+func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
+	old, err := m.prepareFetch(x, m.priors(x, rows))
+	if err != nil {
+		return nil, err
+	}
+	was := make([]*column.Vector, len(m.at.compare))
+	for i, c := range m.at.compare {
+		if was[i], err = m.read(x, old, m.fields[c]); err != nil {
+			return nil, err
+		}
+	}
+	// The merged comparison values and tombstone flag of each row.
+	values, gone := make([][]column.Value, rows.N), make([]bool, rows.N)
+	m.late = false
+	for i := range rows.N {
+		b := &m.before[i]
+		if b.kind == inSegment && m.void[b.old] {
+			*b = priorRow{}
+		}
+		var prior []column.Value
+		dead := false
+		switch b.kind {
+		case inBatch:
+			prior, dead = values[b.row], gone[b.row]
+		case inSegment:
+			prior, dead = row(was, b.old), x.dead.has(b.row)
+		}
+		own := make([]column.Value, len(m.at.compare))
+		for k, c := range m.at.compare {
+			own[k] = rows.Cols[c].Value(i)
+		}
+		now, newer := segment.Newer(prior, own)
+		values[i] = now
+		switch b.late, gone[i] = !newer, m.deletes(rows, i); {
+		case b.late:
+			m.late, gone[i] = true, dead
+		case dead || gone[i]: // no merging across a delete
+			*b, values[i] = priorRow{}, own
+		}
+	}
+	return old, nil
+}
+
+// priors locates each row's previous version by arrival order.
+func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
+	m.keys.reset(rows.N)
+	for _, c := range m.at.keys {
+		m.keys.column(rows.Cols[c])
+	}
+	latest := map[hash]int{}
+	m.before = m.before[:0]
+	for i := range rows.N {
+		h, prior := m.keys.at(i), priorRow{}
+		if j, ok := latest[h]; ok {
+			prior = priorRow{kind: inBatch, row: uint64(j)}
+		} else if p := x.keys.find(h); p.found && p.row() >= x.begin {
+			prior = priorRow{kind: inSegment, row: p.row()}
+			old = append(old, prior.row)
+		}
+		latest[h] = i
+		m.before = append(m.before, prior)
+	}
+	return old
+}
+
+// row returns the values of a row in some columns.
+func row(cols []*column.Vector, i int) []column.Value {
+	out := make([]column.Value, len(cols))
+	for k, v := range cols {
+		out[k] = v.Value(i)
+	}
+	return out
+}

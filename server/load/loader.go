@@ -1,0 +1,471 @@
+package load
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+// loader holds the state of one load. emitting serializes calls to emit. mu guards the fields below
+// it and serializes calls to Options.Progress. Lock order: emitting, then mu.
+type loader struct {
+	opt    Options
+	inputs []file.Input
+	emit   func(context.Context, Built) error
+	plan   *planner
+
+	emitting sync.Mutex
+	mu       sync.Mutex
+	progress Progress
+	summary  Summary
+	names    [][]string // by unit
+	left     []int64    // rows of each Parquet file that are not in a segment yet
+}
+
+func run(ctx context.Context, opt Options, inputs []file.Input, emit func(context.Context, Built) error) (Summary, error) {
+	if err := opt.check(); err != nil {
+		return Summary{}, err
+	}
+	if opt.Name != "" && len(inputs) != 1 {
+		return Summary{}, fmt.Errorf("load: %d inputs given for the single segment %s", len(inputs), opt.Name)
+	}
+	if opt.FS == nil {
+		opt.FS = vfs.OS
+	}
+	if opt.Workers <= 0 {
+		opt.Workers = runtime.GOMAXPROCS(0)
+	}
+	if err := build.CheckConfig(opt.Table); err != nil {
+		return Summary{}, err
+	}
+	if err := opt.FS.MkdirAll(opt.Dir); err != nil {
+		return Summary{}, err
+	}
+	if opt.File.Stores == nil {
+		opt.File.Stores = file.NewStores(opt.File.S3)
+		defer opt.File.Stores.Close()
+	}
+	l := &loader{opt: opt, inputs: inputs, emit: emit}
+	var err error
+	if l.plan, err = plan(ctx, &l.opt, inputs); err != nil {
+		return Summary{}, err
+	}
+	l.begin()
+	err = l.work(ctx)
+	for _, names := range l.names {
+		l.summary.Names = append(l.summary.Names, names...)
+	}
+	if err == nil {
+		err = l.summary.Rejected.Check(l.progress.Rows)
+	}
+	return l.summary, err
+}
+
+// begin fills in the totals of progress.
+func (l *loader) begin() {
+	p := &l.progress
+	p.TotalFiles = len(l.inputs)
+	for i, in := range l.inputs {
+		p.TotalBytes += in.Bytes
+		if l.plan.byColumns(in) && l.plan.rows[i] == 0 {
+			p.Files++
+		}
+	}
+	p.TotalSegments = len(l.plan.units)
+	for _, u := range l.plan.units {
+		p.TotalRows += u.rows
+		if len(u.files) > 0 {
+			p.TotalRows, p.TotalSegments = -1<<62, -1<<30 // one unknown count makes the total unknown
+		}
+	}
+	p.TotalRows, p.TotalSegments = max(p.TotalRows, 0), max(p.TotalSegments, 0)
+	l.names = make([][]string, len(l.plan.units))
+	l.left = slices.Clone(l.plan.rows)
+	l.summary.Files, l.summary.InputBytes = p.TotalFiles, p.TotalBytes
+}
+
+// work runs the units on the workers; the first error stops all.
+func (l *loader) work(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	units := make(chan int)
+	var workers sync.WaitGroup
+	for range min(l.opt.Workers, len(l.plan.units)) {
+		safego.Daemon(&workers, func() {
+			for i := range units {
+				if err := safego.Call(func() error { return l.unit(ctx, i) }); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
+	for i := range l.plan.units {
+		select {
+		case units <- i:
+		case <-ctx.Done():
+		}
+	}
+	close(units)
+	workers.Wait()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+func (l *loader) unit(ctx context.Context, i int) error {
+	if ctx.Err() != nil {
+		return nil // work reports the cause
+	}
+	u := &l.plan.units[i]
+	if len(u.files) > 0 {
+		return l.loadByRows(ctx, i, u)
+	}
+	if l.skip(i, u.name, u.rows) {
+		l.unitDone(u)
+		l.advance(0, u.bytes)
+		return nil
+	}
+	defer l.opt.File.Stores.Ahead(ctx, u.inputs(l.inputs))()
+	src := &parquetColumns{l: l, u: u}
+	defer src.close()
+	if err := src.open(ctx); err != nil {
+		return err
+	}
+	name := path.Join(l.opt.Dir, u.name)
+	res, err := build.FromColumns(ctx, l.opt.FS, name, src, l.config(u.name, u))
+	if e := new(file.Error); !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
+		src.reportUpTo(0, 0)
+		return l.retryByRows(ctx, i, u)
+	}
+	if err != nil {
+		return err
+	}
+	l.unitDone(u)
+	src.finish()
+	return l.built(ctx, i, u, u.name, name, res)
+}
+
+// skip records a segment name and reports whether an earlier attempt built the segment.
+func (l *loader) skip(unit int, name string, rows int64) bool {
+	done := l.opt.Done != nil && l.opt.Done(name)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.names[unit] = append(l.names[unit], name)
+	if done {
+		l.summary.Skipped++
+		l.progress.Segments++
+		l.progress.Rows += rows
+	}
+	return done
+}
+
+// unitDone counts the files that u completed.
+func (l *loader) unitDone(u *unit) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range u.pieces {
+		l.left[c.input] -= c.to - c.from
+		if l.left[c.input] == 0 {
+			l.progress.Files++
+		}
+	}
+}
+
+// config returns the build configuration. Timestamps come from the inputs to keep the output
+// deterministic.
+func (l *loader) config(name string, u *unit) build.Config {
+	m := &segment.Metadata{Name: name, Table: l.opt.Table.Name, TableID: l.opt.Table.ID}
+	for _, in := range u.inputs(l.inputs) {
+		m.CreatedMicros = max(m.CreatedMicros, in.ModifiedMicros)
+	}
+	m.SealedMicros = m.CreatedMicros
+	// Where there are fewer segments than workers, a segment may use two cores.
+	ahead := len(l.plan.units) < l.opt.Workers
+	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Ahead: ahead, Format: l.opt.Format}
+}
+
+// built emits a finished segment.
+func (l *loader) built(ctx context.Context, i int, u *unit, name, path string, res build.Result) error {
+	b := Built{
+		Name: name, Path: path, Metadata: res.Metadata, CRC: res.CRC, Bytes: int64(res.Bytes), Inputs: u.inputs(l.inputs),
+	}
+	l.emitting.Lock()
+	defer l.emitting.Unlock()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := l.emit(ctx, b); err != nil {
+		return fmt.Errorf("segment %s: %w", name, err)
+	}
+	l.mu.Lock()
+	l.summary.Segments++
+	l.summary.Rows += int64(res.Metadata.NumDocs)
+	l.summary.SegmentBytes += b.Bytes
+	l.progress.Segments++
+	l.mu.Unlock()
+	l.advance(0, 0)
+	return nil
+}
+
+// advance updates and reports progress.
+func (l *loader) advance(rows, bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.progress.Rows += rows
+	l.progress.Bytes += bytes
+	if l.opt.Progress != nil {
+		l.opt.Progress(l.progress)
+	}
+}
+
+// parquetColumns adapts a Parquet unit to build.Columns.
+type parquetColumns struct {
+	l     *loader
+	u     *unit
+	files map[int]*file.ParquetFile
+	// Progress reported so far for this unit.
+	reportedRows, reportedBytes int64
+	next                        int // first column not yet reported
+}
+
+func (p *parquetColumns) open(ctx context.Context) error {
+	p.files = map[int]*file.ParquetFile{}
+	for _, c := range p.u.pieces {
+		if p.files[c.input] != nil {
+			continue
+		}
+		f, err := file.OpenParquet(ctx, p.l.inputs[c.input], p.l.opt.Table.Schema, p.l.opt.File)
+		if err != nil {
+			return err
+		}
+		p.files[c.input] = f
+	}
+	return nil
+}
+
+func (p *parquetColumns) close() {
+	for _, f := range p.files {
+		_ = f.Close() // opened for reading
+	}
+}
+
+// Rows implements build.Columns.
+func (p *parquetColumns) Rows() int { return int(p.u.rows) }
+
+// Read implements build.Columns.
+func (p *parquetColumns) Read(ctx context.Context, i int, f func(*column.Encoded) error) error {
+	for _, c := range p.u.pieces {
+		if err := p.files[c.input].ReadColumn(ctx, c.group, i, c.from, c.to, f); err != nil {
+			return err
+		}
+	}
+	p.reportColumn(i)
+	return nil
+}
+
+// reportColumn reports progress for column i. It ignores out-of-order calls, because the sort
+// column is read twice.
+func (p *parquetColumns) reportColumn(i int) {
+	if i != p.next {
+		return
+	}
+	p.next++
+	n := int64(len(p.l.opt.Table.Schema.Fields))
+	p.reportUpTo(p.u.rows*int64(p.next)/n, p.u.bytes*int64(p.next)/n)
+}
+
+func (p *parquetColumns) reportUpTo(rows, bytes int64) {
+	p.l.advance(rows-p.reportedRows, bytes-p.reportedBytes)
+	p.reportedRows, p.reportedBytes = rows, bytes
+}
+
+func (p *parquetColumns) finish() { p.reportUpTo(p.u.rows, p.u.bytes) }
+
+// loadByRows builds a unit of whole files. It flushes a segment at RowsPerSegment rows or
+// segmentMemory bytes.
+func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
+	defer l.opt.File.Stores.Ahead(ctx, u.inputs(l.inputs))()
+	t := l.newRowLoader(i, u)
+	for _, k := range u.files {
+		if err := t.file(ctx, l.inputs[k]); err != nil {
+			return err
+		}
+	}
+	if l.opt.Name != "" { // a named segment is built even if empty
+		if err := t.begin(&t.writers[0]); err != nil {
+			return err
+		}
+	}
+	return t.finish(ctx)
+}
+
+// Memory limits for buffered rows: segmentMemory triggers a flush, and namedMemory fails a
+// single-segment load.
+const (
+	segmentMemory = 192 << 20
+	namedMemory   = 1 << 30
+)
+
+// rowLoader builds the segments of a unit from row batches.
+type rowLoader struct {
+	l       *loader
+	i       int
+	u       *unit
+	by      partitioning
+	writers []partitionWriter
+	// Rows rejected since the last flush.
+	rejected uint64
+	errors   []segment.RowError
+}
+
+// partitionWriter builds the successive segments of one partition of a unit.
+type partitionWriter struct {
+	name   string
+	part   int
+	b      *build.Builder
+	picked []uint32 // its rows in the current batch
+}
+
+func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
+	t := &rowLoader{l: l, i: i, u: u, by: l.opt.partitioning()}
+	t.writers = make([]partitionWriter, t.by.writerCount())
+	for p := range t.writers {
+		if t.writers[p].name = u.name; t.by.divides() {
+			t.writers[p].name = fmt.Sprintf("%s_p%d", u.name, p)
+		}
+	}
+	return t
+}
+
+func (t *rowLoader) file(ctx context.Context, in file.Input) error {
+	r, err := transform.OpenFile(ctx, in, t.l.opt.Table, t.options(in))
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	var read int64
+	for {
+		batch, err := r.Next(ctx)
+		if errors.Is(err, io.EOF) {
+			t.l.fileDone(in.Bytes - read)
+			return nil
+		}
+		if err == nil {
+			err = t.add(ctx, batch)
+		}
+		if err != nil {
+			return err
+		}
+		now := min(r.BytesRead(), in.Bytes)
+		t.l.advance(int64(batch.N), now-read)
+		read = now
+	}
+}
+
+func (l *loader) fileDone(bytes int64) {
+	l.mu.Lock()
+	l.progress.Files++
+	l.mu.Unlock()
+	l.advance(0, bytes)
+}
+
+// begin creates the writer's builder if needed.
+func (t *rowLoader) begin(l *partitionWriter) (err error) {
+	if l.b == nil {
+		l.b, err = build.NewBuilder(t.l.config(t.name(l), t.u))
+	}
+	return err
+}
+
+// addTo appends rows to a writer, flushing each segment that fills up.
+func (t *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *column.Batch) error {
+	for from := 0; from < batch.N; {
+		if err := t.begin(l); err != nil {
+			return err
+		}
+		to := min(batch.N, from+t.l.opt.RowsPerSegment-l.b.Rows())
+		part := column.Batch{N: to - from, Cols: make([]*column.Vector, len(batch.Cols))}
+		for k, v := range batch.Cols {
+			part.Cols[k] = v.Slice(from, to)
+		}
+		if err := l.b.Add(&part); err != nil {
+			return err
+		}
+		from = to
+		full, err := t.full(l)
+		if full {
+			err = t.flush(ctx, l)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *rowLoader) name(l *partitionWriter) string {
+	return cmp.Or(t.l.opt.Name, fmt.Sprintf("%s_%d", l.name, l.part))
+}
+
+// full reports whether the writer must be flushed. For a named segment, that is an error.
+func (t *rowLoader) full(l *partitionWriter) (bool, error) {
+	if t.l.opt.Name == "" {
+		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
+	}
+	if l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
+		return false, fmt.Errorf("too many rows for the single segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", t.name(l), namedMemory>>20)
+	}
+	return false, nil
+}
+
+// finish flushes all writers. If rejected rows remain unrecorded, it builds an empty segment for
+// them.
+func (t *rowLoader) finish(ctx context.Context) error {
+	for i := range t.writers {
+		if l := &t.writers[i]; l.b != nil {
+			if err := t.flush(ctx, l); err != nil {
+				return err
+			}
+		}
+	}
+	if t.rejected == 0 {
+		return nil
+	}
+	return t.flush(ctx, &t.writers[0])
+}
+
+// flush builds a segment from the writer's buffered rows.
+func (t *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
+	if err := t.begin(l); err != nil {
+		return err
+	}
+	b, name := l.b, t.name(l)
+	b.Refused(t.rejected, t.errors)
+	l.b, t.rejected, t.errors = nil, 0, nil
+	l.part++
+	if t.l.skip(t.i, name, 0) {
+		return nil
+	}
+	file := path.Join(t.l.opt.Dir, name)
+	res, err := b.Write(ctx, t.l.opt.FS, file)
+	if err != nil {
+		return err
+	}
+	return t.l.built(ctx, t.i, t.u, name, file, res)
+}

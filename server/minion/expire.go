@@ -1,0 +1,91 @@
+package minion
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/expiry"
+)
+
+// expire rewrites the segments of a temporal table without its expired history.
+func expire(ctx context.Context, w *Work) error {
+	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+		return expiry.Forgotten(ctx, st, t, t.Horizon(), segs, nil)
+	})
+}
+
+// erase rewrites the segments of a temporal table without the keys that ERASE selects.
+func erase(ctx context.Context, w *Work) error {
+	var how struct {
+		Where   string `json:"where"`
+		Now     int64  `json:"nowMicros"`
+		Written uint64 `json:"written"`
+	}
+	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
+		return fmt.Errorf("invalid task settings: %w", err)
+	}
+	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+		return expiry.Erased(ctx, st, t, how.Where, how.Now, how.Written, segs)
+	})
+}
+
+// removeTemporalRows rewrites the input segments without the documents that choose returns, and
+// reports the digests as the subtask's result.
+func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.State, *clusterview.Table, []segment.Segment) ([]*roaring.Bitmap, error)) error {
+	st, t, err := w.current(ctx)
+	if err != nil {
+		return err
+	}
+	pieces, err := w.pieces(ctx, w.Unit.Replaces)
+	defer release(pieces)
+	if err != nil {
+		return err
+	}
+	segs := make([]segment.Segment, len(pieces))
+	for i, p := range pieces {
+		segs[i] = p.Segment
+	}
+	gone, err := choose(st, t, segs)
+	if err != nil {
+		return err
+	}
+	end := uint64(0)
+	for _, seg := range w.Unit.Replaces {
+		end = max(end, seg.FirstSeq+api.Numbers(seg))
+	}
+	told, err := expiry.Digests(ctx, t, end, segs, gone)
+	if err != nil {
+		return err
+	}
+	told.Holds = expiry.Holds(st, t)
+	if err := w.rewriteWithout(ctx, pieces, gone); err != nil {
+		return err
+	}
+	return w.Result(told)
+}
+
+// stateSyncTimeout limits the wait for the cluster view to catch up with the subtask.
+const stateSyncTimeout = 20 * time.Second
+
+// current returns a cluster state at least as recent as the subtask attempt, and the subtask's
+// table.
+func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Table, error) {
+	ctx, cancel := context.WithTimeout(ctx, stateSyncTimeout)
+	defer cancel()
+	st, err := w.m.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= w.Unit.Load })
+	if err != nil {
+		return nil, nil, fmt.Errorf("this minion has not seen log entry %d yet: %w", w.Unit.Load, err)
+	}
+	t := st.Tables[w.Unit.Table.Id]
+	if t == nil || t.Def == nil {
+		return nil, nil, fmt.Errorf("table %q is not known to this minion", w.Unit.Table.Name)
+	}
+	return st, t, nil
+}

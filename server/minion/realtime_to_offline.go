@@ -1,0 +1,135 @@
+package minion
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/query/match"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+)
+
+// move copies the REALTIME rows of one time bucket into OFFLINE segments.
+func move(ctx context.Context, w *Work) error {
+	how := &moveSettings{}
+	if err := json.Unmarshal(w.Unit.Settings, how); err != nil {
+		return fmt.Errorf("invalid task settings: %w", err)
+	}
+	def, err := api.DecodeTable(w.Unit.Source)
+	if err != nil {
+		return err
+	}
+	column := `"` + strings.ReplaceAll(def.Config.TimeColumn, `"`, `""`) + `"`
+	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
+	if err != nil {
+		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
+	}
+	b := &mover{w: w, how: how}
+	defer func() { release(b.pieces) }()
+	var moved uint64
+	for i, seg := range w.Unit.Reads {
+		w.Progress(uint64(i), uint64(len(w.Unit.Reads)), "reading "+seg.Name)
+		piece, err := w.piece(ctx, seg)
+		if err != nil {
+			return err
+		}
+		drop, err := outside.Docs(ctx, piece.Segment)
+		if err != nil {
+			piece.Release()
+			return fmt.Errorf("segment %s: %w", seg.Name, err)
+		}
+		if piece.Drop != nil {
+			drop.Or(piece.Drop)
+		}
+		n, err := b.take(ctx, piece.Segment, drop)
+		if err != nil {
+			return err
+		}
+		moved += n
+	}
+	if err := b.flush(ctx); err != nil {
+		return err
+	}
+	return w.Result(map[string]uint64{"rowsMoved": moved})
+}
+
+type moveSettings struct {
+	From   string            `json:"from"`
+	To     string            `json:"to"`
+	Newest int64             `json:"newest"`
+	Rows   int               `json:"rows"`
+	RollUp bool              `json:"rollUp"`
+	Sums   map[string]string `json:"aggregations"`
+	Round  map[string]int64  `json:"round"`
+}
+
+// mover collects rows until a segment is full.
+type mover struct {
+	w      *Work
+	how    *moveSettings
+	pieces []build.Piece
+	rows   int
+}
+
+// take adds the rows of file that are not in drop. It takes ownership of the file reference.
+func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bitmap) (rows uint64, err error) {
+	defer file.Release()
+	keep := roaring.New()
+	keep.AddRange(0, uint64(file.NumDocs()))
+	keep.AndNot(drop)
+	rows = keep.GetCardinality()
+	for left := keep.ToArray(); len(left) > 0; {
+		n := min(len(left), b.how.Rows-b.rows)
+		part := roaring.New()
+		part.AddRange(0, uint64(file.NumDocs()))
+		part.AndNot(roaring.BitmapOf(left[:n]...))
+		if !file.Retain() {
+			return 0, segment.Corruptf("the segment file was closed while it was still in use")
+		}
+		b.pieces, b.rows, left = append(b.pieces, build.Piece{Segment: file, Drop: part}), b.rows+n, left[n:]
+		if b.rows == b.how.Rows {
+			if err := b.flush(ctx); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return rows, nil
+}
+
+// flush builds a segment from the collected rows.
+func (b *mover) flush(ctx context.Context) error {
+	if b.rows == 0 {
+		return nil
+	}
+	w := b.w
+	w.Progress(uint64(len(w.Unit.Reads)), uint64(len(w.Unit.Reads)), "building")
+	meta := &segment.Metadata{Name: fmt.Sprintf("%s_moved_%d_%d", w.Unit.Table.Name, w.Unit.Load, w.tmp)}
+	cfg, err := w.Config(0, meta)
+	if err != nil {
+		return err
+	}
+	path := w.file()
+	var res build.Result
+	if b.how.RollUp {
+		res, err = w.rollUp(ctx, path, b.pieces, cfg, b.how.Sums, b.how.Round)
+	} else {
+		res, err = build.Merge(ctx, w.m.fs, path, b.pieces, cfg)
+	}
+	if err != nil {
+		return err
+	}
+	seg := &pb.Segment{RolledUp: uint64(b.rows) - uint64(res.Metadata.NumDocs)}
+	if len(b.how.Round) > 0 {
+		extendMaxTime(seg, w.Unit.Reads)
+		seg.MaxTime = min(seg.MaxTime, b.how.Newest)
+	}
+	release(b.pieces)
+	b.pieces, b.rows = nil, 0
+	return w.Add(ctx, path, res, cfg.Table, seg)
+}

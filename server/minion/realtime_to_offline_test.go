@@ -1,0 +1,85 @@
+package minion
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+)
+
+// hybridTable returns the OFFLINE or REALTIME table of a hybrid table whose time column is in
+// hours.
+func hybridTable(id uint32, typ, more string) *pb.Table {
+	return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "at", Id: 1}},
+		SchemaJson: []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`),
+		ConfigJson: fmt.Appendf(nil, `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`, typ, more)}
+}
+
+// Rounding times must not lower MaxTime, or the hybrid time boundary would double-count rows.
+func TestRoundingPreservesMaxTime(t *testing.T) {
+	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	m := &Minion{fs: vfs.OS, view: clusterview.New("m", slog.New(slog.DiscardHandler)), cfg: Config{Dir: t.TempDir(), DeepStore: store}, metrics: newMetrics(nil)}
+	realtime := hybridTable(1, "REALTIME", `,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)
+	offline := hybridTable(2, "OFFLINE", "")
+	def, err := api.DecodeTable(realtime)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hours := column.New(schema.Int64, 3)
+	for _, at := range []int64{30, 40, 50} {
+		hours.Append(column.IntValue(schema.Int64, at))
+	}
+	path := filepath.Join(t.TempDir(), "a")
+	res, err := build.FromBatches(t.Context(), vfs.OS, path, []*column.Batch{{N: 3, Cols: []*column.Vector{hours}}}, build.Config{Table: def, Meta: &segment.Metadata{Name: "a"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := newWork(m, &pb.TaskUnit{Load: 1, Table: realtime, Prefix: "loads/t/1/"})
+	if err := first.Add(t.Context(), path, res, def, &pb.Segment{}); err != nil {
+		t.Fatal(err)
+	}
+
+	run := func(what string, u *pb.TaskUnit, how any, from, to int64) []*pb.Segment {
+		t.Helper()
+		if u.Settings, err = json.Marshal(how); err != nil {
+			t.Fatal(err)
+		}
+		u.Table, u.Prefix = offline, fmt.Sprintf("loads/t/%d/", u.Load)
+		w := newWork(m, u)
+		if err := w.execute(t.Context()); err != nil {
+			t.Fatalf("%s: %v", what, err)
+		}
+		if len(w.made) != 1 || w.made[0].MinTime != from || w.made[0].MaxTime != to {
+			t.Errorf("%s: %v, want times from %d to %d", what, w.made, from, to)
+		}
+		return w.made
+	}
+	round := map[string]int64{"at": 24}
+	moved := run("a move", &pb.TaskUnit{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.made},
+		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100, RollUp: true, Round: round}, 24, 47)
+	run("a merge later", &pb.TaskUnit{Load: 3, Kind: schema.TaskMerge, Replaces: moved}, struct{}{}, 24, 47)
+	run("written anew", &pb.TaskUnit{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
+	plain := run("a move as it is", &pb.TaskUnit{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.made},
+		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
+	w := newWork(m, &pb.TaskUnit{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
+	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `no metric "price"`) {
+		t.Errorf("an aggregation of a column that is not there: %v", err)
+	}
+	run("a merge that rounds", &pb.TaskUnit{Load: 6, Kind: schema.TaskMerge, Replaces: plain}, moveSettings{RollUp: true, Round: round}, 24, 40)
+}

@@ -1,0 +1,99 @@
+package transform
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+const (
+	metaTimestamp = schema.MetaPrefix + "recordTimestamp"
+	metaSize      = schema.MetaPrefix + "recordSerializedValueSize"
+)
+
+// recordPart extracts a record's key, a header or stream metadata.
+type recordPart struct {
+	to   *value
+	fill *decode.Filler
+	put  func(r *ingest.Record, f *decode.Filler) string
+}
+
+// positionMetadata lists the metadata fields that require metadata.populate.
+var positionMetadata = map[string]func(*ingest.Metadata) string{
+	"topic":          func(m *ingest.Metadata) string { return m.Topic },
+	"partition":      func(m *ingest.Metadata) string { return m.Partition },
+	"offset":         func(m *ingest.Metadata) string { return m.Offset },
+	"sequenceNumber": func(m *ingest.Metadata) string { return m.Offset },
+}
+
+func (c *compiler) recordPart(f schema.Field, name string) *value {
+	part := &recordPart{to: &value{name: f.Name, typ: f.Type, metadata: true}, fill: c.filler(f)}
+	header, isHeader := strings.CutPrefix(name, schema.HeaderPrefix)
+	place := positionMetadata[strings.TrimPrefix(name, schema.MetaPrefix)]
+	switch {
+	case name == schema.RecordKey:
+		part.put = func(r *ingest.Record, f *decode.Filler) string { return putBytes(f, r.Key) }
+	case name == metaTimestamp && f.Type.IsText():
+		part.put = func(r *ingest.Record, f *decode.Filler) string { return f.Int(r.Timestamp / 1000) }
+	case name == metaTimestamp:
+		part.put = func(r *ingest.Record, f *decode.Filler) string { return f.Instant(r.Timestamp) }
+	case name == metaSize:
+		part.put = func(r *ingest.Record, f *decode.Filler) string { return f.Int(int64(len(r.Value))) }
+	case isHeader:
+		part.put = func(r *ingest.Record, f *decode.Filler) string { return putBytes(f, headerOf(r, header)) }
+	default:
+		part.put = func(r *ingest.Record, f *decode.Filler) string {
+			if r.Meta == nil || place == nil {
+				return f.Null()
+			}
+			return f.Text([]byte(place(r.Meta)))
+		}
+		if place == nil {
+			c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: unknown record metadata; valid names: %s, recordTimestamp and recordSerializedValueSize",
+				name, strings.Join(slices.Sorted(maps.Keys(positionMetadata)), ", ")))
+		}
+	}
+	if s := c.cfg.Stream; (isHeader || place != nil) && !s.Metadata {
+		c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: requires stream.%s.metadata.populate = true", name, s.Kind))
+	}
+	c.p.parts, c.p.levels[0].values = append(c.p.parts, part), append(c.p.levels[0].values, part.to)
+	return part.to
+}
+
+// headerOf returns the last header of a name, nil for none.
+func headerOf(r *ingest.Record, name string) (value []byte) {
+	if r.Meta != nil {
+		for _, h := range r.Meta.Headers {
+			if h.Key == name {
+				value = h.Value
+			}
+		}
+	}
+	return value
+}
+
+func putBytes(f *decode.Filler, b []byte) string {
+	switch {
+	case b == nil:
+		return f.Null()
+	case f.TakesBinary():
+		return f.Binary(b)
+	}
+	return f.Cell(b)
+}
+
+func (r *recordPart) read(p *pipeline, records []ingest.Record) {
+	r.fill.Reset()
+	for i, record := range p.origin {
+		if reason := r.fill.Excuse(r.put(&records[record], r.fill)); reason != "" {
+			r.fill.Null()
+			p.fail(i, r.to, reason)
+		}
+	}
+	r.to.vec = r.fill.Finish()
+}

@@ -160,10 +160,10 @@ func TestUnitsAreBalanced(t *testing.T) {
 	f := func(limit int, groups []int64, want int) {
 		t.Helper()
 		p := &planner{opt: &Options{RowsPerSegment: limit}, inputs: make([]file.Input, 1), rows: []int64{1}}
-		var all []piece
+		var all []rowGroupSlice
 		var total, got int64
 		for i, n := range groups {
-			all = append(all, piece{group: i, to: n})
+			all = append(all, rowGroupSlice{group: i, to: n})
 			total += n
 		}
 		p.balance(all, total)
@@ -184,7 +184,7 @@ func TestUnitsAreBalanced(t *testing.T) {
 	f(1, []int64{5}, 5)
 }
 
-// TestNamedSegment puts all rows into one segment, whatever else would divide them.
+// Options.Name overrides RowsPerSegment.
 func TestNamedSegment(t *testing.T) {
 	got, emit := collect()
 	opt := Options{Table: ssbTable(), Dir: t.TempDir(), Name: "day_1", RowsPerSegment: 100}

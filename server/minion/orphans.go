@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Bounds of one question to the controllers, and of the files that a result names.
+// The number of keys per controller request, and the maximum listed in the result.
 const (
-	askedKeys = 500
-	toldKeys  = 200
+	orphanBatchSize = 500
+	maxReportedKeys = 200
 )
 
 // deleteOrphans deletes the segments, manifests and ledgers in the deep store that the cluster does
@@ -30,26 +30,26 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 	if err := w.onlyCluster(ctx); err != nil {
 		return err
 	}
-	o := orphans{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
+	o := orphanScanner{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
 	for _, prefix := range []string{"segments/", "loads/", "backups/", api.LedgerPrefix} {
-		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.look(ctx, i) }); err != nil {
+		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.visit(ctx, i) }); err != nil {
 			return err
 		}
-		if err := o.ask(ctx); err != nil {
+		if err := o.flush(ctx); err != nil {
 			return err
 		}
 	}
 	return w.Result(o.found)
 }
 
-// orphans is a search at work.
-type orphans struct {
-	w      *Work
-	dry    bool
-	before time.Time
-	asked  []objstore.Info
-	looked uint64
-	found  orphansFound
+// orphanScanner holds the state of an orphan search.
+type orphanScanner struct {
+	w       *Work
+	dry     bool
+	before  time.Time
+	pending []objstore.Info
+	scanned uint64
+	found   orphansFound
 }
 
 // orphansFound is the result of the task.
@@ -57,26 +57,26 @@ type orphansFound struct {
 	Objects int      `json:"objects"`
 	Bytes   int64    `json:"bytes"`
 	Deleted bool     `json:"deleted"`
-	Keys    []string `json:"keys"` // the first of them
+	Keys    []string `json:"keys"` // at most maxReportedKeys
 }
 
-func (o *orphans) look(ctx context.Context, i objstore.Info) error {
-	o.looked++
-	o.w.Progress(o.looked, 0, "checking "+i.Key)
+func (o *orphanScanner) visit(ctx context.Context, i objstore.Info) error {
+	o.scanned++
+	o.w.Progress(o.scanned, 0, "checking "+i.Key)
 	if i.Modified.IsZero() || i.Modified.After(o.before) {
 		return nil
 	}
-	o.asked = append(o.asked, i)
-	if len(o.asked) < askedKeys {
+	o.pending = append(o.pending, i)
+	if len(o.pending) < orphanBatchSize {
 		return nil
 	}
-	return o.ask(ctx)
+	return o.flush(ctx)
 }
 
-// ask deletes those of the collected files that nobody needs.
-func (o *orphans) ask(ctx context.Context) error {
-	asked := o.asked
-	o.asked = nil
+// flush deletes the pending objects that the controller reports as unreferenced.
+func (o *orphanScanner) flush(ctx context.Context) error {
+	asked := o.pending
+	o.pending = nil
 	if len(asked) == 0 {
 		return nil
 	}
@@ -96,16 +96,16 @@ func (o *orphans) ask(ctx context.Context) error {
 			o.w.m.log.Info("orphaned file deleted", "key", key, "bytes", sizes[key])
 		}
 		o.found.Objects, o.found.Bytes, o.found.Deleted = o.found.Objects+1, o.found.Bytes+sizes[key], !o.dry
-		if len(o.found.Keys) < toldKeys {
+		if len(o.found.Keys) < maxReportedKeys {
 			o.found.Keys = append(o.found.Keys, key)
 		}
 	}
 	return nil
 }
 
-// onlyCluster refuses to judge the files of a deep store that another cluster uses as
-// well, such as the one that this one was restored from: each archives its state there.
-// The age of that state does not matter, because an idle or stopped cluster still needs its files.
+// onlyCluster returns an error if another cluster has archived its state in the deep store, such as
+// the cluster that this one was restored from. The age of that state is irrelevant, because an idle
+// or stopped cluster still needs its files.
 func (w *Work) onlyCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.

@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // LookupRegclass finds the OID of a relation by its SQL name, which may

@@ -3,12 +3,12 @@ package catalog
 import (
 	"cmp"
 	"slices"
+
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // tableRelations holds the builders of relations that depend only on definitions. A relation that

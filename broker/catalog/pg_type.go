@@ -3,7 +3,6 @@ package catalog
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {

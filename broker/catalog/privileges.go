@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"strconv"
 	"sync"
+
 	"github.com/jackc/pgproto3/v2"
+
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"

@@ -12,30 +12,31 @@ import (
 )
 
 const (
-	// catchUpTime bounds how long a statement waits for the controllers that can go on without them.
-	catchUpTime = 250 * time.Millisecond
-	// mustCatchUpTime is that of one that cannot.
-	mustCatchUpTime = 5 * time.Second
-	// writeCatchUpTime is that of a write, which outlasts a leader election as its commit does.
-	writeCatchUpTime = 15 * time.Second
-	// quietTime is how long nobody waits again after no controller answered.
-	quietTime = 2 * time.Second
+	// catchUpTimeout bounds a best-effort catch-up, after which the statement uses the local state.
+	catchUpTimeout = 250 * time.Millisecond
+	// strictCatchUpTimeout bounds a catch-up that the statement requires.
+	strictCatchUpTimeout = 5 * time.Second
+	// writeCatchUpTimeout bounds the catch-up before a write. Like a commit, it outlasts a leader
+	// election.
+	writeCatchUpTimeout = 15 * time.Second
+	// catchUpBackoff is how long best-effort catch-ups are skipped after one has failed.
+	catchUpBackoff = 2 * time.Second
 )
 
 // catchUp implements session.Config.CatchUp.
 func (b *Broker) catchUp(mode session.CatchUpMode) error {
-	limit, must := mustCatchUpTime, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
+	limit, must := strictCatchUpTimeout, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
 	if mode == session.CatchUpBeforeWrite {
-		if b.alone() && b.view.Stale() == 0 {
+		if b.isOnlyBroker() && b.view.Stale() == 0 {
 			return nil
 		}
-		limit = writeCatchUpTime
+		limit = writeCatchUpTimeout
 	}
 	if !must {
-		if time.Now().UnixNano() < b.quiet.Load() || mode == session.CatchUpWrites && b.alone() {
+		if time.Now().UnixNano() < b.skipCatchUpUntil.Load() || mode == session.CatchUpWrites && b.isOnlyBroker() {
 			return nil
 		}
-		limit = catchUpTime
+		limit = catchUpTimeout
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
@@ -55,13 +56,13 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 		return sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
 			WithHint("Use SET read_consistency = latest to read the most recent state known to this broker.")
 	}
-	b.quiet.Store(time.Now().Add(quietTime).UnixNano())
+	b.skipCatchUpUntil.Store(time.Now().Add(catchUpBackoff).UnixNano())
 	return nil
 }
 
 // closeTime waits until this broker knows every commit that will ever have a timestamp up to micros.
 func (b *Broker) closeTime(ctx context.Context, micros int64) error {
-	wait, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	wait, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
 	if err == nil {
@@ -76,14 +77,15 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 
 // awaitIndex waits until this broker's state includes a log index.
 func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	ctx, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()
 	_, err := b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
 	return err
 }
 
-// alone tells whether the cluster has no other broker: what SQL commits comes from here then.
-func (b *Broker) alone() bool {
+// isOnlyBroker reports whether the cluster has no other broker, so that all SQL commits originate
+// here.
+func (b *Broker) isOnlyBroker() bool {
 	for id, in := range b.view.State().Instances {
 		if in.Role == pb.Role_ROLE_BROKER && id != b.cfg.Instance.Id {
 			return false

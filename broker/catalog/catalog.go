@@ -13,15 +13,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Catalog resolves names and makes the rows of the catalogs. It is safe for
-// concurrent use. Rows that follow from the tables alone are made once per
-// version of the table set; rows of what runs are made for each query.
+// Catalog resolves names and builds the rows of the system catalogs. Rows that depend only on
+// definitions are cached per catalog version; rows that show runtime state are built for each
+// query. It is safe for concurrent use.
 type Catalog struct {
 	src     Source
 	virtual map[string]map[string]*plan.Virtual // by schema and name
 	defs    map[uint32]*relDef
 	current atomic.Pointer[snapshot]
-	model   atomic.Pointer[access.Model] // the latest, of which the next takes what is the same
+	model   atomic.Pointer[access.Model] // latest model; the next one reuses its unchanged parts
 }
 
 var _ plan.Catalog = (*Catalog)(nil)
@@ -51,12 +51,12 @@ func (c *Catalog) virtualOf(d *relDef) *plan.Virtual {
 	}
 }
 
-// scan makes or finds the rows of a virtual relation.
+// scan returns the rows of a virtual relation, from the cache if possible.
 func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	key := d.schema + "." + d.name
 	if live := liveRelations[key]; live != nil {
 		rights := rightsOf(ctx)
-		if d.schema != "system" || forEverybody[d.name] || rights == nil || rights.Can(access.Administer) {
+		if d.schema != "system" || publicSystemTables[d.name] || rights == nil || rights.Can(access.Administer) {
 			return live(c, ctx, d)
 		}
 		if err := mayScan(rights, d); err != nil {
@@ -66,7 +66,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.shownRows(rights, d, rows), nil
+		return c.visibleRows(rights, d, rows), nil
 	}
 	build := tableRelations[key]
 	if build == nil {
@@ -85,7 +85,7 @@ func (c *Catalog) snapshot() *snapshot {
 	objects, temps := c.src.Objects()
 	s := newSnapshot(tables, version, objects, temps)
 	users := c.src.Users()
-	s.people = sync.OnceValue(func() *people { return c.newPeople(users, objects) })
+	s.roleSet = sync.OnceValue(func() *roleSet { return c.newRoleSet(users, objects) })
 	c.current.Store(s)
 	return s
 }
@@ -96,10 +96,10 @@ func (c *Catalog) Version() uint64 {
 	return v
 }
 
-// Relation implements plan.Catalog. An unqualified name is looked up in
-// pg_catalog, then in public; In gives it another path.
+// Relation implements plan.Catalog. An unqualified name is looked up in pg_catalog, pg_temp and
+// public. Use In for another search path.
 func (c *Catalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	return c.along(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
+	return c.resolveOnPath(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
 }
 
 // In returns the catalog for a search path.
@@ -112,10 +112,10 @@ type pathCatalog struct {
 
 // Relation implements plan.Catalog.
 func (p *pathCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	return p.along(ctx, p.path, schemaName, name, quoted)
+	return p.resolveOnPath(ctx, p.path, schemaName, name, quoted)
 }
 
-func (c *Catalog) along(ctx context.Context, path []string, schemaName, name string, quoted bool) (*plan.Relation, error) {
+func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	in := strings.ToLower(schemaName)
 	spaces := []string{in}
 	if in == "" {
@@ -125,34 +125,34 @@ func (c *Catalog) along(ctx context.Context, path []string, schemaName, name str
 	if v := c.virtual[in][foldName(name, quoted)]; v != nil {
 		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].rowType}, nil
 	}
-	r, err := c.stored(spaces, name, quoted)
+	r, err := c.findUserRelation(spaces, name, quoted)
 	if r != nil || err != nil {
-		return c.located(r, schemaName), err
+		return c.withSchema(r, schemaName), err
 	}
 	if schemaName != "" && c.virtual[in] != nil {
 		return nil, nil
 	}
-	// It may be so new that the broker has not heard of it, or be answered for by others.
+	// The table may be too new for this broker's state, or belong to another tenant.
 	if err := c.src.Missing(ctx, schema.JoinSchema(schemaName, name)); err != nil {
 		return nil, err
 	}
-	r, err = c.stored(spaces, name, quoted)
-	return c.located(r, schemaName), err
+	r, err = c.findUserRelation(spaces, name, quoted)
+	return c.withSchema(r, schemaName), err
 }
 
-// located says in which schema an unqualified name was found.
-func (c *Catalog) located(r *plan.Relation, schemaName string) *plan.Relation {
+// withSchema records in r the schema in which an unqualified name was found.
+func (c *Catalog) withSchema(r *plan.Relation, schemaName string) *plan.Relation {
 	if r == nil || schemaName != "" {
 		return r
 	}
-	if e := c.snapshot().byOID[r.OID]; e != nil && e.space != schema.PublicSchema {
-		r.Schema = e.space
+	if e := c.snapshot().byOID[r.OID]; e != nil && e.namespace != schema.PublicSchema {
+		r.Schema = e.namespace
 	}
 	return r
 }
 
-// stored finds a table or view in the first of some schemas that has it.
-func (c *Catalog) stored(spaces []string, name string, quoted bool) (*plan.Relation, error) {
+// findUserRelation returns the relation from the first of the schemas that contains name.
+func (c *Catalog) findUserRelation(spaces []string, name string, quoted bool) (*plan.Relation, error) {
 	s := c.snapshot()
 	for _, space := range spaces {
 		e, r := s.find(schema.JoinSchema(space, name), quoted)
@@ -166,7 +166,7 @@ func (c *Catalog) stored(spaces []string, name string, quoted bool) (*plan.Relat
 	return nil, nil
 }
 
-// relationOf is what the name of an entry reads.
+// relationOf returns the planner's relation for e.
 func (c *Catalog) relationOf(e *entry) (*plan.Relation, error) {
 	switch {
 	case e.view != nil:
@@ -191,7 +191,7 @@ func foldName(name string, quoted bool) string {
 func (c *Catalog) RelationNames() []string {
 	var out []string
 	for _, e := range c.snapshot().entries {
-		out = append(out, e.shown())
+		out = append(out, e.displayName())
 	}
 	for name := range c.virtual["system"] {
 		out = append(out, "system."+name)

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestResponseIsWrittenAsItsTagsSay compares with encoding/json, so that no new field is
-// forgotten.
-func TestResponseIsWrittenAsItsTagsSay(t *testing.T) {
+// TestResponseMatchesEncodingJSON fails if appendTo omits a field.
+func TestResponseMatchesEncodingJSON(t *testing.T) {
 	f := func(r *response) {
 		t.Helper()
 		want, err := json.Marshal(r)

@@ -9,12 +9,10 @@ import (
 	"reflect"
 	"sync"
 	"time"
-
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -32,18 +30,18 @@ type Dialer struct {
 
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn
-	// known identifies the map of instances for which conns was last looked
-	// through: a state has another map when they changed.
+	// known is the address of the instance map that conns was last checked against. The state
+	// replaces the map when instances change.
 	known uintptr
 }
 
-// reconnect has a server that comes back noticed soon, however long it was away.
+// reconnect caps the backoff, so that a server is noticed quickly even after a long outage.
 var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 	MinConnectTimeout: 2 * time.Second,
 })
 
-// NewDialer returns a dialer that proves the cluster secret to servers.
+// NewDialer returns a dialer that authenticates with the cluster secret.
 func NewDialer(secret string, more ...grpc.DialOption) *Dialer {
 	return &Dialer{options: append(api.DialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
 }
@@ -60,8 +58,8 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 	c := d.conns[inst.GrpcAddr]
 	if c == nil {
 		var err error
-		// Passed through, a name is looked up for each attempt. gRPC's own resolver keeps it for
-		// 30 s or more, and the pod of a server has another address after each restart.
+		// passthrough resolves the name on each connection attempt. gRPC's DNS resolver caches it
+		// for 30 s or more, but a pod gets a new address on every restart.
 		if c, err = grpc.NewClient("passthrough:///"+inst.GrpcAddr, d.options...); err != nil {
 			return nil, err
 		}
@@ -83,7 +81,7 @@ func (d *Dialer) closeGone(st *clusterview.State) {
 	}
 	for addr, c := range d.conns {
 		if !there[addr] {
-			c.Close() // what still runs there ends with an error, as the server did
+			c.Close() // fails any remaining calls
 			delete(d.conns, addr)
 		}
 	}
@@ -111,7 +109,7 @@ type remote struct {
 type missingError struct {
 	text     string
 	segments []string
-	behind   bool // text names a partition that is there and not yet where it was
+	behind   bool // text describes a partition that is still catching up
 }
 
 func (e *missingError) Error() string { return e.text }
@@ -135,13 +133,13 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	return r.receive(ctx, req, emit)
 }
 
-// request returns a fragment as this server reads it.
+// request encodes a fragment in a version that the server supports.
 func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
 	own := *f
 	own.Version = fragcodec.CommonFragment(r.inst.FragmentVersion)
 	raw, err := fragcodec.Encode(&own)
 	if errors.Is(err, fragcodec.ErrFragment) {
-		return nil, r.refused(err.Error())
+		return nil, r.unsupported(err.Error())
 	}
 	if err != nil {
 		return nil, err
@@ -158,7 +156,7 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 	}, nil
 }
 
-// receive sends a request and reads its answer.
+// receive sends a request and streams the response to emit.
 func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*column.Batch) error) (st stats.Leaf, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -172,11 +170,11 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 			return st, errors.New("the response ended unexpectedly")
 		}
 		if err != nil {
-			return st, r.refusal(err)
+			return st, r.classifyError(err)
 		}
 		switch {
 		case chunk.Error != nil:
-			json.Unmarshal(chunk.Stats, &st) // servers of older releases tell no cost with an error
+			json.Unmarshal(chunk.Stats, &st) // older servers send no statistics with an error
 			return st, reported(chunk.Error)
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)
@@ -192,36 +190,36 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 	}
 }
 
-// refusal tells a server that answers, but not to such a request, from one that
-// cannot be reached: asking it again is of no use then.
-func (r *remote) refusal(err error) error {
+// classifyError separates a rejected request from a transport failure. Retrying a rejected request
+// on the same server is pointless.
+func (r *remote) classifyError(err error) error {
 	s, ok := status.FromError(err)
 	if !ok {
 		return err
 	}
 	switch s.Code() {
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.Unimplemented:
-		return r.refused(s.Message())
+		return r.unsupported(s.Message())
 	case codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted:
 		return sqlerr.New(sqlerr.InternalError, "the server at %s rejected the query fragment: %s", r.inst.GrpcAddr, s.Message())
 	}
 	return api.Plain(err)
 }
 
-// refusedError tells that a server does not understand a fragment. One of
-// another release may.
-type refusedError struct{ err *sqlerr.Error }
+// unsupportedFragmentError means that a server cannot run a fragment. A replica on another release
+// may be able to.
+type unsupportedFragmentError struct{ err *sqlerr.Error }
 
-func (e *refusedError) Error() string { return e.err.Error() }
+func (e *unsupportedFragmentError) Error() string { return e.err.Error() }
 
-func (e *refusedError) Unwrap() error { return e.err }
+func (e *unsupportedFragmentError) Unwrap() error { return e.err }
 
-func (r *remote) refused(why string) error {
+func (r *remote) unsupported(why string) error {
 	release := r.inst.Build
 	if release == "" {
 		release = "unknown"
 	}
-	return &refusedError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not support this query: %s",
+	return &unsupportedFragmentError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not support this query: %s",
 		r.inst.Id, r.inst.GrpcAddr, release, why).
 		WithHint("During a rolling upgrade, new features are unavailable until all servers have been upgraded.")}
 }
@@ -249,7 +247,7 @@ func (r *remote) DropBlocks(ctx context.Context, ids []string) error {
 	return err
 }
 
-// Ping asks for a sign of life. Cancelling no query is what every release answers.
+// Ping checks liveness with an empty Cancel request, which every release supports.
 func (r *remote) Ping(ctx context.Context) error {
 	_, err := r.c.Cancel(ctx, &pb.CancelRequest{})
 	return err

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// hybridRig has a hybrid table: the segment r1 of its REALTIME half 1 on a, o1 of its
-// OFFLINE half 2 on b.
+// hybridRig has a hybrid table: the segment r1 of its REALTIME table 1 on a, o1 of its
+// OFFLINE table 2 on b.
 type hybridRig struct {
 	*rig
 	leaf *plan.Leaf
@@ -66,7 +66,7 @@ func boundaryAt(at int64) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{Id: 2, Name: "t", Type: "OFFLINE", Boundary: &pb.TimeBoundary{Time: at}}}}
 }
 
-// ask runs the leaf and returns the segments that answered.
+// ask runs the leaf and returns the segments that were read.
 func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, error) {
 	var got []string
 	err := r.RunLeaf(&fn.Context{Context: ctx}, g.leaf, func(b *column.Batch) error {
@@ -77,7 +77,7 @@ func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, erro
 	return strings.Join(got, " "), err
 }
 
-func TestHalvesAreAskedByOneBoundary(t *testing.T) {
+func TestHybridLeavesShareBoundary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newHybridRig(t)
 		f := func(r session.LeafRunner, segments string, asked ...string) {
@@ -103,12 +103,11 @@ func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 		}
 		f(g.sc.NewRunner(session.LeafOptions{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
 		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
-		f(g.sc.NewRunner(session.LeafOptions{}), "o1", "OFFLINE") // its plan is from before
+		f(g.sc.NewRunner(session.LeafOptions{}), "o1", "OFFLINE") // planned before the drop
 	})
 }
 
-// TestBoundaryMovesUnderAQuery: a half that must be routed anew after the boundary moved
-// is only read when nothing of it went meanwhile.
+// After the time boundary moves, a leaf is rerouted only if its table has lost no segments.
 func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {

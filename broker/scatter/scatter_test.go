@@ -29,13 +29,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// feed is a controller that only sends events.
-type feed struct {
+// fakeController only sends watch events.
+type fakeController struct {
 	api.Controller
 	events chan *pb.WatchEvent
 }
 
-func (f *feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
+func (f *fakeController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
 	for {
 		select {
 		case ev := <-f.events:
@@ -48,7 +48,7 @@ func (f *feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEv
 	}
 }
 
-// server is a server whose answers are scripted: one row per segment, the
+// server is a server whose responses are scripted: one row per segment, the
 // segment's name.
 type server struct {
 	Server // nil: these tests do not write
@@ -105,7 +105,7 @@ func (s servers) Server(_ *clusterview.State, instance string) (Server, error) {
 // rig is a broker's scatter over scripted servers.
 type rig struct {
 	t       *testing.T
-	feed    *feed
+	feed    *fakeController
 	index   atomic.Uint64
 	sc      *Scatter
 	servers servers
@@ -113,7 +113,7 @@ type rig struct {
 
 func newRig(t *testing.T, names ...string) *rig {
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
-	g := &rig{t: t, feed: &feed{events: make(chan *pb.WatchEvent)}, servers: servers{}}
+	g := &rig{t: t, feed: &fakeController{events: make(chan *pb.WatchEvent)}, servers: servers{}}
 	view := clusterview.New("b", log)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -138,7 +138,7 @@ func (g *rig) place(name string, replicas ...string) {
 	synctest.Wait()
 }
 
-// send is place without waiting for the view, for goroutines beside the test's.
+// send is like place, but does not wait for the view, so other goroutines can call it.
 func (g *rig) send(name string, replicas ...string) {
 	g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{
 		Deleted: len(replicas) == 0,
@@ -146,7 +146,7 @@ func (g *rig) send(name string, replicas ...string) {
 	}}}
 }
 
-// run runs a leaf and returns the names of the segments that answered, sorted.
+// run runs a leaf and returns the names of the segments that were read, sorted.
 func (g *rig) run(ctx context.Context, o session.LeafOptions) (string, session.LeafStats, error) {
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
 	var got []string
@@ -190,8 +190,7 @@ type lacks []string
 func (l lacks) Error() string             { return "lacking" }
 func (l lacks) MissingSegments() []string { return l }
 
-// A server that lacks its segments is asked again, where they are by then; the
-// answers of the others are kept.
+// A part is retried at its segments' new location. Other parts are not repeated.
 func TestMovedSegmentIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
@@ -245,7 +244,7 @@ func TestOutageIsNamed(t *testing.T) {
 				if sqlerr.Code(err) != code || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v (%s), want %s with %q", err, sqlerr.Code(err), code, want)
 				}
-				if d := time.Since(start); d > 2*patience {
+				if d := time.Since(start); d > 2*retryTimeout {
 					t.Errorf("took %v", d)
 				}
 			})
@@ -257,9 +256,9 @@ func TestOutageIsNamed(t *testing.T) {
 	f("query error", sqlerr.New(sqlerr.DivisionByZero, "division by zero"), sqlerr.DivisionByZero, "division by zero")
 }
 
-// A server that breaks off in the middle of its answer is replaced, and no row comes
-// twice. Only when more was passed on than can be held is there no way back.
-func TestBrokenOffAnswers(t *testing.T) {
+// A response that breaks off is retried without duplicate rows, unless it has exceeded the buffer
+// and started streaming.
+func TestTruncatedResponses(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -286,7 +285,7 @@ func TestBrokenOffAnswers(t *testing.T) {
 		})
 	}
 	f("little", 1, "s1", true)
-	f("much", heldRows+1, strings.Repeat("x", heldRows+1), false)
+	f("much", maxBufferedRowBytes+1, strings.Repeat("x", maxBufferedRowBytes+1), false)
 }
 
 func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
@@ -308,8 +307,8 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 	})
 }
 
-// A leaf whose segments are deleted while it runs is routed anew.
-func TestDeletedSegmentIsRoutedAnew(t *testing.T) {
+// A leaf is rerouted if its segments are deleted while it runs.
+func TestDeletedSegmentCausesReroute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
@@ -411,17 +410,17 @@ func TestUnknownTable(t *testing.T) {
 	})
 }
 
-// A server of an older release that does not understand a fragment is spared:
-// a replica that was upgraded answers, and without one the error says why.
-func TestOlderServerIsSpared(t *testing.T) {
+// If an older server rejects a fragment, an upgraded replica runs it. Without one, the error names
+// the release.
+func TestOlderServerFailsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")
 		old := &remote{inst: &pb.Instance{Id: "old", Build: "0.1"}}
 		g.servers["old"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
-			return stats.Leaf{}, old.refused("function f does not exist")
+			return stats.Leaf{}, old.unsupported("function f does not exist")
 		}
 		g.place("s1", "old", "new")
-		for range 4 { // whichever is asked first
+		for range 4 { // whichever is queried first
 			if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
 				t.Errorf("got %q, %v", got, err)
 			}

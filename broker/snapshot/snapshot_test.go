@@ -16,7 +16,7 @@ func sample() *Snapshot {
 	)
 }
 
-func TestNamesAreRead(t *testing.T) {
+func TestIdentifierRoundTrip(t *testing.T) {
 	want := sample()
 	got, err := Parse(want.String())
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -30,8 +30,8 @@ func TestNamesAreRead(t *testing.T) {
 	}
 }
 
-// TestBrokenNames changes each byte and cuts the name everywhere.
-func TestBrokenNames(t *testing.T) {
+// TestCorruptIdentifiers corrupts and truncates an identifier at every position.
+func TestCorruptIdentifiers(t *testing.T) {
 	raw, _ := base64.RawURLEncoding.DecodeString(sample().String())
 	f := func(b []byte) {
 		t.Helper()

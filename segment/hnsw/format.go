@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// The words of the head (segment/FORMAT.md §4.21).
+// Header fields, as 32-bit word indexes (segment/FORMAT.md §4.21).
 const (
 	headVersion = iota
 	headDistance
@@ -23,8 +23,8 @@ const (
 // Version 1 has no sketches.
 const version = 2
 
-// Open returns the graph over docs documents in buf, which it goes on using. It checks all that
-// searches rely on.
+// Open returns the graph over docs documents that buf encodes. The graph may alias buf. Open
+// validates everything that searches rely on.
 func Open(buf []byte, docs uint32) (*Graph, error) {
 	if len(buf) < headBytes {
 		return nil, segment.Corruptf("invalid vector index size of %d bytes", len(buf))
@@ -76,7 +76,8 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 
 func padded(bytes int) int { return (bytes + 63) &^ 63 }
 
-// openRows finds the odd documents, and checks that chains of twins end and upper lists exist.
+// openRows collects the unindexable documents and validates duplicate chains and upper-layer
+// offsets.
 func (g *Graph) openRows() error {
 	next := 0
 	for doc := range g.Docs() {
@@ -84,7 +85,7 @@ func (g *Graph) openRows() error {
 		if r[rowSquare] == markOdd {
 			g.odd = append(g.odd, doc)
 		}
-		if twin := r[rowTwin]; twin != none && (twin <= doc || twin >= g.Docs()) {
+		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {
 			return segment.Corruptf("vector index: document %d has invalid duplicate reference %d", doc, twin)
 		}
 		if r[rowUpper] == none {
@@ -119,8 +120,8 @@ func (g *Graph) checkLinks() error {
 	return nil
 }
 
-// Check verifies what Open leaves out because of its cost: that codes have their lengths and their sketches, and that only
-// documents with codes are linked.
+// Check performs the validation that is too expensive for Open: code norms, sketches, and that
+// edges lead only to documents with codes.
 func (g *Graph) Check() error {
 	var product [1]int32
 	lacks := func(doc uint32) bool { return doc != none && !g.hasCode(doc) }
@@ -130,7 +131,7 @@ func (g *Graph) Check() error {
 		if g.hasCode(doc) && uint32(product[0]) != c.square {
 			return segment.Corruptf("vector index: the quantized vector of document %d has the wrong length", doc)
 		}
-		if lacks(g.row(doc)[rowTwin]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
+		if lacks(g.row(doc)[rowDuplicate]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
 			return segment.Corruptf("vector index: document %d links to a document without a vector", doc)
 		}
 	}
@@ -138,17 +139,18 @@ func (g *Graph) Check() error {
 }
 
 func (g *Graph) checkSketches() error {
-	var room []float32
+	var scratch []float32
 	want := make([]uint64, g.sketchWords())
 	for doc := uint32(0); doc < g.Docs() && len(want) > 0; doc++ {
-		if room = g.sketch(doc, want, room); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
+		if scratch = g.sketch(doc, want, scratch); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
 			return segment.Corruptf("vector index: the sketch of document %d does not match its quantized vector", doc)
 		}
 	}
 	return nil
 }
 
-// Append appends the bytes of the graph to dst. Without sketches they are of version 1, which all readers know.
+// Append serializes the graph to dst. Without sketches it writes version 1, which older readers
+// support.
 func (g *Graph) Append(dst []byte, sketches bool) []byte {
 	written, sketched := 1, []byte(nil)
 	if sketches {

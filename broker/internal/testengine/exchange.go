@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
@@ -29,9 +28,8 @@ import (
 
 var _ session.Exchanger = (*runner)(nil)
 
-// Spread divides the segments of all tables among servers, which exchange rows: the real
-// scatter, plans in their binary form, and stages of their own, in one process. What
-// servers do not hold in memory goes to spill.
+// Spread distributes segments over in-process servers, which exercises package scatter, fragment
+// encoding and exchanges. The servers spill to spill.
 func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,20 +39,21 @@ func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 // Exchanged returns how many plans with exchanges were run.
 func (c *Cluster) Exchanged() int64 { return c.exchanged.Load() }
 
-// Exchanging implements session.Exchanger. Hybrid tables are for the tests of scatter.
+// Exchanging implements session.Exchanger. It disables exchanges if there is a hybrid table;
+// package scatter tests those.
 func (r *runner) Exchanging(tables []uint32) int {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
 	for _, t := range r.c.tables {
-		if _, hybrid := r.c.divided[t.Name]; hybrid {
+		if _, hybrid := r.c.boundaries[t.Name]; hybrid {
 			return 0
 		}
 	}
 	return r.c.servers
 }
 
-// Finished implements session.Exchanger. Leaves of this engine always finish their groups, so that
-// exchanges would never be tested.
+// Finished implements session.Exchanger. It returns false although local leaves finalize their
+// groups, because otherwise exchanges would never be tested.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
 
 // ExplainGather implements session.Exchanger.
@@ -68,13 +67,13 @@ func (r *runner) SendsSides(*plan.Leaf, *plan.Leaf) bool { return r.spread() }
 // MakesTables implements rel.Leaves.
 func (r *runner) MakesTables() bool { return false }
 
-// NoteSides implements rel.Leaves. Nobody asks.
+// NoteSides implements rel.Leaves. It does nothing.
 func (r *runner) NoteSides(func(plan.Node, rel.Stats)) {}
 
 // Near implements rel.Leaves.
 func (r *runner) Near(*plan.Leaf) bool { return false }
 
-// spread tells whether several servers read the leaves.
+// spread reports whether leaves run on several servers.
 func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) > 1 }
 
 // RunGather implements rel.Leaves.
@@ -85,14 +84,14 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	})
 }
 
-// getsSides tells that servers send each other what a leaf is joined with.
-func getsSides(l *plan.Leaf) bool {
+// exchangesBuildSides reports whether a leaf receives a build side from other servers.
+func exchangesBuildSides(l *plan.Leaf) bool {
 	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
 }
 
 // runSpread runs a leaf that several servers read.
 func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	if getsSides(leaf) {
+	if exchangesBuildSides(leaf) {
 		r.c.exchanged.Add(1)
 	}
 	return r.onServers(ctx, []*plan.Leaf{leaf}, func(on session.LeafRunner) error {
@@ -103,7 +102,7 @@ func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPus
 	})
 }
 
-// onServers calls f with what runs leaves on servers that have the segments of some.
+// onServers calls f with a scatter runner over temporary servers that hold the leaves' segments.
 func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.LeafRunner) error) error {
 	fleet, changes := r.fleet(leaves)
 	defer fleet.release()
@@ -111,7 +110,7 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.
 	view, done := clusterview.New("broker", slog.New(slog.DiscardHandler)), make(chan struct{})
 	go func() {
 		defer close(done)
-		view.Run(inner, feed{changes: changes})
+		view.Run(inner, staticController{changes: changes})
 	}()
 	defer func() { cancel(); <-done }()
 	if _, err := view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index > 0 }); err != nil {
@@ -123,13 +122,13 @@ func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.
 	return f(sc.NewRunner(r.opt))
 }
 
-// feed is a controller that tells one state.
-type feed struct {
+// staticController serves one fixed cluster state.
+type staticController struct {
 	api.Controller
 	changes []*pb.Change
 }
 
-func (f feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
+func (f staticController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
 	if err := g(&pb.WatchEvent{Index: 1, Snapshot: true, SnapshotEnd: true, Changes: f.changes}); err != nil {
 		return err
 	}
@@ -137,7 +136,7 @@ func (f feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEve
 	return ctx.Err()
 }
 
-// fleet has servers by the names of their instances.
+// fleet maps instance IDs to servers.
 type fleet map[string]*node
 
 // node is a server with some of the segments.
@@ -164,7 +163,7 @@ func (f fleet) release() {
 	}
 }
 
-// fleet deals the segments of the tables of leaves out to servers.
+// fleet assigns the segments of the leaves' tables to servers round-robin.
 func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 	f, names := fleet{}, []string{}
 	var changes []*pb.Change
@@ -215,7 +214,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	}
 	fctx := f.Context()
 	fctx.Context, fctx.Memory = ctx, resource.NewAccount(f.MemoryLimit)
-	ways := func(to plan.Receiver, port int) (exchange.Outlet, error) { return n.way(fctx, to, port) }
+	ways := func(to plan.Receiver, port int) (exchange.Outlet, error) { return n.openSender(fctx, to, port) }
 	if f.Stage != nil {
 		return n.stages.Run(fctx, f, n.r.c.spill, ways, emit)
 	}
@@ -245,8 +244,8 @@ func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
 	return nil, errors.New("no system tables")
 }
 
-// way sends rows to another server as the network does.
-func (n *node) way(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
+// openSender returns a sender to a stage. Batches for another server are encoded as on the network.
+func (n *node) openSender(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	if to.Instance == n.name {
 		return n.stages.Way(ctx, to.Stage, port, n.name)
 	}

@@ -3,7 +3,6 @@ package testengine
 import (
 	"fmt"
 	"sync"
-
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -14,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// runner runs the leaves of one query in place.
+// runner runs the leaves of one query in process.
 type runner struct {
 	c   *Cluster
 	opt session.LeafOptions
@@ -49,10 +48,10 @@ func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVer
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
-	if r.spread() && getsSides(leaf) {
+	if r.spread() && exchangesBuildSides(leaf) {
 		return r.runSpread(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	for i := 0; i < len(halves) && err == nil; i++ {
 		err = r.run(ctx, halves[i], nil, emit)
 	}
@@ -61,10 +60,10 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 
 // RunGroups implements rel.Leaves.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	if r.spread() && (getsSides(leaf) || len(leaf.GroupBy) > 0) {
+	if r.spread() && (exchangesBuildSides(leaf) || len(leaf.GroupBy) > 0) {
 		return r.runSpread(ctx, leaf, want, emit)
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if len(halves) > 1 {
 		return r.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 	}
@@ -74,19 +73,19 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPus
 	return r.run(ctx, halves[0], want, func(b *column.Batch) error { return emit(b, true) })
 }
 
-// halves returns what a leaf over a hybrid table runs as, else the leaf.
-func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
+// splitHybrid splits a hybrid leaf at the time boundary, and returns other leaves unchanged.
+func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
 	}
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
-	return leaf.SplitHybrid(r.c.divided[leaf.Table.Name])
+	return leaf.SplitHybrid(r.c.boundaries[leaf.Table.Name])
 }
 
 // Explain implements session.LeafRunner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
-	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
+	if halves, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
 		return plan.DescribeHybrid(halves)
 	}
 	return nil
@@ -123,7 +122,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown,
 	return err
 }
 
-// traceLeaf tells for EXPLAIN ANALYZE how a leaf's filter was applied.
+// traceLeaf records each segment's filter methods for EXPLAIN ANALYZE.
 func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	for i := range st.Segments {
 		s := &st.Segments[i]

@@ -1,0 +1,107 @@
+package mutable
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/hnsw"
+)
+
+const (
+	// vectorStart is the size of the index's first batch, which is also the quantization sample.
+	vectorStart = 1024
+	// vectorLag is the number of unindexed rows that triggers a catch-up. Queries scan unindexed
+	// rows.
+	vectorLag = 32
+	// vectorStep is the number of rows inserted per acquisition of the write lock.
+	vectorStep = 8
+)
+
+// growingVectors is the lazily built vector index of a consuming column. Indexing a row is about a
+// thousand times slower than appending it, so the writer does not do it. Instead, a query that
+// finds the index lagging starts a goroutine to index the rows of its view.
+type growingVectors struct {
+	seg    *Segment
+	config schema.VectorIndexConfig
+
+	busy  atomic.Bool // a catch-up is running or has failed
+	docs  atomic.Uint32
+	bytes atomic.Int64
+
+	mu    sync.RWMutex
+	graph *hnsw.Builder // nil until the first batch
+}
+
+func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
+	if cfg := s.cfg.Table.Config; cfg != nil && schema.CheckVectorIndex(f.Type) == nil {
+		if c, ok := cfg.Indexing.Vector[f.Name]; ok {
+			return &growingVectors{seg: s, config: c}
+		}
+	}
+	return nil
+}
+
+var _ segment.VectorIndexed = (*Column)(nil)
+
+// Vectors implements segment.VectorIndexed. The index may lack the latest rows, or have more than the view.
+func (c *Column) Vectors() (segment.VectorIndex, error) {
+	x := c.vectors
+	if x == nil {
+		return nil, nil
+	}
+	docs := x.docs.Load()
+	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
+		// A read error or a sparse column stops indexing. Queries then scan the rows and report any
+		// error.
+		extend := func() error { return segment.Guard(func() error { return x.extend(c) }) }
+		safego.Go(nil, extend, func(err error) { x.busy.Store(err != nil) })
+	}
+	if docs == 0 {
+		return nil, nil
+	}
+	return x, nil
+}
+
+// Nearest implements segment.VectorIndex.
+func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches, bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.graph.Nearest(s)
+}
+
+// extend inserts the rows of a column that the index lacks, until the segment is sealed.
+func (x *growingVectors) extend(c *Column) error {
+	defer runtime.KeepAlive(c) // its blocks may be mapped
+	var rows column.Vector
+	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
+		n := vectorStep
+		if from == 0 {
+			n = vectorStart // searches do not use the index yet
+		}
+		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
+			return err
+		}
+		if err := x.add(&rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *growingVectors) add(rows *column.Vector) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.graph == nil {
+		x.graph = hnsw.NewBuilder(x.config, rows)
+	}
+	err := x.graph.Add(context.Background(), rows)
+	x.docs.Store(x.graph.Docs())
+	x.bytes.Store(x.graph.Bytes())
+	return err
+}

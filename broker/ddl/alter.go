@@ -3,14 +3,15 @@ package ddl
 import (
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
-	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Alter applies one ALTER TABLE subcommand.

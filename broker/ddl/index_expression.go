@@ -3,10 +3,11 @@ package ddl
 import (
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
-	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Segments index only columns. A predicate on a single-column expression is evaluated once per

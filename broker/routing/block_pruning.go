@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"

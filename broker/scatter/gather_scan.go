@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -15,8 +16,8 @@ type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
 	parts []routing.Assignment
-	want *plan.GroupPushdown // as for leafRun.parts
-	to *target // nil: the broker
+	want  *plan.GroupPushdown // as for leafRun.parts
+	to    *target             // nil: the broker
 	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
 	// IDs.
 	inputs []plan.Input

@@ -3,6 +3,7 @@ package scatter
 import (
 	"math"
 	"time"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"

@@ -2,6 +2,7 @@ package scatter
 
 import (
 	"sync"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"

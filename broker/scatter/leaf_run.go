@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
@@ -24,11 +25,11 @@ import (
 // is retried on the current replicas without affecting other parts, until it has emitted rows or
 // the retry deadline passes.
 type leafRun struct {
-	r *runner
-	leaf *plan.Leaf
-	want *plan.GroupPushdown // nil if servers should return partial aggregates
-	emit func(b *column.Batch, finished bool) error
-	until time.Time // retry deadline
+	r        *runner
+	leaf     *plan.Leaf
+	want     *plan.GroupPushdown // nil if servers should return partial aggregates
+	emit     func(b *column.Batch, finished bool) error
+	until    time.Time    // retry deadline
 	buffered atomic.Int64 // bytes in the response buffers of all parts
 	// positions is true if the run fetches only the end positions of consuming partitions.
 	positions bool

@@ -3,6 +3,7 @@ package scatter
 import (
 	"cmp"
 	"slices"
+
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/query/fn"

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -20,9 +21,9 @@ import (
 
 // rule is an expression of the config.
 type rule struct {
-	where string // config path, for error messages
-	name string // output name; "" for the filter
-	expr *rowexpr.Expr
+	where   string // config path, for error messages
+	name    string // output name; "" for the filter
+	expr    *rowexpr.Expr
 	dialect fn.Dialect
 	// always evaluates the rule even if the record has a value with the output name.
 	always bool

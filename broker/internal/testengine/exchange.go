@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"

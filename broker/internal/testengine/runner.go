@@ -3,6 +3,7 @@ package testengine
 import (
 	"fmt"
 	"sync"
+
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
